@@ -17,7 +17,7 @@ func (c *Conn) requestDecision(e session.RequestDecision) {
 		c.send(session.Decided{Ticket: e.Ticket, Err: errInvalidGrant})
 		return
 	}
-	q := ports.DecisionRequest{Tenant: c.tenant, Session: c.sessionID, User: e.User, Claims: e.Claims, Path: e.Path, Trace: e.Trace, Subscribe: e.Subscribe, Channel: e.Channel, Data: e.Data, Event: e.Event, Required: e.Required}
+	q := ports.DecisionRequest{Tenant: c.tenant, Session: c.sessionID, User: e.User, Claims: e.Claims, Path: e.Path, Trace: e.Trace, Subscribe: e.Subscribe, Channel: e.Channel, Data: e.Data, Event: e.Event, Ops: e.Ops, Required: e.Required}
 	c.system.decider.Decide(q, func(data []byte, err error) {
 		c.send(session.Decided{Ticket: e.Ticket, Data: data, Err: err})
 	})

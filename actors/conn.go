@@ -225,6 +225,13 @@ func (c *Conn) handle(e session.Event) {
 		c.storePrivateClaims(e)
 	case session.Fenced:
 		c.endStreams(errStreamMoved)
+	case session.Acquired:
+		if c.syncState(e) {
+			return
+		}
+	case stateSynced:
+		c.step(e.Acquired)
+		return
 	case sessionChecked:
 		c.handleSessionChecked(e)
 		return
@@ -316,7 +323,7 @@ func (c *Conn) performEffect(effect session.Effect) (flush bool) {
 	case session.Acquire:
 		c.acquireTopic(e)
 	case session.Release:
-		c.releaseTopic(e.Channel)
+		c.releaseTopic(e.Channel, true)
 	case session.Join:
 		c.join(e)
 	case session.Leave:
@@ -333,6 +340,8 @@ func (c *Conn) performEffect(effect session.Effect) (flush bool) {
 		c.shard.awaitMove(c, e)
 	case session.Publish:
 		c.publish(e)
+	case session.Update:
+		c.updateState(e)
 	case session.ReadHistory:
 		c.readHistory(e)
 	case session.LargeReply:
@@ -416,15 +425,23 @@ func (c *Conn) acquireTopic(e session.Acquire) {
 	}
 }
 
-func (c *Conn) releaseTopic(channel string) {
+// releaseTopic undoes acquireTopic. The forGood argument is false if the session may subscribe
+// again on its next connection.
+func (c *Conn) releaseTopic(channel string, forGood bool) {
 	i := c.findHeld(channel)
 	t := c.held[i]
 	c.held = slices.Delete(c.held, i, i+1)
+	c.leaveState(t, forGood)
 	c.system.topics.release(t, c, c.system.millis.Load())
 }
 
 func (c *Conn) join(e session.Join) {
-	t, err := c.system.topics.acquireView(c.held[c.findHeld(e.Channel)], e.Selection, c.system.millis.Load())
+	main := c.held[c.findHeld(e.Channel)]
+	if main.state != nil {
+		c.joinState(main, e)
+		return
+	}
+	t, err := c.system.topics.acquireView(main, e.Selection, c.system.millis.Load())
 	if err != nil {
 		c.send(session.JoinFailed{ID: e.ID, Channel: e.Channel, Attempt: e.Attempt, Err: err})
 		return
@@ -499,7 +516,7 @@ func (c *Conn) end(e session.Ended) {
 	s.private.remove(c)
 	s.logins.remove(c)
 	for _, channel := range e.Channels {
-		c.releaseTopic(channel)
+		c.releaseTopic(channel, c.endsForGood(e.Code))
 	}
 	for _, channel := range e.Present {
 		c.leavePresence(channel, isFinalCause(e.Code))

@@ -82,6 +82,9 @@ func (s *shard) traceDelivery(t *tally) {
 	if t.item != nil {
 		h.Seq = t.item.Seq
 	}
+	if t.change != nil {
+		h.Seq = t.change.to.seq
+	}
 	for _, f := range s.system.activeTraces() {
 		switch {
 		case f.Tenant != h.Tenant:
@@ -90,7 +93,7 @@ func (s *shard) traceDelivery(t *tally) {
 		case f.Channel == "":
 			for _, c := range s.system.directory.connsOf(f.TraceTarget) {
 				if c.shard == s && slices.ContainsFunc(c.slots, func(slot topicSlot) bool { return slot.topic == t.topic }) {
-					f.Emit(s.deliveryEventFor(c, h))
+					f.Emit(s.deliveryEventFor(c, t, h))
 				}
 			}
 		}
@@ -99,11 +102,13 @@ func (s *shard) traceDelivery(t *tally) {
 
 // deliveryEventFor returns a version of the delivery event h that describes only the
 // subscriber c.
-func (s *shard) deliveryEventFor(c *Conn, h ports.TraceEvent) ports.TraceEvent {
+func (s *shard) deliveryEventFor(c *Conn, t *tally, h ports.TraceEvent) ports.TraceEvent {
 	h.SessionRef, _ = s.system.directory.sessionRef(c)
 	h.Reached, h.Missed = 1, 0
 	if c.out.Sealed() {
 		h.Kind, h.Reached, h.Missed, h.Detail = "not delivered", 0, 1, "the connection is closing"
+	} else if s.stateReaders[c] != nil && t.change != nil {
+		h.Kind, h.Reached, h.Detail = "merged", 0, "the client is behind, and receives the change in its next catch-up message"
 	} else if waiting := c.out.Queued(); waiting > 0 {
 		h.Detail = fmt.Sprintf("%d bytes queued for the client", waiting)
 	}

@@ -63,6 +63,7 @@ const pingsPerFrame, probeRate = 64, 128
 type delivery struct {
 	topic    *topic
 	item     *recent.Item                   // nil if the channel has no history
+	change   *stateChange                   // nil unless the channel is a state channel
 	frames   [ports.WireCount]*outbox.Frame // indexed by Wire.Index; nil for formats that no subscriber uses
 	excluded *exclusion                     // nil unless the publication excludes a session
 	notice   bool                           // true for a notice of the channel's position, false for a publication
@@ -94,6 +95,8 @@ type shard struct {
 	recoveries              map[*Conn][]*recovery        // subscriptions that are waiting for history from the broker
 	newestWaiters           map[*recent.Tail][]*recovery // the recoveries that are waiting for a channel's newest publication
 	watchers                map[*topic][]*Conn           // subscribers that receive presence join and leave events
+	cursors                 map[cursorKey]*stateCursor   // subscribers of state channels that are not simply receiving each change; nil if empty
+	stateReaders            map[*Conn]*stateReader       // connections that are behind on a state channel
 	stopping                bool
 
 	sweeping atomic.Bool // a message that starts a timeout sweep is in the mailbox
@@ -114,7 +117,7 @@ type sweepAction struct {
 func newShard(number int, system *System) *shard {
 	return &shard{number: number, slice: sliceConns, system: system, pingFrame: system.ping, fanouts: make(map[*topic]*fanout),
 		recoveries: make(map[*Conn][]*recovery), newestWaiters: make(map[*recent.Tail][]*recovery), watchers: make(map[*topic][]*Conn), moves: make(map[*Conn]pendingMove),
-		credits: make(chan struct{}, maxBacklog), done: make(chan struct{})}
+		stateReaders: make(map[*Conn]*stateReader), credits: make(chan struct{}, maxBacklog), done: make(chan struct{})}
 }
 
 func (s *shard) send(msg any) { s.system.root.Send(s.pid, msg) }
@@ -154,6 +157,8 @@ func (s *shard) Receive(ctx actor.Context) {
 		s.resumeAfterSearch(m)
 	case resyncResult:
 		s.handleResync(m)
+	case *stateReader:
+		s.serveReader(m)
 	case leave:
 		s.leave(m)
 	case detach:
@@ -205,6 +210,9 @@ func (s *shard) fanOut(d *delivery) {
 func (s *shard) finishDelivery(t *tally) {
 	s.markDone(t.delivery)
 	s.system.recorder.Delivered(t.delivered, t.bytes)
+	if t.merged > 0 {
+		s.system.recorder.Dropped(ports.DropMerged, t.merged)
+	}
 	if t.notice {
 		return
 	}
@@ -229,10 +237,15 @@ func (s *shard) markDone(d *delivery) {
 type tally struct {
 	*delivery
 	delivered, missed, bytes, largest int
+	merged                            int // subscribers of a state channel that were skipped because they are behind
 }
 
 // deliverTo queues a publication for one subscriber.
 func (s *shard) deliverTo(t *tally, c *Conn) {
+	if t.change != nil {
+		s.deliverChange(t, c)
+		return
+	}
 	f := t.frames[c.wire.Index()]
 	if f == nil || t.item != nil && s.alreadyReceived(c, t.topic, t.item) {
 		return // c joined after the publication was encoded, or already received the publication while joining
@@ -314,6 +327,10 @@ func (s *shard) join(m join) {
 		m.topic.adjustCount(m.conn, -1) // the connection has ended, so do not add it as a subscriber
 		return
 	}
+	if m.topic.state != nil {
+		s.joinState(m)
+		return
+	}
 	if t := m.topic.tail.Load(); t != nil {
 		s.startRecovery(m, t)
 		return
@@ -363,6 +380,9 @@ func (s *shard) removeSubscriber(c *Conn, i int) {
 		h.topic.remove(s.number, h.index)
 	}
 	s.unwatchPresence(h)
+	if h.topic.state != nil {
+		s.removeCursor(c, h.topic)
+	}
 	h.topic.adjustCount(c, -1)
 	if h.topic.tail.Load() != nil {
 		h.topic.progress.at(s.number).removeMark(c)
@@ -378,6 +398,7 @@ func (s *shard) detach(c *Conn) {
 		s.removeSubscriber(c, len(c.slots)-1)
 	}
 	c.slots = nil
+	s.removeReader(c)
 	for _, r := range s.recoveries[c] {
 		r.topic.adjustCount(c, -1)
 	}
@@ -417,6 +438,7 @@ func (s *shard) snapshot(dst []*Conn) []*Conn {
 // a goroutine whenever one fired.
 func (s *shard) sweep(now uint32) {
 	defer s.sweeping.Store(false)
+	s.limitPinned(now)
 	s.scanConns(now)
 	for i, v := range s.actions {
 		switch {

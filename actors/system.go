@@ -54,6 +54,9 @@ type Deps struct {
 	// Presence tracks the members of channels. If it is nil, presence commands fail with
 	// error 503.
 	Presence ports.Presence
+	// States stores the keys of state channels. If it is nil, commands on those channels fail
+	// with error 503.
+	States ports.States
 	// Decider authorizes commands on channels whose access level is ByApp. It also
 	// authorizes connections if Config.ConnectByApp is set. If Decider is nil, these
 	// requests fail with error 503.
@@ -124,6 +127,8 @@ type System struct {
 	lastPanic      atomic.Int64  // time of the last logged panic, in Unix seconds
 	moving         atomic.Int64  // number of connections that were asked to move to another node
 	stuck          atomic.Int64  // total bytes queued in all outboxes because their sockets are full
+	statePinned    atomic.Int64  // total size of the catch-up messages that clients of state channels are receiving
+	stateCaches    stateCaches
 	backlogLimiter backlogLimiter
 	closing        sync.Once
 
@@ -167,6 +172,7 @@ func NewSystem(config Config, deps Deps) (*System, error) {
 		s.decider = noDecider{}
 	}
 	s.topics = newTopics(deps.Broker, s.hot, settings)
+	s.topics.states = deps.States
 	if deps.ShareWith != nil {
 		s.actors, s.shutdown = deps.ShareWith.actors, func() {}
 	} else {
@@ -282,6 +288,7 @@ func (s *System) Tick() {
 	s.resendTakeovers(t)
 	s.hot.Expire(now - uint32(s.config.HotAge.Milliseconds()))
 	s.topics.expire(now)
+	s.stateCaches.expire(now)
 	for _, sh := range s.shards {
 		if !sh.sweeping.Swap(true) { // skip the shard if its previous timeout sweep is still queued
 			sh.send(sweep{now})
@@ -326,7 +333,7 @@ func (s *System) Deliver(tenant, channel string, seq uint64, data []byte) {
 // not be modified afterward.
 func (s *System) DeliverPublication(tenant string, p *clientv1.Publication) {
 	t := s.topics.find(channelKey{tenant, p.Channel})
-	if t == nil {
+	if t == nil || t.state != nil {
 		return // the last subscriber left while the publication was in transit
 	}
 	d := &delivery{topic: t, excluded: exclusionOf(p, t.tail.Load())}

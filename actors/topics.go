@@ -25,13 +25,15 @@ type topic struct {
 	sender atomic.Bool   // subscribers see the sender of each publication
 
 	// tail holds the channel's position and recent publications. It is nil if the channel
-	// does not have history. Every topic starts with a non-nil tail. If the broker reports
+	// does not have history. Except on a state channel, it starts out non-nil. If the broker reports
 	// that the channel does not have history, finishSubscribe clears this field before the
 	// first subscriber joins.
 	tail atomic.Pointer[recent.Tail]
 	// progress records how far each shard has processed the channel's publications. For a
 	// channel with history, it is allocated before the first subscriber joins.
 	progress *perShard[progress]
+
+	state *stateTopic // nil unless the channel is a state channel; immutable
 
 	view  *view                    // nil for the channel's main topic
 	views atomic.Pointer[[]*topic] // the channel's additional topics (see view); set only on the main topic; written under topics.mu
@@ -67,8 +69,14 @@ type subscriberList struct {
 func (t *topic) adjustCount(c *Conn, by int32) {
 	t.shards.at(c.shard.number).live.Add(by)
 	t.wires[c.wire.Index()].Add(by)
-	if by < 0 && t.view != nil {
+	switch {
+	case by < 0 && t.view != nil:
 		c.system.topics.releaseView(t)
+	case t.state == nil:
+	case by > 0: // a state channel must stay watched until the shard has removed the subscriber
+		c.system.topics.retain(t)
+	default:
+		c.system.topics.release(t, nil, 0)
 	}
 }
 
@@ -122,6 +130,7 @@ type waiter struct {
 type topics struct {
 	// Immutable after newTopics.
 	broker ports.Broker
+	states ports.States // may be nil
 	hot    *recent.Cache
 	config *settings
 
@@ -177,7 +186,11 @@ func (ts *topics) setWaiters(t *topic, waiters []waiter) {
 func (ts *topics) create(key channelKey) *topic {
 	t := &topic{key: key, shards: perShard[subscriberList]{count: int32(ts.config.Shards)}}
 	t.applyRule(ts.config)
-	t.tail.Store(recent.NewTail(key.channel, ts.config.tailLimits()))
+	if rule, _ := ts.config.rule(key.channel); rule.State {
+		t.state = newStateTopic()
+	} else {
+		t.tail.Store(recent.NewTail(key.channel, ts.config.tailLimits()))
+	}
 	ts.byKey[key] = t
 	return t
 }
@@ -188,6 +201,10 @@ func (t *topic) acquiredEvent(e session.Acquire, err error) session.Acquired {
 
 // subscribe starts the broker subscription for a new topic.
 func (ts *topics) subscribe(t *topic) {
+	if t.state != nil {
+		ts.watchState(t)
+		return
+	}
 	ts.broker.Subscribe(t.key.tenant, t.key.channel, func(p *clientv1.Position, err error) { ts.finishSubscribe(t, p, err) })
 }
 
@@ -199,7 +216,7 @@ func (ts *topics) finishSubscribe(t *topic, p *clientv1.Position, err error) {
 		tail.SetStart(p)
 		t.progress = &perShard[progress]{count: t.shards.count}
 		defer ts.hot.Update(tail, false, 0) // the channel's hot buffer may have shrunk
-	} else {
+	} else if tail != nil {
 		t.tail.Store(nil)
 		ts.hot.Remove(tail)
 	}
@@ -222,6 +239,10 @@ func (ts *topics) finishSubscribe(t *topic, p *clientv1.Position, err error) {
 
 // unsubscribe ends the broker subscription of a topic that has been removed from the table.
 func (ts *topics) unsubscribe(t *topic) {
+	if t.state != nil {
+		ts.states.Unwatch(t.key.tenant, t.key.channel)
+		return
+	}
 	if tail := t.tail.Load(); tail != nil {
 		ts.hot.Remove(tail)
 	}

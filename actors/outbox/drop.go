@@ -22,7 +22,7 @@ func (o *Outbox) PutDropping(f *Frame, b Bounds) (first bool, lost Losses, err e
 		lost.Conflated = o.conflate(f)
 	}
 	if !o.hasRoomFor(f, b.Bytes) && o.queue.lossy > 0 {
-		lost.Oldest = o.dropOldest(min(o.excessBytes(f, b.Bytes), int(o.bytes)))
+		lost.Oldest = o.dropOldest(min(o.excessBytes(f, b.Bytes), int(o.unpacedBytes())))
 	}
 	switch {
 	case o.hasRoomFor(f, b.Bytes):
@@ -129,6 +129,6 @@ func (o *Outbox) dropFrames(end int, shouldDrop func(*Frame) bool) (dropped int)
 	copy(q.frames[head:to], q.frames[q.head:unstarted])
 	clear(q.frames[q.head:head])
 	q.head = head
-	q.reportStuck(min(q.metered, o.bytes))
+	q.reportStuck(min(q.metered, o.unpacedBytes()))
 	return dropped
 }

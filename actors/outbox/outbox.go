@@ -15,8 +15,10 @@ type Frame struct {
 	// Slow is the policy that applies to this frame when an outbox overflows. Topic
 	// identifies the frame's channel for SlowConflate. Both must be set before the frame is
 	// shared.
-	Slow  session.SlowPolicy
 	Topic any
+	Slow  session.SlowPolicy
+	// Paced marks a frame for PutPaced. It must be set before the frame is shared.
+	Paced bool
 }
 
 // NewFrame returns a frame that takes ownership of the encoded bytes.
@@ -52,6 +54,9 @@ type frameQueue struct {
 	meter      *atomic.Int64 // node-wide count of bytes queued for full sockets, or nil
 	metered    int32         // number of bytes that this queue has added to q.meter
 	extraBytes int32         // unwritten bytes queued by PutExtra, which do not count against the outbox size limit
+
+	pacedBytes int32  // total size of the paced frames that are not fully written
+	wake       func() // called when pacedBytes drops to 0; may be nil
 }
 
 var queuePool = sync.Pool{New: func() any { return new(frameQueue) }}
@@ -99,13 +104,13 @@ func (o *Outbox) TryPut(f *Frame, b Bounds) (first bool, err error) {
 }
 
 func (o *Outbox) hasRoomFor(f *Frame, limitBytes int) bool {
-	return o.queue == nil || o.bytes == 0 || o.excessBytes(f, limitBytes) <= 0
+	return o.queue == nil || o.unpacedBytes() == 0 || o.excessBytes(f, limitBytes) <= 0
 }
 
 // excessBytes returns the number of bytes by which the outbox would exceed limitBytes after
 // queuing f. The queue must not be empty.
 func (o *Outbox) excessBytes(f *Frame, limitBytes int) int {
-	return int(o.bytes) + f.Len() - limitBytes - int(o.queue.extraBytes)
+	return int(o.unpacedBytes()) + f.Len() - limitBytes - int(o.queue.extraBytes)
 }
 
 // PutExtra queues either all of the frames or none of them. Frames queued by PutExtra share
@@ -118,9 +123,9 @@ func (o *Outbox) PutExtra(frames []*Frame, b Bounds, extra int) (first bool, err
 	if o.sealed {
 		return false, ErrSealed
 	}
-	extraBytes, bytes := 0, 0
+	extraBytes, queued, bytes := 0, 0, 0
 	if o.queue != nil {
-		extraBytes = int(o.queue.extraBytes)
+		extraBytes, queued = int(o.queue.extraBytes), int(o.unpacedBytes())
 	}
 	for _, f := range frames {
 		bytes += f.Len()
@@ -128,7 +133,7 @@ func (o *Outbox) PutExtra(frames []*Frame, b Bounds, extra int) (first bool, err
 	switch {
 	case extraBytes+bytes <= extra:
 		extraBytes += bytes
-	case int(o.bytes)+bytes > b.Bytes+extraBytes:
+	case queued+bytes > b.Bytes+extraBytes:
 		return false, ErrOverflow
 	}
 	for _, f := range frames {
@@ -150,7 +155,9 @@ func (o *Outbox) put(f *Frame, meter *atomic.Int64) (first bool) {
 	if f.Slow != session.SlowDisconnect {
 		q.lossy++
 	}
-	if q.full || q.metered > 0 || q.writing > 0 {
+	if f.Paced {
+		q.pacedBytes += int32(f.Len())
+	} else if q.full || q.metered > 0 || q.writing > 0 {
 		q.reportStuck(q.metered + int32(f.Len()))
 	}
 	return first
@@ -213,6 +220,9 @@ func (q *frameQueue) firstUnstarted() int {
 // subtractFrame updates the outbox's counters after f has been dropped.
 func (o *Outbox) subtractFrame(f *Frame) {
 	o.bytes -= int32(f.Len())
+	if f.Paced {
+		o.queue.pacedBytes -= int32(f.Len())
+	}
 	if f.Slow != session.SlowDisconnect {
 		o.queue.lossy--
 	}
@@ -226,7 +236,7 @@ func (o *Outbox) finishRemoval() {
 		o.releaseQueue()
 		return
 	}
-	q.reportStuck(min(q.metered, o.bytes))
+	q.reportStuck(min(q.metered, o.unpacedBytes()))
 }
 
 // Queued returns the number of bytes waiting to be written.
@@ -280,7 +290,7 @@ func (o *Outbox) Drain(w Writer) (blocked bool, err error) {
 		o.advance(n)
 		if n < offered {
 			o.queue.full = true
-			o.queue.reportStuck(o.bytes)
+			o.queue.reportStuck(o.unpacedBytes())
 			return true, nil
 		}
 	}
@@ -331,7 +341,7 @@ func (o *Outbox) endWrite(n int, err error) {
 		return
 	}
 	if o.advance(n); o.queue != nil {
-		o.queue.reportStuck(min(o.queue.metered, o.bytes))
+		o.queue.reportStuck(min(o.queue.metered, o.unpacedBytes()))
 	}
 }
 
@@ -362,11 +372,14 @@ func (o *Outbox) advance(n int) {
 		if q.frames[q.head].Slow != session.SlowDisconnect {
 			q.lossy--
 		}
+		if q.frames[q.head].Paced {
+			q.finishPaced(q.frames[q.head])
+		}
 		q.frames[q.head] = nil
 		q.head++
 		q.offset = 0
 	}
-	q.extraBytes = min(q.extraBytes, o.bytes)
+	q.extraBytes = min(q.extraBytes, o.unpacedBytes())
 	if q.head == len(q.frames) {
 		o.releaseQueue()
 	}

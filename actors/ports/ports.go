@@ -182,9 +182,10 @@ type DecisionRequest struct {
 	Trace                 string // the publication's traceparent, if any
 	Subscribe             bool   // true for subscribe, false for publish
 	Channel               string
-	Data                  []byte // the publication's data
-	Event                 string // the publication's event name, if any
-	Required              bool   // true if the publication is sent only to the hook, so the command must fail if the hook is unavailable
+	Data                  []byte                // the publication's data
+	Event                 string                // the publication's event name, if any
+	Ops                   []*clientv1.Operation // the operations, if the client is updating a state channel
+	Required              bool                  // true if the publication is sent only to the hook, so the command must fail if the hook is unavailable
 }
 
 // Transport is the socket side of a connection. The I/O engine implements it. Its methods
@@ -320,14 +321,15 @@ type Recovery string
 
 // Recovery outcomes, used as metric label values.
 const (
-	RecoveredHot     Recovery = "hot"     // the missed publications were served from the node's memory
-	RecoveredFetched Recovery = "fetched" // the missed publications were read from the broker
-	Unrecovered      Recovery = "lost"    // the client received recovered:false
-	RecoveryRefused  Recovery = "refused" // the broker was unavailable; the client received error 503
+	RecoveredHot      Recovery = "hot"      // the missed publications were served from the node's memory
+	RecoveredFetched  Recovery = "fetched"  // the missed publications were read from the broker
+	RecoveredSnapshot Recovery = "snapshot" // the client of a state channel received the whole state again
+	Unrecovered       Recovery = "lost"     // the client received recovered:false
+	RecoveryRefused   Recovery = "refused"  // the broker was unavailable; the client received error 503
 )
 
 // Recoveries lists every Recovery value.
-var Recoveries = [...]Recovery{RecoveredHot, RecoveredFetched, Unrecovered, RecoveryRefused}
+var Recoveries = [...]Recovery{RecoveredHot, RecoveredFetched, RecoveredSnapshot, Unrecovered, RecoveryRefused}
 
 // DropReason is the reason why a message was not delivered.
 type DropReason string
@@ -340,7 +342,8 @@ const (
 
 	DropOldest    DropReason = "drop_oldest" // the publication was dropped for a slow client under SlowDropOldest
 	DropConflated DropReason = "conflated"   // the publication was dropped for a slow client under SlowConflate
+	DropMerged    DropReason = "merged"      // the change of a state channel was merged with later changes for a slow client
 )
 
 // DropReasons lists every DropReason value.
-var DropReasons = [...]DropReason{DropSlow, DropClosed, DropPanic, DropOldest, DropConflated}
+var DropReasons = [...]DropReason{DropSlow, DropClosed, DropPanic, DropOldest, DropConflated, DropMerged}

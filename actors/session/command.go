@@ -25,6 +25,8 @@ func KindOf(m *clientv1.ClientMessage) string {
 		return "history"
 	case *clientv1.ClientMessage_Stream:
 		return "stream"
+	case *clientv1.ClientMessage_Update:
+		return "update"
 	}
 	return "unknown"
 }
@@ -48,6 +50,8 @@ func DescribeCommand(e Event, id uint32) (command, channel string) {
 		return "connect", ""
 	case Published:
 		return "publish", e.Channel
+	case Updated:
+		return "update", e.Channel
 	case Responded:
 		return "rpc", ""
 	case HistoryRead:
@@ -67,6 +71,9 @@ func (s *Session) PendingDecisions() (commands []*clientv1.ClientMessage) {
 		if q.subscribe != nil {
 			m.Body = &clientv1.ClientMessage_Subscribe{Subscribe: q.subscribe}
 		}
+		if q.update != nil {
+			m.Body = &clientv1.ClientMessage_Update{Update: q.update}
+		}
 		commands = append(commands, m)
 	}
 	return commands
@@ -81,6 +88,8 @@ func channelOf(m *clientv1.ClientMessage) string {
 		return body.Unsubscribe.GetChannel()
 	case *clientv1.ClientMessage_Publish:
 		return body.Publish.GetChannel()
+	case *clientv1.ClientMessage_Update:
+		return body.Update.GetChannel()
 	case *clientv1.ClientMessage_History:
 		return body.History.GetChannel()
 	case *clientv1.ClientMessage_Presence:

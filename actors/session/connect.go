@@ -33,8 +33,9 @@ type transient struct {
 	opening   bool     // true once the Open effect has been emitted
 	channels  []string // channels to subscribe to when the session opens, regardless of channel rules
 
-	// This field is used while the session is open.
+	// These fields are used while the session is open.
 	decisions []pendingDecision // commands that are waiting for the backend's authorization, in order of arrival
+	updates   int               // number of updates that are waiting to be stored
 }
 
 func (s *Session) connect(m *clientv1.ClientMessage, out []Effect) []Effect {

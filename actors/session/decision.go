@@ -11,11 +11,12 @@ type pendingDecision struct {
 	ticket    uint32
 	id        uint32 // id of the client's command
 	channel   string
-	subscribe *clientv1.Subscribe // nil for a publish command
+	subscribe *clientv1.Subscribe // nil for a publish or update command
 	selection Selection           // set for a subscribe command
 	byApp     bool                // true if the backend may authorize the command; false if only a grant can
 	publish   Publish
-	decision  *Decided // nil until the backend's decision arrives
+	update    *clientv1.Update // set for an update command
+	decision  *Decided         // nil until the backend's decision arrives
 	// withdrawn is true if the client's command was answered before the backend's decision
 	// arrived. The backend is still processing the request, so the request counts toward
 	// the limit on pending decisions until the backend responds.
@@ -36,7 +37,7 @@ func (s *Session) requestDecision(q pendingDecision, out []Effect) []Effect {
 	q.ticket = s.attempts
 	s.transient.decisions = append(s.transient.decisions, q)
 	return append(out, RequestDecision{Ticket: q.ticket, Subscribe: q.subscribe != nil, Channel: q.channel, User: s.user, Claims: s.publicClaims(), Path: s.path(), Trace: q.publish.Trace, Data: q.publish.hookData(), Event: q.publish.Event,
-		Grant: q.subscribe.GetGrant(), GrantOnly: !q.byApp, ByLogin: s.byLogin, Required: q.publish.Destination == ToHook})
+		Ops: q.update.GetOps(), Grant: q.subscribe.GetGrant(), GrantOnly: !q.byApp, ByLogin: s.byLogin, Required: q.publish.Destination == ToHook})
 }
 
 func (s *Session) handleDecided(e Decided, out []Effect) []Effect {
@@ -73,7 +74,7 @@ func (s *Session) runDecided(out []Effect) []Effect {
 
 // releaseTransient frees s.transient if it no longer holds any state.
 func (s *Session) releaseTransient() {
-	if len(s.transient.decisions)+len(s.transient.channels) == 0 {
+	if len(s.transient.decisions)+len(s.transient.channels)+s.transient.updates == 0 {
 		s.transient = nil
 	}
 }
@@ -84,6 +85,9 @@ func (s *Session) releaseTransient() {
 func (s *Session) applyDecision(q pendingDecision, out []Effect) []Effect {
 	if s.superseded {
 		return append(out, rejectSuperseded(q.id))
+	}
+	if q.update != nil {
+		return s.applyUpdateDecision(q, out)
 	}
 	if q.decision.Err != nil {
 		return append(out, errorReplyFor(q.id, q.decision.Err))

@@ -54,15 +54,16 @@ type (
 		Subscribe bool // true for subscribe, false for publish
 		Channel   string
 		User      string
-		Claims    []byte // the user's public claims
-		Path      string // copied from Handshake.Path
-		Trace     string // the publication's traceparent, if any
-		Data      []byte // the publication's data
-		Event     string // the publication's event name, if any
-		Grant     string // grant from an earlier server-side subscription, if any
-		GrantOnly bool   // if true, an invalid grant is rejected without calling the backend
-		Required  bool   // true if the publication is sent only to the hook, so the hook must respond
-		ByLogin   bool   // the connect hook approved this connection; see ports.GrantScope
+		Claims    []byte                // the user's public claims
+		Path      string                // copied from Handshake.Path
+		Trace     string                // the publication's traceparent, if any
+		Data      []byte                // the publication's data
+		Event     string                // the publication's event name, if any
+		Ops       []*clientv1.Operation // the operations of an update
+		Grant     string                // grant from an earlier server-side subscription, if any
+		GrantOnly bool                  // if true, an invalid grant is rejected without calling the backend
+		Required  bool                  // true if the publication is sent only to the hook, so the hook must respond
+		ByLogin   bool                  // the connect hook approved this connection; see ports.GrantScope
 	}
 	// Acquire takes a reference to the node's broker subscription for a channel. The result
 	// is an Acquired event.

@@ -120,6 +120,8 @@ func (s *Session) Step(e Event, out []Effect) []Effect {
 		return s.handleDecided(e, out)
 	case Published:
 		return s.handlePublished(e, out)
+	case Updated:
+		return s.handleUpdated(e, out)
 	case Responded:
 		return s.handleResponded(e, out)
 	case PresenceRead:
@@ -203,6 +205,8 @@ func (s *Session) runCommand(m *clientv1.ClientMessage, out []Effect) []Effect {
 		return s.unsubscribe(m.Id, body.Unsubscribe.GetChannel(), out)
 	case *clientv1.ClientMessage_Publish:
 		return s.publish(m, out)
+	case *clientv1.ClientMessage_Update:
+		return s.update(m.Id, body.Update, out)
 	case *clientv1.ClientMessage_Rpc:
 		return s.handleRPC(m, out)
 	case *clientv1.ClientMessage_Stream:

@@ -38,6 +38,8 @@ func appendReflected(b []byte, m protoreflect.Message, asBytes bool) []byte {
 		return appendPublication(b, known, asBytes)
 	case *clientv1.Member:
 		return appendMember(b, known)
+	case *clientv1.Operation:
+		return appendOperation(b, known)
 	}
 	fields := m.Descriptor().Fields()
 	if flag := fields.ByName("bytes"); flag != nil {

@@ -131,7 +131,7 @@ func (c *Client) Decide(q ports.DecisionRequest, done func(data []byte, err erro
 	if q.Subscribe {
 		r.hook, r.message = "subscribe", &appv1.SubscribeHook{Tenant: q.Tenant, User: q.User, Claims: q.Claims, AppClaims: private, Session: q.Session, Channel: q.Channel, Path: q.Path}
 	} else {
-		r.hook, r.message = "publish", &appv1.PublishHook{Tenant: q.Tenant, User: q.User, Claims: q.Claims, AppClaims: private, Session: q.Session, Channel: q.Channel, Path: q.Path, Data: q.Data, Event: q.Event}
+		r.hook, r.message = "publish", &appv1.PublishHook{Tenant: q.Tenant, User: q.User, Claims: q.Claims, AppClaims: private, Session: q.Session, Channel: q.Channel, Path: q.Path, Data: q.Data, Event: q.Event, Ops: q.Ops}
 	}
 	r.done = func(d decision, err error) {
 		publish, _ := d.(*appv1.PublishDecision)

@@ -38,6 +38,7 @@ const (
 type followedChannel struct {
 	name     string
 	position *clientv1.Position // nil if unknown, or if the channel has no history
+	epoch    string             // for a state channel, the epoch that the latest state messages belong to
 	state    subscriptionState
 	delay    time.Duration // base delay before the most recent subscription retry
 }
@@ -162,7 +163,7 @@ func (f *follower) eventType(messages []*clientv1.ServerMessage) string {
 func (f *follower) isGap(m *clientv1.ServerMessage, opened bool) bool {
 	s := m.GetSubscribed()
 	lostOnTheWay, late := m.GetId() == 0 && s.GetGrant() == "", m.GetId() != 0 && opened
-	return s != nil && !s.GetRecovered() && (f.resumed || lostOnTheWay || late)
+	return s != nil && !s.GetRecovered() && !s.GetState() && (f.resumed || lostOnTheWay || late)
 }
 
 func (f *follower) count(state subscriptionState) (n int) {
@@ -182,7 +183,13 @@ func (f *follower) record(m *clientv1.ServerMessage, engine sender) {
 		f.disconnect = body.Disconnect
 	case *clientv1.ServerMessage_Subscribed:
 		if c := f.find(body.Subscribed.GetChannel()); c != nil {
-			c.position, c.state = body.Subscribed.GetPosition(), stateSubscribed
+			if c.state = stateSubscribed; !body.Subscribed.GetState() { // on a state channel, the state messages carry the position
+				c.position = body.Subscribed.GetPosition()
+			}
+		}
+	case *clientv1.ServerMessage_State:
+		if c := f.find(body.State.GetChannel()); c != nil {
+			c.recordState(body.State)
 		}
 	case *clientv1.ServerMessage_Publication:
 		if c := f.find(body.Publication.GetChannel()); c != nil && c.position != nil && body.Publication.GetSeq() > 0 {
@@ -190,6 +197,20 @@ func (f *follower) record(m *clientv1.ServerMessage, engine sender) {
 		}
 	case *clientv1.ServerMessage_Error:
 		f.recordError(int(m.GetId())-1, body.Error, engine)
+	}
+}
+
+// recordState advances the position of a state channel when the last part of a message arrives.
+// The client may apply each part immediately. It has no position in the middle of a snapshot, so
+// it receives a new snapshot if the event stream ends there. The parts of any other message
+// consist of operations that can safely be applied twice.
+func (c *followedChannel) recordState(m *clientv1.State) {
+	c.epoch = cmp.Or(m.GetIncarnation(), c.epoch)
+	switch {
+	case !m.GetMore():
+		c.position = &clientv1.Position{Incarnation: c.epoch, Seq: m.GetSeq()}
+	case m.GetSnapshot():
+		c.position = nil
 	}
 }
 
