@@ -41,7 +41,7 @@ type (
 
 // Values for the fields of a Rule.
 const (
-	Refuse, Allow, ByToken, ByApp = session.Refuse, session.Allow, session.ByToken, session.ByApp
+	Refuse, Allow, ByToken, ByApp, ByUser = session.Refuse, session.Allow, session.ByToken, session.ByApp, session.ByUser
 
 	ToApp, ToChannel, ToHook = session.ToApp, session.ToChannel, session.ToHook
 
@@ -149,7 +149,7 @@ func (c Config) Validate() error {
 		return bad("Linger", c.Linger, "between 0 and 1h")
 	}
 	for i, r := range c.Rules {
-		if err := names.CheckPattern(r.Pattern); err != nil {
+		if err := names.CheckRulePattern(r.Pattern); err != nil {
 			return fmt.Errorf("actors: invalid Rules[%d]: %w", i, err)
 		}
 		if r.Slow > SlowConflate {

@@ -23,7 +23,7 @@ func (s *Session) publish(m *clientv1.ClientMessage, out []Effect) []Effect {
 	switch {
 	case !known:
 		return append(out, s.rejectUnknownChannel(id, channel))
-	case rule.Publish != ByApp && !rule.Publish.canAccess(s.publishGrants(), channel):
+	case rule.Publish != ByApp && !s.mayPublish(rule, channel):
 		return append(out, rule.Publish.denialReply(id, "publishing to", channel, "hw.pub"))
 	case len(p.GetTags()) > 0 && !rule.Tags:
 		return append(out, errorReply(id, 403, "the channel's rule does not allow clients to set tags", false))

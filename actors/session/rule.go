@@ -43,6 +43,7 @@ const (
 	Allow                 // every connected client has access
 	ByToken               // a client has access if its token lists the channel
 	ByApp                 // a client has access if the backend allows it; the backend is called for each command
+	ByUser                // a client has access if the channel names its user; see names.Owner
 )
 
 // Destination specifies where a client's publication is sent.
@@ -85,14 +86,25 @@ const (
 	RefuseDegraded
 )
 
-// canAccess reports whether a client whose token grants the given patterns may access the
-// channel.
-func (a Access) canAccess(patterns []string, channel string) bool {
+// maySubscribe reports whether the rule and the client's identity permit subscribing to the
+// channel without asking the backend.
+func (s *Session) maySubscribe(r Rule, channel string) bool {
+	return s.hasAccess(r.Subscribe, r.Pattern, s.subscribeGrants(), channel)
+}
+
+// mayPublish is like maySubscribe, but for publishing.
+func (s *Session) mayPublish(r Rule, channel string) bool {
+	return s.hasAccess(r.Publish, r.Pattern, s.publishGrants(), channel)
+}
+
+func (s *Session) hasAccess(a Access, rulePattern string, grants []string, channel string) bool {
 	switch a {
 	case Allow:
 		return true
+	case ByUser:
+		return s.user != "" && names.Owner(rulePattern, channel) == s.user
 	case ByToken:
-		for _, p := range patterns {
+		for _, p := range grants {
 			if names.Match(p, channel) {
 				return true
 			}
@@ -110,6 +122,8 @@ func (a Access) denialReply(id uint32, command, channel, claim string) Reply {
 	switch a {
 	case ByToken:
 		reason = "the token does not grant access; check its permissions claim (" + claim + " by default)"
+	case ByUser:
+		reason = "the channel is reserved for the user that it names"
 	case ByApp:
 		reason = "subscribe to the channel first, so that the backend can authorize access"
 	}

@@ -31,9 +31,10 @@ func TestAccessGrants(t *testing.T) {
 		{ByToken, patterns, "chat.red", true},
 		{ByToken, patterns, "chat.blue", false},
 		{ByToken, patterns, "log.a.b", true},
+		{ByUser, patterns, "chat.red", false},
 		{Access(9), patterns, "chat.red", false},
 	} {
-		if got := c.access.canAccess(c.patterns, c.channel); got != c.want {
+		if got := new(Session).hasAccess(c.access, ">", c.patterns, c.channel); got != c.want {
 			t.Errorf("access %d of %v on %s: got %v, want %v", c.access, c.patterns, c.channel, got, c.want)
 		}
 	}

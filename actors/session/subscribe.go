@@ -51,7 +51,7 @@ func (s *Session) subscribe(id uint32, m *clientv1.Subscribe, out []Effect) []Ef
 	if i := s.findSubscription(channel); i >= 0 && s.subs[i].byServer {
 		return s.adoptSubscription(i, id, m, selection, rule, out)
 	}
-	granted := rule.Subscribe.canAccess(s.subscribeGrants(), channel) || s.transient != nil && slices.Contains(s.transient.channels, channel)
+	granted := s.maySubscribe(rule, channel) || s.transient != nil && slices.Contains(s.transient.channels, channel)
 	if !granted && rule.Subscribe != ByApp && m.GetGrant() == "" {
 		return append(out, rule.Subscribe.denialReply(id, "subscribing to", channel, "hw.sub"))
 	}
@@ -157,7 +157,7 @@ func (s *Session) unsubscribe(id uint32, channel string, out []Effect) []Effect 
 // subscribed client may always read them. Any other client needs permission to subscribe,
 // which comes from either the channel's rule or the client's token.
 func (s *Session) mayRead(rule Rule, channel string) bool {
-	return rule.Subscribe.canAccess(s.subscribeGrants(), channel) || s.findSubscription(channel) >= 0
+	return s.maySubscribe(rule, channel) || s.findSubscription(channel) >= 0
 }
 
 // findSubscription returns the index of a channel in s.subs, or -1.

@@ -201,6 +201,7 @@ func (c *call) forwardRequest(target string) (*http.Request, error) {
 	if err != nil {
 		return nil, err
 	}
+	u.RawPath = strings.TrimSuffix(u.EscapedPath(), "/") + c.r.URL.EscapedPath() // a channel name may contain a slash
 	u.Path, u.RawQuery = strings.TrimSuffix(u.Path, "/")+c.r.URL.Path, c.r.URL.RawQuery
 	request, err := http.NewRequestWithContext(c.r.Context(), c.r.Method, u.String(), c.r.Body)
 	if err != nil {

@@ -111,7 +111,7 @@ func (b *builder) operation(o *operation) object {
 var pathParameterText = map[string]string{
 	"id":      "The ID of the node, session or join token, or the name of the webhook.",
 	"tenant":  "The tenant name.",
-	"channel": "The channel name.",
+	"channel": `The channel name, percent-encoded. Write the names ".", ".." and "/" with a leading "*".`,
 }
 
 var pathParameter = regexp.MustCompile(`\{(\w+)\}`)

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"strings"
 
 	"hawser/cluster/admin/access"
 	"hawser/cluster/admin/api"
@@ -106,6 +107,11 @@ var errNoChannels = api.Errorf(api.ReasonUnsupported, "channel operations are no
 // channelFromPath returns the validated tenant and channel from the request path.
 func (c *call) channelFromPath() (tenant, channel string, err error) {
 	tenant, channel = c.r.PathValue("tenant"), c.r.PathValue("channel")
+	// The names ".", ".." and "/" cannot be path segments, even if they are escaped. They are
+	// written with a leading "*", which is not valid in a name.
+	if name, marked := strings.CutPrefix(channel, "*"); marked && (name == "." || name == ".." || name == "/") {
+		channel = name
+	}
 	if err := names.CheckTenant(tenant); err != nil {
 		return "", "", api.Errorf(api.ReasonBadRequest, "%v", err)
 	}

@@ -108,7 +108,7 @@ func TestRoomsAndChannels(t *testing.T) {
 	t.Parallel()
 	b, n := newBrowser(t), startNode(t)
 	tab := openDemo(b, n, "one")
-	tab.Fill("#room", "no spaces")
+	tab.Fill("#room", "no*wildcards")
 	tab.Wait("#chat-note", "Room names can contain")
 	tab.Fill("#room", "side.room")
 	tab.Wait(`#channels li[data-state="active"]`, "side.room")

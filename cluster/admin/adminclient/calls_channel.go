@@ -10,6 +10,9 @@ import (
 )
 
 func channelPath(tenant, channel, rest string) string {
+	if channel == "." || channel == ".." || channel == "/" {
+		channel = "*" + channel // these names cannot be path segments, even if they are escaped
+	}
 	return "/v1/channels/" + url.PathEscape(tenant) + "/" + url.PathEscape(channel) + rest
 }
 

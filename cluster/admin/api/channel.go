@@ -59,10 +59,10 @@ type ChannelRule struct {
 	// Pattern is the rule's channel name pattern.
 	Pattern string `json:"pattern"`
 	// Subscribe and Publish control client access: "allow" (all clients), "token" (clients
-	// whose token grants access), "app" (clients that a hook allows) or "refuse" (no
-	// clients).
-	Subscribe string `json:"subscribe" enum:"allow,token,app,refuse"`
-	Publish   string `json:"publish" enum:"allow,token,app,refuse"`
+	// whose token grants access), "user" (the user that the channel names), "app" (clients
+	// that a hook allows) or "refuse" (no clients).
+	Subscribe string `json:"subscribe" enum:"allow,token,user,app,refuse"`
+	Publish   string `json:"publish" enum:"allow,token,user,app,refuse"`
 	// PublishTo is the destination of the messages that clients publish: "app", "channel"
 	// or "hook".
 	PublishTo string `json:"publish_to" enum:"app,channel,hook"`

@@ -5,7 +5,7 @@ import { $, clock, element, escapeControls, note, show, trim } from "./dom.js";
 const MAX_MESSAGES = 200; // older ones go
 const MAX_NAMES = 5; // of the members of a room
 const PATIENCE_MS = 60_000; // of a message that waits for the connection: when a node is back, the SDK may take 20 s to look for it
-const CHANNEL = /^[\w-]+(\.[\w-]+)*$/; // proto/names.CheckChannel
+const CHANNEL = /^(?!\s)[^*>]+(?<!\s)$/; // the server checks the other rules of proto/names.CheckChannel
 
 /** A name to begin with; the visitor may change it. */
 function guest() {
@@ -59,7 +59,7 @@ export function startChat(client, channels) {
 
   function enter() {
     const valid = CHANNEL.test(room.value);
-    note("chat-note", valid ? "" : "Room names can contain letters, digits, _ and -, with dots as separators.", true);
+    note("chat-note", valid ? "" : "Room names can contain any text except * and >, and cannot start or end with a space.", true);
     room.toggleAttribute("aria-invalid", !valid);
     if (!valid) return;
     localStorage.setItem("room", room.value);

@@ -119,8 +119,8 @@ async function commands() {
     const body = JSON.stringify({ tenant: of, channel: room, data: message });
     putCommand("command-curl", `curl ${word(`${subjects.api}/v1/publish`)} -H "Authorization: Bearer ${subjects.key ?? "$(cat api-key)"}" -d ${word(body)}`);
   }
-  putCommand("command-chat", `${nats} pub ${subjects.channel} '${JSON.stringify(message)}'`);
-  putCommand("command-text", `${nats} pub ${subjects.channel} 'plain text works too'`);
+  putCommand("command-chat", `${nats} pub ${word(subjects.channel)} '${JSON.stringify(message)}'`);
+  putCommand("command-text", `${nats} pub ${word(subjects.channel)} 'plain text works too'`);
   const session = client?.session?.id;
   putCommand("command-session", `${nats} request ${subjects.session}.${session ?? "<session>"} '"only for this page"'`);
 }

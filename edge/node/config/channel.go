@@ -6,17 +6,19 @@ import "time"
 type ChannelRule struct {
 	// Pattern selects the channels that the rule applies to. Like a NATS subject, a pattern
 	// consists of dot-separated segments. The wildcard "*" matches exactly one segment, and
-	// a final ">" matches one or more segments. Required.
+	// a final ">" matches one or more segments. A pattern such as "chat:*" matches every
+	// name that starts with "chat:". The placeholder "{user}" matches a user ID. Required.
 	Pattern string `yaml:"pattern" accepts:"pattern"`
 	// Subscribe controls which clients may subscribe. With "allow", every connected client
 	// may subscribe. With "token", the client's token must grant access to the channel.
-	// With "app", the subscribe hook must approve the request. With "refuse", no client may
-	// subscribe. Required.
-	Subscribe Access `yaml:"subscribe" enum:"allow,token,app,refuse"`
+	// With "user", only the user whose ID takes the place of "{user}" in the pattern may
+	// subscribe. With "app", the subscribe hook must approve the request. With "refuse", no
+	// client may subscribe. Required.
+	Subscribe Access `yaml:"subscribe" enum:"allow,token,user,app,refuse"`
 	// Publish controls which clients may publish. Default refuse. The values are the same
 	// as for the "subscribe" key. With "app", the publish hook must approve each publication. An
 	// approved publication goes to the destination set by publish_to. Backends can always publish.
-	Publish Access `yaml:"publish,omitempty" enum:"allow,token,app,refuse"`
+	Publish Access `yaml:"publish,omitempty" enum:"allow,token,user,app,refuse"`
 	// PublishTo is the destination of client publications. Default app. With "channel", a
 	// publication is delivered to all subscribers, as in a chat room. With "app", it is
 	// sent to the NATS subject hw.in.TENANT.CHANNEL, and publishing fails if that subject
@@ -40,10 +42,7 @@ type ChannelRule struct {
 	// are stored in a JetStream stream. A reconnecting client then receives the publications that
 	// it missed, or is notified that they are no longer available. For a "fire" channel, backends
 	// publish to the NATS subject hw.fire.TENANT.CHANNEL. For a "history" channel, they publish to
-	// hw.pub.TENANT.CHANNEL. If two history rules overlap, the later rule's pattern must match
-	// every channel of the earlier rule. For example, "room.*" may be followed by ">". The two
-	// rules then share one stream, and only the later rule may set the retention keys
-	// (the keys that start with "history_"). Changing the pattern of a history rule requires a
+	// hw.pub.TENANT.CHANNEL. Changing the pattern of a history rule requires a
 	// restart. After the restart, the rule's history is empty.
 	Class Class `yaml:"class,omitempty" enum:"fire,history" reload:"restart"`
 	// Presence enables tracking of each channel's members. Default false. Clients that are
@@ -65,10 +64,10 @@ type ChannelRule struct {
 	// that could be mistaken for text or a number.
 	Data DataForm `yaml:"data,omitempty" enum:"auto,bytes"`
 	// HistoryMessages is the number of publications retained for each channel. Default 256.
-	// All keys that start with "history_" apply only to rules with "class: history". Two history
-	// rules share one stream if the later rule has a broader pattern, such as ">", that includes
-	// the earlier rule's pattern. In that case, only the later rule may set these keys. To set
-	// them on the earlier rule, remove the later rule.
+	// All keys that start with "history_" apply only to rules with "class: history". A history rule
+	// that sets none of the retention keys shares the stream and the retention of a later
+	// history rule with a broader pattern, such as ">". A rule with different retention has
+	// its own stream.
 	HistoryMessages int `yaml:"history_messages,omitempty" range:"1..100000" reload:"restart"`
 	// HistoryAge is the retention period of a publication. Default 24h. Set it to at least
 	// auth.resume_window. Otherwise, missed publications may expire before a client
@@ -180,6 +179,7 @@ type Access string
 const (
 	Allow   Access = "allow"  // every connected client
 	ByToken Access = "token"  // clients whose token grants access to the channel
+	ByUser  Access = "user"   // clients of the user that the channel names
 	ByApp   Access = "app"    // clients that a hook approves
 	Refuse  Access = "refuse" // no client
 )

@@ -21,7 +21,7 @@ import (
 )
 
 // channelPatternSyntax is the validation error for a malformed channel pattern.
-const channelPatternSyntax = `must consist of dot-separated segments of letters, digits, underscores and hyphens; "*" matches one segment, and a final ">" matches all remaining segments`
+const channelPatternSyntax = `must be a channel name or a pattern; "*" matches one dot-separated segment, a final ">" matches all remaining segments, and a prefix such as "chat:*" matches all names that start with it`
 
 // maxReleaseBytes limits the length of node.release, which is sent in every heartbeat.
 const maxReleaseBytes = 64
@@ -159,9 +159,7 @@ func (k *checker) checkSecret(path string, s Secret) {
 func (k *checker) checkChannels(rules []ChannelRule) {
 	for i, rule := range rules {
 		path := func(name string) string { return fmt.Sprintf("channels[%d].%s", i, name) }
-		if err := names.CheckPattern(rule.Pattern); err != nil {
-			k.fail(path("pattern"), rule.Pattern, channelPatternSyntax)
-		}
+		k.checkPattern(rules, i)
 		k.checkTags(reflect.ValueOf(rule.resolve().withRetentionDefaults()), path(""))
 		k.checkHistory(rule, path)
 		if j := slices.IndexFunc(rules[:i], func(r ChannelRule) bool { return r.Pattern == rule.Pattern || r.Pattern == ">" }); j >= 0 {
@@ -212,9 +210,8 @@ func (k *checker) checkStreams(c Config) {
 	if len(k.problems) > 0 {
 		return // avoid follow-up errors for a rule that was already reported
 	}
-	k.sharedStreams(c)
 	classes, ruleOf := c.classesOfRules()
-	if err := classes.Validate(); err != nil && len(k.problems) == 0 {
+	if err := classes.Validate(); err != nil {
 		why := classNumber.ReplaceAllStringFunc(strings.TrimPrefix(err.Error(), "fabric: "), func(class string) string {
 			i, _ := strconv.Atoi(classNumber.FindStringSubmatch(class)[1])
 			return fmt.Sprintf("channels[%d]", ruleOf[i])

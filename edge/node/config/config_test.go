@@ -199,8 +199,8 @@ func TestRefusedFiles(t *testing.T) {
 		"rule key":               {"channels:\n  - pattern: a\n    subscibe: allow", `hawser.yml:3: channels[0]: unknown key "subscibe" (did you mean "subscribe"?)`},
 		"rule key twice":         {"channels:\n  - pattern: a\n    pattern: b", `hawser.yml:3: channels[0]: duplicate key "pattern"`},
 		"rule without value":     {"channels:\n  - pattern:\n", "hawser.yml:2: channels[0]: pattern: missing value: specify a value, use"},
-		"rule word":              {"channels:\n  - pattern: a\n    subscribe: allow\n    publish: everyone", "hawser.yml:4: channels[0].publish everyone: must be allow, token, app or refuse"},
-		"rule without a word":    {"channels:\n  - pattern: a", `hawser.yml:2: channels[0].subscribe "": must be allow, token, app or refuse`},
+		"rule word":              {"channels:\n  - pattern: a\n    subscribe: allow\n    publish: everyone", "hawser.yml:4: channels[0].publish everyone: must be allow, token, user, app or refuse"},
+		"rule without a word":    {"channels:\n  - pattern: a", `hawser.yml:2: channels[0].subscribe "": must be allow, token, user, app or refuse`},
 		"rule never reached":     {"channels:\n  - {pattern: '>', subscribe: allow}\n  - {pattern: news, subscribe: refuse}", "hawser.yml:3: channels[1].pattern news: must come before channels[0] (>), which already matches the same channels"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -226,7 +226,7 @@ func TestRefusedOutsideFiles(t *testing.T) {
 		"bad flag":         {Sources{Flags: map[string]string{"edge.close_timeout": "x"}}, `--edge.close_timeout: "x": must be a duration with a unit`},
 		"rules":            {Sources{Environ: []string{"HAWSER_CHANNELS=chat"}}, "HAWSER_CHANNELS: channels: expected a list of rules, found"},
 		"no rules":         {Sources{Environ: []string{"HAWSER_CHANNELS={"}}, `expected a list such as [{pattern: "news.>", subscribe: allow}]`},
-		"rule by line":     {Sources{Flags: map[string]string{"channels": `[{pattern: "a b", subscribe: allow}]`}}, "--channels[0].pattern a b: must consist of dot-separated"},
+		"rule by line":     {Sources{Flags: map[string]string{"channels": `[{pattern: "a*b", subscribe: allow}]`}}, "--channels[0].pattern a*b: must be a channel pattern"},
 		"missing file":     {Sources{File: "/nowhere/hawser.yml"}, "configuration file: open /nowhere/hawser.yml"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -323,7 +323,7 @@ func TestCheck(t *testing.T) {
 		"edge.http2 on: requires edge.tls_cert_file or acme.domains, because browsers":           func(c *Config) { c.Edge.HTTP2 = "on" },
 		"edge.tls_tickets cluster: requires edge.tls_cert_file or acme.domains; a load balancer": func(c *Config) { c.Edge.TLSTickets = ClusterTickets },
 		"paths[0].path /kiosk: must consist of slash-separated segments":                         func(c *Config) { c.Paths = []PathRule{{Path: "/kiosk"}} },
-		"paths[0].channels a..b: must consist of dot-separated":                                  func(c *Config) { c.Paths = []PathRule{{Path: "kiosk", Channels: []string{"a..b"}}} },
+		"paths[0].channels a*b: must be a channel name or a pattern":                             func(c *Config) { c.Paths = []PathRule{{Path: "kiosk", Channels: []string{"a*b"}}} },
 		"paths[1].path kiosk: must come before paths[0] (>), which":                              func(c *Config) { c.Paths = []PathRule{{Path: ">"}, {Path: "kiosk"}} },
 		"paths[1].path kiosk/42: must come before paths[0] (kiosk/*), which":                     func(c *Config) { c.Paths = []PathRule{{Path: "kiosk/*"}, {Path: "kiosk/42"}} },
 		`edge.tls_key_file "": required because edge.tls_cert_file is set`:                       func(c *Config) { c.Edge.TLSCertFile = "a" },
@@ -340,7 +340,7 @@ func TestCheck(t *testing.T) {
 		"auth.jwks_url http://id.example/keys: must be an https:// URL, so that":                 func(c *Config) { c.Auth.JWKSURL = "http://id.example/keys" },
 		"auth.jwks_url nonsense: must be an https:// URL, so that":                               func(c *Config) { c.Auth.JWKSURL = "nonsense" },
 		"auth.public_keys k.pem,":                                                             func(c *Config) { c.Auth.PublicKeys = strings.Split(strings.Repeat("k.pem,", 17), ",") },
-		"channels[0].pattern a b: must consist of dot-separated":                              rule(ChannelRule{Pattern: "a b", Subscribe: Allow}),
+		"channels[0].pattern a*b: must be a channel pattern":                                  rule(ChannelRule{Pattern: "a*b", Subscribe: Allow}),
 		"channels[0].slow wait: must be disconnect, drop_oldest or conflate":                  rule(ChannelRule{Pattern: "a", Subscribe: Allow, Slow: "wait"}),
 		"channels[0].publish_to nobody: must be app, channel or hook":                         rule(ChannelRule{Pattern: "a", Subscribe: Allow, Publish: Allow, PublishTo: "nobody"}),
 		"nats.prefix a.b: must consist of 1 to 32 letters":                                    func(c *Config) { c.NATS.Prefix = "a.b" },
@@ -380,12 +380,6 @@ func TestCheck(t *testing.T) {
 		`admin.tls_client_ca_file "": required because admin.certificates`:                       func(c *Config) { c.Admin.Certificates = []string{"CN:ann:admin"} },
 		`admin.tls_cert_file "": required because admin.tls_client_ca_file`:                      func(c *Config) { c.Admin.TLSClientCAFile = "ca.pem" },
 		`admin.tls_key_file "": required because admin.tls_cert_file is set`:                     func(c *Config) { c.Admin.TLSCertFile = "c.pem" },
-		`channels[0].history_messages 5000: must be 256, as in channels[1]. The pattern ">" of that rule includes "room.*", so both rules share one stream and must have the same retention. Move the retention settings to channels[1], or remove or narrow that rule`: func(c *Config) {
-			c.Channels = []ChannelRule{{Pattern: "room.*", Subscribe: Allow, Class: History, HistoryMessages: 5000}, {Pattern: ">", Subscribe: Allow, Class: History}}
-		},
-		`must not overlap the pattern "*.b" of channels[1]`: func(c *Config) {
-			c.Channels = []ChannelRule{{Pattern: "a.*", Subscribe: Allow, Class: History}, {Pattern: "*.b", Subscribe: Allow, Class: History}}
-		},
 		"channels[0].slow conflate: must be \"disconnect\" if the class": func(c *Config) {
 			c.Channels = []ChannelRule{{Pattern: ">", Subscribe: Allow, Class: History, Slow: Conflate}}
 		},

@@ -20,7 +20,7 @@ func TestLimitWarnings(t *testing.T) {
 		"message over NATS":   {func(c *Config) { c.Edge.MaxMessageBytes, c.Edge.RateBytes = 4*MiB, 4*MiB }, "accepts messages up to 1MiB"},
 		"mixed rules, inside": {func(c *Config) { c.Channels = mixedRules() }, ""},
 		"mixed rules": {func(c *Config) { c.Channels, c.NATS.URL = mixedRules(), "nats://n:4222" },
-			"channels >: an earlier rule assigns a different class to some of these channels. Backends must publish to hw.pub"},
+			"channels >: NATS subjects cannot separate these channels from the channels of a rule with a different class. Backends must publish to hw.pub"},
 		"plain rules": {func(c *Config) { c.Channels, c.NATS.URL = mixedRules()[:1], "nats://n:4222" }, ""},
 	} {
 		cfg := Default()

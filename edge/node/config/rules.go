@@ -32,8 +32,8 @@ func (r ChannelRule) retention() ChannelRule {
 }
 
 // findStreamOwner returns the index of a later history rule whose pattern includes the
-// pattern of rule i. NATS stores each subject in only one stream, so the two rules must
-// share a stream. The result is 0 if there is no such rule. It is also 0 if a rule between
+// pattern of rule i. The two rules share a stream unless their retention
+// differs. The result is 0 if there is no such rule. It is also 0 if a rule between
 // the two overlaps rule i.
 func findStreamOwner(rules []ChannelRule, i int) int {
 	if rules[i].Class != History {

@@ -6,35 +6,31 @@ import (
 	"time"
 )
 
-// TestSharedHistory verifies that overlapping history rules for private and public channels
-// share one stream, because NATS stores each subject in only one stream.
+// TestSharedHistory verifies that overlapping history rules share one stream if they can,
+// and otherwise get separate streams.
 func TestSharedHistory(t *testing.T) {
 	all := ChannelRule{Pattern: ">", Subscribe: Allow, Class: History, HistoryAge: time.Hour}
 	private := ChannelRule{Pattern: "private.>", Subscribe: ByToken, Class: History}
 	same, other, live := private, private, ChannelRule{Pattern: "*.live", Subscribe: Allow}
 	same.HistoryAge, other.HistoryAge = time.Hour, time.Minute*5
+	prefix := ChannelRule{Pattern: "priv*", Subscribe: ByToken, Class: History}
 	for name, test := range map[string]struct {
 		rules   []ChannelRule
-		streams int // 0 if the rules are rejected
+		streams int
+		age     time.Duration
 	}{
-		"nothing said":     {[]ChannelRule{private, all}, 1},
-		"the same said":    {[]ChannelRule{same, all}, 1},
-		"another amount":   {[]ChannelRule{other, all}, 0},
-		"a rule between":   {[]ChannelRule{private, live, all}, 0},
-		"a rule in front":  {[]ChannelRule{live, private, all}, 1},
-		"a part in common": {[]ChannelRule{{Pattern: "*.b", Subscribe: Allow, Class: History}, {Pattern: "a.*", Subscribe: Allow, Class: History}}, 0},
+		"no retention":        {[]ChannelRule{private, all}, 1, time.Hour},
+		"the same retention":  {[]ChannelRule{same, all}, 1, time.Hour},
+		"different retention": {[]ChannelRule{other, all}, 2, other.HistoryAge},
+		"a rule between":      {[]ChannelRule{private, live, all}, 2, DefaultHistoryAge},
+		"a rule in front":     {[]ChannelRule{live, private, all}, 1, time.Hour},
+		"a prefix":            {[]ChannelRule{prefix, all}, 1, time.Hour},
+		"a partial overlap":   {[]ChannelRule{private, {Pattern: "*.x", Subscribe: Allow, Class: History}}, 2, DefaultHistoryAge},
 	} {
 		c := good()
 		c.Channels = test.rules
-		err := c.Validate()
-		if (err == nil) != (test.streams > 0) {
-			t.Errorf("%s: got %v, want %d streams", name, err, test.streams)
-		}
-		if last := len(test.rules) - 1; err != nil && !(strings.HasPrefix(err.Error(), "channels[0].") && strings.Contains(err.Error(), " channels["+string(rune('0'+last))+"]")) {
-			t.Errorf("%s: %v does not name the rules", name, err)
-		}
-		if err != nil {
-			continue
+		if err := c.Validate(); err != nil {
+			t.Errorf("%s: %v", name, err)
 		}
 		for _, c := range []Config{c, c.Resolve(), c.Resolve().Resolve()} {
 			streams := 0
@@ -44,9 +40,35 @@ func TestSharedHistory(t *testing.T) {
 				}
 			}
 			rule, _ := c.RuleOf("private.x")
-			if streams != test.streams || rule.HistoryAge != time.Hour || rule.Subscribe != ByToken || c.Subject("demo", "private.x") != "hw.pub.demo.private.x" {
+			if streams != test.streams || rule.HistoryAge != test.age || rule.Subscribe != ByToken || c.Subject("demo", "private.x") != "hw.pub.demo.private.x" {
 				t.Errorf("%s: got %d streams and %+v", name, streams, rule)
 			}
+		}
+	}
+}
+
+func TestRulePatterns(t *testing.T) {
+	own := func(pattern string) ChannelRule { return ChannelRule{Pattern: pattern, Subscribe: ByUser} }
+	open := func(pattern string) ChannelRule { return ChannelRule{Pattern: pattern, Subscribe: Allow} }
+	for _, test := range []struct {
+		rules []ChannelRule
+		want  string // part of the error or warning; empty if there must be none
+	}{
+		{[]ChannelRule{own("u.{user}.inbox"), own("u.{user}.*"), own("user:{user}"), open(">")}, ""},
+		{[]ChannelRule{own("user:*")}, "must contain {user}"},
+		{[]ChannelRule{own("u.{user}.>")}, "must be fixed"},
+		{[]ChannelRule{own("u.{user}.inbox"), own("u.{user}")}, "two different users"},
+		{[]ChannelRule{open("u*"), own("user:{user}")}, "never applies"},
+		{[]ChannelRule{open("*.org"), own("user:{user}")}, "every client can subscribe"},
+	} {
+		c := good()
+		c.Channels = test.rules
+		got := strings.Join(c.patternWarnings(), "\n")
+		if err := c.Validate(); err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, test.want) || test.want == "" && got != "" {
+			t.Errorf("%+v: got %q, want %q", test.rules, got, test.want)
 		}
 	}
 }

@@ -17,6 +17,8 @@ channels:
   # The first matching rule applies. Public channels: every connected client may subscribe and publish.
   - {pattern: "chat", subscribe: allow, publish: allow, publish_to: channel, class: history, presence: true, sender: true}
   - {pattern: "public.>", subscribe: allow, publish: allow, publish_to: channel, class: history, presence: true, sender: true}
+  # Each user's own channel, such as user:ann@example.org. Only that user may subscribe, and no grant is needed.
+  - {pattern: "user:{user}", subscribe: user, class: history}
   # All other channels are private: the client's token must grant access. Channels under "fire." have no history.
   - {pattern: "fire.>", subscribe: token, publish: token, publish_to: channel, presence: true}
   - {pattern: ">", subscribe: token, publish: token, publish_to: channel, class: history, presence: true, sender: true}

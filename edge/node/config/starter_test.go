@@ -19,6 +19,11 @@ func TestStarterIsSafe(t *testing.T) {
 	if c.Edge.StreamSecret != "required" || c.Auth.AllowAnonymous || !IsLocal(c.Applications.Listen) || len(c.Applications.Keys) != 1 {
 		t.Errorf("got stream_secret %s, allow_anonymous %v and applications %+v", c.Edge.StreamSecret, c.Auth.AllowAnonymous, c.Applications)
 	}
+	for _, channel := range []string{"private-App.Models.User.17", "private.ann", "presence-room", "$secret", "chat:admins", "user:ann@example.org"} {
+		if rule, _ := c.RuleOf(channel); rule.Subscribe == Allow || rule.Publish == Allow {
+			t.Errorf("%s is open to every client by the rule %s", channel, rule.Pattern)
+		}
+	}
 	for _, rule := range c.Rules() {
 		public := rule.Pattern == "chat" || rule.Pattern == "public.>"
 		if (rule.Subscribe == Allow) != public || (rule.Publish == Allow) != public {

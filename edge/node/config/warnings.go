@@ -196,7 +196,7 @@ func (c Config) limitWarnings() (all []string) {
 	if c.NATS.URL == "" && e.MaxMessageBytes > natsPayload {
 		all = append(all, fmt.Sprintf("edge.max_message_bytes %s: the embedded NATS server accepts messages up to %s, so larger publications fail with error 413", e.MaxMessageBytes, natsPayload))
 	}
-	return append(all, c.subjectWarning()...)
+	return slices.Concat(all, c.subjectWarning(), c.patternWarnings())
 }
 
 // subjectWarning warns about rules that force backends to choose between the "pub" and
@@ -216,6 +216,6 @@ func (c Config) subjectWarning() []string {
 	if len(mixed) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("channels %s: an earlier rule assigns a different class to some of these channels. Backends must publish to %s.pub for channels with history and to %s.fire for all other channels, because an external NATS cluster does not deliver publications sent to the wrong subject",
+	return []string{fmt.Sprintf("channels %s: NATS subjects cannot separate these channels from the channels of a rule with a different class. Backends must publish to %s.pub for channels with history and to %s.fire for all other channels, because an external NATS cluster does not deliver publications sent to the wrong subject",
 		strings.Join(mixed, ", "), c.NATS.Prefix, c.NATS.Prefix)}
 }

@@ -13,6 +13,7 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/cluster/fabric/status"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/names"
 )
 
 // channelTopic is the NATS subject suffix for requesting the state of a channel on a node.
@@ -25,6 +26,7 @@ const (
 	accessRefuse  = "refuse"
 	accessByApp   = "app"
 	accessByToken = "token"
+	accessByUser  = "user"
 )
 
 // handleChannel returns the state of a channel on this node.
@@ -112,8 +114,13 @@ func channelNotes(c *api.Channel, answers []*clusterv1.ChannelAnswer, lost error
 		note("the channel rule does not allow clients to subscribe")
 	case accessByApp:
 		note("clients can subscribe only if the backend allows it; see hooks.url")
+	case accessByUser:
+		note("only the user %q can subscribe", names.Owner(c.Rule.Pattern, c.Channel))
 	case accessByToken:
 		note("clients can subscribe only if their token grants access to the channel; run hawser token check to see which channels a token allows")
+	}
+	if c.Rule.Publish == accessByUser {
+		note("only the user %q and backends can publish", names.Owner(c.Rule.Pattern, c.Channel))
 	}
 	var status *status.Error
 	if errors.As(lost, &status) {

@@ -101,7 +101,8 @@ export function initChannels() {
   });
   return async ([tenant, channel]) => {
     live.end();
-    path = tenant && channel ? `/v1/channels/${encodeURIComponent(tenant)}/${encodeURIComponent(channel)}` : "";
+    const segment = [".", "..", "/"].includes(channel) ? `*${channel}` : channel; // these names cannot be path segments
+    path = tenant && channel ? `/v1/channels/${encodeURIComponent(tenant)}/${encodeURIComponent(segment)}` : "";
     for (const id of ["channel", "channel-messages"]) $(id).hidden = !path;
     $("busiest-text").hidden = Boolean(path);
     $("busiest-table").hidden = true; // until they are read
