@@ -68,11 +68,6 @@ func (s *Session) update(id uint32, u *clientv1.Update, out []Effect) []Effect {
 	return s.startUpdate(e, out)
 }
 
-// mayPublish reports whether the rule or the token lets the client write to the channel.
-func (s *Session) mayPublish(rule Rule, channel string) bool {
-	return rule.Publish.canAccess(s.publishGrants(), channel)
-}
-
 // isCancellation reports whether u only cancels keys of a channel to which the client is
 // subscribed. Such an update does not require permission to publish.
 func (s *Session) isCancellation(u *clientv1.Update) bool {
