@@ -25,18 +25,22 @@ func newCommand(launch server.Launcher) *cobra.Command {
 		Short: "Benchmark a server's connection rate, memory usage, fan-out and echo latency",
 		Long: "Generate load on a hawser server and report throughput, latency and the server's CPU and memory usage.\n" +
 			"With --spawn, the command starts its own server and stops it afterwards:\n\n" +
-			"  hawser bench all --spawn --compare bare-gws",
+			"  hawser bench all --spawn --compare bare-gws\n" +
+			"  hawser bench all --spawn --tls --bun $HOME/bin/bun --centrifugo $HOME/bin/centrifugo",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	addFlags(parent, o)
 	add := func(name, help string, which []scenario) {
-		parent.AddCommand(&cobra.Command{Use: name, Short: help, Args: cobra.NoArgs,
+		cmd := &cobra.Command{Use: name, Short: help, Args: cobra.NoArgs,
 			// Validate in PreRunE so that the exit code is 2, as for other invalid flags.
-			PreRunE: func(*cobra.Command, []string) error { return o.validate() },
+			PreRunE: func(*cobra.Command, []string) error { return o.validateScenario() },
 			RunE: func(cmd *cobra.Command, _ []string) error {
 				return runCommand(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), *o, launch, which)
-			}})
+			}}
+		o.tls.addFlags(cmd)
+		o.products.addFlags(cmd)
+		parent.AddCommand(cmd)
 	}
 	for _, s := range scenarios {
 		add(s.name, s.help, []scenario{s})
@@ -61,7 +65,7 @@ func newBareCommand(name string, serve func(context.Context, io.Writer) error) *
 
 func addFlags(cmd *cobra.Command, o *options) {
 	f := cmd.PersistentFlags()
-	f.StringVar(&o.url, "url", "ws://127.0.0.1:8080/ws/demo", "WebSocket URL of the server: ws://host:port/ws/<tenant>")
+	f.StringVar(&o.url, "url", "ws://127.0.0.1:8080/ws/demo", "WebSocket URL of the server: ws://host:port/ws/<tenant>, or the same with wss://")
 	f.StringVar(&o.nats, "nats", "nats://127.0.0.1:4222", "NATS URL to publish to; if empty, publish over a WebSocket")
 	f.StringVar(&o.prefix, "prefix", "hw", "NATS subject prefix")
 	f.StringVar(&o.admin, "admin", "http://127.0.0.1:8090", "URL of the admin endpoint that reports the server's CPU and memory usage; if empty, the endpoint is not used")
@@ -93,8 +97,12 @@ func withInterrupt(ctx context.Context) (context.Context, context.CancelFunc) {
 func runCommand(ctx context.Context, out, progress io.Writer, o options, launch server.Launcher, which []scenario) error {
 	ctx, stop := withInterrupt(ctx)
 	defer stop()
+	remove, err := o.tls.createCertificate()
+	if err != nil {
+		return err
+	}
+	defer remove()
 	r := &runner{options: o, launch: launch, progress: progress, report: newReport(o)}
-	var err error
 	for _, s := range which {
 		if err = r.run(ctx, s); err != nil {
 			err = fmt.Errorf("%s: %w", s.name, err)
@@ -136,6 +144,7 @@ func (r *runner) run(ctx context.Context, s scenario) error {
 		t.source = r.source
 		runs, err := s.run(ctx, t, r.options)
 		r.source = t.source
+		r.report.addNote(t.noteTLS())
 		r.report.Runs = append(r.report.Runs, runs...)
 		if err != nil {
 			return fmt.Errorf("%s: %w", t.name, err)

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -16,9 +18,10 @@ import (
 
 // Limits of the `hawser bench crowd` command.
 const (
-	maxServers   = 64
-	crowdTimeout = 20 * time.Minute // timeout for the whole command
-	crowdJoining = 5 * time.Minute  // timeout for opening all connections
+	maxServers     = 64
+	crowdTimeout   = 20 * time.Minute     // timeout for the whole command
+	crowdJoining   = 5 * time.Minute      // timeout for opening the connections of one group of client processes
+	crowdHandshake = 3 * time.Millisecond // time added to crowdTimeout for each TLS connection
 	// crowdBytes is the memory budget for one connection, including both of its ends.
 	// `hawser bench crowd` measured about 9.5 KB in the kernel, plus a total of 3 KB in the
 	// client and server processes. The rest of the budget is a safety margin.
@@ -38,6 +41,7 @@ func newCrowdCommand(o *options, launch server.Launcher) *cobra.Command {
 			return runCrowd(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), *o, launch)
 		}}
 	cmd.Flags().IntVar(&o.servers, "servers", 12, "number of server processes; a separate client process is started for each server")
+	o.tls.addFlags(cmd)
 	return cmd
 }
 
@@ -64,8 +68,17 @@ func (o options) validateCrowd() error {
 func runCrowd(ctx context.Context, out, progress io.Writer, o options, launch server.Launcher) error {
 	ctx, stop := withInterrupt(ctx)
 	defer stop()
-	ctx, cancel := context.WithTimeoutCause(ctx, crowdTimeout, fmt.Errorf("bench: crowd: timed out after %v", crowdTimeout))
+	timeout := crowdTimeout
+	if o.tls.enabled {
+		timeout += time.Duration(o.servers*o.conns) * crowdHandshake
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("bench: crowd: timed out after %v", timeout))
 	defer cancel()
+	remove, err := o.tls.createCertificate()
+	if err != nil {
+		return fmt.Errorf("crowd: %w", err)
+	}
+	defer remove()
 	c := &crowd{options: o, launch: launch, progress: progress}
 	defer c.close()
 	r, err := c.measure(ctx)
@@ -74,6 +87,7 @@ func runCrowd(ctx context.Context, out, progress io.Writer, o options, launch se
 	}
 	report := newReport(o)
 	report.Runs = []Run{r}
+	report.addNote(c.servers[0].noteTLS())
 	if _, ok := r.value("kernel_bytes_per_connection"); ok {
 		report.addNote("kernel memory covers both ends of each connection and is measured machine-wide (Slab in /proc/meminfo)")
 	}
@@ -113,6 +127,12 @@ func (c *crowd) measure(ctx context.Context) (Run, error) {
 	r := Run{Target: "hawser", Scenario: "crowd", Case: strconv.Itoa(c.options.servers) + " servers", Conns: total}
 	if err := c.openServers(ctx); err != nil {
 		return r, err
+	}
+	if c.options.tls.enabled { // see runIdle
+		c.meters().Collect(ctx)
+		if err := waitForStableRSS(ctx, c.meters()); err != nil {
+			return r, err
+		}
 	}
 	before, err := c.measureMemory(ctx)
 	if err != nil {
@@ -172,24 +192,35 @@ func (c *crowd) openServers(ctx context.Context) error {
 	return nil
 }
 
-// connect starts the client processes and waits until all of them have connected.
+// connect starts the client processes and waits until all of them have connected. With TLS,
+// only one process for every two CPUs connects at a time, because thousands of concurrent
+// handshakes would exceed the servers' handshake timeout.
 func (c *crowd) connect(ctx context.Context) (joined int, err error) {
-	for i, t := range c.servers {
-		client, err := startCrowdClient(c.launch, c.options, t, i*sourceAddrCount(c.options.conns))
+	size := len(c.servers)
+	if c.options.tls.enabled {
+		size = max(runtime.NumCPU()/2, 1)
+	}
+	for group := range slices.Chunk(c.servers, size) {
+		first := len(c.clients)
+		for _, t := range group {
+			client, err := startCrowdClient(c.launch, c.options, t, len(c.clients)*sourceAddrCount(c.options.conns))
+			if err != nil {
+				return 0, err
+			}
+			c.clients = append(c.clients, client)
+		}
+		sum, err := collectReports(ctx, c.clients[first:], crowdJoining)
 		if err != nil {
 			return 0, err
 		}
-		c.clients = append(c.clients, client)
+		if sum.Failed > 0 {
+			return 0, fmt.Errorf("bench: %d of %d connections failed; first error: %s", sum.Failed, len(group)*c.options.conns, sum.Error)
+		}
+		if joined += sum.Joined; len(c.clients) < len(c.servers) {
+			fmt.Fprintf(c.progress, "crowd: %d connections so far\n", joined)
+		}
 	}
-	sum, err := c.collectReports(ctx, crowdJoining)
-	if err != nil {
-		return 0, err
-	}
-	if sum.Failed > 0 {
-		return 0, fmt.Errorf("bench: %d of %d connections failed; first error: %s",
-			sum.Failed, c.options.servers*c.options.conns, sum.Error)
-	}
-	return sum.Joined, nil
+	return joined, nil
 }
 
 // pingAll instructs every client process to ping its connections, and returns the combined
@@ -200,15 +231,15 @@ func (c *crowd) pingAll(ctx context.Context) (crowdReport, error) {
 			return crowdReport{}, err
 		}
 	}
-	return c.collectReports(ctx, c.options.tolerance+server.StartTimeout)
+	return collectReports(ctx, c.clients, c.options.tolerance+server.StartTimeout)
 }
 
-// collectReports waits for the next report from every client process and returns the
+// collectReports waits for the next report from each given client process and returns the
 // combined report.
-func (c *crowd) collectReports(ctx context.Context, most time.Duration) (sum crowdReport, err error) {
+func collectReports(ctx context.Context, clients []*crowdClient, most time.Duration) (sum crowdReport, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, most, fmt.Errorf("no response within %v", most))
 	defer cancel()
-	for _, client := range c.clients {
+	for _, client := range clients {
 		r, err := client.report(ctx)
 		if err != nil {
 			return sum, err

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"runtime/debug"
 	"strconv"
 	"time"
 
@@ -47,6 +48,7 @@ func newCrowdClientCommand(o *options) *cobra.Command {
 			return serveCrowdClient(cmd.Context(), cmd.InOrStdin(), cmd.OutOrStdout(), *o)
 		}}
 	cmd.Flags().IntVar(&o.source, "source", 0, "index of the 127.0.0.x source address to dial from")
+	o.tls.addFlags(cmd)
 	return cmd
 }
 
@@ -57,7 +59,11 @@ func serveCrowdClient(ctx context.Context, in io.Reader, out io.Writer, o option
 	if err != nil {
 		return err
 	}
-	s, err := newSwarm(swarmConfig{url: u, addr: addr, codec: o.codec(), engine: o.engine, window: o.window, source: o.source})
+	secure, err := o.tls.clientConfig(u)
+	if err != nil {
+		return err
+	}
+	s, err := newSwarm(swarmConfig{url: u, addr: addr, codec: o.codec(), engine: o.engine, window: o.window, source: o.source, tls: secure})
 	if err != nil {
 		return err
 	}
@@ -67,6 +73,7 @@ func serveCrowdClient(ctx context.Context, in io.Reader, out io.Writer, o option
 	if err := s.connect(joining, o.conns, 0, sameChannel("bench.crowd")); err != nil {
 		return err
 	}
+	debug.FreeOSMemory() // the other processes need the memory that the handshakes used
 	reports := json.NewEncoder(out)
 	if err := reports.Encode(s.crowdReport()); err != nil {
 		return err
@@ -130,7 +137,8 @@ type crowdClient struct {
 func startCrowdClient(launch server.Launcher, o options, t *target, source int) (*crowdClient, error) {
 	command, err := launch("bench", "crowd-client", "--url", t.url.String(),
 		"--conns", strconv.Itoa(o.conns), "--window", strconv.Itoa(o.window), "--source", strconv.Itoa(source),
-		"--protocol", o.protocol, "--engine", o.engine, "--loss-timeout", o.tolerance.String())
+		"--protocol", o.protocol, "--engine", o.engine, "--loss-timeout", o.tolerance.String(),
+		"--key-exchange", o.tls.keyExchange, "--ca-file", o.tls.caFile)
 	if err != nil {
 		return nil, err
 	}

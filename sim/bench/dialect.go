@@ -16,6 +16,8 @@ type dialect interface {
 	// encodeHello returns a single message that contains two commands: connect, and
 	// subscribe to the peer's channel.
 	encodeHello(p *peer) []byte
+	// appendPublish appends a publish command to b. It may be called without loop.mu.
+	appendPublish(b []byte, channel string, data []byte) []byte
 	// handleMessage processes the payload of one message. If it returns an error, the
 	// connection is closed.
 	handleMessage(p *peer, payload []byte) error
@@ -32,7 +34,9 @@ const (
 	centrifugoID              = 1 // field of the Command message
 	centrifugoConnect         = 4
 	centrifugoSubscribe       = 5
-	centrifugoChannel         = 1 // field of the SubscribeRequest message
+	centrifugoPublish         = 7
+	centrifugoChannel         = 1 // field of the SubscribeRequest and PublishRequest messages
+	centrifugoPublishData     = 2 // field of the PublishRequest message
 	centrifugoError           = 2 // field of the Reply message
 	centrifugoPush            = 4
 	centrifugoSubscribeResult = 6
@@ -40,18 +44,26 @@ const (
 	centrifugoData            = 4 // field of the Publication message
 )
 
+// appendCentrifugoCommand appends a length-prefixed command to b.
+func appendCentrifugoCommand(b []byte, id uint64, body protowire.Number, request []byte) []byte {
+	c := protowire.AppendTag(nil, centrifugoID, protowire.VarintType)
+	c = protowire.AppendVarint(c, id)
+	return protowire.AppendBytes(b, appendBytesField(c, body, request))
+}
+
+func appendBytesField(b []byte, number protowire.Number, value []byte) []byte {
+	return protowire.AppendBytes(protowire.AppendTag(b, number, protowire.BytesType), value)
+}
+
 func (centrifugal) encodeHello(p *peer) []byte {
-	command := func(b []byte, id uint64, body protowire.Number, request []byte) []byte {
-		var c []byte
-		c = protowire.AppendTag(c, centrifugoID, protowire.VarintType)
-		c = protowire.AppendVarint(c, id)
-		c = protowire.AppendTag(c, body, protowire.BytesType)
-		c = protowire.AppendBytes(c, request)
-		return protowire.AppendBytes(b, c)
-	}
-	subscribe := protowire.AppendTag(nil, centrifugoChannel, protowire.BytesType)
-	subscribe = protowire.AppendString(subscribe, p.channel)
-	return command(command(nil, 1, centrifugoConnect, nil), 2, centrifugoSubscribe, subscribe)
+	connect := appendCentrifugoCommand(nil, 1, centrifugoConnect, nil)
+	return appendCentrifugoCommand(connect, 2, centrifugoSubscribe, appendBytesField(nil, centrifugoChannel, []byte(p.channel)))
+}
+
+// appendPublish implements dialect. Centrifugo requires an ID and replies to every command.
+func (centrifugal) appendPublish(b []byte, channel string, data []byte) []byte {
+	request := appendBytesField(nil, centrifugoChannel, []byte(channel))
+	return appendCentrifugoCommand(b, 3, centrifugoPublish, appendBytesField(request, centrifugoPublishData, data))
 }
 
 func (centrifugal) handleMessage(p *peer, payload []byte) error {

@@ -3,8 +3,8 @@
 //
 // # Terms
 //
-//   - A target is the server under load. It is either hawser or a minimal server from
-//     package bare, which receives the same load for comparison.
+//   - A target is the server under load. It is hawser, or a server that receives the same
+//     load for comparison: a minimal server from package bare, Bun or Centrifugo (product.go).
 //   - A scenario is one of connect, idle, fanout and echo (scenario.go). A Run holds the
 //     results of one scenario on one target for one case, such as "burst 16".
 //   - A peer is one client connection. A swarm is the set of peers in a scenario, divided
@@ -16,8 +16,8 @@
 //   - The cluster benchmark runs three servers through a series of phases, each reported as
 //     a Run (cluster_phases.go). Its clients, called roamers, reconnect and follow move
 //     requests. A visit is one connection of a roamer.
-//   - A dialect is the client protocol of another product, currently only Centrifugo
-//     (dialect.go).
+//   - A dialect is the client protocol of another product, either Centrifugo (dialect.go)
+//     or the Bun server (product_bun.go).
 //   - A meter reads a server's CPU and memory usage from /metrics or /proc (package
 //     server).
 //   - A stamp is the sequence number and send time at the start of each payload (stamp.go).
@@ -34,6 +34,10 @@
 // To compare the cost of single messages with the bare epoll server, pass --nats "". Both
 // servers then receive publications over a WebSocket. Inside hawser, the message still
 // makes a round trip through NATS.
+//
+// With --tls, all servers use the same certificate, and the clients offer one key exchange and
+// never resume a session. The server chooses the cipher, which the report names. With --bun or
+// --centrifugo, every server receives its publications over a WebSocket.
 //
 // With --stall, all figures except stalled_reset_count describe the peers that keep
 // reading. stalled_reset_count is the number of stalled peers that saw a TCP reset. Closing
@@ -55,6 +59,7 @@
 //   - The poll engine uses one reader goroutine per core, and the goroutine engine uses one
 //     per connection. A loop's state is guarded by its mu, so the command's goroutine can
 //     also access the peers. swarm.close waits for these goroutines.
+//   - A TLS handshake is a coroutine of its loop. It ends at the latest when its peer closes.
 //   - Each child process has three goroutines, which server.Process.Stop waits for.
 //   - The dialLoop and expireLoop goroutines run until roamers.close is called.
 //   - A bare server's goroutines end with its process. A crowd client reads commands on its
@@ -69,7 +74,7 @@
 // # Limits
 //
 // A target with a non-loopback address requires --i-own-this-target. Every scenario is
-// bounded in connections, time and messages. The tool does not support TLS, so that the
-// cost of a load balancer is not attributed to hawser. It rejects a connection count above
+// bounded in connections, time and messages. Only TLS 1.3 is supported, and the cluster and
+// API benchmarks do not use TLS. The tool rejects a connection count above
 // the process's file descriptor limit.
 package bench

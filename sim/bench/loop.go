@@ -1,11 +1,13 @@
 package bench
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"sync"
 	"time"
 
 	"hawser/edge/frame"
+	"hawser/edge/transport/tlsrecord"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
@@ -43,6 +45,11 @@ type loop struct {
 	masks  *rand.Rand // guarded by mu; generates WebSocket masks, which need not be secure in a benchmark
 	out    []byte     // guarded by mu; the frame being built
 	body   []byte     // guarded by mu; the message being built
+
+	// Guarded by mu, and used only with TLS.
+	plain, sealed []byte                            // results of tlsClient.decrypt and tlsClient.encrypt
+	record        [tlsrecord.MaxPlaintextBytes]byte // read buffer of the handshakes
+	negotiated    negotiated                        // algorithms of the most recent handshake
 }
 
 // tally holds the statistics that an event loop has collected since the last call to
@@ -81,9 +88,12 @@ func (l *loop) open(p *peer) {
 	p.socket = s
 }
 
-// handleOpened sends the upgrade request after TCP has connected. The caller must hold mu.
+// handleOpened sends the upgrade request or starts the TLS handshake after TCP has connected.
+// The caller must hold mu.
 func (l *loop) handleOpened(p *peer) {
-	if err := p.socket.write(l.swarm.request); err != nil {
+	if l.swarm.tls == nil {
+		l.write(p, l.swarm.request)
+	} else if err := l.startTLS(p); err != nil {
 		l.fail(p, err)
 	}
 }
@@ -93,7 +103,11 @@ func (l *loop) handleData(p *peer, b []byte) {
 	if p.phase == gone {
 		return
 	}
-	if err := p.handleData(b); err != nil {
+	var tlsErr error
+	if p.tls != nil {
+		b, tlsErr = p.tls.decrypt(l, b)
+	}
+	if err := cmp.Or(p.handleData(b), tlsErr); err != nil {
 		l.fail(p, err)
 	}
 }
@@ -126,9 +140,18 @@ func (l *loop) join(p *peer) {
 
 // publish sends data to the peer's own channel. The caller must hold mu.
 func (l *loop) publish(p *peer, data []byte) {
-	l.body = codec.AppendClient(l.body[:0], l.codec, &clientv1.ClientMessage{
-		Body: &clientv1.ClientMessage_Publish{Publish: &clientv1.Publish{Channel: p.channel, Data: data}}})
+	l.body = l.appendPublish(l.body[:0], p.channel, data)
 	l.send(p, l.opcode, l.body)
+}
+
+// appendPublish appends a publish command to b. A command for hawser has ID 0, so the server
+// responds only if it rejects the command.
+func (l *loop) appendPublish(b []byte, channel string, data []byte) []byte {
+	if d := l.swarm.dialect; d != nil {
+		return d.appendPublish(b, channel, data)
+	}
+	return codec.AppendClient(b, l.codec, &clientv1.ClientMessage{
+		Body: &clientv1.ClientMessage_Publish{Publish: &clientv1.Publish{Channel: channel, Data: data}}})
 }
 
 // sendPing sends a ping command to verify that the session is alive. The caller must hold
@@ -152,13 +175,25 @@ func (l *loop) recordPingResponse(p *peer) {
 
 // send writes one frame. The caller must hold mu.
 func (l *loop) send(p *peer, op frame.Opcode, payload []byte) {
-	if p.phase == gone {
-		return
-	}
 	v := l.masks.Uint32()
 	key := [4]byte{byte(v), byte(v >> 8), byte(v >> 16), byte(v >> 24)}
 	l.out = frame.AppendMasked(l.out[:0], op, payload, key)
-	if err := p.socket.write(l.out); err != nil {
+	l.write(p, l.out)
+}
+
+// write sends b, encrypted if the peer uses TLS. The caller must hold mu.
+func (l *loop) write(p *peer, b []byte) {
+	if p.phase == gone {
+		return
+	}
+	var err error
+	if p.tls != nil {
+		b, err = p.tls.encrypt(l, b)
+	}
+	if err == nil {
+		err = p.socket.write(b)
+	}
+	if err != nil {
 		l.fail(p, err)
 	}
 }
@@ -235,6 +270,7 @@ func (l *loop) fail(p *peer, err error) {
 func (l *loop) closePeer(p *peer) {
 	p.phase = gone
 	p.in, p.text = nil, nil
+	p.tls.close()
 	if p.socket != nil {
 		p.socket.close()
 	}

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,9 @@ type options struct {
 	own    bool // allow a target with a non-loopback address
 	spawn  bool
 	other  string // value of --compare: "", "bare-gws" or "bare-epoll"
+
+	tls      tlsOptions
+	products productOptions
 
 	// Flags that describe the load to generate.
 	conns     int
@@ -94,7 +98,7 @@ func (o options) validate() error {
 			return fmt.Errorf("--%s %q: must be %s", flag, choice[0], strings.Join(choice[1:], " or "))
 		}
 	}
-	if err := o.validateStall(); err != nil {
+	if err := errors.Join(o.validateStall(), o.tls.validate()); err != nil {
 		return err
 	}
 	return checkFiles(o.conns)
@@ -118,18 +122,15 @@ func resolve(ctx context.Context, raw string, own bool) (*url.URL, netip.AddrPor
 	if err != nil {
 		return fail("%w", err)
 	}
-	if u.Scheme != "ws" || u.Host == "" {
-		return fail("%q: must have the form ws://host:port/ws/<tenant>; wss is not supported, so connect to the node behind the load balancer", u.Redacted())
+	if u.Scheme != "ws" && u.Scheme != "wss" || u.Host == "" {
+		return fail("%q: must have the form ws://host:port/ws/<tenant> or wss://host:port/ws/<tenant>", u.Redacted())
 	}
 	if tenant, ok := strings.CutPrefix(u.Path, "/ws/"); !ok {
 		return fail("path %q: must be /ws/<tenant>", u.Path)
 	} else if err := names.CheckTenant(tenant); err != nil {
 		return fail("%w", err)
 	}
-	port := u.Port()
-	if port == "" {
-		port = "80"
-	}
+	port := cmp.Or(u.Port(), map[string]string{"ws": "80", "wss": "443"}[u.Scheme])
 	tcp, err := net.DefaultResolver.LookupNetIP(ctx, "ip", u.Hostname())
 	if err != nil {
 		return fail("%w", err)

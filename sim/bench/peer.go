@@ -23,9 +23,10 @@ import (
 // peer.handleData, and frames are sent with loop.send. All fields are guarded by loop.mu.
 type peer struct {
 	loop        *loop
-	index       int    // index of this connection among all connections of the scenario
-	channel     string // channel to subscribe to
-	socket      socket // network connection, provided by the I/O engine
+	index       int        // index of this connection among all connections of the scenario
+	channel     string     // channel to subscribe to
+	socket      socket     // network connection, provided by the I/O engine
+	tls         *tlsClient // nil without TLS
 	began       time.Duration
 	phase       phase
 	order       stampOrder

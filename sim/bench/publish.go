@@ -1,23 +1,13 @@
 package bench
 
 import (
-	"bufio"
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"net"
-	"net/http"
 	"net/url"
 	"strings"
-	"time"
 
 	"hawser/cluster/fabric"
 	"hawser/edge/frame"
-
-	clientv1 "hawser/proto/client/v1"
-
-	"hawser/proto/codec"
 )
 
 // publisher sends the messages of the fanout scenario.
@@ -48,106 +38,42 @@ func (p natsPublisher) flush(ctx context.Context) error { return p.Flush(ctx) }
 func (p natsPublisher) close()                          { p.Close() }
 
 // socketPublisher publishes over a dedicated WebSocket connection and is used for servers
-// without NATS. It stops reading after the handshake. Its publish commands have ID 0, so
-// the server does not respond to them.
+// without NATS. The connection is the only peer of its own swarm, which reads its replies and
+// responds to pings.
 type socketPublisher struct {
-	conn    net.Conn
-	codec   codec.Protocol
+	swarm   *swarm
 	channel string
-	out     []byte
+	out     []byte // queued frames
 }
 
 func dialSocket(ctx context.Context, c swarmConfig, channel string) (publisher, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", c.addr.String())
+	s, err := newSwarm(c)
 	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, socketTimeout)
+	defer cancel()
+	if _, err := s.join(ctx, 1, sameChannel("bench.publisher")); err != nil {
+		s.close()
 		return nil, fmt.Errorf("bench: publisher: %w", err)
 	}
-	p := &socketPublisher{conn: conn, codec: c.codec, channel: channel}
-	if err := p.handshake(c); err != nil {
-		p.close()
-		return nil, fmt.Errorf("bench: publisher: %w", err)
-	}
-	return p, nil
+	return &socketPublisher{swarm: s, channel: channel}, nil
 }
 
-// handshake performs the WebSocket upgrade and sends the connect command.
-func (p *socketPublisher) handshake(c swarmConfig) error {
-	if err := p.conn.SetDeadline(time.Now().Add(socketTimeout)); err != nil {
-		return err
-	}
-	if _, err := p.conn.Write(upgradeRequest(c.url, c.codec)); err != nil {
-		return err
-	}
-	br := bufio.NewReader(p.conn)
-	response, err := http.ReadResponse(br, nil)
-	if err != nil {
-		return err
-	}
-	if response.StatusCode != http.StatusSwitchingProtocols {
-		return fmt.Errorf("server responded with %s", response.Status)
-	}
-	p.append(&clientv1.ClientMessage{Id: 1, Body: &clientv1.ClientMessage_Connect{Connect: &clientv1.Connect{
-		Token: c.token, ClientName: "hawser-bench"}}})
-	if err := p.write(); err != nil {
-		return err
-	}
-	if err := p.readConnectResponse(br); err != nil {
-		return err
-	}
-	return p.conn.SetDeadline(time.Time{})
-}
-
-// readConnectResponse reads the response to the connect command.
-func (p *socketPublisher) readConnectResponse(br *bufio.Reader) error {
-	head, err := br.Peek(4) // longest possible header for a frame under 64 KiB
-	if err != nil {
-		return err
-	}
-	h, size := frame.Next(head)
-	if size == 0 {
-		return errors.New("connect response is too long")
-	}
-	b := make([]byte, size)
-	if _, err := io.ReadFull(br, b); err != nil {
-		return err
-	}
-	messages, err := codec.DecodeServer(p.codec, b[h.Offset:])
-	if err != nil {
-		return err
-	}
-	if messages[0].GetConnected() == nil {
-		return fmt.Errorf("unexpected response to connect: %v", messages[0])
-	}
-	return nil
-}
-
-// append queues one frame. It uses an all-zero masking key, which is valid and cheap to
-// apply.
-func (p *socketPublisher) append(m *clientv1.ClientMessage) {
-	op := frame.Binary
-	if p.codec.Text() {
-		op = frame.Text
-	}
-	p.out = frame.AppendMasked(p.out, op, codec.AppendClient(nil, p.codec, m), [4]byte{})
-}
-
-func (p *socketPublisher) write() error {
-	_, err := p.conn.Write(p.out)
-	p.out = p.out[:0]
-	return err
-}
-
+// publish queues one frame. It uses an all-zero masking key, which is valid and cheap to apply.
 func (p *socketPublisher) publish(data []byte) error {
-	p.append(&clientv1.ClientMessage{Body: &clientv1.ClientMessage_Publish{
-		Publish: &clientv1.Publish{Channel: p.channel, Data: data}}})
+	l := p.swarm.loops[0]
+	p.out = frame.AppendMasked(p.out, l.opcode, l.appendPublish(nil, p.channel, data), [4]byte{})
 	return nil
 }
 
 func (p *socketPublisher) flush(context.Context) error {
-	if err := p.conn.SetWriteDeadline(time.Now().Add(socketTimeout)); err != nil {
-		return err
-	}
-	return p.write()
+	l := p.swarm.loops[0]
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.write(l.peers[0], p.out)
+	p.out = p.out[:0]
+	return l.tally.firstError
 }
 
-func (p *socketPublisher) close() { _ = p.conn.Close() }
+func (p *socketPublisher) close() { p.swarm.close() }

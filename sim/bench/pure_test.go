@@ -79,13 +79,12 @@ func TestStallShare(t *testing.T) {
 }
 
 func TestResolve(t *testing.T) {
-	for _, good := range []string{"ws://127.0.0.1:1/ws/demo", "ws://[::1]/ws/demo"} {
+	for _, good := range []string{"ws://127.0.0.1:1/ws/demo", "ws://[::1]/ws/demo", "wss://127.0.0.1/ws/demo"} {
 		if _, _, err := resolve(t.Context(), good, false); err != nil {
 			t.Errorf("%s: %v", good, err)
 		}
 	}
 	for bad, want := range map[string]string{
-		"wss://127.0.0.1/ws/demo":  "balancer",
 		"http://127.0.0.1/ws/demo": "must have the form ws://",
 		"ws:///ws/demo":            "must have the form ws://",
 		"ws://127.0.0.1/chat":      "/ws/<tenant>",

@@ -52,6 +52,7 @@ type Value struct {
 // Ratio is a value measured on the comparison server, divided by the same value measured on
 // the server under test.
 type Ratio struct {
+	Target   string  `json:"target"` // name of the comparison server
 	Scenario string  `json:"scenario"`
 	Case     string  `json:"case,omitempty"`
 	Name     string  `json:"name"`
@@ -99,7 +100,7 @@ func (r *Run) value(name string) (float64, bool) {
 // compared lists the measurements of server resource usage that are also reported as
 // ratios.
 var compared = []string{"server_cpu_us_per_connection", "server_cpu_ns_per_delivery", "server_cpu_us_per_echo", "server_cpu_us_per_publication",
-	"user_bytes_per_connection", "rss_bytes_per_connection"}
+	"user_bytes_per_connection", "rss_bytes_per_connection", "rss_after_traffic_bytes_per_connection"}
 
 // computeRatios fills in Ratios by dividing the comparison server's resource usage by that
 // of the server under test.
@@ -114,7 +115,7 @@ func (r *Report) computeRatios() {
 				a, ok := own.value(name)
 				b, okToo := other.value(name)
 				if ok && okToo && a > 0 {
-					r.Ratios = append(r.Ratios, Ratio{own.Scenario, own.Case, name, b / a})
+					r.Ratios = append(r.Ratios, Ratio{other.Target, own.Scenario, own.Case, name, b / a})
 				}
 			}
 		}
@@ -200,11 +201,13 @@ func (r *Report) columnRuns(scenario string) []Run {
 
 // writeFooter prints ratios and notes.
 func (r *Report) writeFooter(w io.Writer) {
-	if len(r.Ratios) > 0 {
-		fmt.Fprintf(w, "\ncost of %s relative to %s\n", r.Runs[len(r.Runs)-1].Target, r.Runs[0].Target)
-	}
-	for _, ratio := range r.Ratios {
-		fmt.Fprintf(w, "  %s\t%s %s %s\n", formatNumber(ratio.Ratio), ratio.Scenario, ratio.Case, ratio.Name)
+	for _, target := range distinctNames(r.Ratios, func(ratio Ratio) string { return ratio.Target }) {
+		fmt.Fprintf(w, "\ncost of %s relative to %s\n", target, r.Runs[0].Target)
+		for _, ratio := range r.Ratios {
+			if ratio.Target == target {
+				fmt.Fprintf(w, "  %s\t%s %s %s\n", formatNumber(ratio.Ratio), ratio.Scenario, ratio.Case, ratio.Name)
+			}
+		}
 	}
 	for _, note := range r.Notes {
 		fmt.Fprintf(w, "\nnote: %s\n", note)

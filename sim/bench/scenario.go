@@ -21,7 +21,7 @@ type scenario struct {
 // scenarios lists the single-server benchmarks in the order that `bench all` runs them.
 var scenarios = []scenario{
 	{"connect", "Measure the connection rate and the time from dial to subscription", runConnect},
-	{"idle", "Measure the memory used by an idle connection", runIdle},
+	{"idle", "Measure the memory used by an idle connection, before and after traffic", runIdle},
 	{"fanout", "Measure the delivery of publications to all connections, in bursts", runFanout},
 	{"echo", "Measure the round trip of a publication to the client's own channel", runEcho},
 }
@@ -37,7 +37,7 @@ func runConnect(ctx context.Context, t *target, o options) ([]Run, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer s.close()
+	defer t.closeSwarm(s)
 	begin := s.now()
 	before, after, known, err := t.measureUsage(ctx, func() error {
 		return s.connect(ctx, o.conns, o.rate, sameChannel("bench.connect"))
@@ -66,7 +66,13 @@ func runIdle(ctx context.Context, t *target, o options) ([]Run, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer s.close()
+	defer t.closeSwarm(s)
+	if t.tls != nil { // otherwise, memory that the server releases after its start is credited to the connections
+		t.meter.Collect(ctx)
+		if err := waitForStableRSS(ctx, t.meter); err != nil {
+			return nil, err
+		}
+	}
 	t.meter.Collect(ctx)
 	before, after, known, err := t.measureUsage(ctx, func() error {
 		if _, err := s.join(ctx, o.conns, sameChannel("bench.idle")); err != nil {
@@ -98,6 +104,13 @@ func runIdle(ctx context.Context, t *target, o options) ([]Run, error) {
 		per("heap", before.Heap, after.Heap)
 		per("stack", before.Stack, after.Stack)
 		per("runtime", before.Runtime, after.Runtime)
+	}
+	if t.child != nil { // another server might not allow the benchmark to publish
+		used, err := measureAfterTraffic(ctx, t, o, s, "bench.idle")
+		if err != nil {
+			return []Run{r}, err
+		}
+		per("rss_after_traffic", before.RSS, used.RSS)
 	}
 	return []Run{r}, nil
 }
@@ -151,7 +164,7 @@ func warmUp(ctx context.Context, t *target, o options) error {
 	if err != nil {
 		return err
 	}
-	defer s.close()
+	defer t.closeSwarm(s)
 	_, err = s.join(ctx, o.conns, sameChannel("bench.idle"))
 	return err
 }
@@ -168,7 +181,7 @@ func runFanout(ctx context.Context, t *target, o options) ([]Run, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer s.close()
+	defer t.closeSwarm(s)
 	if _, err := s.join(ctx, o.conns, sameChannel(fanoutChannel)); err != nil {
 		return nil, err
 	}
@@ -342,7 +355,7 @@ func runEcho(ctx context.Context, t *target, o options) ([]Run, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer s.close()
+	defer t.closeSwarm(s)
 	if _, err := s.join(ctx, o.conns, ownChannel); err != nil {
 		return nil, err
 	}

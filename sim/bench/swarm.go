@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"hawser/edge/frame"
+	"hawser/edge/transport/tlsrecord"
 	"hawser/proto/codec"
 	"hawser/proto/support/ticks"
 )
@@ -31,9 +33,11 @@ type swarm struct {
 	addr    netip.AddrPort // address of the server under test
 	token   string
 	request []byte
-	dialect dialect   // client protocol of another product; nil for hawser
-	epoch   time.Time // reference time from which all timestamps and durations are measured
-	source  int       // index of the first 127.0.0.x source address
+	dialect dialect     // client protocol of another product; nil for hawser
+	epoch   time.Time   // reference time from which all timestamps and durations are measured
+	source  int         // index of the first 127.0.0.x source address
+	tls     *tls.Config // nil without TLS
+	ciphers *tlsrecord.Cache
 	engine  engine
 	loops   []*loop
 	slots   chan struct{} // semaphore for pending connection attempts; never closed
@@ -54,6 +58,10 @@ type swarmConfig struct {
 	// dialect is the client protocol to use if the server is another product. It is nil for
 	// hawser.
 	dialect dialect
+	tls     *tls.Config // nil without TLS
+	// ciphers is the number of expanded TLS ciphers to keep. A busy connection uses two, and
+	// they save CPU time at the cost of memory.
+	ciphers int
 }
 
 // sourcePorts is the number of connections per source address. The default
@@ -71,6 +79,8 @@ func newSwarm(c swarmConfig) (*swarm, error) {
 		addr:    c.addr,
 		token:   c.token,
 		dialect: c.dialect,
+		tls:     c.tls,
+		ciphers: tlsrecord.NewCache(c.ciphers),
 		request: upgradeRequest(c.url, c.codec),
 		epoch:   time.Now(),
 		source:  c.source,

@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -14,15 +15,18 @@ import (
 // target is a server that the benchmark measures.
 type target struct {
 	// Immutable once the target has been opened.
-	name  string
-	url   *url.URL
-	addr  netip.AddrPort
-	nats  string // NATS URL to publish to; if empty, publish over a WebSocket
-	meter server.Meter
-	child *server.Process // the server's process; nil if this command did not start the server
+	name    string
+	url     *url.URL
+	addr    netip.AddrPort
+	nats    string      // NATS URL to publish to; if empty, publish over a WebSocket
+	tls     *tls.Config // nil without TLS
+	dialect dialect     // nil if the server uses hawser's protocol
+	meter   server.Meter
+	child   *server.Process // the server's process; nil if this command did not start the server
 
 	// Accessed only by the goroutine that runs the command.
-	source int // index of the first 127.0.0.x source address for the next set of clients
+	source     int    // index of the first 127.0.0.x source address for the next set of clients
+	negotiated string // describes the TLS algorithms that the last set of clients used
 }
 
 // openTargets starts the servers to measure, or resolves their addresses if they are
@@ -34,8 +38,8 @@ func openTargets(ctx context.Context, o options, launch server.Launcher) (target
 		return nil, err
 	}
 	targets = append(targets, own)
-	if o.other == "" {
-		return targets, nil
+	if targets, err = openProducts(ctx, o, targets); err != nil || o.other == "" {
+		return targets, err
 	}
 	c, err := server.StartBare(ctx, launch, o.other)
 	if err != nil {
@@ -51,17 +55,16 @@ func openTargets(ctx context.Context, o options, launch server.Launcher) (target
 
 func openHawser(ctx context.Context, o options, launch server.Launcher) (*target, error) {
 	if o.spawn {
-		c, err := server.StartHawser(ctx, launch)
+		c, err := server.StartHawser(ctx, launch, o.tls.hawserFlags()...)
 		if err != nil {
 			return nil, err
 		}
-		t, err := childTarget(ctx, c)
+		t, err := productTarget(ctx, c, o, "/ws/demo", nil)
 		if err != nil {
-			c.Stop()
 			return nil, err
 		}
-		if o.nats == "" {
-			t.nats = "" // publish over a WebSocket, as the benchmark does for the minimal comparison servers
+		if o.nats == "" || o.products.any() {
+			t.nats = "" // publish over a WebSocket, as the benchmark does for the other servers
 		}
 		return t, nil
 	}
@@ -69,7 +72,9 @@ func openHawser(ctx context.Context, o options, launch server.Launcher) (*target
 	if err != nil {
 		return nil, err
 	}
-	return &target{name: "hawser", url: u, addr: addr, nats: o.nats, meter: server.NewMeter(o.admin, o.pid)}, nil
+	t := &target{name: "hawser", url: u, addr: addr, nats: o.nats, meter: server.NewMeter(o.admin, o.pid)}
+	t.tls, err = o.tls.clientConfig(u)
+	return t, err
 }
 
 // childTarget returns the target for a server that this command started. All such servers
@@ -94,7 +99,22 @@ func (t *target) swarmConfig(o options) swarmConfig {
 	// the previous set stay in TIME_WAIT for a minute.
 	source := t.source
 	t.source += sourceAddrCount(o.conns)
-	return swarmConfig{url: t.url, addr: t.addr, token: o.token, codec: o.codec(), engine: o.engine, window: o.window, source: source}
+	return swarmConfig{url: t.url, addr: t.addr, token: o.token, codec: o.codec(), engine: o.engine, window: o.window, source: source,
+		dialect: t.dialect, tls: t.tls, ciphers: 2 * o.conns}
+}
+
+// closeSwarm closes a set of clients of this target, and records their TLS algorithms.
+func (t *target) closeSwarm(s *swarm) {
+	t.negotiated = s.describeTLS()
+	s.close()
+}
+
+// noteTLS returns a note that names the target's TLS algorithms, or "" without TLS.
+func (t *target) noteTLS() string {
+	if t.negotiated == "" {
+		return ""
+	}
+	return t.name + " used " + t.negotiated
 }
 
 func (t *target) publisher(ctx context.Context, o options, channel string) (publisher, error) {

@@ -102,16 +102,36 @@ func start(ctx context.Context, name string, launch Launcher, cleanup func(), ar
 		return nil, err
 	}
 	p := NewProcess(name, command, cleanup)
-	if err := p.Start(p.findAddrs); err != nil {
+	if err := p.StartServer(ctx); err != nil {
 		return nil, err
+	}
+	return p, nil
+}
+
+// StartServer starts a server that prints its addresses, and waits until its /readyz succeeds.
+// If there is an error, the process has been stopped and cleaned up.
+func (p *Process) StartServer(ctx context.Context) error { return p.startServer(ctx, "/readyz") }
+
+// StartServerAt is like StartServer for a server with known addresses. "health" is the path of
+// its health check.
+func (p *Process) StartServerAt(ctx context.Context, at Addresses, health string) error {
+	p.Addrs = at
+	close(p.found)
+	return p.startServer(ctx, health)
+}
+
+func (p *Process) startServer(ctx context.Context, health string) error {
+	if err := p.Start(p.findAddrs); err != nil {
+		p.cleanup()
+		return err
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, StartTimeout, fmt.Errorf("not ready within %v", StartTimeout))
 	defer cancel()
-	if err := p.waitUntilReady(ctx); err != nil {
+	if err := p.waitUntilReady(ctx, health); err != nil {
 		p.Stop()
-		return nil, fmt.Errorf("bench: start %s: %w\n%s", name, err, p.Output())
+		return fmt.Errorf("bench: start %s: %w\n%s", p.Name, err, p.Output())
 	}
-	return p, nil
+	return nil
 }
 
 // NewProcess returns a process that has not been started. Stop calls cleanup after the
@@ -178,8 +198,9 @@ func (p *Process) findAddrs(text string) {
 	}
 }
 
-// waitUntilReady waits until the process has printed its addresses and /readyz succeeds.
-func (p *Process) waitUntilReady(ctx context.Context) error {
+// waitUntilReady waits until the process has printed its addresses and its health check
+// succeeds.
+func (p *Process) waitUntilReady(ctx context.Context, health string) error {
 	select {
 	case <-p.found:
 	case <-p.Exited:
@@ -188,7 +209,7 @@ func (p *Process) waitUntilReady(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 	for {
-		response, err := get(ctx, "http://"+p.Addrs.Admin+"/readyz")
+		response, err := get(ctx, "http://"+p.Addrs.Admin+health)
 		if err == nil {
 			_ = response.Body.Close()
 			return nil
