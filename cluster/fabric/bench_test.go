@@ -21,6 +21,7 @@ type sink struct{}
 
 func (sink) Deliver(string, *clientv1.Publication) {}
 
+func (sink) Purged(string, string, uint64, bool)     {}
 func (sink) Lost(string, string, *clientv1.Position) {}
 
 func (sink) DeliverUser(string, string, []byte) int { return 0 }

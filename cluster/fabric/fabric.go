@@ -43,6 +43,10 @@ type Receiver interface {
 	// Lost reports an unrecoverable gap on a channel with history. This node missed, or may
 	// have missed, publications up to position p. Delivery continues after p.
 	Lost(tenant, channel string, p *clientv1.Position)
+	// Purged reports that a channel's history was deleted up to the sequence number seq. The
+	// Receiver must discard its copies of those publications. Delivery continues after seq
+	// without a gap. One purge causes many calls, and final is true for at least the last.
+	Purged(tenant, channel string, seq uint64, final bool)
 	// DeliverUser is called for a message to a user. It returns the number of local
 	// sessions that received the message.
 	DeliverUser(tenant, user string, data []byte) (sessions int)

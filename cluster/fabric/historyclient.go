@@ -20,10 +20,12 @@ type historyClient struct {
 	fabric   *Fabric
 	history  *history.History
 	acks     *bus.Requests
-	trackers []*tracker // one per lane, in lane order
+	trackers []*tracker    // one per lane, in lane order
+	purging  chan struct{} // semaphore with one element per running purge; never closed
 
 	counters          trackerCounters
 	fetches, unproven atomic.Uint64
+	purges            atomic.Uint64
 	channelsRefused   atomic.Uint64
 }
 
@@ -34,6 +36,7 @@ func newHistoryClient(f *Fabric) *historyClient {
 		return nil
 	}
 	h := &historyClient{fabric: f, history: f.history, acks: bus.NewRequests(f.publisher, f.cfg.PendingPublishes, ackTimeout, f.wakeExpiry)}
+	h.purging = make(chan struct{}, maxPurges)
 	h.acks.NoResponders = func(string) *status.Error { return status.ErrNoStream }
 	f.control.OnDown = func() { h.acks.FailAll(status.ErrAckLost) }
 	for _, n := range f.lanes {
@@ -117,7 +120,7 @@ func (h *historyClient) fetch(s *history.Stream, tenant, name string, since *cli
 			switch {
 			case a.Err != nil:
 				done(nil, false, a.Err)
-			case !a.Recovered:
+			case !a.Recovered || a.CrossesPurge():
 				h.unproven.Add(1)
 				done(nil, false, nil)
 			case a.Short:

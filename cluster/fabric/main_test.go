@@ -102,6 +102,12 @@ func (r *recorder) Deliver(tenant string, p *clientv1.Publication) {
 	r.got <- delivery{bus.KindFire, tenant, p.Channel, p.Seq, string(p.Data)}
 }
 
+func (r *recorder) Purged(tenant, channel string, seq uint64, final bool) {
+	if final {
+		r.got <- delivery{bus.KindForeign, tenant, channel, seq, "purged"}
+	}
+}
+
 func (r *recorder) Lost(tenant, channel string, p *clientv1.Position) {
 	r.got <- delivery{bus.KindForeign, tenant, channel, p.Seq, p.Incarnation}
 }

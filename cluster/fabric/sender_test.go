@@ -29,6 +29,7 @@ func fromOf(from *clientv1.Sender) string {
 func (h *senderRecorder) Deliver(_ string, p *clientv1.Publication) {
 	h.got <- string(p.Data) + ": " + fromOf(p.Sender) + p.Traceparent
 }
+func (h *senderRecorder) Purged(string, string, uint64, bool)        {}
 func (h *senderRecorder) Lost(string, string, *clientv1.Position)    {}
 func (h *senderRecorder) DeliverUser(string, string, []byte) int     { return 0 }
 func (h *senderRecorder) DeliverSession(string, string, []byte) bool { return false }

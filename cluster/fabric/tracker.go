@@ -212,6 +212,10 @@ func (c *channel) isFresh(now time.Time) bool {
 func (l *tracker) deliver(c *channel, p *streams.Message) {
 	c.chain.advance(p.Seq, p.Time)
 	c.verifiedAt = l.now
+	if p.Marker {
+		l.receiver.Purged(c.tenant, c.name, p.Seq, p.Following == 0)
+		return
+	}
 	publication := p.Publication(c.name)
 	publication.Traceparent, publication.Tracestate = trace.Split(p.Trace)
 	l.receiver.Deliver(c.tenant, publication)

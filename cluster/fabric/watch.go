@@ -6,6 +6,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
@@ -27,6 +28,7 @@ type WatchedPublication struct {
 	Seq     uint64 // 0 if the channel has no history
 	Time    time.Time
 	From    *clientv1.Sender // nil if published by a backend
+	Event   string
 	Data    []byte
 	Omitted int // number of preceding publications skipped by the rate limit
 }
@@ -56,6 +58,9 @@ func (f *Fabric) Watch(ctx context.Context, tenant, channel string, show func(Wa
 		case <-f.ctx.Done():
 			return status.ErrStopping
 		case m := <-in:
+			if m.Header[history.HeaderPurge] != nil {
+				continue
+			}
 			now := time.Now()
 			if now.Sub(second) >= time.Second {
 				second, shown = now, 0
@@ -65,6 +70,7 @@ func (f *Fabric) Watch(ctx context.Context, tenant, channel string, show func(Wa
 				continue
 			}
 			next := WatchedPublication{Time: now, From: bus.ReadSender(m.Header, f.limitedLog), Data: m.Data, Omitted: omitted}
+			next.Event, _ = bus.ReadEvent(m.Header, f.limitedLog)
 			if p, ok := streams.ReadMessage(m); ok {
 				next.Seq = p.Seq
 			}

@@ -42,6 +42,13 @@ func (r *receiver) Lost(tenant, channel string, p *clientv1.Position) {
 	}
 }
 
+// Purged implements fabric.Receiver.
+func (r *receiver) Purged(tenant, channel string, seq uint64, final bool) {
+	if s := r.system.Load(); s != nil {
+		s.Purged(tenant, channel, seq, final)
+	}
+}
+
 // DeliverUser implements fabric.Receiver.
 func (r *receiver) DeliverUser(tenant, user string, data []byte) (sessions int) {
 	if s := r.system.Load(); s != nil {

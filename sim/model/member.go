@@ -244,6 +244,11 @@ func (r receiver) Lost(tenant, channel string, p *clientv1.Position) {
 	}
 }
 
+// Purged implements fabric.Receiver.
+func (r receiver) Purged(tenant, channel string, seq uint64, final bool) {
+	r.system.Purged(tenant, channel, seq, final)
+}
+
 // DeliverUser implements fabric.Receiver.
 func (r receiver) DeliverUser(tenant, user string, data []byte) int {
 	return r.system.DeliverUser(tenant, user, data)

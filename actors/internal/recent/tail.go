@@ -112,6 +112,9 @@ func (t *Tail) SeedNewest(h *clientv1.History, now uint32, final bool) (it *Item
 		return nil, false
 	}
 	p := h.Publications[n-1]
+	if t.knownEmpty && p.Seq < t.seq {
+		return nil, false // the response was read before a purge
+	}
 	if p.Seq > t.seq || p.Seq < t.seq && !final {
 		return nil, p.Seq > t.seq
 	}
@@ -136,6 +139,21 @@ func (t *Tail) RecordLoss(p *clientv1.Position, now uint32) *Item {
 	}
 	t.epoch, t.seq, t.from = p.GetIncarnation(), p.GetSeq(), p.GetSeq()
 	return &Item{Tail: t, Serial: t.serial, Seq: t.seq, at: now, Position: t.position(), LostAfter: after}
+}
+
+// RecordPurge records that the channel's history was deleted up to seq, and empties the hot
+// buffer. It returns an Item that stands for the purge in the delivery order, and the
+// channel's new position. The Item is nil if t is closed or has already reached seq.
+func (t *Tail) RecordPurge(seq uint64, now uint32) (*Item, *clientv1.Position) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.closed || seq <= t.seq {
+		return nil, nil
+	}
+	t.serial++
+	t.seq, t.knownEmpty = seq, true
+	t.clear()
+	return &Item{Tail: t, Serial: t.serial, Seq: seq, at: now}, t.position()
 }
 
 // addItemCost increases an item's recorded size by the given number of bytes. It then trims

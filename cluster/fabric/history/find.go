@@ -88,7 +88,7 @@ func (q *findQuery) handleResponse(a streams.Response) {
 		return
 	}
 	for i, m := range a.Messages {
-		if q.isMatch(m.Seq, q.pageIDs[i]) {
+		if !m.Marker && q.isMatch(m.Seq, q.pageIDs[i]) {
 			q.complete(StoredPublication{Stream: q.stream.Name, Seq: m.Seq, Time: storedAt(m.Time), ID: q.pageIDs[i], Sender: m.From.GetUser(), Bytes: len(m.Data)}, nil)
 			return
 		}

@@ -31,7 +31,7 @@ type span struct {
 // findNewest finds the starting sequence number for a page of the newest messages.
 func (p *page) findNewest() {
 	p.reader.Last(p.stream, p.query.subject, func(a End, err *status.Error) {
-		p.messages, p.later = nil, false
+		p.messages, p.later, p.end, p.beginning = nil, false, a, beginning{}
 		switch {
 		case err == status.ErrStopping: // this may run on another goroutine, so leave it to pages.fail to end the read
 		case err != nil:
@@ -87,7 +87,7 @@ func (p *page) handleProbe(seq uint64, a streams.Response) {
 		count = max(a.Pending, p.span.beyond) + 1 - p.span.beyond
 	}
 	if seq == 1 {
-		p.oldest = first
+		p.oldest, p.beginning = first, beginningOf(a)
 	}
 	begin, ok := p.span.narrow(seq, first, count, p.span.want)
 	if ok {

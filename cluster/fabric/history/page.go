@@ -131,7 +131,10 @@ type page struct {
 	bytes     int // total payload size of the messages read so far
 	more      bool
 	attempts  int
-	span      span // search state for a page of the newest messages
+	marker    uint64    // sequence number of the last purge marker that was read, or 0
+	beginning beginning // the start of the channel, if a read has reached it
+	end       End       // the end of the channel; zero if it has not been looked up
+	span      span      // search state for a page of the newest messages
 	// The following fields are used if query.newest is set. p.oldest is the channel's
 	// oldest sequence number, or 0 if it has not been looked up. p.later is true if the
 	// channel contains a message at or after query.before.
@@ -169,6 +172,7 @@ func (p *page) startInEpoch(epoch string, err *status.Error) {
 func (p *page) readFrom(seq, anchor uint64) {
 	p.cursor, p.anchor, p.first = seq, anchor, true
 	p.messages, p.bytes, p.more, p.unlimited = nil, 0, false, false
+	p.marker = 0
 	p.read()
 }
 
@@ -185,6 +189,9 @@ func (p *page) read() {
 // removed between the two reads.
 func (p *page) handleResponse(a streams.Response) {
 	messages := a.Messages
+	if p.first && !p.query.newest {
+		p.beginning = beginningOf(a)
+	}
 	switch {
 	case a.Err != nil:
 		p.retryStep(a.Err, p.read)
@@ -234,7 +241,7 @@ func (p *page) addMessages(messages []streams.Message, pending uint64) {
 		return
 	}
 	for i, m := range messages {
-		if !p.hasRoomFor(m) || p.isPastBound(m.Seq) {
+		if !m.Marker && !p.hasRoomFor(m) || p.isPastBound(m.Seq) {
 			p.more = true
 			p.finish()
 			return
@@ -245,8 +252,7 @@ func (p *page) addMessages(messages []streams.Message, pending uint64) {
 		}
 	}
 	if p.more && (p.query.newest || len(p.messages) < p.query.limit) {
-		p.cursor = p.messages[len(p.messages)-1].Seq
-		p.read()
+		p.readAfter(messages)
 		return
 	}
 	if p.later { // the read ended before query.before, so this replica is lagging
@@ -254,6 +260,21 @@ func (p *page) addMessages(messages []streams.Message, pending uint64) {
 		return
 	}
 	p.finish()
+}
+
+// readAfter continues reading at the last of the given messages. If that message is a purge
+// marker, the read jumps over most of the markers that follow.
+func (p *page) readAfter(messages []streams.Message) {
+	if len(messages) == 0 {
+		p.read()
+		return
+	}
+	p.reader.skipMarkers(p.stream, p.query.subject, messages[len(messages)-1], streams.PageMessages, func(m streams.Message) {
+		if p.cursor = m.Seq; m.Marker {
+			p.marker = m.Seq
+		}
+		p.read()
+	})
 }
 
 // isPastBound reports whether a message is excluded by query.before.
@@ -265,7 +286,16 @@ func (p *page) hasRoomFor(m streams.Message) bool {
 	return p.query.newest || len(p.messages) == 0 || len(p.messages) < p.query.limit && p.bytes+len(m.Data) <= pageBytes
 }
 
+// appendMessage adds a publication to the page. A purge marker empties the page instead.
 func (p *page) appendMessage(m streams.Message) {
+	if m.Marker {
+		p.messages, p.bytes, p.marker, p.oldest = nil, 0, m.Seq, 0
+		p.beginning.purged, p.gap = true, p.query.after
+		return
+	}
+	if p.marker > 0 && p.oldest == 0 {
+		p.oldest = m.Seq
+	}
 	p.messages = append(p.messages, m)
 	p.bytes += len(m.Data)
 	for p.query.newest && len(p.messages) > 1 && (len(p.messages) > p.query.limit || p.bytes > pageBytes) {
@@ -301,6 +331,8 @@ func (p *page) finish() {
 		p.respondAt(p.query.since)
 	case p.query.before > 0:
 		p.respondAt(p.query.before - 1)
+	case p.marker > 0:
+		p.respondAt(p.marker)
 	default:
 		p.reader.Last(p.stream, p.query.subject, p.handleEmpty)
 	}
@@ -316,6 +348,7 @@ func (p *page) handleEmpty(a End, err *status.Error) {
 	case a.Seq > 0:
 		p.retryStep(status.ErrReadBroken, func() { p.startInEpoch(p.epoch, nil) })
 	default:
+		p.end = a
 		p.respondAt(a.UpTo)
 	}
 }
@@ -329,13 +362,21 @@ func (p *page) respondAt(seq uint64) {
 	}
 	h := &clientv1.History{Channel: p.query.channel, More: p.more, Gap: p.gap,
 		Position: &clientv1.Position{Incarnation: p.epoch, Seq: seq}}
-	if p.query.newest && len(p.messages) > 0 && p.messages[0].Seq > p.oldest {
+	if p.hasEarlier() {
 		h.Earlier = &clientv1.Position{Incarnation: p.epoch, Seq: p.messages[0].Seq}
 	}
 	for _, m := range p.messages {
 		h.Publications = append(h.Publications, m.Publication(p.query.channel))
 	}
-	p.complete(h, nil)
+	p.checkTruncated(func(truncated bool) {
+		h.Truncated = truncated
+		p.complete(h, nil)
+	})
+}
+
+// hasEarlier reports whether a page of the newest messages may be preceded by another page.
+func (p *page) hasEarlier() bool {
+	return p.query.newest && len(p.messages) > 0 && p.messages[0].Seq > p.oldest
 }
 
 func (p *page) isDone() bool {

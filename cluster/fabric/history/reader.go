@@ -217,6 +217,7 @@ func (r *Reader) After(d time.Duration, fn func()) {
 func ReadHeaders(h nats.Header, log *conditions.Log, m *streams.Message) {
 	m.From, m.Tags = bus.ReadHeaders(h, log)
 	m.Event, m.Exclude = bus.ReadEvent(h, log)
+	readMarker(h, m)
 }
 
 func (r *Reader) parseHeaders(h nats.Header, m *streams.Message) { ReadHeaders(h, r.link.Log, m) }

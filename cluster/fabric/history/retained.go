@@ -73,11 +73,23 @@ func (q *retainedQuery) start() {
 }
 
 func (q *retainedQuery) handleOldest(a streams.Response) {
+	if a.Err == nil && len(a.Messages) > 0 && a.Messages[0].Marker {
+		q.reader.skipMarkers(q.stream, q.subject, a.Messages[0], 0, q.readAfter)
+		return
+	}
+	if a.Err == nil && len(a.Messages) == 0 { // the channel contains only purge markers
+		q.retained = Retained{Stream: q.stream.Name}
+	}
 	if a.Err == nil && len(a.Messages) > 0 {
 		oldest := a.Messages[0]
 		q.retained.Messages, q.retained.FirstSeq, q.retained.FirstTime = a.Pending+1, oldest.Seq, storedAt(oldest.Time)
 	}
 	q.complete(a.Err)
+}
+
+// readAfter requests the first message after a purge marker.
+func (q *retainedQuery) readAfter(marker streams.Message) {
+	q.reader.queueGet(q.stream, streams.Query{Seq: marker.Seq + 1, NextFor: q.subject, Batch: 1}, q.handleOldest)
 }
 
 // storedAt parses a message timestamp from the server. It returns the zero time if the

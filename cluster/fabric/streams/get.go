@@ -34,6 +34,10 @@ type Message struct {
 	Tags    map[string]string
 	Event   string
 	Exclude string // the session that must not receive the message, if any
+	// Marker is true for a purge marker, which is not a publication. Following is then the
+	// number of markers that the same purge writes after this one.
+	Marker    bool
+	Following uint32
 	// Trace is the encoded trace context of a live message, or "" if the message is not
 	// traced.
 	Trace string

@@ -1,0 +1,137 @@
+package history
+
+import (
+	"time"
+
+	"hawser/cluster/fabric/status"
+	"hawser/cluster/fabric/streams"
+)
+
+// A stream does not record which channels have lost messages, so whether a history is
+// truncated has to be inferred from what remains. See "Truncation" in the fabric's DESIGN.md.
+
+const (
+	// assumedMessageBytes bounds the average size of the messages that were stored since the
+	// last stream check. It is the default max_payload of NATS.
+	assumedMessageBytes = 1 << 20
+	// sizeCheckWait is how long a page waits for the stream's current size before it uses the
+	// size from the last check. Pages stay readable while the stream elects a leader.
+	sizeCheckWait = time.Second
+)
+
+// A beginning describes the start of a channel's retained messages.
+type beginning struct {
+	count  uint64 // number of retained messages
+	time   string // timestamp of the oldest message; empty if there is none
+	purged bool   // a purge marker precedes the oldest publication
+}
+
+// beginningOf returns the beginning according to a read that started at or before the
+// channel's oldest message.
+func beginningOf(a streams.Response) beginning {
+	if len(a.Messages) == 0 {
+		return beginning{}
+	}
+	return beginning{count: uint64(len(a.Messages)) + a.Pending, time: a.Messages[0].Time, purged: a.Messages[0].Marker}
+}
+
+// startsAtOldest reports whether the page starts with the oldest retained publication,
+// rather than with the successor of a position or somewhere in the middle.
+func (p *page) startsAtOldest() bool {
+	if p.query.newest {
+		return !p.gap && !p.hasEarlier()
+	}
+	return !p.query.after || p.gap
+}
+
+// checkTruncated calls done on readLoop with the value for the page's Truncated field.
+func (p *page) checkTruncated(done func(truncated bool)) {
+	switch {
+	case !p.startsAtOldest():
+		done(false)
+	case p.beginning.purged || p.beginning.count > 0 && int64(p.beginning.count) >= p.stream.messageLimit():
+		done(true)
+	case p.end.Epoch != "":
+		p.checkRetention(done)
+	default:
+		p.reader.Last(p.stream, p.query.subject, func(a End, err *status.Error) {
+			switch {
+			case err == status.ErrStopping: // this may run on another goroutine, so leave it to pages.fail to end the read
+			case err != nil:
+				p.complete(nil, err)
+			default:
+				p.end = a
+				p.checkRetention(done)
+			}
+		})
+	}
+}
+
+// checkRetention determines whether the stream's age limit or byte limit may have removed
+// the beginning of the channel. It requests the stream's size only if the messages since the
+// last check could have filled the stream.
+func (p *page) checkRetention(done func(truncated bool)) {
+	s := p.stream
+	if p.seemsExpired() {
+		done(true)
+		return
+	}
+	if full, known := s.isFullAt(p.end.UpTo); known {
+		done(full)
+		return
+	}
+	finished := false
+	finish := func() {
+		if !finished {
+			finished = true
+			full, _ := s.isFullAt(p.end.UpTo)
+			done(full)
+		}
+	}
+	p.reader.After(sizeCheckWait, finish)
+	s.AfterCheck(func(CheckResult, *status.Error) { p.reader.Do(finish) })
+}
+
+// seemsExpired estimates whether the age limit has removed the beginning of the channel.
+func (p *page) seemsExpired() bool {
+	maxAge := p.stream.Class.MaxAge
+	if maxAge == 0 || p.beginning.count == 0 {
+		return false
+	}
+	horizon := p.reader.Now().Add(-maxAge)
+	if _, created := p.stream.Current(); created.After(horizon) {
+		return false // no message is old enough to have expired
+	}
+	oldest := storedAt(p.beginning.time)
+	return oldest.Sub(horizon) < max(maxAge/100, usualPause(storedAt(p.end.Time).Sub(oldest), p.beginning.count, p.messages))
+}
+
+// usualPause returns the longest pause that is plausible between two publications of a
+// channel whose count retained publications span the given time. The messages are the first
+// of those publications.
+func usualPause(span time.Duration, count uint64, messages []streams.Message) time.Duration {
+	if count < 2 {
+		return 0
+	}
+	pause := 4 * (span / time.Duration(count-1)) // 98% of the pauses are shorter if publications arrive at random
+	for i := 1; i < len(messages); i++ {
+		pause = max(pause, 2*storedAt(messages[i].Time).Sub(storedAt(messages[i-1].Time)))
+	}
+	return min(pause, 2*span)
+}
+
+func (s *Stream) fullBytes() uint64 { return uint64(s.Class.MaxBytes - s.Class.MaxBytes/10) }
+
+// isFullAt reports whether the byte limit may have removed messages from the stream, as of
+// the last check. A stream that has shrunk again counts as full for as long as it retains a
+// message from the time when it was full. The second result is false if the stream may have
+// filled up between that check and the sequence number upTo.
+func (s *Stream) isFullAt(upTo uint64) (full, known bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.info.FirstSeq > 1 && s.info.Bytes >= s.fullBytes() {
+		return true, true
+	}
+	added := max(upTo, s.info.LastSeq) - s.info.LastSeq
+	return false, added == 0 || s.info.Bytes+added*assumedMessageBytes < s.fullBytes()
+}

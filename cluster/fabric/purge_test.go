@@ -1,0 +1,223 @@
+package fabric
+
+import (
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"hawser/cluster/fabric/history"
+	"hawser/cluster/fabric/natstest"
+	"hawser/cluster/fabric/status"
+	clientv1 "hawser/proto/client/v1"
+)
+
+// publishAt publishes to a channel with history and returns the publication's position.
+func publishAt(t *testing.T, f *Fabric, key string, p *clientv1.Publication) *clientv1.Position {
+	t.Helper()
+	done := make(chan outcome[*clientv1.Position], 1)
+	f.Publish("acme", key, p, func(at *clientv1.Position, err error) { done <- outcome[*clientv1.Position]{at, err} })
+	r := natstest.Take(t, "the acknowledgement", done)
+	if r.err != nil || r.value == nil {
+		t.Fatalf("publish: got position %v and error %v", r.value, r.err)
+	}
+	return r.value
+}
+
+// recoverFrom returns the payloads after a position in h.room, or "gap".
+func recoverFrom(t *testing.T, f *Fabric, since *clientv1.Position) string {
+	t.Helper()
+	done := make(chan string, 1)
+	f.Fetch("acme", "h.room", since, func(pubs []*clientv1.Publication, recovered bool, err error) {
+		switch {
+		case err != nil:
+			done <- err.Error()
+		case !recovered:
+			done <- "gap"
+		default:
+			done <- strings.Join(leaf{h: &clientv1.History{Publications: pubs}}.texts(), " ")
+		}
+	})
+	return natstest.Take(t, "the recovery", done)
+}
+
+func roomPublication(text string) *clientv1.Publication {
+	return &clientv1.Publication{Channel: "h.room", Data: []byte(text)}
+}
+
+// wantTruncated reads all pages of a channel in both directions. Only the page with the
+// oldest publication may be truncated.
+func wantTruncated(t *testing.T, f *Fabric, channel string, want bool) {
+	t.Helper()
+	if l := turn(t, f, &clientv1.GetHistory{Channel: channel, Limit: 3}); l.err != nil || l.h.Truncated != want {
+		t.Errorf("%s, forward: got truncated %v (%v), want %v", channel, l.h.GetTruncated(), l.err, want)
+	}
+	for q := (&clientv1.GetHistory{Channel: channel, Newest: true, Limit: 30}); ; {
+		l := turn(t, f, q)
+		last := l.h.GetEarlier() == nil
+		if l.err != nil || l.h.Truncated != (want && last) {
+			t.Errorf("%s, before %v: got truncated %v (%v), want %v", channel, q.Before, l.h.GetTruncated(), l.err, want && last)
+		}
+		if q.Before = l.h.GetEarlier(); last {
+			return
+		}
+	}
+}
+
+func TestPublishReturnsPosition(t *testing.T) {
+	f := openFabric(t, storedConfig(t), newStory(t))
+	eventuallyStored(t, f)
+	first := publishAt(t, f, "k", roomPublication("1"))
+	say(t, f, "h.room", "2")
+	if again := publishAt(t, f, "k", roomPublication("other")); again.Seq != first.Seq || again.Incarnation != first.Incarnation {
+		t.Errorf("duplicate: got position %v, want %v", again, first)
+	}
+	if got := recoverFrom(t, f, first); got != "2" {
+		t.Errorf("after the position: got %q, want 2", got)
+	}
+
+	// After the stream has been recreated, the position belongs to the new epoch.
+	s := f.history.Find("h.room")
+	checked := make(chan struct{})
+	s.AfterCheck(func(history.CheckResult, *status.Error) { close(checked) })
+	natstest.Take(t, "the stream check", checked)
+	js, _ := jetstream.New(f.control.Connection)
+	stream, err := js.Stream(t.Context(), s.Name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := js.DeleteStream(t.Context(), s.Name); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := js.CreateStream(t.Context(), stream.CachedInfo().Config); err != nil {
+		t.Fatal(err)
+	}
+	fresh := publishAt(t, f, "", roomPublication("3"))
+	say(t, f, "h.room", "4")
+	if got := recoverFrom(t, f, fresh); got != "4" {
+		t.Errorf("in the new stream: got %q, want 4", got)
+	}
+}
+
+// TestPurge purges a channel in a stream that denies deletes and purges. The second limit
+// is large enough for pages to jump over the markers.
+func TestPurge(t *testing.T) {
+	for _, limit := range []int{100, 3000} {
+		cfg, node := storedConfig(t), newRecorder()
+		cfg.Classes[0].MaxMessages = limit
+		f := openFabric(t, cfg, node)
+		eventuallyStored(t, f)
+		say(t, f, "h.other", "kept")
+		first, last := publishAt(t, f, "", roomPublication("secret")), publishAt(t, f, "", roomPublication("secret"))
+		subscribe(t, f, "acme", "h.room")
+		if err := f.Purge(t.Context(), "acme", "h.room"); err != nil {
+			t.Fatal(err)
+		}
+		js, _ := jetstream.New(f.control.Connection)
+		stream, err := js.Stream(t.Context(), f.history.Find("h.room").Name)
+		if err != nil || !stream.CachedInfo().Config.DenyPurge {
+			t.Fatalf("want a stream that denies purges: %v", err)
+		}
+		for _, at := range []*clientv1.Position{first, last} {
+			if m, err := stream.GetMsg(t.Context(), at.Seq); err == nil {
+				t.Errorf("the stream still contains %q", m.Data)
+			}
+			if got := recoverFrom(t, f, at); got != "gap" {
+				t.Errorf("from a purged position: got %q, want a gap", got)
+			}
+		}
+		if r, err := f.Retained(t.Context(), "acme", "h.room"); err != nil || r.Messages != 0 || r.LastSeq != 0 {
+			t.Errorf("retained: got %+v, %v, want nothing", r, err)
+		}
+		end := wantPage(t, turn(t, f, &clientv1.GetHistory{Channel: "h.room", Limit: 10}), false, false)
+		wantPage(t, turn(t, f, &clientv1.GetHistory{Channel: "h.room", Newest: true, Limit: 1}), false, false)
+		wantTruncated(t, f, "h.room", true)
+
+		say(t, f, "h.room", "1", "2")
+		var got []string
+		for len(got) < 4 {
+			if d := natstest.Take(t, "a delivery", node.got); d.data != "secret" {
+				got = append(got, d.data)
+			}
+		}
+		if live := strings.Join(got, " "); live != "purged purged 1 2" {
+			t.Errorf("live: got %q, want no gap and no markers", live)
+		}
+		if got := recoverFrom(t, f, end); got != "1 2" {
+			t.Errorf("from the end of the purge: got %q, want 1 2", got)
+		}
+		gets := f.history.Reader.Gets.Load()
+		wantPage(t, turn(t, f, &clientv1.GetHistory{Channel: "h.room", Limit: 10}), false, false, "1", "2")
+		if n := f.history.Reader.Gets.Load() - gets; n > 6 {
+			t.Errorf("the oldest page took %d reads, want it to jump over the markers", n)
+		}
+		wantPage(t, turn(t, f, &clientv1.GetHistory{Channel: "h.room", Newest: true, Limit: 10}), false, false, "1", "2")
+		wantPage(t, turn(t, f, &clientv1.GetHistory{Channel: "h.room", Since: last, Limit: 10}), false, true, "1", "2")
+		wantPage(t, turn(t, f, &clientv1.GetHistory{Channel: "h.other", Limit: 10}), false, false, "kept")
+		wantTruncated(t, f, "h.room", true)
+		wantTruncated(t, f, "h.other", false)
+		if r, err := f.Retained(t.Context(), "acme", "h.room"); err != nil || r.Messages != 2 || r.FirstSeq != end.Seq+1 {
+			t.Errorf("retained: got %+v, %v, want the 2 new publications", r, err)
+		}
+	}
+}
+
+// TestPurgeIsRepaired verifies that a node that missed the live markers still learns of
+// the purge. An empty channel needs only one marker.
+func TestPurgeIsRepaired(t *testing.T) {
+	var dropping atomic.Bool
+	cfg, node := storedConfig(t), newRecorder()
+	cfg.dropLive = func(m *nats.Msg) bool { return dropping.Load() && m.Header[history.HeaderPurge] != nil }
+	f := openFabric(t, cfg, node)
+	eventuallyStored(t, f)
+	subscribe(t, f, "acme", "h.room")
+	dropping.Store(true)
+	if err := f.Purge(t.Context(), "acme", "h.room"); err != nil {
+		t.Fatal(err)
+	}
+	if at := publishAt(t, f, "", roomPublication("1")); at.Seq != 2 {
+		t.Errorf("got sequence number %d after purging an empty channel, want 2", at.Seq)
+	}
+	for _, want := range []string{"purged", "1"} {
+		if d := natstest.Take(t, "a delivery", node.got); d.data != want {
+			t.Errorf("got %q, want %q", d.data, want)
+		}
+	}
+}
+
+func TestPurgeIsRefused(t *testing.T) {
+	cfg := storedConfig(t)
+	cfg.Classes = history.Classes{
+		{Pattern: "h.>", History: true, MaxMessages: 20_000, MaxBytes: 1 << 20},
+		{Pattern: "long.>", History: true, MaxMessages: maxPurgeMarkers + 1, MaxBytes: 64 << 20}}
+	f := openFabric(t, cfg, newStory(t))
+	eventuallyStored(t, f)
+	say(t, f, "h.room", "1")
+	wantError(t, f.Purge(t.Context(), "acme", "fire"), status.CodeNotFound, false)
+	for channel, setting := range map[string]string{"h.room": "history_bytes", "long.room": "history_messages"} {
+		if e := wantError(t, f.Purge(t.Context(), "acme", channel), status.CodeBadName, false); !strings.Contains(e.Message, setting) {
+			t.Errorf("%s: got %q, want advice on %s", channel, e.Message, setting)
+		}
+	}
+	wantPage(t, turn(t, f, &clientv1.GetHistory{Channel: "h.room", Limit: 10}), false, false, "1")
+}
+
+func TestTruncatedByLimits(t *testing.T) {
+	cfg := storedConfig(t)
+	cfg.Classes[0].MaxBytes = 64 << 10
+	f := openFabric(t, cfg, newStory(t))
+	eventuallyStored(t, f)
+	wantTruncated(t, f, "h.room", false)
+	say(t, f, "h.long", numbers(1, 101)...)
+	say(t, f, "h.room", numbers(1, 99)...)
+	wantTruncated(t, f, "h.long", true)
+	wantTruncated(t, f, "h.room", false) // although the stream has lost its first message
+	wantTruncated(t, f, "h.empty", false)
+	for range 10 {
+		say(t, f, "h.big", strings.Repeat("x", 8<<10))
+	}
+	wantTruncated(t, f, "h.big", true)
+	wantTruncated(t, f, "h.room", true)
+}
