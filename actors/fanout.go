@@ -55,7 +55,38 @@ func (s *shard) startDelivery(d *delivery) {
 		s.fanouts[d.topic] = f
 		s.send(f)
 	}
+	if f.canExtendBatch() {
+		f.extendBatch(d)
+		return
+	}
 	f.waiting = append(f.waiting, tally{delivery: d}) // d still counts against maxBacklog, so this list is bounded
+}
+
+// earlySlices is the number of slices after which a round no longer accepts publications. A
+// publication that arrives while the first slice is being flushed is queued behind the second slice.
+const earlySlices = 2
+
+// canExtendBatch reports whether the current round has just begun and has room for the next
+// publication.
+func (f *fanout) canExtendBatch() bool {
+	if len(f.batch) == 0 || len(f.batch) >= outbox.MaxBatch || len(f.waiting)+len(f.late) > 0 || int(f.next) > earlySlices*f.shard.slice {
+		return false
+	}
+	bytes := 0
+	for i := range f.batch {
+		bytes += f.batch[i].size()
+	}
+	return bytes <= f.shard.system.config.OutboxBytes/4
+}
+
+// extendBatch adds d to the current round, and delivers it to the subscribers that the round has
+// already served. The first publication of a burst usually starts a round before the others have
+// arrived. If they waited for the next round, every connection would need a second write.
+func (f *fanout) extendBatch(d *delivery) {
+	f.batch = append(f.batch, tally{delivery: d})
+	for _, c := range f.topic.shards.at(f.shard.number).conns[:f.next] {
+		f.shard.deliverTo(&f.batch[len(f.batch)-1], c)
+	}
 }
 
 // serveSlice delivers the current batch of publications to one group (slice) of subscribers

@@ -115,6 +115,39 @@ func TestSlicesCoalesce(t *testing.T) {
 	}
 }
 
+// TestSlicesCoalesceLateBurst verifies that the rest of a burst joins the round that its first
+// publication has started. Only the slice that was already flushed needs a second write.
+func TestSlicesCoalesceLateBurst(t *testing.T) {
+	const slice = 4
+	w := newWorld(t, func(c *Config) { c.Shards = 1 }).sliced(slice)
+	var all []*client
+	for range 30 {
+		all = append(all, w.dial("ann").subscribe("large"))
+	}
+	w.idle()
+	writes := 0
+	for _, c := range all {
+		c.take()
+		c.onFlush = func() {
+			if writes++; writes == 1 {
+				for i := range 15 {
+					w.system.Deliver("acme", "large", uint64(i+2), []byte("1"))
+				}
+			}
+		}
+	}
+	w.system.Deliver("acme", "large", 1, []byte("1"))
+	w.idle()
+	if writes > len(all)+slice {
+		t.Errorf("%d writes for %d subscribers, want at most %d", writes, len(all), len(all)+slice)
+	}
+	for _, c := range all {
+		if got := len(c.take()); got != 16 {
+			t.Errorf("got %d publications, want 16", got)
+		}
+	}
+}
+
 // TestSlicesAgainstModel makes connections join, leave and disconnect at random during
 // sliced fan-outs. It verifies that each connection receives exactly the publications
 // between its join and its leave. The shard is blocked while work is queued, so the order
