@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"runtime"
 	"syscall"
 	"time"
 
@@ -40,6 +41,9 @@ func (e *goroutineEngine) accept(nc net.Conn) {
 // request. If ownership of the socket is not transferred, handshake closes the socket and
 // frees its admission slot.
 func (e *goroutineEngine) handshake(raw net.Conn, in admission.Entry) {
+	if e.config.TLS != nil {
+		growStack()
+	}
 	taken := false
 	defer func() {
 		if reason := recover(); reason != nil {
@@ -110,6 +114,15 @@ func (e *goroutineEngine) handshake(raw net.Conn, in admission.Entry) {
 		s := &pendingConn{Request: req, remote: in.Remote, client: client, early: bytes.Clone(early)}
 		taken = e.completeUpgrade(nc, s, *buf, &in)
 	}
+}
+
+// growStack enlarges the goroutine's stack to the size that a TLS handshake needs. Doing so at the
+// start is cheap. Otherwise the runtime would copy a deep stack each time that it doubles.
+//
+//go:noinline
+func growStack() {
+	var frame [12 << 10]byte
+	runtime.KeepAlive(&frame)
 }
 
 // newTLSServer returns the server side of a TLS connection. In the poll engine, the connection

@@ -15,10 +15,10 @@ const SweepInterval = 2 * time.Second
 // is twice the size of a Conn. Expanding it for a single record costs about a microsecond and
 // leaves garbage behind (see BenchmarkSeal).
 //
-// A cipher is cached when it is needed for the second time within two sweeps, so pings alone do
-// not fill the cache. It is removed after a whole interval without use. A full cache admits
-// nothing and evicts nothing, because a fan-out visits its connections in a cycle, and evicting
-// the least recently used cipher would make every lookup miss.
+// A cipher is cached when its connection is new, or when it is needed for the second time within
+// two sweeps. Pings alone therefore do not fill the cache. A cipher is removed after a whole
+// interval without use. A full cache admits nothing and evicts nothing, because a fan-out visits
+// its connections in a cycle. Evicting the least recently used cipher would make every lookup miss.
 //
 // A Cache is safe for concurrent use.
 type Cache struct {

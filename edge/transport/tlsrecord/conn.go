@@ -82,9 +82,9 @@ var ErrUnverified = errors.New("tlsrecord: the traffic secret does not open the 
 // other implementation must never write again.
 func (c *Conn) Init(cache *Cache, suite uint16, read, write Position) error {
 	c.cache = cache
-	err := c.in.resume(suite, read)
+	err := c.in.resume(cache, suite, read)
 	if err == nil {
-		err = c.out.resume(suite, write)
+		err = c.out.resume(cache, suite, write)
 	}
 	if err != nil {
 		c.Clear()
