@@ -62,10 +62,11 @@ edge:
   # all interfaces. Port 0 selects a free port.
   listen: 127.0.0.1:8080
   # Selects how the node reads client sockets. Default auto. The "poll" engine uses one
-  # epoll loop per CPU and requires far less memory, but it supports only unencrypted
-  # TCP on Linux. The "goroutine" engine uses one goroutine per connection. It supports
-  # TLS and runs on any operating system. With "auto", the node uses the "poll" engine
-  # whenever possible. Accepts auto, poll or goroutine.
+  # epoll loop per CPU and requires far less memory, but it runs only on Linux. It
+  # serves WebSockets over plain TCP and TLS 1.3 without a goroutine per connection. The
+  # "goroutine" engine uses one goroutine per connection, leaves all encryption to Go's
+  # TLS library, and runs on any operating system. With "auto", the node uses the "poll"
+  # engine on Linux. Accepts auto, poll or goroutine.
   engine: auto
   # The origins of the web pages that may connect, such as https://app.example.org. The
   # pattern https://*.example.org allows subdomains. If the list is empty, only pages

@@ -110,6 +110,7 @@ var libraries = []struct {
 	{[]string{"github.com/mholt/acmez"}, []string{"cluster/acme"}},
 	{[]string{"github.com/letsencrypt", "github.com/miekg/dns"}, []string{"cluster/acme/acmetest"}},
 	{[]string{"github.com/cilium/ebpf"}, []string{"edge/transport/ebpf"}},
+	{[]string{"golang.org/x/crypto/chacha20poly1305"}, []string{"edge/transport/tlsrecord"}},
 	{[]string{"github.com/quic-go"}, []string{"edge/transport/internal/h3"}},
 	{[]string{"connectrpc.com"}, []string{"edge/backend/api", "edge/backend/hooks", "edge/backend/route", "edge/balancer", "edge/balancer/xds", "edge/observe/otlp"}},
 }

@@ -12,10 +12,11 @@ type Edge struct {
 	// listen on all interfaces. Port 0 selects a free port.
 	Listen string `yaml:"listen"`
 	// Engine selects how the node reads client sockets. Default auto. The "poll" engine
-	// uses one epoll loop per CPU and requires far less memory, but it supports only
-	// unencrypted TCP on Linux. The "goroutine" engine uses one goroutine per connection.
-	// It supports TLS and runs on any operating system. With "auto", the node uses the
-	// "poll" engine whenever possible.
+	// uses one epoll loop per CPU and requires far less memory, but it runs only on Linux.
+	// It serves WebSockets over plain TCP and TLS 1.3 without a goroutine per connection.
+	// The "goroutine" engine uses one goroutine per connection, leaves all encryption to
+	// Go's TLS library, and runs on any operating system. With "auto", the node uses the
+	// "poll" engine on Linux.
 	Engine string `yaml:"engine" enum:"auto,poll,goroutine"`
 	// Origins are the origins of the web pages that may connect, such as
 	// https://app.example.org. The pattern https://*.example.org allows subdomains. If the
