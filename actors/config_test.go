@@ -83,7 +83,7 @@ func TestTickInterval(t *testing.T) {
 func TestSetRulesKeepsSubscriptions(t *testing.T) {
 	w := newWorld(t, nil)
 	c := w.dial("ann").subscribe("news")
-	if err := w.system.SetRules([]Rule{{Pattern: "a..b"}}); err == nil {
+	if err := w.system.SetRules([]Rule{{Pattern: "a*b"}}); err == nil {
 		t.Error("a bad pattern was taken")
 	}
 	if err := w.system.SetRules([]Rule{{Pattern: "other", Subscribe: Allow}}); err != nil {

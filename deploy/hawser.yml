@@ -397,16 +397,19 @@ auth:
 channels:
   # pattern: Selects the channels that the rule applies to. Like a NATS subject, a
   # pattern consists of dot-separated segments. The wildcard "*" matches exactly one
-  # segment, and a final ">" matches one or more segments. Required. Accepts pattern.
-  # (live)
+  # segment, and a final ">" matches one or more segments. A pattern such as "chat:*"
+  # matches every name that starts with "chat:". The placeholder "{user}" matches a user
+  # ID. Required. Accepts pattern. (live)
   # subscribe: Controls which clients may subscribe. With "allow", every connected
   # client may subscribe. With "token", the client's token must grant access to the
-  # channel. With "app", the subscribe hook must approve the request. With "refuse", no
-  # client may subscribe. Required. Accepts allow, token, app or refuse. (live)
+  # channel. With "user", only the user whose ID takes the place of "{user}" in the
+  # pattern may subscribe. With "app", the subscribe hook must approve the request. With
+  # "refuse", no client may subscribe. Required. Accepts allow, token, user, app or
+  # refuse. (live)
   # publish: Controls which clients may publish. Default refuse. The values are the same
   # as for the "subscribe" key. With "app", the publish hook must approve each
   # publication. An approved publication goes to the destination set by publish_to.
-  # Backends can always publish. Accepts allow, token, app or refuse. (live)
+  # Backends can always publish. Accepts allow, token, user, app or refuse. (live)
   # publish_to: The destination of client publications. Default app. With "channel", a
   # publication is delivered to all subscribers, as in a chat room. With "app", it is
   # sent to the NATS subject hw.in.TENANT.CHANNEL, and publishing fails if that subject
@@ -428,12 +431,9 @@ channels:
   # publications are stored in a JetStream stream. A reconnecting client then receives
   # the publications that it missed, or is notified that they are no longer available.
   # For a "fire" channel, backends publish to the NATS subject hw.fire.TENANT.CHANNEL.
-  # For a "history" channel, they publish to hw.pub.TENANT.CHANNEL. If two history rules
-  # overlap, the later rule's pattern must match every channel of the earlier rule. For
-  # example, "room.*" may be followed by ">". The two rules then share one stream, and
-  # only the later rule may set the retention keys (the keys that start with
-  # "history_"). Changing the pattern of a history rule requires a restart. After the
-  # restart, the rule's history is empty. Accepts fire or history.
+  # For a "history" channel, they publish to hw.pub.TENANT.CHANNEL. Changing the pattern
+  # of a history rule requires a restart. After the restart, the rule's history is
+  # empty. Accepts fire or history.
   # presence: Enables tracking of each channel's members. Default false. Clients that
   # are allowed to subscribe can list the members and receive join and leave events.
   # Backends can list the members with a NATS request to hw.presence.TENANT.CHANNEL.
@@ -451,11 +451,10 @@ channels:
   # binary payloads that could be mistaken for text or a number. Accepts auto or bytes.
   # (live)
   # history_messages: The number of publications retained for each channel. Default 256.
-  # All keys that start with "history_" apply only to rules with "class: history". Two
-  # history rules share one stream if the later rule has a broader pattern, such as ">",
-  # that includes the earlier rule's pattern. In that case, only the later rule may set
-  # these keys. To set them on the earlier rule, remove the later rule. Accepts 1 to
-  # 100000.
+  # All keys that start with "history_" apply only to rules with "class: history". A
+  # history rule that sets none of the retention keys shares the stream and the
+  # retention of a later history rule with a broader pattern, such as ">". A rule with
+  # different retention has its own stream. Accepts 1 to 100000.
   # history_age: The retention period of a publication. Default 24h. Set it to at least
   # auth.resume_window. Otherwise, missed publications may expire before a client
   # reconnects. Accepts 2m to 720h.

@@ -28,7 +28,7 @@ func TestChannel(t *testing.T) {
 	if c.Tenant != "acme" || c.Channel != "news.sport" {
 		t.Errorf("got %+v, want the channel of the path", c)
 	}
-	for _, path := range []string{"/v1/channels/a%20b/news", "/v1/channels/acme/news..x", "/v1/channels/acme/news.*", "/v1/channels/acme/" + strings.Repeat("x", 300)} {
+	for _, path := range []string{"/v1/channels/a%20b/news", "/v1/channels/acme/news*x", "/v1/channels/acme/news.*", "/v1/channels/acme/" + strings.Repeat("x", 300)} {
 		wantReason(t, g.ask("n1", "GET", path, nil), api.ReasonBadRequest)
 	}
 }

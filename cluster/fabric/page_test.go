@@ -76,7 +76,7 @@ func TestHistoryPages(t *testing.T) {
 	wantPage(t, turn(t, f, room(&clientv1.GetHistory{Since: &clientv1.Position{Incarnation: p.Incarnation, Seq: 500}, Limit: 2})), true, true, "1", "2")
 
 	wantError(t, turn(t, f, &clientv1.GetHistory{Channel: "fire", Limit: 2}).err, status.CodeNotFound, false)
-	wantError(t, turn(t, f, &clientv1.GetHistory{Channel: "h..x", Limit: 2}).err, status.CodeBadName, false)
+	wantError(t, turn(t, f, &clientv1.GetHistory{Channel: "h*x", Limit: 2}).err, status.CodeBadName, false)
 	if st := f.Stats(); st.FetchesPending != 0 || st.HistoryPages == 0 {
 		t.Errorf("got %+v, want pages and none pending", st)
 	}

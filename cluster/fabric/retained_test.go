@@ -24,7 +24,7 @@ func TestKept(t *testing.T) {
 	if got.FirstTime.IsZero() || got.LastTime.Before(got.FirstTime) || time.Since(got.LastTime) > time.Hour {
 		t.Errorf("got %v to %v, want times of now", got.FirstTime, got.LastTime)
 	}
-	for channel, code := range map[string]uint32{"fire": status.CodeNotFound, "h..x": status.CodeBadName} {
+	for channel, code := range map[string]uint32{"fire": status.CodeNotFound, "h*x": status.CodeBadName} {
 		_, err := f.Retained(t.Context(), "acme", channel)
 		wantError(t, err, code, false)
 	}

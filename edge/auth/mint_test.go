@@ -105,7 +105,7 @@ func TestMintRefuses(t *testing.T) {
 		"no PEM":       {func(o *MintOptions) { o.Secret, o.PrivateKey = "", "x" }, "no PEM"},
 		"public PEM":   {func(o *MintOptions) { o.Secret, o.PrivateKey = "", keyPairs()[ES256].Public }, "has type PUBLIC KEY"},
 		"weak key":     {func(o *MintOptions) { o.Secret, o.PrivateKey = "", weak }, "1024 bits"},
-		"bad pattern":  {func(o *MintOptions) { o.Subscribe = []string{"a b"} }, "pattern"},
+		"bad pattern":  {func(o *MintOptions) { o.Subscribe = []string{"a*b"} }, "pattern"},
 		"many":         {func(o *MintOptions) { o.Publish = strings.Split(strings.Repeat("a ", 64)+"a", " ") }, "65 patterns"},
 	} {
 		opts := MintOptions{Tenant: "demo", User: "ann", Secret: testSecret}

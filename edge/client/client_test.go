@@ -131,7 +131,7 @@ func TestBadNamesNeverReachTheServer(t *testing.T) {
 		f := newFake(t)
 		c := start(t, f, nil)
 		connect(t, c)
-		for _, name := range []string{"", "a..b", "a b", "*", "a.>", strings.Repeat("x", 300)} {
+		for _, name := range []string{"", "a\nb", " a", "*", "a.>", strings.Repeat("x", 300)} {
 			if err := c.Publish(t.Context(), name, nil); err == nil {
 				t.Errorf("publish to %q: no error", name)
 			}

@@ -86,7 +86,7 @@ func TestPages(t *testing.T) {
 				t.Errorf("%+v: got no error", q)
 			}
 		}
-		if _, err := c.History(t.Context(), "a..b", HistoryQuery{}); err == nil {
+		if _, err := c.History(t.Context(), "a*b", HistoryQuery{}); err == nil {
 			t.Error("bad channel: got no error")
 		}
 	})

@@ -233,7 +233,7 @@ func TestEventStreamRefusals(t *testing.T) {
 			{"OPTIONS", "/ws/demo", "", "https://app.example.org", 204},
 			{"POST", "/ws/de.mo", "", "", 404},
 			{"GET", "/ws/demo", "", "", 400},
-			{"GET", "/ws/demo?channel=a..b", "", "", 400},
+			{"GET", "/ws/demo?channel=a*b", "", "", 400},
 			{"GET", "/ws/demo?" + strings.Repeat("channel=a&", 17), "", "", 400},
 			{"POST", "/ws/demo", strings.Repeat("x", 1025), "", 413},
 			{"POST", "/ws/demo?stream=unknown", "{}", "", 404},

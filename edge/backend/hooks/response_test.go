@@ -149,7 +149,7 @@ func TestNATSReplies(t *testing.T) {
 
 func TestConnectDecisionValues(t *testing.T) {
 	var log bytes.Buffer
-	c, r := asking(t, respond(200, `{"user":17,"ok":true,"claims":{"a": "<"},"subscribe":["private.ann@example.org","news"],"publish":["a b"],"channels":["a.*","news"]}`),
+	c, r := asking(t, respond(200, `{"user":17,"ok":true,"claims":{"a": "<"},"subscribe":["private.*ann","news"],"publish":["a*b"],"channels":["a.*","news"]}`),
 		func(cfg *Config) { cfg.Log = slog.New(slog.NewTextHandler(&log, nil)) })
 	id, err := login(c, ports.LoginRequest{})
 	news := []string{"news"}
