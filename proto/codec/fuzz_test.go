@@ -3,9 +3,7 @@ package codec
 import (
 	"encoding/json"
 	"math/rand/v2"
-	"reflect"
 	"testing"
-	"unicode/utf8"
 
 	"google.golang.org/protobuf/proto"
 
@@ -55,26 +53,6 @@ func FuzzDecodeServer(f *testing.F) {
 			if m.Body != nil {
 				checkBoth(t, m, AppendServer, DecodeServer)
 			}
-		}
-	})
-}
-
-// FuzzParts verifies that the parts function finds the same members as encoding/json.
-func FuzzParts(f *testing.F) {
-	for _, text := range []string{`{}`, ` { "a" : [ 1, {"b":"}]"} ] ,"c":-1e3, "\u0061" :null}`, `{"a":"\\","b":"\"","":true }`} {
-		f.Add([]byte(text))
-	}
-	f.Fuzz(func(t *testing.T, text []byte) {
-		var want map[string]json.RawMessage
-		if !utf8.Valid(text) || json.Unmarshal(text, &want) != nil || want == nil {
-			return
-		}
-		got := make(map[string]json.RawMessage)
-		for name, value := range jsonElements(skipSpace(text)) {
-			got[unquote(name)] = value
-		}
-		if !reflect.DeepEqual(got, want) {
-			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
 	})
 }

@@ -9,6 +9,7 @@ import (
 
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
+	"hawser/proto/support/rawjson"
 	"hawser/proto/tags"
 )
 
@@ -67,7 +68,7 @@ func (v *jsonValues) UnmarshalJSON(raw []byte) error {
 	if raw[0] != '[' {
 		return v.add(raw)
 	}
-	for _, item := range jsonElements(raw) {
+	for _, item := range rawjson.Elements(raw) {
 		if err := v.add(item); err != nil {
 			return err
 		}

@@ -15,6 +15,7 @@ import (
 
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
+	"hawser/proto/support/rawjson"
 	"hawser/proto/tags"
 )
 
@@ -119,13 +120,12 @@ func UnmarshalMessage(raw []byte, m proto.Message) error {
 	if !utf8.Valid(raw) {
 		return malformedError("JSON is not valid UTF-8")
 	}
-	if !json.Valid(raw) {
+	if !rawjson.Valid(raw) {
 		syntax := new(json.SyntaxError)
-		errors.As(json.Unmarshal(raw, new(json.RawMessage)), &syntax) // json.Valid does not return the error
+		errors.As(json.Unmarshal(raw, new(json.RawMessage)), &syntax) // Valid does not return the error
 		return malformedError("invalid JSON: %v, at byte %d", syntax, syntax.Offset)
 	}
-	value, _ := cutValue(skipSpace(raw))
-	return readMessage(value, m.ProtoReflect(), "")
+	return readMessage(rawjson.Trim(raw), m.ProtoReflect(), "")
 }
 
 // readMessage decodes a JSON object into m. The input must be valid JSON. The path argument
@@ -143,8 +143,8 @@ func readMessage(raw []byte, m protoreflect.Message, path string) error {
 		encoded []byte                         // the value of data_base64
 		unknown []string
 	)
-	for quoted, value := range jsonElements(raw) {
-		name := unquote(quoted)
+	for quoted, value := range rawjson.Elements(raw) {
+		name := rawjson.Unquote(quoted)
 		if field := fields.ByName(protoreflect.Name(name)); field != nil {
 			values[field.Index()] = value
 		} else if name == "data_base64" && fields.ByName("data") != nil {
@@ -218,7 +218,7 @@ func readField(raw []byte, m protoreflect.Message, field protoreflect.FieldDescr
 		return badValue(path, "an array")
 	}
 	list := m.Mutable(field).List()
-	for _, item := range jsonElements(raw) {
+	for _, item := range rawjson.Elements(raw) {
 		value, err := readValue(item, list.NewElement(), name, path+"["+strconv.Itoa(list.Len())+"]")
 		if err != nil {
 			return err
@@ -284,7 +284,7 @@ func readValue(raw []byte, zero protoreflect.Value, name, path string) (protoref
 		return protoreflect.ValueOfBytes(data), err
 	case string:
 		if raw[0] == '"' {
-			return protoreflect.ValueOfString(unquote(raw)), nil
+			return protoreflect.ValueOfString(rawjson.Unquote(raw)), nil
 		}
 		if text := integerText(raw); text != "" && slices.Contains(idFields, name) {
 			return protoreflect.ValueOfString(text), nil
@@ -307,16 +307,6 @@ func readValue(raw []byte, zero protoreflect.Value, name, path string) (protoref
 		want = "a non-negative integer"
 	}
 	return zero, badValue(path, want)
-}
-
-// unquote decodes a valid JSON string.
-func unquote(raw []byte) string {
-	if bytes.IndexByte(raw, '\\') < 0 {
-		return string(raw[1 : len(raw)-1])
-	}
-	var text string
-	_ = json.Unmarshal(raw, &text) // valid strings always decode
-	return text
 }
 
 // isClaims reports whether the protobuf bytes field with the given name holds claims rather

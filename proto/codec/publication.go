@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/rawjson"
 )
 
 // DecodeText returns the text that a payload on a text channel stands for. If data is a
@@ -16,7 +17,7 @@ func DecodeText(data []byte) []byte {
 	if bytes.IndexByte(data, '\\') < 0 {
 		return data[1 : len(data)-1]
 	}
-	return []byte(unquote(data))
+	return []byte(rawjson.Unquote(data))
 }
 
 // EncodeText returns text as a JSON string. It replaces invalid UTF-8 with U+FFFD.

@@ -2,7 +2,6 @@ package api
 
 import (
 	"bytes"
-	"encoding/json"
 	"strconv"
 	"unicode/utf8"
 
@@ -35,7 +34,7 @@ func decodePublications(raw []byte, m proto.Message) (ok bool) {
 	return ok
 }
 
-func isValidJSON(raw []byte) bool { return utf8.Valid(raw) && json.Valid(raw) }
+func isValidJSON(raw []byte) bool { return utf8.Valid(raw) && rawjson.Valid(raw) }
 
 func decodePublish(raw []byte, q *appv1.PublishRequest) bool {
 	if raw[0] != '{' {
