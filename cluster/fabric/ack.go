@@ -3,6 +3,7 @@ package fabric
 import (
 	"encoding/json"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -94,10 +95,24 @@ func readAck(s *bus.Subjects, answer []byte, err error) (a ack, _ error) {
 	if err != nil {
 		return a, err
 	}
-	if json.Unmarshal(answer, &a) != nil {
+	if a, err = decodeAck(answer); err != nil {
 		return a, status.ErrAckUnknown
 	}
 	return a, ackError(s, a, answer)
+}
+
+// decodeAck decodes an acknowledgement. It avoids encoding/json for the usual form,
+// {"stream":"NAME","seq":N}.
+func decodeAck(answer []byte) (ack, error) {
+	rest, opened := strings.CutPrefix(string(answer), `{"stream":"`)
+	stream, rest, _ := strings.Cut(rest, `","seq":`)
+	digits, closed := strings.CutSuffix(rest, "}")
+	if seq, err := strconv.ParseUint(digits, 10, 64); err == nil && opened && closed && names.IsToken(stream) {
+		return ack{Stream: stream, Seq: seq}, nil
+	}
+	var a ack
+	err := json.Unmarshal(answer, &a)
+	return a, err
 }
 
 // ackError returns the error that an acknowledgement reports. An acknowledgement from a
