@@ -40,6 +40,7 @@ func newCommand(launch server.Launcher) *cobra.Command {
 			}}
 		o.tls.addFlags(cmd)
 		o.products.addFlags(cmd)
+		o.channels.addFlags(cmd)
 		parent.AddCommand(cmd)
 	}
 	for _, s := range scenarios {

@@ -89,8 +89,7 @@ func (centrifugal) handleMessage(p *peer, payload []byte) error {
 			return fmt.Errorf("rejected by Centrifugo: %q", refusal)
 		}
 		if _, ok := findField(reply, centrifugoSubscribeResult); ok && p.phase != ready {
-			p.phase = ready
-			p.loop.recordJoined(p)
+			p.handleSubscribed()
 		}
 	}
 	return nil

@@ -32,6 +32,7 @@ type options struct {
 
 	tls      tlsOptions
 	products productOptions
+	channels channelOptions
 
 	// Flags that describe the load to generate.
 	conns     int

@@ -25,6 +25,7 @@ type peer struct {
 	loop        *loop
 	index       int        // index of this connection among all connections of the scenario
 	channel     string     // channel to subscribe to
+	private     int        // number of additional channels requested so far; see --channels
 	socket      socket     // network connection, provided by the I/O engine
 	tls         *tlsClient // nil without TLS
 	began       time.Duration
@@ -198,8 +199,7 @@ func (p *peer) handleServerMessage(m *clientv1.ServerMessage) error {
 	case *clientv1.ServerMessage_Connected:
 		p.phase = joining
 	case *clientv1.ServerMessage_Subscribed:
-		p.phase = ready
-		p.loop.recordJoined(p)
+		p.handleSubscribed()
 	case *clientv1.ServerMessage_Publication:
 		p.loop.handlePublication(p, body.Publication.Data)
 	case *clientv1.ServerMessage_Pong:

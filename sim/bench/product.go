@@ -39,7 +39,7 @@ func (o options) validateScenario() error {
 			return fmt.Errorf("--%s: %w", flag, err)
 		}
 	}
-	return o.validate()
+	return errors.Join(o.validate(), o.validateChannels())
 }
 
 // openProducts starts the other products and appends them to targets. The caller must close the

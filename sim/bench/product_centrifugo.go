@@ -24,6 +24,7 @@ func openCentrifugo(ctx context.Context, o options) (*target, error) {
 			"internal_address": admin.Addr().String(), "internal_port": strconv.Itoa(int(admin.Port())),
 			"tls": section{"enabled": o.tls.enabled, "cert_pem": o.tls.certFile, "key_pem": o.tls.keyFile}, "tls_external": true},
 		"client":     section{"insecure": true},
+		"channel":    section{"without_namespace": o.channels.centrifugoRule()},
 		"prometheus": on, "health": on, "debug": on,
 		"usage_stats": section{"disabled": true}, // no traffic may leave the host
 	})

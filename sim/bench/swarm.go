@@ -42,6 +42,8 @@ type swarm struct {
 	loops   []*loop
 	slots   chan struct{} // semaphore for pending connection attempts; never closed
 
+	privateChannels int // number of additional channels that each peer subscribes to
+
 	// Accessed only by the goroutine that runs the command.
 	dialed int
 }
@@ -62,6 +64,8 @@ type swarmConfig struct {
 	// ciphers is the number of expanded TLS ciphers to keep. A busy connection uses two, and
 	// they save CPU time at the cost of memory.
 	ciphers int
+	// privateChannels is the value of --channels.
+	privateChannels int
 }
 
 // sourcePorts is the number of connections per source address. The default
@@ -84,7 +88,9 @@ func newSwarm(c swarmConfig) (*swarm, error) {
 		request: upgradeRequest(c.url, c.codec),
 		epoch:   time.Now(),
 		source:  c.source,
-		slots:   make(chan struct{}, c.window),
+
+		privateChannels: c.privateChannels,
+		slots:           make(chan struct{}, c.window),
 	}
 	opcode := frame.Binary
 	if c.codec.Text() {

@@ -55,7 +55,7 @@ func openTargets(ctx context.Context, o options, launch server.Launcher) (target
 
 func openHawser(ctx context.Context, o options, launch server.Launcher) (*target, error) {
 	if o.spawn {
-		c, err := server.StartHawser(ctx, launch, o.tls.hawserFlags()...)
+		c, err := server.StartHawser(ctx, launch, append(o.tls.hawserFlags(), o.channels.hawserFlags()...)...)
 		if err != nil {
 			return nil, err
 		}
@@ -100,7 +100,7 @@ func (t *target) swarmConfig(o options) swarmConfig {
 	source := t.source
 	t.source += sourceAddrCount(o.conns)
 	return swarmConfig{url: t.url, addr: t.addr, token: o.token, codec: o.codec(), engine: o.engine, window: o.window, source: source,
-		dialect: t.dialect, tls: t.tls, ciphers: 2 * o.conns}
+		dialect: t.dialect, tls: t.tls, ciphers: 2 * o.conns, privateChannels: o.channels.private}
 }
 
 // closeSwarm closes a set of clients of this target, and records their TLS algorithms.
