@@ -38,8 +38,9 @@ func (l *tracker) tick(now time.Time) {
 	}
 }
 
-// checkChannels compares every channel with history against its stream.
+// checkChannels compares every channel with history or state against its stream.
 func (f *Fabric) checkChannels() {
+	f.states.Recheck()
 	for _, n := range f.lanes {
 		if n.History != nil {
 			n.Post(n.History.CheckAll)

@@ -15,6 +15,8 @@ import (
 	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/internal/bus"
+	"hawser/cluster/fabric/state"
+	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
 	"hawser/proto/support/conditions"
 )
@@ -137,6 +139,12 @@ type Config struct {
 	// is 16384. Further calls fail with code 503.
 	PendingFetches int
 
+	// StateLimits bounds the memory for state channels.
+	StateLimits state.Limits
+	// OnStateChange, if set, receives the changes of watched state channels. See
+	// state.Config.OnChange.
+	OnStateChange func(tenant string, change *clientv1.State)
+
 	// CanaryInterval is the interval between canaries, the test messages that a node sends
 	// to itself. The default is 1s.
 	CanaryInterval time.Duration
@@ -183,6 +191,7 @@ func DefaultConfig() Config {
 		RecoveryBytes:       DefaultRecoveryBytes,
 		FetchRate:           DefaultFetchRate,
 		PendingFetches:      DefaultPendingFetches,
+		StateLimits:         state.DefaultLimits(),
 		CanaryInterval:      DefaultCanaryInterval,
 		CanaryTimeout:       DefaultCanaryTimeout,
 		Embedded: embedded.Config{
@@ -282,6 +291,8 @@ func (c Config) validateNumbers() error {
 		{"RecoveryBytes", c.RecoveryBytes, 1 << 30},
 		{"FetchRate", c.FetchRate, 1 << 20},
 		{"PendingFetches", c.PendingFetches, 1 << 24},
+		{"StateLimits.MemoryBytes", c.StateLimits.MemoryBytes, 1 << 30},
+		{"StateLimits.WaitingBytes", c.StateLimits.WaitingBytes, 1 << 30},
 	} {
 		if n.value < 1 || n.value > n.max {
 			return fmt.Errorf("fabric: %s %d: must be between 1 and %d", n.field, n.value, n.max)
@@ -339,8 +350,8 @@ func (c Config) validateEmbedded() error {
 		return errors.New("fabric: User and Password must be set together for the embedded server")
 	case c.User != "" && c.Token != "":
 		return errors.New("fabric: User and Token are mutually exclusive")
-	case !e.JetStream && slices.ContainsFunc(c.Classes, func(class history.Class) bool { return class.History }):
-		return errors.New("fabric: channel history requires JetStream; enable Embedded.JetStream or use an external NATS server")
+	case !e.JetStream && slices.ContainsFunc(c.Classes, history.Class.HasStream):
+		return errors.New("fabric: channel history or state requires JetStream; enable Embedded.JetStream or use an external NATS server")
 	case e.JetStream && e.StoreDir == "":
 		return errors.New("fabric: Embedded.StoreDir is required when Embedded.JetStream is enabled")
 	case e.SyncInterval < 0:

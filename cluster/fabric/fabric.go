@@ -18,6 +18,7 @@ import (
 	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/internal/bus"
+	"hawser/cluster/fabric/state"
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
 	clientv1 "hawser/proto/client/v1"
@@ -79,6 +80,7 @@ type Fabric struct {
 	nodes         *bus.Nodes
 	history       *history.History // nil if history is disabled for all channels
 	historyClient *historyClient   // nil if history is disabled for all channels
+	states        *state.Store     // nil if there are no state channels
 	expiryKick    chan struct{}    // wakes expiryLoop; capacity 1, never closed
 
 	// Close cancels ctx, which stops the loops. PublishLoop sends the remaining messages
@@ -150,7 +152,8 @@ func newFabric(cfg Config, receiver Receiver) *Fabric {
 		l := &bus.Link{Name: "data " + strconv.Itoa(i), Log: f.limitedLog, Outage: f.outage}
 		f.lanes = append(f.lanes, bus.NewLane(f.ctx, tuning, l, f.count))
 	}
-	f.history = history.New(cfg.historyConfig(), history.Node{Log: f.limitedLog, Outage: f.outage, Replicas: f.replicaPolicy, OnChange: func(s *history.Stream) { f.historyClient.handleEpochChange(s) }})
+	f.history = history.New(cfg.historyConfig(), history.Node{Log: f.limitedLog, Outage: f.outage, Replicas: f.replicaPolicy, OnChange: f.handleEpochChange})
+	f.states = f.newStates()
 	f.historyClient = newHistoryClient(f)
 	f.strays.subjects, f.strays.kick = f.straySubjects(), make(chan struct{}, 1)
 	return f
@@ -220,6 +223,7 @@ func (f *Fabric) run() {
 	f.dispatches.Go(f.nodes.ListenLoop)
 	f.publishing.Go(func() { f.publisher.PublishLoop(f.ctx) })
 	f.history.Run(f.ctx)
+	f.states.Run()
 	if f.historyClient != nil {
 		f.dispatches.Go(f.historyClient.acks.ReplyLoop)
 		f.history.Reader.Do(f.historyClient.tick)
@@ -255,6 +259,7 @@ func (f *Fabric) shutdown(ctx context.Context) {
 	defer close(f.closed)
 	f.closeLog()
 	f.loops.Wait()
+	f.states.Close()
 	f.history.Stop()
 	if f.historyClient != nil {
 		f.historyClient.acks.Close()
@@ -296,6 +301,9 @@ func (f *Fabric) allLinks() []*bus.Link {
 	}
 	if f.history != nil {
 		links = append(links, f.history.Link)
+	}
+	if f.states != nil {
+		links = append(links, f.states.Link)
 	}
 	return links
 }

@@ -26,8 +26,14 @@ type Class struct {
 	// Pattern selects channels according to names.Match, and is required.
 	Pattern string
 	// History enables storing publications in a stream. The remaining fields apply only if
-	// it is set.
+	// History or State is set.
 	History bool
+	// State makes the channels state channels, which package state stores in a stream.
+	// MaxMessages and MaxChannels then do not apply. MaxAge is how long a channel without
+	// writes and subscribers is retained, and a stream that is full refuses writes.
+	State bool
+	// Lease is how long an ephemeral or streaming key of a state channel outlives its writer.
+	Lease time.Duration
 	// Name sets the stream name to HW_<prefix>_<Name>. If Name is empty, it is derived from
 	// the pattern. For example, "chat.>" becomes "chat_all". A class with an explicit name
 	// continues to use the same stream when its pattern changes.
@@ -57,6 +63,9 @@ type Class struct {
 	Memory bool
 }
 
+// HasStream reports whether the class stores its channels in a JetStream stream.
+func (c Class) HasStream() bool { return c.History || c.State }
+
 // Classes is an ordered list of classes.
 type Classes []Class
 
@@ -70,11 +79,11 @@ func (cs Classes) Validate() error {
 		if err := c.validate(); err != nil {
 			return fmt.Errorf("fabric: Classes[%d]%w", i, err)
 		}
-		if !c.History {
+		if !c.HasStream() {
 			continue
 		}
 		for j, other := range cs[:i] {
-			if err := c.checkConflict(other); other.History && err != nil {
+			if err := c.checkConflict(other); other.HasStream() && err != nil {
 				return fmt.Errorf("fabric: Classes[%d] and Classes[%d]: %w", j, i, err)
 			}
 		}
@@ -86,7 +95,7 @@ func (c Class) validate() error {
 	if err := names.CheckRulePattern(c.Pattern); err != nil {
 		return fmt.Errorf(".Pattern: %w", err)
 	}
-	if !c.History {
+	if !c.HasStream() {
 		return nil
 	}
 	switch {
@@ -94,6 +103,10 @@ func (c Class) validate() error {
 		return fmt.Errorf(".Name %q: must contain only letters, digits, _ and -", names.Clip(c.Name))
 	case c.streamToken() == streams.JournalToken:
 		return fmt.Errorf(".Name %q: this name is reserved for the connection journal", streams.JournalToken)
+	case c.Replicas < 0 || c.Replicas > streams.MaxReplicas:
+		return fmt.Errorf(".Replicas %d: must be between 0 and %d", c.Replicas, streams.MaxReplicas)
+	case c.State:
+		return c.validateState()
 	case c.MaxMessages < 1 || c.MaxMessages > 1_000_000:
 		return fmt.Errorf(".MaxMessages %d: must be between 1 and 1000000", c.MaxMessages)
 	case c.MaxAge != 0 && c.MaxAge < streams.MinMaxAge:
@@ -102,13 +115,11 @@ func (c Class) validate() error {
 		return fmt.Errorf(".MaxBytes %d: must be at least 65536", c.MaxBytes)
 	case c.MaxChannels < 0:
 		return fmt.Errorf(".MaxChannels %d: must not be negative", c.MaxChannels)
-	case c.Replicas < 0 || c.Replicas > streams.MaxReplicas:
-		return fmt.Errorf(".Replicas %d: must be between 0 and %d", c.Replicas, streams.MaxReplicas)
 	}
 	return nil
 }
 
-// checkConflict returns an error if two classes with history cannot coexist.
+// checkConflict returns an error if two classes with streams cannot coexist.
 func (c Class) checkConflict(other Class) error {
 	if c.streamToken() == other.streamToken() {
 		return fmt.Errorf("patterns %q and %q both produce the stream name %q; give one of them an explicit name", other.Pattern, c.Pattern, c.streamToken())
@@ -118,6 +129,9 @@ func (c Class) checkConflict(other Class) error {
 
 // streamToken returns the last part of the stream's name.
 func (c Class) streamToken() string {
+	if c.State { // a rule that changes its class must not reuse its stream
+		return "STATE_" + Class{Pattern: c.Pattern, Name: c.Name}.streamToken()
+	}
 	if c.Name != "" {
 		return c.Name
 	}

@@ -23,7 +23,7 @@ import (
 type History struct {
 	// Immutable after Open.
 	classes Classes
-	streams []*Stream // indexed like classes; nil for a class without history
+	streams []*Stream // indexed like classes; nil for a class without a stream
 	Link    *bus.Link
 	Reader  *Reader
 	domain  string
@@ -60,7 +60,7 @@ func New(cfg Config, f Node) *History {
 	h := &History{classes: cfg.Classes, max: int64(cfg.PendingFetches), domain: cfg.JetStreamDomain}
 	h.streams = make([]*Stream, len(h.classes))
 	for i, class := range h.classes {
-		if class.History {
+		if class.HasStream() {
 			h.streams[i] = newStream(class, h.classes.IsIndirect(i), cfg.Prefix, f.Log)
 		}
 	}
@@ -89,7 +89,7 @@ func New(cfg Config, f Node) *History {
 	return h
 }
 
-// All returns the streams of all classes with history.
+// All returns the streams of all classes with history or state.
 func (h *History) All() []*Stream {
 	var all []*Stream
 	for _, s := range h.streams {
@@ -107,9 +107,13 @@ func (h *History) Find(channel string) *Stream {
 		return nil
 	}
 	for i, class := range h.classes {
-		if names.Match(class.Pattern, channel) {
-			return h.streams[i]
+		if !names.Match(class.Pattern, channel) {
+			continue
 		}
+		if class.State {
+			return nil
+		}
+		return h.streams[i]
 	}
 	return nil
 }
@@ -148,6 +152,7 @@ func (h *History) handleConnect() {
 // StreamState describes a history stream for display to operators.
 type StreamState struct {
 	Pattern  string
+	State    bool   // true if the stream stores state channels
 	Stream   string // name of the JetStream stream
 	Epoch    string // the stream's epoch; empty until the first successful check
 	Messages uint64 // message count at the last check, which is normally at most 30s old

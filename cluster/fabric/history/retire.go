@@ -68,12 +68,12 @@ func (r *Retirer) retireStreams(ctx context.Context, api jetstream.JetStream) er
 	defer cancel()
 	wanted := make(map[string]bool)
 	for _, c := range r.classes {
-		if c.History {
+		if c.HasStream() {
 			wanted[c.StreamName(r.prefix)] = true
 		}
 	}
 	var errs []error
-	for _, subject := range []string{r.prefix + ".pub.>", indirectRoot(r.prefix) + ">"} {
+	for _, subject := range []string{r.prefix + ".pub.>", indirectRoot(r.prefix) + ">", stateRoot(r.prefix) + ">"} {
 		names := api.StreamNames(ctx, jetstream.WithStreamListSubject(subject))
 		for name := range names.Name() {
 			if !wanted[name] && strings.HasPrefix(name, streams.Prefix(r.prefix)) {

@@ -57,6 +57,7 @@ type Stream struct {
 	lookups      int       // client publications waiting for a channel lookup
 	uncounted    uint64    // number of client publications that s.info may not include yet
 	recountedAt  time.Time // when recountIfFilling last triggered a check
+	unchecked    int64     // bytes added to a state stream since CountWrite last triggered a check
 	rewound      bool      // true if sequence numbers were reused, which requires a new epoch
 	closed       bool
 }
@@ -76,6 +77,9 @@ func newStream(class Class, indirect bool, prefix string, log *conditions.Log) *
 		kick: make(chan struct{}, 1), retry: streams.RetryFirst}
 	s.keeper = streams.Keeper{Name: s.Name, Description: descriptionPrefix + class.Pattern, ReplicaCount: class.Replicas, IsUsable: isUsable, Log: log,
 		Want: func(have jetstream.StreamConfig) jetstream.StreamConfig { return class.applyTo(have, prefix, indirect) }}
+	if class.State {
+		s.keeper.Want = s.applyState
+	}
 	s.broken = log.New(conditions.Kind{Began: "history stream unavailable", Over: "history stream available again",
 		Grace: conditions.DefaultGrace}, "stream", s.Name)
 	return s
@@ -432,7 +436,7 @@ func (s *Stream) Report() StreamState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := StreamState{
-		Pattern: s.Class.Pattern, Stream: s.Name, Epoch: s.epoch,
+		Pattern: s.Class.Pattern, State: s.Class.State, Stream: s.Name, Epoch: s.epoch,
 		Messages: s.info.Msgs, Bytes: s.info.Bytes, FirstSeq: s.info.FirstSeq, LastSeq: s.info.LastSeq, Replicas: s.replicas,
 	}
 	switch {

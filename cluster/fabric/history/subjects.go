@@ -57,7 +57,7 @@ func (s *Stream) PublishSubject(subject string) string {
 // even if the channel belongs to an earlier class without history.
 func (h *History) HasDirectStream(channel string) bool {
 	return h != nil && slices.ContainsFunc(h.streams, func(s *Stream) bool {
-		return s != nil && !s.Indirect && names.Match(s.Class.Pattern, channel)
+		return s != nil && s.Class.History && !s.Indirect && names.Match(s.Class.Pattern, channel)
 	})
 }
 
@@ -71,7 +71,9 @@ func (cs Classes) Mixed(i int) bool {
 			return c.History != cs[i].History && names.Overlap(filter, other)
 		})
 	}
-	return slices.ContainsFunc(cs[:i], func(c Class) bool { return c.History != cs[i].History && names.Overlap(c.Pattern, cs[i].Pattern) })
+	return slices.ContainsFunc(cs[:i], func(c Class) bool {
+		return !c.State && c.History != cs[i].History && names.Overlap(c.Pattern, cs[i].Pattern) // state channels have no publications
+	})
 }
 
 // Index returns the index of the class that applies to a channel, or -1 if there is none.

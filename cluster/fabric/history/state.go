@@ -1,0 +1,146 @@
+package history
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"hawser/cluster/fabric/status"
+	"hawser/cluster/fabric/streams"
+)
+
+// The streams of state channels are created, checked and retired like history streams.
+// Package state reads and writes them.
+
+const (
+	// minStateBytes leaves room for a snapshot of the largest state in the last quarter of a
+	// stream, which is reserved for deletions and snapshots.
+	minStateBytes = 8 << 20
+	minLease      = 100 * time.Millisecond
+	// stateChannelBytes is the share of Class.MaxBytes that allows one more channel. It is about
+	// the memory that NATS needs for a channel.
+	stateChannelBytes = 1 << 10
+)
+
+func (c Class) validateState() error {
+	switch {
+	case c.History:
+		return fmt.Errorf(".State: cannot be combined with History in class %q", c.Pattern)
+	case c.MaxAge < streams.MinMaxAge:
+		return fmt.Errorf(".MaxAge %v: must be at least %v", c.MaxAge, streams.MinMaxAge)
+	case c.MaxBytes < minStateBytes:
+		return fmt.Errorf(".MaxBytes %d: must be at least %d", c.MaxBytes, minStateBytes)
+	case c.Lease < minLease:
+		return fmt.Errorf(".Lease %v: must be at least %v", c.Lease, minLease)
+	}
+	return nil
+}
+
+func stateRoot(prefix string) string { return "_" + prefix + ".state." }
+
+// StateSubjects returns the prefixes of the subjects on which a state stream stores and
+// republishes records. The tenant and the channel follow.
+func (s *Stream) StateSubjects() (stored, live string) {
+	token := s.Class.streamToken() + "."
+	return stateRoot(s.prefix) + token, "_" + s.prefix + ".changed." + token
+}
+
+// applyState is like Class.applyTo, but for a state stream. NATS must never remove a message
+// by itself, because it could remove a snapshot and keep the changes that follow it.
+func (s *Stream) applyState(have jetstream.StreamConfig) jetstream.StreamConfig {
+	stored, live := s.StateSubjects()
+	want := have
+	want.Subjects = []string{stored + ">"}
+	want.RePublish = &jetstream.RePublish{Source: stored + ">", Destination: live + ">"}
+	want.Retention, want.Discard = jetstream.LimitsPolicy, jetstream.DiscardNew
+	want.MaxMsgs, want.MaxMsgsPerSubject, want.MaxAge = -1, -1, 0
+	s.mu.Lock()
+	fits := s.verified && !s.exceedsSoftLimit()
+	s.mu.Unlock()
+	if fits || have.MaxBytes == 0 || have.MaxBytes > 0 && have.MaxBytes < s.Class.MaxBytes {
+		want.MaxBytes = s.Class.MaxBytes // NATS would enforce a lower limit by removing the oldest messages
+	}
+	want.Storage = jetstream.FileStorage
+	if s.Class.Memory {
+		want.Storage = jetstream.MemoryStorage
+	}
+	want.AllowDirect, want.AllowRollup, want.AllowMsgTTL = true, true, true
+	want.DenyDelete = true // DenyPurge would forbid rollups
+	return want
+}
+
+// StateStreams returns the streams of all classes with state.
+func (h *History) StateStreams() []*Stream {
+	if h == nil {
+		return nil
+	}
+	return slices.DeleteFunc(h.All(), func(s *Stream) bool { return !s.Class.State })
+}
+
+// FindState returns the stream that stores a state channel, or nil for any other channel.
+func (h *History) FindState(channel string) *Stream {
+	if h == nil {
+		return nil
+	}
+	if i := h.classes.Index(channel); i >= 0 && h.classes[i].State {
+		return h.streams[i]
+	}
+	return nil
+}
+
+// WaitForEpoch returns the stream's epoch. It waits for a check if the epoch is not verified
+// or the caller asks for a fresh result. It fails immediately while the stream is failing.
+func (s *Stream) WaitForEpoch(ctx context.Context, fresh bool) (string, error) {
+	s.mu.Lock()
+	epoch, verified, problem := s.epoch, s.verified, s.problem
+	s.mu.Unlock()
+	if problem != nil || verified && !fresh {
+		return epoch, problem
+	}
+	checked := make(chan *status.Error, 1)
+	s.AfterCheck(func(_ CheckResult, err *status.Error) { checked <- err })
+	select {
+	case err := <-checked:
+		epoch, _ = s.Current()
+		return epoch, status.OrNil(err)
+	case <-ctx.Done():
+		return "", context.Cause(ctx)
+	}
+}
+
+// CountWrite records that the node is adding n bytes to a state stream. The stream is checked
+// again whenever the node has added a small part of its capacity.
+func (s *Stream) CountWrite(n int) {
+	s.mu.Lock()
+	s.unchecked += int64(n)
+	due := s.unchecked >= s.Class.MaxBytes/64 && s.problem == nil
+	if due {
+		s.unchecked = 0
+	}
+	s.mu.Unlock()
+	if due {
+		s.wake()
+	}
+}
+
+// IsFull reports whether a state stream had room only for deletions and snapshots at the
+// last check.
+func (s *Stream) IsFull() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.exceedsSoftLimit()
+}
+
+// exceedsSoftLimit implements IsFull. The caller must hold mu.
+func (s *Stream) exceedsSoftLimit() bool { return s.info.Bytes > uint64(s.Class.MaxBytes/4*3) }
+
+// HasTooManyChannels reports whether a state stream had no room for another channel at the
+// last check.
+func (s *Stream) HasTooManyChannels() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.info.NumSubjects >= uint64(s.Class.MaxBytes/stateChannelBytes)
+}

@@ -1,0 +1,29 @@
+package fabric
+
+import (
+	"hawser/cluster/fabric/history"
+	"hawser/cluster/fabric/state"
+	clientv1 "hawser/proto/client/v1"
+)
+
+// States returns the store of state channels. It is nil if no class has state, and its
+// methods then report that a channel is not a state channel.
+func (f *Fabric) States() *state.Store { return f.states }
+
+func (f *Fabric) newStates() *state.Store {
+	onChange := f.cfg.OnStateChange
+	if onChange == nil {
+		onChange = func(string, *clientv1.State) {}
+	}
+	return state.New(state.Config{History: f.history, JetStreamDomain: f.cfg.JetStreamDomain, Limits: f.cfg.StateLimits, IsLeader: f.cfg.leaderFunc(),
+		OnChange: onChange, Log: f.limitedLog, Outage: f.outage})
+}
+
+// handleEpochChange notifies the readers of a stream that it has a new epoch.
+func (f *Fabric) handleEpochChange(s *history.Stream) {
+	if s.Class.State {
+		f.states.Recheck()
+	} else {
+		f.historyClient.handleEpochChange(s)
+	}
+}

@@ -1,0 +1,147 @@
+package state_test
+
+import (
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/embedded"
+	"hawser/proto/support/freeport"
+	"hawser/tests/testkit"
+)
+
+func freeAddress(t *testing.T) string {
+	l, err := freeport.Hold(testkit.Host(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	return l.Addr().String()
+}
+
+// openCluster starts three nodes with embedded servers and a stream with three replicas.
+func openCluster(t *testing.T) (nodes []*node) {
+	name, addresses := "c-"+rand.Text(), []string{freeAddress(t), freeAddress(t), freeAddress(t)}
+	for i, address := range addresses {
+		nodes = append(nodes, openNode(t, fmt.Sprint("n", i), "", func(c *fabric.Config) {
+			c.Embedded.Listen, c.Embedded.StoreDir, c.Classes[0].Replicas = "127.0.0.1:0", t.TempDir(), 3
+			c.Embedded.Cluster = embedded.Cluster{Name: name, Listen: address}
+			c.Reconcile = func() bool { return i == 0 }
+			for _, route := range addresses {
+				c.Embedded.Cluster.Routes = append(c.Embedded.Cluster.Routes, "nats://"+route)
+			}
+		}))
+	}
+	for _, n := range nodes {
+		n.waitReady()
+	}
+	return nodes
+}
+
+// A steadyWriter appends increasing numbers to its own key and awaits each result. It sends
+// no offsets, so only the store can prevent duplicates.
+type steadyWriter struct {
+	key       string
+	confirmed []int
+	count     atomic.Int64
+}
+
+func (w *steadyWriter) run(n *node, stop <-chan struct{}) {
+	for i := 0; ; i++ {
+		// The second operation makes the log grow much faster than the state.
+		_, err := n.try("", updateOf(add(w.key, strconv.Itoa(i)+","), set("cursor-"+w.key, filler(500))))
+		pause := time.Duration(0)
+		if err == nil {
+			w.confirmed = append(w.confirmed, i)
+			w.count.Add(1)
+		} else {
+			pause = 50 * time.Millisecond
+		}
+		select {
+		case <-stop:
+			return
+		case <-time.After(pause):
+		}
+	}
+}
+
+// check verifies that the key contains each confirmed number, and no number twice or out of
+// order.
+func (w *steadyWriter) check(t *testing.T, keys map[string]string) {
+	missing, last := w.confirmed, -1
+	for text := range strings.FieldsFuncSeq(keys[w.key], func(r rune) bool { return r == ',' }) {
+		i, err := strconv.Atoi(text)
+		if err != nil || i <= last {
+			t.Fatalf("%s: %q follows %d", w.key, text, last)
+		}
+		if last = i; len(missing) > 0 && missing[0] == i {
+			missing = missing[1:]
+		}
+	}
+	if len(missing) > 0 {
+		t.Errorf("%s: the confirmed write %d is missing", w.key, missing[0])
+	}
+}
+
+// TestCompactionOnThreeReplicas writes to one channel from every node, and stops the node that
+// has the stream's leader in between.
+func TestCompactionOnThreeReplicas(t *testing.T) {
+	testkit.SkipIfShort(t)
+	const writersPerNode = 4
+	nodes, writers := openCluster(t), make([][writersPerNode]steadyWriter, 3)
+	stop, running := make(chan struct{}), new(sync.WaitGroup)
+	halt := sync.OnceFunc(func() { close(stop); running.Wait() })
+	defer halt()
+	for _, n := range nodes {
+		n.watch()
+	}
+	start := time.Now()
+	for i, n := range nodes {
+		for j := range writers[i] {
+			w := &writers[i][j]
+			w.key = fmt.Sprint(i, "-", j)
+			running.Go(func() { w.run(n, stop) })
+		}
+	}
+	writes := func(i int) (sum int64) {
+		for j := range writers[i] {
+			sum += writers[i][j].count.Load()
+		}
+		return sum
+	}
+	compactions := func() uint64 {
+		return nodes[0].Stats().Compactions + nodes[1].Stats().Compactions + nodes[2].Stats().Compactions
+	}
+	testkit.Eventually(t, "20 compactions", func() bool { return compactions() >= 20 })
+	counts := []int64{writes(0), writes(1), writes(2)}
+	t.Logf("%.0f writes per second; by node: %v; %+v", float64(counts[0]+counts[1]+counts[2])/time.Since(start).Seconds(), counts, nodes[0].Stats())
+	if 4*slices.Min(counts) < slices.Max(counts) {
+		t.Errorf("a node is starved; writes by node: %v", counts)
+	}
+
+	leader := slices.Index([]string{"n0", "n1", "n2"}, nodes[0].fabric.Streams()[0].Replicas.Leader)
+	nodes[leader].close()
+	a, b := (leader+1)%3, (leader+2)%3
+	fromA, fromB, from := writes(a), writes(b), compactions()
+	testkit.Eventually(t, "writes and compactions under a new leader", func() bool {
+		return writes(a) > fromA+100 && writes(b) > fromB+100 && compactions() > from+10
+	})
+	halt()
+
+	keys, _ := nodes[a].read(board)
+	for i := range writers {
+		for j := range writers[i] {
+			writers[i][j].check(t, keys)
+		}
+	}
+	nodes[a].expect(format(keys))
+	nodes[b].expect(format(keys))
+	openNode(t, "new", nodes[b].fabric.URL(), func(c *fabric.Config) { c.Reconcile = func() bool { return false } }).waitReady().expectRead(format(keys))
+}

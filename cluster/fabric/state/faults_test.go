@@ -1,0 +1,162 @@
+package state_test
+
+import (
+	"bytes"
+	"net"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/natstest"
+	clientv1 "hawser/proto/client/v1"
+)
+
+func isLive(m *nats.Msg) bool { return strings.HasPrefix(m.Subject, "_hw.changed.") }
+func loseNone(*nats.Msg) bool { return false }
+
+func TestLostLiveMessages(t *testing.T) {
+	a, b := openPair(t, nil)
+	b.watch().Lose(isLive)
+	a.write(add("t", "1"))
+	b.expect("t=1") // the channel is idle, so only the periodic check finds the record
+
+	// The results of a node that is behind do not depend on its outdated copy.
+	a.write(add("t", "2"))
+	b.write(&op{Op: "append", Key: "t", Text: "3", Offset: new(uint64(2))})
+	a.write(set("a", "1"))
+	b.write(del("a"))
+	a.expectRead("t=123")
+
+	a.write(add("t", "4"))
+	b.Lose(loseNone)
+	a.write(add("t", "5"))
+	b.expect("t=12345")
+	if _, snapshots := b.counts(); snapshots != 1 {
+		t.Errorf("got %d snapshots, want only the first", snapshots)
+	}
+
+	b.Lose(isLive)
+	for range 30 {
+		a.write(set("a", filler(1000)))
+	}
+	b.Lose(loseNone)
+	a.write(del("a"), add("t", "6"))
+	b.expect("t=123456")
+}
+
+// TestLostAcknowledgement loses an acknowledgement and all live messages, while another node
+// compacts the log.
+func TestLostAcknowledgement(t *testing.T) {
+	a, b := openPair(t, nil)
+	a.watch()
+	var lost atomic.Bool
+	compacted := make(chan struct{})
+	a.Lose(func(m *nats.Msg) bool {
+		if !bytes.HasPrefix(m.Data, []byte(`{"stream"`)) || lost.Swap(true) {
+			return isLive(m)
+		}
+		<-compacted
+		return true
+	})
+	result := make(chan error, 1)
+	a.Update(tenant, updateOf(add("t", "once")), "", "", false, func(_ *clientv1.Position, err error) { result <- err })
+	natstest.Eventually(t, "the acknowledgement is lost", lost.Load)
+	for b.Stats().Compactions == 0 {
+		b.write(set("a", filler(1000)))
+	}
+	b.write(del("a"))
+	close(compacted)
+	if err := natstest.Take(t, "the result", result); err != nil {
+		t.Fatal(err)
+	}
+	a.expectRead("t=once")
+	a.expect("t=once")
+}
+
+func TestDeletedStream(t *testing.T) {
+	a, b := openPair(t, nil)
+	b.watch()
+	a.write(set("a", "1"))
+	old := a.write(set("b", "1"))
+	js, err := jetstream.New(natstest.Connect(t, a.fabric.URL()))
+	if err == nil {
+		err = js.DeleteStream(t.Context(), stream)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	var at *clientv1.Position
+	natstest.Eventually(t, "the stream is recreated", func() bool { at, err = a.try("", updateOf(set("c", "1"))); return err == nil })
+	b.expect("c=1")
+	if at.Incarnation == old.Incarnation {
+		t.Error("the epoch has not changed")
+	}
+}
+
+// TestRewoundStream restarts NATS with an older copy of its store, as after a power failure.
+// A node that was not running before then reuses the sequence numbers.
+func TestRewoundStream(t *testing.T) {
+	dir, backup := t.TempDir(), t.TempDir()
+	ns := runServer(t, -1, dir)
+	url, port := ns.ClientURL(), ns.Addr().(*net.TCPAddr).Port
+	a := openNode(t, "a", url, nil).waitReady().watch()
+	a.write(set("kept", "1"))
+	natstest.StopServer(ns)
+	if err := os.CopyFS(backup, os.DirFS(dir)); err != nil {
+		t.Fatal(err)
+	}
+	ns = runServer(t, port, dir)
+	var old *clientv1.Position
+	natstest.Eventually(t, "the node has reconnected", func() bool { old, _ = a.try("", updateOf(set("lost", "1"))); return old != nil })
+	natstest.StopServer(ns)
+
+	ns = runServer(t, -1, backup)
+	b := openNode(t, "b", ns.ClientURL(), nil).waitReady()
+	b.write(set("x", "1"))
+	b.write(set("y", "1"))
+	b.close()
+	natstest.StopServer(ns)
+	runServer(t, port, backup)
+	a.expect("kept=1 x=1 y=1")
+	if !a.ChangesSince(tenant, board, old).Snapshot {
+		t.Error("a position that the stream has reused is still accepted")
+	}
+}
+
+// TestDamagedLog verifies that a log without its base is not served, and that a purge
+// repairs it.
+func TestDamagedLog(t *testing.T) {
+	var log natstest.Log
+	a, b := openPair(t, func(c *fabric.Config) { c.Logger = log.Logger() })
+	a.write(set("a", "1"))
+	a.write(set("b", "1"))
+	if err := natstest.StreamOf(t, natstest.Connect(t, a.fabric.URL()), stream).Purge(t.Context(), jetstream.WithPurgeSubject(subject), jetstream.WithPurgeKeep(1)); err != nil {
+		t.Fatal(err)
+	}
+	result := make(chan error, 1)
+	b.Update(tenant, updateOf(set("c", "1")), "", "", false, func(_ *clientv1.Position, err error) { result <- err })
+	natstest.Eventually(t, "the damage is logged", func() bool { return strings.Contains(log.String(), "purge the channel") })
+	b.wait(func(done func(error)) { b.Purge(tenant, board, done) })
+	if err := <-result; codeOf(err) != 503 {
+		t.Errorf("an update of the damaged channel: got %v, want code 503", err)
+	}
+	b.expectRead("")
+}
+
+// TestLoweredLimit verifies that a smaller size limit removes nothing from a stream.
+func TestLoweredLimit(t *testing.T) {
+	a, _ := openPair(t, func(c *fabric.Config) { c.Reconcile = func() bool { return c.NodeID == "a" } })
+	a.write(set("a", "1"))
+	for i := range 10 {
+		a.expectCode(0, &clientv1.Update{Channel: channelNumber(i), Ops: []*op{set("a", filler(900<<10))}})
+	}
+	a.close()
+	c := openNode(t, "c", a.fabric.URL(), func(c *fabric.Config) { c.Classes[0].MaxBytes = 8 << 20 }).waitReady()
+	c.expectCode(503, updateOf(set("b", "1")))
+	c.expectRead("a=1")
+}

@@ -1,0 +1,208 @@
+package state_test
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/natstest"
+	clientv1 "hawser/proto/client/v1"
+)
+
+func TestUpdatesReachAllNodes(t *testing.T) {
+	a, b := openPair(t, nil)
+	b.watch()
+	first := a.write(set("a", `{"x":1}`), set("b", "1"))
+	last := a.write(&op{Op: "patch", Key: "a", Data: []byte(`{"y":2}`)}, del("b"), add("t", "hi"))
+	b.expect(`a={"x":1,"y":2} t=hi`)
+	if missed := b.ChangesSince(tenant, board, first); missed.Snapshot || len(missed.Ops) != 3 || missed.Seq != last.Seq {
+		t.Errorf("changes since the first update: got %v", missed)
+	}
+	for _, since := range []*clientv1.Position{nil, {Incarnation: "other", Seq: first.Seq}, {Incarnation: last.Incarnation, Seq: last.Seq + 1}} {
+		if got := b.ChangesSince(tenant, board, since); !got.Snapshot || got != b.ChangesSince(tenant, board, nil) {
+			t.Errorf("changes since %v: got %v, want the shared snapshot", since, got)
+		}
+	}
+	if ops, _, err := a.Read(t.Context(), tenant, board, []string{"t", "none", "t"}); err != nil || len(ops) != 1 {
+		t.Errorf("read of one key: got %v, %v", ops, err)
+	}
+	if ops, _, err := a.Read(t.Context(), "other", board, nil); err != nil || len(ops) != 0 {
+		t.Errorf("read by another tenant: got %v, %v", ops, err)
+	}
+	a.expectCode(400, &clientv1.Update{Channel: "plain", Ops: []*op{del("a")}})
+	a.expectCode(0, &clientv1.Update{Channel: "s.ann@example.org: ü", Ops: []*op{set("a", "1")}})
+
+	a.wait(func(done func(error)) { a.Purge(tenant, board, done) })
+	a.expectRead("")
+	b.expect("")
+	b.write(set("new", "1"))
+	a.expectRead("new=1")
+}
+
+// TestConditionalUpdates increments a counter from two nodes at once.
+func TestConditionalUpdates(t *testing.T) {
+	a, b := openPair(t, nil)
+	var writers sync.WaitGroup
+	for _, n := range []*node{a, a, b, b} {
+		writers.Go(func() {
+			for done := 0; done < 10; {
+				keys, at := n.read(board)
+				count, _ := strconv.Atoi(keys["n"])
+				if _, err := n.try("", &clientv1.Update{Channel: board, IfPosition: at, Ops: []*op{set("n", strconv.Itoa(count+1))}}); err == nil {
+					done++
+				} else if codeOf(err) != 409 {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	writers.Wait()
+	a.expectRead("n=40")
+}
+
+func TestCompactionIsInvisible(t *testing.T) {
+	a, b := openPair(t, nil)
+	b.watch()
+	for range 100 {
+		a.write(set("a", filler(1000)))
+	}
+	at := a.write(set("a", "1"))
+	b.expect("a=1")
+	info := natstest.StreamOf(t, natstest.Connect(t, a.fabric.URL()), stream).CachedInfo()
+	if changes, snapshots := b.counts(); changes != 101 || snapshots != 1 || info.State.Msgs > 20 {
+		t.Errorf("got %d changes, %d snapshots and %d stored messages, want 101, 1 and at most 20", changes, snapshots, info.State.Msgs)
+	}
+	if keys, p := openNode(t, "c", a.fabric.URL(), nil).waitReady().read(board); format(keys) != "a=1" || !proto.Equal(p, at) {
+		t.Errorf("a new node has %v at %v, want position %v", keys, p, at)
+	}
+}
+
+func TestAppendsAreJoined(t *testing.T) {
+	a, b := openPair(t, nil)
+	b.watch()
+	// This writer does not wait for the results.
+	ticker, start := time.NewTicker(2*time.Millisecond), time.Now()
+	defer ticker.Stop()
+	for range 100 {
+		<-ticker.C
+		a.Update(tenant, updateOf(add("t", "x")), "", "", false, func(*clientv1.Position, error) {})
+	}
+	b.expect("t=" + strings.Repeat("x", 100))
+	if changes, _ := b.counts(); changes > 30+int(time.Since(start)/(40*time.Millisecond)) {
+		t.Errorf("100 appends caused %d changes in %v", changes, time.Since(start))
+	}
+}
+
+func TestDeadlines(t *testing.T) {
+	const lease = 1500 * time.Millisecond
+	a, b := openPair(t, func(c *fabric.Config) { c.Classes[0].Lease = lease })
+	a.watch()
+	b.watch()
+	for _, session := range []string{"stays", "moves", "leaves", "vanishes"} {
+		a.Enter(tenant, board, session)
+		if _, err := a.try(session, updateOf(&op{Op: "set", Key: session, Data: []byte("1"), Ephemeral: true})); err != nil {
+			t.Fatal(err)
+		}
+	}
+	a.Leave(tenant, board, "leaves", true)
+	a.Leave(tenant, board, "moves", false)
+	b.Enter(tenant, board, "moves")
+	a.Leave(tenant, board, "vanishes", false)
+	a.write(add("t", "x"), &op{Op: "set", Key: "ttl", Data: []byte("1"), TtlMs: 50})
+	if keys, _ := b.read(board); keys["leaves"] != "" {
+		t.Errorf("the key of a session that has left still exists: %v", keys)
+	}
+	if err := b.WaitEnded(t.Context(), tenant, board, "t"); codeOf(err) != 410 || !strings.Contains(err.Error(), "cancelled") {
+		t.Errorf("got %v, want a cancellation", err)
+	}
+	b.expect("moves=1 stays=1 t=x/cancelled")
+	a.close()
+	b.expect("moves=1 t=x/cancelled")
+}
+
+func TestExpiredKeyIsNotServedAfterALoad(t *testing.T) {
+	a, b := openPair(t, nil)
+	a.write(set("a", "1"), &op{Op: "set", Key: "ttl", Data: []byte("1"), TtlMs: 200})
+	expired := time.After(200 * time.Millisecond)
+	a.close()
+	<-expired
+	if got := b.watch().String(); got != "a=1" {
+		t.Errorf("got %s, want a=1", got)
+	}
+}
+
+func TestAbandonedChannelsAreReclaimed(t *testing.T) {
+	a, b := openPair(t, nil)
+	for i := range 3 {
+		a.expectCode(0, &clientv1.Update{Channel: channelNumber(i), Ops: []*op{set("a", "1")}})
+	}
+	a.write(set("old", "1"))
+	before := time.Now()
+	a.write(set("new", "1"))
+	if err := b.Sweep(before); err != nil || b.Stats().Reclaimed != 3 {
+		t.Fatalf("got %v and %d reclaimed channels, want 3", err, b.Stats().Reclaimed)
+	}
+	if keys, _ := a.read(channelNumber(0)); len(keys) > 0 {
+		t.Errorf("a reclaimed channel contains %v", keys)
+	}
+	b.expectRead("new=1 old=1")
+}
+
+func TestSizeLimits(t *testing.T) {
+	a, b := openPair(t, func(c *fabric.Config) { c.Classes[0].MaxBytes = 8 << 20 })
+	var keys []*op
+	for i := range 5000 {
+		keys = append(keys, set(fmt.Sprintf("%036d", i), filler(100)))
+	}
+	for range 3 { // the third write causes a compaction
+		a.write(keys...)
+	}
+	a.expectCode(413, updateOf(set("large", filler(100<<10))))
+	start := time.Now()
+	b.watch()
+	t.Logf("loaded %d keys in %v", len(b.keys), time.Since(start))
+	if len(b.keys) != 5000 {
+		t.Fatalf("got %d keys, want 5000", len(b.keys))
+	}
+
+	large := func(i int) *clientv1.Update {
+		return &clientv1.Update{Channel: channelNumber(i), Ops: []*op{set("a", filler(300<<10))}}
+	}
+	count := 0
+	for ; a.Stats().RefusedStorage == 0 && count < 40; count++ {
+		if _, err := a.try("", large(count)); err != nil && codeOf(err) != 503 {
+			t.Fatal(err)
+		}
+	}
+	a.expectCode(503, large(count))
+	for i := range 8 {
+		a.expectCode(0, &clientv1.Update{Channel: channelNumber(i), Ops: []*op{del("a")}})
+	}
+	natstest.Eventually(t, "deletions free space", func() bool { _, err := a.try("", large(count)); return err == nil })
+	if keys, _ := b.read(board); len(keys) != 5000 {
+		t.Errorf("got %d keys after the stream was full, want 5000", len(keys))
+	}
+}
+
+func TestMemoryLimits(t *testing.T) {
+	a, _ := openPair(t, func(c *fabric.Config) { c.StateLimits.MemoryBytes, c.StateLimits.WaitingBytes = 1<<20, 1<<20 })
+	a.expectCode(503, updateOf(set("a", filler(600<<10))))
+	a.write(set("a", filler(300<<10)))
+	a.expectCode(503, updateOf(set("b", "1")))
+	a.expectCode(503, &clientv1.Update{Channel: channelNumber(1), Ops: []*op{set("a", "1")}})
+	if _, _, err := a.Read(t.Context(), "other", board, nil); err != nil {
+		t.Errorf("another tenant: %v", err)
+	}
+	a.write(del("a"))
+	a.write(set("b", "1"))
+	if s := a.Stats(); s.RefusedWaiting != 1 || s.RefusedMemory != 2 || s.WaitingBytes != 0 {
+		t.Errorf("got %+v", s)
+	}
+}

@@ -1,0 +1,163 @@
+package state
+
+import (
+	"errors"
+
+	"hawser/cluster/fabric/streams"
+)
+
+var (
+	errRewound = errors.New("the stream has lost records")
+	errBehind  = errors.New("the stream changed while it was read")
+)
+
+// sync brings the copy up to the channel's last record, according to the stream's leader.
+func (c *channel) sync() error {
+	s, stream := c.store, c.group.stream
+	if c.log == nil && !c.hasMemory() {
+		return errMemoryFull
+	}
+	if err := c.subscribe(); err != nil {
+		return err
+	}
+	epoch, err := s.fetchEpoch(stream)
+	if err != nil {
+		return err
+	}
+	last, err := s.fetchLast(stream, c.subject)
+	switch {
+	case err != nil:
+	case c.log == nil || epoch != c.epoch:
+		err = c.load(epoch, last)
+	case c.log.isContradictedBy(last):
+		err = c.handleContradiction()
+	default:
+		err = c.catchUp(last)
+	}
+	if err != nil {
+		return err
+	}
+	c.stale = false
+	c.markVerified()
+	c.postponeCheck()
+	return nil
+}
+
+func (c *channel) subscribe() (err error) {
+	if c.subscription == nil {
+		c.subscription, err = c.store.Link.Connection.ChanSubscribe(c.live, c.store.received)
+	}
+	return err
+}
+
+func (c *channel) hasMemory() bool {
+	c.store.mu.Lock()
+	defer c.store.mu.Unlock()
+	return c.store.memory.hasRoom(c.tenant, 0)
+}
+
+// load replaces the copy with the log up to last, which is nil if the log is empty.
+func (c *channel) load(epoch string, last *record) error {
+	l, err := c.readLog(last)
+	if err == nil {
+		c.store.count.loads.Add(1)
+		c.replace(l, epoch)
+	}
+	return err
+}
+
+func (c *channel) readLog(last *record) (*channelLog, error) {
+	l := emptyLog()
+	if last == nil {
+		return l, nil
+	}
+	// The previous writer and number are ignored, so that all nodes can load a log to which a
+	// node has written before it noticed that the stream had lost records.
+	follows := func(r *record) bool { return r.Snapshot != nil || l.seq > 0 && r.PreviousSeq == l.seq }
+	err := c.readRecords(0, last, follows, func(r *record) {
+		if r.Snapshot != nil {
+			l = newLog(r)
+		} else {
+			l.apply(r)
+		}
+	})
+	return l, err
+}
+
+// catchUp applies the records that the copy lacks.
+func (c *channel) catchUp(last *record) error {
+	if last == nil {
+		return nil
+	}
+	err := c.readRecords(c.log.seq, last, func(r *record) bool { return r.Snapshot != nil || c.log.isFollowedBy(r) }, c.apply)
+	if !errors.Is(err, errDamaged) {
+		return err
+	}
+	// If the log is intact, the copy contains records that the stream has lost.
+	if _, err := c.readLog(last); err != nil {
+		return err
+	}
+	c.group.stream.MarkRewound()
+	return errRewound
+}
+
+// readRecords passes the records after a sequence number to apply, at least up to last. It
+// reads from any replica, and turns to the leader if the replica is behind or its records do
+// not follow. It returns errDamaged if the leader's record does not follow either.
+func (c *channel) readRecords(after uint64, last *record, follows func(*record) bool, apply func(*record)) error {
+	s, stream := c.store, c.group.stream
+	for after < last.seq {
+		if follows(last) {
+			apply(last)
+			return nil
+		}
+		from := after
+		page := s.fetchPage(stream, streams.Query{Seq: after + 1, NextFor: c.subject})
+		for i := range page {
+			r, err := decodeMessage(&page[i])
+			if err != nil || !follows(r) {
+				break
+			}
+			apply(r)
+			after = r.seq
+		}
+		if after > from {
+			continue
+		}
+		r, err := s.fetchNext(stream, c.subject, after)
+		switch {
+		case err != nil:
+			return err
+		case r == nil:
+			return errBehind
+		case !follows(r):
+			return errDamaged
+		}
+		apply(r)
+		after = r.seq
+	}
+	return nil
+}
+
+// handleContradiction finds out why the stream lacks the copy's last record. The stream may
+// have been recreated or may have lost records, or the channel was purged a while ago.
+func (c *channel) handleContradiction() error {
+	s, stream := c.store, c.group.stream
+	epoch, end, err := s.checkStream(stream)
+	if err != nil {
+		return err
+	}
+	last, err := s.fetchLast(stream, c.subject)
+	switch {
+	case err != nil:
+		return err
+	case epoch != c.epoch:
+		return c.load(epoch, last)
+	case !c.log.isContradictedBy(last):
+		return c.catchUp(last)
+	case last == nil && end >= c.log.seq:
+		return c.load(epoch, nil)
+	}
+	stream.MarkRewound()
+	return errRewound
+}

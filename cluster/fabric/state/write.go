@@ -1,0 +1,246 @@
+package state
+
+import (
+	"errors"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/statemap"
+	statev1 "hawser/proto/support/statemap/v1"
+)
+
+const (
+	maxBatch = 1024 // requests per record
+	// compactionPause is how long a node does not try to compact a log after NATS has refused
+	// the snapshot as too large.
+	compactionPause = 10 * time.Second
+)
+
+// An attempt is a record and the results that its requests have if the record is stored.
+// The requests are the first len(results) of channel.writes.
+type attempt struct {
+	record  *statev1.Record
+	epoch   string
+	results []error
+	renews  bool
+	unknown bool // the record may have been stored without an acknowledgement
+}
+
+// write sends one record, if there is something to write and it is this node's turn.
+func (c *channel) write(now time.Time) error {
+	owners := c.ownersToRenew(now)
+	needsTurn := len(c.writes)+len(owners) > 0 // any node can do the other work
+	if !needsTurn {
+		c.withdrawClaim()
+		if !c.hasDeadlineBy(now) && !c.wantsCompaction(now) {
+			return nil
+		}
+	}
+	if c.holdUntil = c.joiner.holdUntil(c.writes, now); !c.holdUntil.IsZero() {
+		return nil
+	}
+	if c.holdUntil = c.waitForTurn(now, needsTurn); !c.holdUntil.IsZero() || c.stale {
+		return nil
+	}
+	s := c.store
+	if c.needsCompaction(now) {
+		return c.send(&attempt{record: c.log.next(s.writer, s.numbers.Add(1), nil, true), epoch: c.epoch})
+	}
+	plan, a := c.plan(now, owners)
+	if !plan.IsEmpty() {
+		a.record = c.log.next(s.writer, s.numbers.Add(1), plan.Changes(), false)
+		return c.send(a)
+	}
+	// Without a write, nothing shows that the results were derived from the current state.
+	if n := len(a.results); n > 0 && !c.writes[n-1].verified {
+		c.stale = true
+		return nil
+	}
+	c.finishAttempt(a, c.position())
+	return nil
+}
+
+// needsCompaction reports whether the next record must be a base. A watched channel is also
+// rewritten before its retention ends.
+func (c *channel) needsCompaction(now time.Time) bool {
+	slack := slackBytes
+	if c.group.stream.IsFull() {
+		slack = 0
+	}
+	return !now.Before(c.compactFrom) && (c.log.isLong(slack) || c.isAging(now))
+}
+
+// wantsCompaction reports whether this node compacts the log although it has nothing else to
+// write. That is the task of the last writer, so that deletions free space at once.
+func (c *channel) wantsCompaction(now time.Time) bool {
+	return (c.log.writer == c.store.writer || c.isAging(now)) && c.needsCompaction(now)
+}
+
+func (c *channel) isAging(now time.Time) bool {
+	return c.watched && c.log.keys.Len() > 0 && now.Sub(c.log.written) > c.group.stream.Class.MaxAge/2
+}
+
+// plan checks the waiting requests against the copy. A conditional update gets a plan of its
+// own.
+func (c *channel) plan(now time.Time, owners []string) (*statemap.Plan, *attempt) {
+	lease := c.group.stream.Class.Lease
+	plan := c.log.keys.Plan(statemap.Options{NowMs: now.UnixMilli(), LeaseMs: lease.Milliseconds(), MaxBytes: c.store.maxStateBytes(), NoGrowth: c.growthError()})
+	a := &attempt{epoch: c.epoch}
+	if len(c.writes) > 0 && c.writes[0].update.GetIfPosition() != nil && len(owners) == 0 && !c.hasDeadlineBy(c.writes[0].arrived) {
+		r, version := c.writes[0], c.log.keys.Version()
+		if at := r.update.IfPosition; at.Incarnation != c.epoch || at.Seq != version {
+			a.results = []error{errMoved(version)}
+		} else {
+			a.results = []error{plan.Add(r.update, r.writer)}
+		}
+		return plan, a
+	}
+	for _, session := range owners {
+		plan.Renew(session, now.Add(lease-lease/renewalsPerLease).UnixMilli())
+	}
+	a.renews = len(owners) > 0
+	plan.Expire(!now.Before(c.leasesFrom))
+	for _, r := range c.writes[:min(len(c.writes), maxBatch)] {
+		var err error
+		switch {
+		case r.kind == kindPurge || r.update.GetIfPosition() != nil:
+			return plan, a
+		case r.kind == kindRelease:
+			err = plan.Release(r.writer.Session)
+		default:
+			err = plan.Add(r.update, r.writer)
+		}
+		if errors.Is(err, statemap.ErrPlanFull) {
+			break
+		}
+		a.results = append(a.results, err)
+	}
+	return plan, a
+}
+
+// growthError returns the error for updates that add data, or nil if there is room.
+func (c *channel) growthError() error {
+	stream := c.group.stream
+	switch {
+	case stream.IsFull() || c.log.seq == 0 && stream.HasTooManyChannels():
+		stream.ScheduleCheck()
+		return errStorageFull
+	case !c.hasMemory():
+		return errMemoryFull
+	}
+	return nil
+}
+
+// send sends a record that follows the copy, and handles the response.
+func (c *channel) send(a *attempt) error {
+	s := c.store
+	data, err := proto.Marshal(a.record)
+	if err != nil { // a user ID or a session ID is not UTF-8
+		c.attempt = a
+		c.failAttempt(errUnavailable)
+		return err
+	}
+	seq, err := s.publish(c.group.stream, c.subject, data, a.record, &a.record.PreviousSeq)
+	c.attempt = nil
+	switch {
+	case err == nil:
+		return c.handleStored(a, seq, data)
+	case a.unknown || !errors.Is(err, errConflict) && !errors.Is(err, errRefused):
+		if a.unknown = true; len(a.results) > 0 { // other records are harmless if they are repeated
+			c.attempt = a
+		}
+		return err
+	case errors.Is(err, errConflict):
+		s.count.conflicts.Add(1)
+		c.turns.lostAt, c.turns.lost = c.log.seq, true
+		return nil
+	case len(a.record.Changes) == 0:
+		c.compactFrom = time.Now().Add(compactionPause)
+		return nil
+	}
+	c.attempt = a
+	c.failAttempt(errStorageFull)
+	return err
+}
+
+func (c *channel) handleStored(a *attempt, seq uint64, data []byte) error {
+	r, err := decodeRecord(seq, time.Now(), data) // the copy must not share memory with the callers
+	if err != nil {
+		return err
+	}
+	if seq <= c.log.seq { // the stream has reused a sequence number, so the next sync starts a new epoch
+		c.attempt = a
+		c.failAttempt(errUnknown)
+		return errRewound
+	}
+	c.apply(r)
+	c.markVerified()
+	if len(r.Changes) == 0 {
+		c.store.count.compactions.Add(1)
+		return nil
+	}
+	c.store.count.writes.Add(1)
+	c.turns.own = claim{}
+	c.finishAttempt(a, c.position())
+	return nil
+}
+
+// resolveAttempt determines the outcome of an attempt after a sync. While the log has not
+// changed, the record may still be on its way, so only the same record is sent again. NATS
+// stores at most one of them, because both expect the same previous record.
+func (c *channel) resolveAttempt() error {
+	a, receipt := c.attempt, c.log.receipts[c.store.writer]
+	switch {
+	case receipt.GetNumber() == a.record.Number:
+		c.attempt, c.turns.own = nil, claim{}
+		c.store.count.writes.Add(1)
+		c.finishAttempt(a, &clientv1.Position{Incarnation: c.epoch, Seq: receipt.Version})
+	case a.epoch != c.epoch || c.log.receiptsAfter > a.record.PreviousSeq || c.log.seq < a.record.PreviousSeq:
+		c.failAttempt(errUnknown)
+	case c.log.seq == a.record.PreviousSeq:
+		return c.send(a)
+	default:
+		c.attempt = nil // another record took its place, so the requests are planned again
+	}
+	return nil
+}
+
+func (c *channel) finishAttempt(a *attempt, p *clientv1.Position) {
+	now := time.Now()
+	if a.renews {
+		c.postponeRenewal(now)
+	}
+	c.joiner.recordWrite(c.writes[:len(a.results)], now)
+	for _, err := range a.results {
+		c.finish(shift(&c.writes), p, err)
+	}
+}
+
+func (c *channel) failAttempt(err error) {
+	for range c.attempt.results {
+		c.finish(shift(&c.writes), nil, err)
+	}
+	c.attempt = nil
+}
+
+// purge stores the purge that is first in line. It needs no copy and is not retried, because
+// a repeated purge could delete later updates.
+func (c *channel) purge() error {
+	s := c.store
+	if _, err := s.fetchEpoch(c.group.stream); err != nil {
+		return err
+	}
+	err := s.publishPurge(c.group.stream, c.subject, nil)
+	switch r := shift(&c.writes); {
+	case err == nil:
+		c.stale = true
+		c.finish(r, nil, nil)
+	case errors.Is(err, errRefused):
+		c.finish(r, nil, errStorageFull)
+	default:
+		c.finish(r, nil, errUnknown)
+	}
+	return err
+}
