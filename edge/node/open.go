@@ -66,7 +66,7 @@ func (n *Node) openFabric(ctx context.Context, s *startup) (err error) {
 	}
 	f.Reconcile = func() bool { return s.cfg.Cluster.BootstrapExpect == 1 || n.leader.IsLocal() }
 	f.Forward = n.isForwarder
-	f.Claims = s.inbox.privateClaims
+	f.Claims, f.OnStateChange = s.inbox.privateClaims, s.inbox.handleStateChange
 	if n.fabric, err = fabric.Open(ctx, f, s.inbox); err != nil {
 		return fmt.Errorf("nats: %w", err)
 	}
@@ -121,7 +121,7 @@ func (n *Node) openSystem(cfg config.Config, m *metrics.Metrics) error {
 	}
 	n.roundTrips, n.evacuator = rtt.New(), n.newEvacuator()
 	n.system, err = actors.NewSystem(actorsConfig(cfg), actors.Deps{
-		RTT: n.roundTrips, RejectsResume: n.evacuator.RejectsResume,
+		RTT: n.roundTrips, RejectsResume: n.evacuator.RejectsResume, States: n.states(),
 		Broker: n.telemetry.Broker(broker), Authenticator: n.verifier, Resumer: grants.Guard(tokens),
 		Encoder: encoderOf(cfg), Recorder: m, Clock: wallClock{}, Random: crand.Reader,
 		Jitter: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), Logger: n.conditions.Slog(),

@@ -43,7 +43,7 @@ func actorsConfig(c config.Config) actors.Config {
 func rulesOf(c config.Config) []actors.Rule {
 	rules := make([]actors.Rule, len(c.Channels))
 	for i, r := range c.Rules() {
-		rules[i] = actors.Rule{Pattern: r.Pattern, Subscribe: accesses[r.Subscribe], Publish: accesses[r.Publish], Slow: slowPolicies[r.Slow], History: r.Class == config.History,
+		rules[i] = actors.Rule{Pattern: r.Pattern, Subscribe: accesses[r.Subscribe], Publish: accesses[r.Publish], Slow: slowPolicies[r.Slow], History: r.Class == config.History, State: r.Class == config.State,
 			Presence: r.Presence, Sender: r.Sender, Tags: r.Tags, Bytes: r.Data == config.BytesData}
 		switch r.PublishTo {
 		case config.ToChannel:

@@ -24,6 +24,7 @@ type ChannelRule struct {
 	// sent to the NATS subject hw.in.TENANT.CHANNEL, and publishing fails if that subject
 	// has no subscriber. With "hook", only the publish hook receives the publication. The
 	// value "hook" requires "publish: app".
+	// State rules always use "channel".
 	PublishTo Target `yaml:"publish_to,omitempty" enum:"app,channel,hook"`
 	// Slow is the policy for a slow client whose send queue reaches edge.outbox_bytes.
 	// Default disconnect. With "disconnect", the connection is closed with code 4413. With
@@ -44,7 +45,10 @@ type ChannelRule struct {
 	// publish to the NATS subject hw.fire.TENANT.CHANNEL. For a "history" channel, they publish to
 	// hw.pub.TENANT.CHANNEL. Changing the pattern of a history rule requires a
 	// restart. After the restart, the rule's history is empty.
-	Class Class `yaml:"class,omitempty" enum:"fire,history" reload:"restart"`
+	// With "state", each channel is a map of keys that is stored in a JetStream stream, and
+	// every subscriber receives the whole map and then its changes. Changing the pattern of a
+	// state rule also requires a restart, after which the rule's channels are empty.
+	Class Class `yaml:"class,omitempty" enum:"fire,history,state" reload:"restart"`
 	// Presence enables tracking of each channel's members. Default false. Clients that are
 	// allowed to subscribe can list the members and receive join and leave events. Backends
 	// can list the members with a NATS request to hw.presence.TENANT.CHANNEL.
@@ -84,10 +88,24 @@ type ChannelRule struct {
 	// exceed it. Each channel uses about 0.7 KB of memory on every NATS server that stores
 	// the stream.
 	HistoryChannels int `yaml:"history_channels,omitempty" range:"1..100000000" reload:"restart"`
-	// Replicas is the number of NATS servers that store the history stream. A value of 0 selects 3
+	// StateAge is how long a state channel is retained without updates. Default 720h. After
+	// that, all of its keys are deleted. Channels with subscribers are not deleted, and a
+	// channel is retained for at least half of this time after its last subscriber has left.
+	// All keys that start with "state_" apply only to rules with "class: state".
+	StateAge time.Duration `yaml:"state_age,omitempty" range:"2m..87600h" reload:"restart"`
+	// StateBytes is the storage for all state channels that match this rule. Default 256MiB.
+	// A channel takes up to twice the size of its keys plus 16 KiB, and the number of channels
+	// is limited to one per KiB. When three quarters of the storage are used, updates that add
+	// data fail with error 503. Stored keys are never removed to make room.
+	StateBytes Size `yaml:"state_bytes,omitempty" range:"8MiB..1PiB" reload:"restart"`
+	// StateLease is how long ephemeral and streaming keys outlive a writer that has
+	// disappeared. Default 20s. An ephemeral key is then deleted, and a streaming key is
+	// cancelled. With less than 20s, a NATS leader election can end the keys of live writers.
+	StateLease time.Duration `yaml:"state_lease,omitempty" range:"100ms..1h" reload:"restart"`
+	// Replicas is the number of NATS servers that store the rule's stream. A value of 0 selects 3
 	// replicas, or fewer until the NATS cluster has three servers.
 	Replicas int `yaml:"replicas,omitempty" range:"0..5" reload:"restart"`
-	// Storage selects where the history stream is stored. Default file. File storage
+	// Storage selects where the rule's stream is stored. Default file. File storage
 	// survives a NATS restart. Memory storage is faster, but its contents are lost on
 	// restart.
 	Storage Storage `yaml:"storage,omitempty" enum:"file,memory" reload:"restart"`
@@ -124,6 +142,7 @@ type Class string
 const (
 	Fire    Class = "fire"    // delivered at most once and not retained
 	History Class = "history" // stored in a JetStream stream for recovery
+	State   Class = "state"   // a map of keys, stored in a JetStream stream
 )
 
 // Storage selects where a JetStream stream is stored.

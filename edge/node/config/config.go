@@ -362,7 +362,7 @@ func Default() Config {
 
 // Dev returns the configuration of `hawser dev`. It differs from Default by enabling the
 // demo page, text logs, anonymous clients and client publications. All channels have
-// history, except those whose name starts with "fire.". The configuration is safe only on
+// history, except those whose name starts with "fire." or "state.". The configuration is safe only on
 // loopback; see CheckDev.
 //
 // Pages served from this machine may connect, regardless of their port. A page opened from
@@ -381,6 +381,7 @@ func Dev() Config {
 	c.Applications.Keys = []string{devAppKey()}
 	c.Channels = []ChannelRule{
 		{Pattern: "fire.>", Subscribe: Allow, Publish: Allow, PublishTo: ToChannel, Class: Fire, Presence: true},
+		{Pattern: "state.>", Subscribe: Allow, Publish: Allow, PublishTo: ToChannel, Class: State, Presence: true},
 		{Pattern: ">", Subscribe: Allow, Publish: Allow, PublishTo: ToChannel, Class: History, Presence: true},
 	}
 	return c

@@ -162,7 +162,7 @@ func decodeRule(n *yaml.Node, rule *ChannelRule) error {
 	if err := decodeFields(n, reflect.ValueOf(rule).Elem()); err != nil {
 		return err
 	}
-	if rule.PublishTo == "" && rule.Publish != Refuse {
+	if rule.PublishTo == "" && rule.Publish != Refuse && rule.Class != State {
 		rule.PublishTo = ToApp
 	}
 	return nil

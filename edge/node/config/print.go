@@ -84,7 +84,7 @@ func (k Key) yamlDefault() string {
 // itemDefaults maps each key that takes a list of mappings to an item that contains the
 // default values.
 var itemDefaults = map[string]any{
-	"channels": ChannelRule{}.resolve().withRetentionDefaults(),
+	"channels": ChannelRule{}.resolve().withRetentionDefaults().withStateDefaults(),
 	"paths":    PathRule{},
 	"webhooks": Webhook{}.resolve(),
 	"routes":   Route{}.resolve(),

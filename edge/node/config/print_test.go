@@ -16,7 +16,7 @@ func TestMarkdownItemRows(t *testing.T) {
 		"| `channels[].pattern` ↻ |  | pattern |",
 		"| `channels[].subscribe` ↻ |  | allow,",
 		"| `channels[].presence` ↻ | `false` | true or false |",
-		"| `channels[].class` | `fire` | fire or history |",
+		"| `channels[].class` | `fire` | fire, history or state |",
 		"| `channels[].history_messages` | `256` | 1 to 100000 |",
 		"| `paths[].channels` |  | list |",
 		"| `webhooks[].secrets` ↻ |  | list |",
@@ -50,8 +50,11 @@ func TestItemDefaults(t *testing.T) {
 // exception: it is reloadable except in a history rule, as the documentation of the class
 // key explains.
 func TestChannelReloadMarks(t *testing.T) {
-	base := ChannelRule{Pattern: ">", Subscribe: Allow, Class: History}.resolve()
 	for _, k := range itemKeys(Key{Path: "channels", Live: true})[1:] {
+		base := ChannelRule{Pattern: ">", Subscribe: Allow, Class: History}.resolve()
+		if strings.HasPrefix(k.name(), "state_") {
+			base = ChannelRule{Pattern: ">", Subscribe: Allow, Class: State}.resolve()
+		}
 		changed := base
 		switch field := reflect.ValueOf(&changed).Elem().FieldByIndex(k.index); {
 		case k.name() == "storage":

@@ -33,6 +33,10 @@ func (c Config) Resolve() Config {
 
 // resolve returns the rule with its defaults applied.
 func (r ChannelRule) resolve() ChannelRule {
+	if r.Class == State {
+		r = r.withStateDefaults()
+		r.PublishTo = cmp.Or(r.PublishTo, ToChannel)
+	}
 	r.Publish, r.PublishTo = cmp.Or(r.Publish, Refuse), cmp.Or(r.PublishTo, ToApp)
 	r.Slow, r.Class = cmp.Or(r.Slow, Disconnect), cmp.Or(r.Class, Fire)
 	r.WhenDegraded = cmp.Or(r.WhenDegraded, ServeDegraded)

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -80,9 +81,9 @@ func (c Config) excessReservations() (over []reservation) {
 		if class.Memory {
 			r = &memory
 		}
-		if class.History {
+		if class.HasStream() {
 			r.sum += Size(class.MaxBytes)
-			r.of = append(r.of, fmt.Sprintf("channels[%d].history_bytes", ruleOf[i]))
+			r.of = append(r.of, fmt.Sprintf("channels[%d].%s_bytes", ruleOf[i], c.Channels[ruleOf[i]].Class))
 		}
 	}
 	for _, r := range []reservation{memory, store} {
@@ -109,19 +110,20 @@ func (c Config) classesOfRules() (classes history.Classes, ruleOf []int) {
 			continue
 		}
 		classes = append(classes, history.Class{
-			Pattern: r.Pattern, History: r.Class == History, MaxMessages: r.HistoryMessages, MaxAge: r.HistoryAge,
-			MaxBytes: int64(r.HistoryBytes), MaxChannels: r.HistoryChannels, Replicas: r.Replicas, Memory: r.Storage == InMemory,
+			Pattern: r.Pattern, History: r.Class == History, MaxMessages: r.HistoryMessages, MaxAge: cmp.Or(r.HistoryAge, r.StateAge),
+			MaxBytes: int64(cmp.Or(r.HistoryBytes, r.StateBytes)), MaxChannels: r.HistoryChannels, Replicas: r.Replicas, Memory: r.Storage == InMemory,
+			State: r.Class == State, Lease: r.StateLease,
 		})
 		ruleOf = append(ruleOf, i)
 	}
 	return classes, ruleOf
 }
 
-// Streams returns the classes up to and including the last history class. Later classes
+// Streams returns the classes up to and including the last class with a stream. Later classes
 // have no effect on the JetStream streams.
 func (c Config) Streams() history.Classes {
 	classes := c.Classes()
-	for len(classes) > 0 && !classes[len(classes)-1].History {
+	for len(classes) > 0 && !classes[len(classes)-1].HasStream() {
 		classes = classes[:len(classes)-1]
 	}
 	return classes
