@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"strings"
@@ -25,9 +24,11 @@ type Channels interface {
 type Messages interface {
 	// Newest returns up to limit of the most recent publications in a channel's history.
 	Newest(ctx context.Context, tenant, channel string, limit int) (*api.Messages, error)
-	// Publish sends data to the subscribers of a channel. If the channel has history, a
+	// Publish sends m to the subscribers of a channel. If the channel has history, a
 	// non-empty key prevents a retry from storing a duplicate.
-	Publish(ctx context.Context, tenant, channel, key string, data json.RawMessage) (*api.Published, error)
+	Publish(ctx context.Context, tenant, channel, key string, m api.PublishMessage) (*api.Published, error)
+	// Purge deletes the history or the state of a channel.
+	Purge(ctx context.Context, tenant, channel string) error
 	// Watch calls the "show" callback for each new publication until ctx ends. The callback
 	// must not block.
 	Watch(ctx context.Context, tenant, channel string, show func(api.Message)) error
@@ -61,6 +62,9 @@ var channelOperations = []operation{
 	{id: "publish", method: http.MethodPost, path: "/v1/channels/{tenant}/{channel}/messages", role: access.Operator, place: here, tag: "channels", audited: true,
 		summary: "Publish a message to a channel, as a backend would.",
 		input:   api.PublishMessage{}, output: api.Published{}, serve: (*Server).publish},
+	{id: "purgeChannel", method: http.MethodDelete, path: "/v1/channels/{tenant}/{channel}/messages", role: access.Operator, place: here, tag: "channels", audited: true,
+		summary: "Delete a channel's history, or all keys of a state channel.",
+		output:  api.Purged{}, serve: (*Server).purgeChannel},
 	{id: "watchMessages", method: http.MethodGet, path: "/v1/channels/{tenant}/{channel}/watch", role: access.Operator, place: here, tag: "channels", long: true,
 		summary: "Stream a channel's new publications as server-sent events. Each event contains a Message. At most 50 publications per second are sent.",
 		media:   "text/event-stream", serve: (*Server).watchMessages},
@@ -161,7 +165,21 @@ func (s *Server) publish(c *call) (any, error) {
 	if len(message.Data) == 0 {
 		return nil, api.Errorf(api.ReasonInvalid, "the \"data\" field is required; it may contain any JSON value")
 	}
-	return all.Publish(c.r.Context(), tenant, channel, hex.EncodeToString(key), message.Data)
+	if err := names.CheckEvent(message.Event); err != nil {
+		return nil, api.Errorf(api.ReasonInvalid, "%v", err)
+	}
+	return all.Publish(c.r.Context(), tenant, channel, hex.EncodeToString(key), message)
+}
+
+func (s *Server) purgeChannel(c *call) (any, error) {
+	all, tenant, channel, err := c.messagesForChannel()
+	if err != nil {
+		return nil, err
+	}
+	if err := all.Purge(c.r.Context(), tenant, channel); err != nil {
+		return nil, err
+	}
+	return &api.Purged{Tenant: tenant, Channel: channel}, nil
 }
 
 func (s *Server) watchMessages(c *call) (any, error) {

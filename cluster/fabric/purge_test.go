@@ -206,7 +206,7 @@ func TestPurgeIsRefused(t *testing.T) {
 
 func TestTruncatedByLimits(t *testing.T) {
 	cfg := storedConfig(t)
-	cfg.Classes[0].MaxBytes = 64 << 10
+	cfg.Classes[0].MaxBytes = 4 << 20
 	f := openFabric(t, cfg, newStory(t))
 	eventuallyStored(t, f)
 	wantTruncated(t, f, "h.room", false)
@@ -216,7 +216,7 @@ func TestTruncatedByLimits(t *testing.T) {
 	wantTruncated(t, f, "h.room", false) // although the stream has lost its first message
 	wantTruncated(t, f, "h.empty", false)
 	for range 10 {
-		say(t, f, "h.big", strings.Repeat("x", 8<<10))
+		say(t, f, "h.big", strings.Repeat("x", 512<<10))
 	}
 	wantTruncated(t, f, "h.big", true)
 	wantTruncated(t, f, "h.room", true)

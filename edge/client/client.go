@@ -251,15 +251,33 @@ func (c *Client) Publish(ctx context.Context, channel string, data []byte) error
 // PublishTagged is like Publish but attaches tags, which subscribers can filter on. It
 // returns an *Error with code 403 if the channel rule does not allow clients to set tags.
 func (c *Client) PublishTagged(ctx context.Context, channel string, data []byte, tags map[string]string) error {
-	if err := names.CheckChannel(channel); err != nil {
-		return fmt.Errorf("client: publish: %w", err)
-	}
-	if err := cmp.Or(checkData(data), checkTags(tags)); err != nil {
-		return err
-	}
-	_, err := c.call(ctx, &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Publish{
-		Publish: &clientv1.Publish{Channel: channel, Data: data, Tags: tags}}})
+	_, err := c.PublishWith(ctx, channel, data, PublishOptions{Tags: tags})
 	return err
+}
+
+// PublishOptions holds the optional parts of a publication.
+type PublishOptions struct {
+	Tags        map[string]string // see PublishTagged
+	Event       string            // an event name for subscribers to dispatch on
+	ExcludeSelf bool              // if true, this client's session does not receive the publication
+}
+
+// PublishWith is like Publish but takes options. It returns the position of the
+// publication, or the zero Position if the publication was not stored in a history.
+func (c *Client) PublishWith(ctx context.Context, channel string, data []byte, o PublishOptions) (Position, error) {
+	if err := cmp.Or(names.CheckChannel(channel), names.CheckEvent(o.Event)); err != nil {
+		return Position{}, fmt.Errorf("client: publish: %w", err)
+	}
+	if err := cmp.Or(checkData(data), checkTags(o.Tags)); err != nil {
+		return Position{}, err
+	}
+	m, err := c.call(ctx, &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Publish{
+		Publish: &clientv1.Publish{Channel: channel, Data: data, Tags: o.Tags, Event: o.Event, ExcludeSelf: o.ExcludeSelf}}})
+	if err != nil {
+		return Position{}, err
+	}
+	at := m.GetPublished().GetPosition()
+	return Position{Incarnation: at.GetIncarnation(), Seq: at.GetSeq()}, nil
 }
 
 // RPC calls a backend method and returns its response. The method name has the form

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
@@ -95,7 +96,10 @@ func (c Claims) Decode(v any) error {
 }
 
 func publicationOf(p *clientv1.Publication) Publication {
-	out := Publication{Channel: p.Channel, Seq: p.Seq, Data: p.Data, Tags: p.Tags, Traceparent: p.Traceparent, Tracestate: p.Tracestate}
+	out := Publication{Channel: p.Channel, Seq: p.Seq, Data: p.Data, Tags: p.Tags, Traceparent: p.Traceparent, Tracestate: p.Tracestate, Event: p.Event}
+	if p.TimeMs != 0 {
+		out.Time = time.UnixMilli(int64(p.TimeMs))
+	}
 	if s := p.Sender; s != nil {
 		out.Sender = &Sender{s.User, Claims(s.Claims)}
 	}

@@ -28,6 +28,11 @@ type Publication struct {
 	// Tracestate is the W3C tracestate that accompanies Traceparent. To continue the trace
 	// with both, use trace.With(ctx, trace.Join(Traceparent, Tracestate)).
 	Tracestate string
+	// Event is the event name that the publisher set, if any.
+	Event string
+	// Time is when the publication was stored or, on a channel without history, when the node
+	// received it. It is zero if the server is too old to report it.
+	Time time.Time
 }
 
 // Resubscribed reports that a subscription was restored after an interruption.

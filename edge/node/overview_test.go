@@ -62,14 +62,14 @@ func TestFollowed(t *testing.T) {
 	await(t, func() bool { return traced.has("subscribed news") })
 	for _, channel := range []string{"live", "news"} {
 		await(t, func() bool { // retry, because the watch may not have started yet
-			if _, err := n.registry.Publish(ctx, "demo", channel, "key", []byte(`"hello"`)); err != nil {
+			if _, err := n.registry.Publish(ctx, "demo", channel, "key", api.PublishMessage{Data: []byte(`"hello"`)}); err != nil {
 				t.Fatal(err)
 			}
 			return watched.has(channel+" hello") || channel == "news" // a history channel discards a retry with the same key
 		})
 	}
 	await(t, func() bool { // JSON null must not be treated as an empty string
-		if _, err := n.registry.Publish(ctx, "demo", "live", "", []byte("null")); err != nil {
+		if _, err := n.registry.Publish(ctx, "demo", "live", "", api.PublishMessage{Data: []byte("null")}); err != nil {
 			t.Fatal(err)
 		}
 		return watched.has("live null")

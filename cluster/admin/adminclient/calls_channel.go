@@ -58,3 +58,8 @@ func (c *Client) Messages(ctx context.Context, tenant, channel string, limit int
 func (c *Client) Publish(ctx context.Context, tenant, channel string, data json.RawMessage, opts ...Option) (*api.Published, error) {
 	return call[api.Published](ctx, c, post, channelPath(tenant, channel, "/messages"), nil, api.PublishMessage{Data: data}, opts)
 }
+
+// PurgeChannel deletes a channel's history, or all keys of a state channel.
+func (c *Client) PurgeChannel(ctx context.Context, tenant, channel string, opts ...Option) (*api.Purged, error) {
+	return call[api.Purged](ctx, c, del, channelPath(tenant, channel, "/messages"), nil, nil, opts)
+}

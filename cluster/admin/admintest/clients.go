@@ -2,7 +2,6 @@ package admintest
 
 import (
 	"context"
-	"encoding/json"
 	"sync"
 	"time"
 
@@ -96,15 +95,23 @@ func (c *clients) Newest(_ context.Context, _, _ string, limit int) (*api.Messag
 }
 
 // Publish implements admin.Messages.
-func (c *clients) Publish(_ context.Context, _, _, _ string, data json.RawMessage) (*api.Published, error) {
+func (c *clients) Publish(_ context.Context, _, _, _ string, m api.PublishMessage) (*api.Published, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.history = append(c.history, api.Message{Seq: uint64(len(c.history)) + 1, Text: string(data), Bytes: len(data)})
+	c.history = append(c.history, api.Message{Seq: uint64(len(c.history)) + 1, Event: m.Event, Text: string(m.Data), Bytes: len(m.Data)})
 	if c.published != nil {
 		close(c.published)
 		c.published = nil
 	}
 	return &api.Published{Stored: true}, nil
+}
+
+// Purge implements admin.Messages.
+func (c *clients) Purge(context.Context, string, string) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.history = nil
+	return nil
 }
 
 // Watch implements admin.Messages.

@@ -235,21 +235,18 @@ func (p *page) proveNoGap(a streams.Response) {
 // addMessages adds as many messages to the page as fit. It continues reading until the page
 // is full.
 func (p *page) addMessages(messages []streams.Message, pending uint64) {
-	p.first = false
+	p.first, p.more = false, pending > 0
 	if p.unlimited = len(messages) == 0 && pending > 0; p.unlimited {
 		p.read()
 		return
 	}
-	for i, m := range messages {
+	for _, m := range messages {
 		if !m.Marker && !p.hasRoomFor(m) || p.isPastBound(m.Seq) {
 			p.more = true
 			p.finish()
 			return
 		}
 		p.appendMessage(m)
-		if i == len(messages)-1 {
-			p.more = pending > 0
-		}
 	}
 	if p.more && (p.query.newest || len(p.messages) < p.query.limit) {
 		p.readAfter(messages)
@@ -265,10 +262,6 @@ func (p *page) addMessages(messages []streams.Message, pending uint64) {
 // readAfter continues reading at the last of the given messages. If that message is a purge
 // marker, the read jumps over most of the markers that follow.
 func (p *page) readAfter(messages []streams.Message) {
-	if len(messages) == 0 {
-		p.read()
-		return
-	}
 	p.reader.skipMarkers(p.stream, p.query.subject, messages[len(messages)-1], streams.PageMessages, func(m streams.Message) {
 		if p.cursor = m.Seq; m.Marker {
 			p.marker = m.Seq

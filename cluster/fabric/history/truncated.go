@@ -11,8 +11,8 @@ import (
 // truncated has to be inferred from what remains. See "Truncation" in the fabric's DESIGN.md.
 
 const (
-	// assumedMessageBytes bounds the average size of the messages that were stored since the
-	// last stream check. It is the default max_payload of NATS.
+	// assumedMessageBytes is the assumed maximum size of a message. It is the default
+	// max_payload of NATS.
 	assumedMessageBytes = 1 << 20
 	// sizeCheckWait is how long a page waits for the stream's current size before it uses the
 	// size from the last check. Pages stay readable while the stream elects a leader.
@@ -120,7 +120,11 @@ func usualPause(span time.Duration, count uint64, messages []streams.Message) ti
 	return min(pause, 2*span)
 }
 
-func (s *Stream) fullBytes() uint64 { return uint64(s.Class.MaxBytes - s.Class.MaxBytes/10) }
+// fullBytes returns the size from which the stream counts as being at its byte limit. The
+// margin is needed because a stream frees whole messages.
+func (s *Stream) fullBytes() uint64 {
+	return uint64(max(s.Class.MaxBytes-max(s.Class.MaxBytes/10, assumedMessageBytes), 0))
+}
 
 // isFullAt reports whether the byte limit may have removed messages from the stream, as of
 // the last check. A stream that has shrunk again counts as full for as long as it retains a

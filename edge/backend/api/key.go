@@ -21,10 +21,11 @@ const (
 	ScopePublish Scope = "publish" // publish, broadcast, send
 	ScopeRead    Scope = "read"    // history, presence, count, channels, sessions, blocked
 	ScopeUsers   Scope = "users"   // disconnect, subscribe, unsubscribe, refresh, block, unblock
+	ScopePurge   Scope = "purge"   // purge
 )
 
 // Scopes lists all scopes.
-var Scopes = []Scope{ScopePublish, ScopeRead, ScopeUsers}
+var Scopes = []Scope{ScopePublish, ScopeRead, ScopeUsers, ScopePurge}
 
 // AnyTenant is the Tenant value of a key that is valid for all tenants.
 const AnyTenant = "*"
@@ -56,7 +57,7 @@ func (k Key) check() error {
 	}
 	for _, scope := range k.Scopes {
 		if !slices.Contains(Scopes, scope) {
-			return fmt.Errorf("API key %s: unknown scope %q; the valid scopes are \"publish\", \"read\" and \"users\" (separate multiple scopes with \"+\")", k.Name, names.Clip(string(scope)))
+			return fmt.Errorf("API key %s: unknown scope %q; the valid scopes are \"publish\", \"read\", \"users\" and \"purge\" (separate multiple scopes with \"+\")", k.Name, names.Clip(string(scope)))
 		}
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"time"
 	"unicode/utf8"
 
 	"hawser/cluster/admin"
@@ -23,7 +24,7 @@ func (r *Registry) Watch(ctx context.Context, tenant, channel string, show func(
 	return fabricError(r.Fabric.Watch(ctx, tenant, channel, func(w fabric.WatchedPublication) {
 		m := messageOf(w.Seq, w.From, w.Data)
 		at := w.Time.UTC()
-		m.Time, m.Omitted = &at, w.Omitted
+		m.Time, m.Event, m.Omitted = &at, w.Event, w.Omitted
 		show(m)
 	}))
 }
@@ -38,25 +39,38 @@ func (r *Registry) Newest(ctx context.Context, tenant, channel string, limit int
 	}
 	all := &api.Messages{Messages: []api.Message{}}
 	for _, p := range h.GetPublications() {
-		all.Messages = append(all.Messages, messageOf(p.GetSeq(), p.GetSender(), p.GetData()))
+		m, at := messageOf(p.GetSeq(), p.GetSender(), p.GetData()), time.UnixMilli(int64(p.GetTimeMs())).UTC()
+		m.Time, m.Event = &at, p.GetEvent()
+		all.Messages = append(all.Messages, m)
 	}
 	return all, nil
 }
 
 // Publish implements admin.Messages.
-func (r *Registry) Publish(ctx context.Context, tenant, channel, key string, data json.RawMessage) (*api.Published, error) {
+func (r *Registry) Publish(ctx context.Context, tenant, channel, key string, m api.PublishMessage) (*api.Published, error) {
+	data := m.Data
 	var text *string // stays nil for JSON null, which is not a string
 	if json.Unmarshal(data, &text) == nil && text != nil {
 		data = []byte(*text)
 	}
-	_, err := await(ctx, func(done func(struct{}, error)) {
-		r.Fabric.Publish(tenant, key, &clientv1.Publication{Channel: channel, Data: data}, func(_ *clientv1.Position, err error) { done(struct{}{}, err) })
+	at, err := await(ctx, func(done func(*clientv1.Position, error)) {
+		r.Fabric.Publish(tenant, key, &clientv1.Publication{Channel: channel, Event: m.Event, Data: data}, done)
 	})
 	if err != nil {
 		return nil, fabricError(err)
 	}
 	rule := r.Rule(channel)
-	return &api.Published{Stored: rule != nil && rule.HistoryMessages > 0}, nil
+	return &api.Published{Stored: rule != nil && rule.HistoryMessages > 0, Epoch: at.GetIncarnation(), Seq: at.GetSeq()}, nil
+}
+
+// purgeTimeout limits the duration of a purge, like the timeout of a backend's API call.
+const purgeTimeout = 30 * time.Second
+
+// Purge implements admin.Messages.
+func (r *Registry) Purge(ctx context.Context, tenant, channel string) error {
+	ctx, cancel := context.WithTimeout(ctx, purgeTimeout)
+	defer cancel()
+	return fabricError(r.Fabric.Purge(ctx, tenant, channel))
 }
 
 // await starts an asynchronous call and waits until the result arrives or ctx is done. The

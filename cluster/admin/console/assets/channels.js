@@ -36,6 +36,7 @@ function show(c) {
 
 const message = (m) => line(m.time, ...(m.omitted ? [element("small", { text: `${m.omitted} skipped because they arrived too fast. ` })] : []),
   ...(m.seq ? [element("b", { text: `#${m.seq} ` })] : []), ...(m.sender ? [element("b", { text: `${m.sender}: ` })] : []),
+  ...(m.event ? [element("small", { text: `${m.event} ` })] : []),
   element("code", { text: m.text ?? (m.bytes ? `${bytes(m.bytes)} of binary data` : "") }));
 
 /** Reads the open channel, and shows it. Null: another one was opened meanwhile. */

@@ -124,6 +124,8 @@ func newPub(p command.Process) *cobra.Command {
 		Example: `  hawser pub demo chat '{"text":"hello"}'`,
 		Args:    cobra.ExactArgs(3),
 	}
+	var options client.PublishOptions
+	cmd.Flags().StringVar(&options.Event, "event", "", "event `name` for subscribers to dispatch on")
 	v := newCLIClient(p, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, end := context.WithCancelCause(cmd.Context())
@@ -133,13 +135,14 @@ func newPub(p command.Process) *cobra.Command {
 			return err
 		}
 		defer closeClient(c)
-		return command.Error(c.Publish(ctx, args[1], []byte(args[2])))
+		_, err = c.PublishWith(ctx, args[1], []byte(args[2]), options)
+		return command.Error(err)
 	}
 	return cmd
 }
 
 func newSub(p command.Process) *cobra.Command {
-	count, history := 0, 0
+	count, history, details := 0, 0, false
 	cmd := &cobra.Command{
 		Use:   "sub TENANT CHANNEL",
 		Short: "Subscribe to a channel as a client and print its publications",
@@ -151,6 +154,7 @@ func newSub(p command.Process) *cobra.Command {
 	}
 	cmd.Flags().IntVar(&count, "count", 0, "exit after this many publications (0 means no limit)")
 	cmd.Flags().IntVar(&history, "history", 0, "number of recent publications to print from the channel's history before new publications")
+	cmd.Flags().BoolVar(&details, "details", false, "print the time, sequence number and event name before the data, separated by tabs")
 	v := newCLIClient(p, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, end := context.WithCancelCause(cmd.Context())
@@ -163,7 +167,11 @@ func newSub(p command.Process) *cobra.Command {
 		got := 0 // needs no lock, because the client calls one handler at a time
 		print := func(_ context.Context, pub client.Publication) {
 			if got++; count == 0 || got <= count {
-				fmt.Fprintln(cmd.OutOrStdout(), formatPublication(pub.Data))
+				line := formatPublication(pub.Data)
+				if details {
+					line = formatDetails(pub) + line
+				}
+				fmt.Fprintln(cmd.OutOrStdout(), line)
 			}
 			if got == count {
 				end(errCounted)
@@ -191,6 +199,15 @@ func subExitError(err error) error {
 		return nil
 	}
 	return command.Error(err)
+}
+
+// formatDetails returns the columns that --details prints before a publication's data.
+func formatDetails(pub client.Publication) string {
+	at := "-"
+	if !pub.Time.IsZero() {
+		at = pub.Time.UTC().Format("2006-01-02T15:04:05.000Z")
+	}
+	return fmt.Sprintf("%s\t%d\t%s\t", at, pub.Seq, command.Dash(command.Printable(pub.Event)))
 }
 
 // formatPublication returns a publication as one printable line. Multi-line JSON is

@@ -3,6 +3,7 @@ package cli
 import (
 	"bufio"
 	"net/http"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -53,6 +54,12 @@ func TestPubAndSub(t *testing.T) {
 	want := "two words\n" + `{"text":"\u009b\u202e"}` + "\n"
 	if r := run("sub", "demo", "chat", "--history=2", "--count=2", url+"/ws/demo"); r.Code != command.ExitOK || r.Stdout != want {
 		t.Errorf("got %+v, want the last two publications as text", r)
+	}
+	if r := run("pub", "demo", "chat", "1", "--event=typed", url); r.Code != command.ExitOK {
+		t.Fatalf("pub: %+v", r)
+	}
+	if r := run("sub", "demo", "chat", "--history=1", "--count=1", "--details", url); !regexp.MustCompile(`^20\S+Z\t[1-9]\d*\ttyped\t1\n$`).MatchString(r.Stdout) {
+		t.Errorf("got %+v, want the time, sequence number, event name and data", r)
 	}
 	node.Signals <- syscall.SIGTERM
 	if code := node.Wait(); code != command.ExitOK {

@@ -47,7 +47,7 @@ func newTokenApp() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&tenant, "tenant", "", "tenant that the key is valid for, or * for all tenants (required)")
-	cmd.Flags().StringSliceVar(&scopes, "scope", scopes, "scopes to grant to the key; one or more of \"publish\", \"read\" and \"users\"")
+	cmd.Flags().StringSliceVar(&scopes, "scope", scopes, "scopes to grant to the key; one or more of \"publish\", \"read\", \"users\" and \"purge\"")
 	out.AddFlag(cmd)
 	return cmd
 }
@@ -56,7 +56,7 @@ func makeAppKey(name, tenant string, names []string) (*appKey, error) {
 	var scopes []appapi.Scope
 	for _, name := range names {
 		if !slices.Contains(appapi.Scopes, appapi.Scope(name)) {
-			return nil, command.Usagef("invalid --scope %q%s", name, spell.OneOf(name, []string{"publish", "read", "users"}))
+			return nil, command.Usagef("invalid --scope %q%s", name, spell.OneOf(name, []string{"publish", "read", "users", "purge"}))
 		}
 		scopes = append(scopes, appapi.Scope(name))
 	}
