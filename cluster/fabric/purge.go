@@ -32,9 +32,10 @@ const (
 
 var errPurgeIncomplete = status.Unavailable("the purge did not finish, so some publications may remain; repeat the call")
 
-// Purge deletes the history of a channel. It blocks until the stream no longer contains any
-// publication that was stored before the call, or until ctx is done. Subscribed nodes learn
-// of the purge through Receiver.Purged. A purge that has failed can be repeated.
+// Purge deletes the history of a channel, or the keys of a state channel. It blocks until
+// the stream no longer contains any publication that was stored before the call, or until
+// ctx is done. Subscribed nodes learn of the purge through Receiver.Purged. A purge that has
+// failed can be repeated.
 //
 // Errors are of type *status.Error. The code is 404 for a channel without history, 400 if
 // the channel's retention limits make a purge too expensive, and 503 if the stream is not
@@ -43,6 +44,12 @@ func (f *Fabric) Purge(ctx context.Context, tenant, channel string) error {
 	subject, bad := bus.ChannelSubject(f.subjects.Pub, tenant, channel)
 	if bad != nil {
 		return bad
+	}
+	if f.states.Has(channel) {
+		_, err := awaitCallback(ctx, func(done func(struct{}, error)) {
+			f.states.Purge(tenant, channel, func(err error) { done(struct{}{}, err) })
+		})
+		return err
 	}
 	s := f.history.Find(channel)
 	if s == nil {

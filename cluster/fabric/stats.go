@@ -55,6 +55,7 @@ type Stats struct {
 	AcksPending       int    // publications waiting for an acknowledgement
 	AckTimeouts       uint64 // publications whose acknowledgement timed out
 
+	Purges                 uint64 // purges of a channel's history that this node has completed
 	HistoryChannelsRefused uint64 // publications to new channels rejected because Class.MaxChannels was reached
 }
 
@@ -119,7 +120,7 @@ func (h *historyClient) addStats(s *Stats) {
 	s.HistoryChecks = h.counters.checks.Load()
 	s.Fetches, s.FetchesRefused = h.fetches.Load(), h.history.Refused.Load()
 	s.FetchesUnproven, s.FetchesPending = h.unproven.Load(), int(h.history.Pending.Load())
-	s.HistoryChannelsRefused = h.channelsRefused.Load()
+	s.HistoryChannelsRefused, s.Purges = h.channelsRefused.Load(), h.purges.Load()
 	s.PublishQueueFull += h.acks.Refused.Load()
 	s.HistoryPages = h.history.Pages.Load()
 	s.StreamReads, s.StreamReadErrors = h.history.Reader.Gets.Load(), h.history.Reader.Failures.Load()

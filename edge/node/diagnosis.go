@@ -36,6 +36,7 @@ func (n *Node) openDiagnosis(l *listeners, registry prometheus.Registerer, m *me
 		registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(value()) }))
 	}
 	counter("hawser_edge_accept_overflows_total", "Number of client connection attempts that the kernel dropped because the accept queue was full. Linux only.", n.edge.AcceptOverflows())
+	counter("hawser_fabric_history_purges_total", "Number of channel histories that this node has deleted at the request of a backend or an operator.", func() uint64 { return n.fabric.Stats().Purges })
 	counter("hawser_fabric_history_channels_refused_total", "Number of client publications rejected because they would have created a channel beyond the history_channels limit.", func() uint64 { return n.fabric.Stats().HistoryChannelsRefused })
 	if !n.host.isReal() {
 		return

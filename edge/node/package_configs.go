@@ -44,7 +44,7 @@ func rulesOf(c config.Config) []actors.Rule {
 	rules := make([]actors.Rule, len(c.Channels))
 	for i, r := range c.Rules() {
 		rules[i] = actors.Rule{Pattern: r.Pattern, Subscribe: accesses[r.Subscribe], Publish: accesses[r.Publish], Slow: slowPolicies[r.Slow], History: r.Class == config.History, State: r.Class == config.State,
-			Presence: r.Presence, Sender: r.Sender, Tags: r.Tags, Bytes: r.Data == config.BytesData}
+			Presence: r.Presence, Sender: r.Sender, Tags: r.Tags, Bytes: r.Data == config.BytesData, Text: r.Data == config.TextData}
 		switch r.PublishTo {
 		case config.ToChannel:
 			rules[i].Destination = actors.ToChannel

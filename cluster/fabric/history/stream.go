@@ -51,6 +51,7 @@ type Stream struct {
 	scheduledAt  time.Time             // when ScheduleCheck last triggered a check
 	replicas     streams.ReplicaSet    // the stream's replicas as of the last successful check
 	maxMessages  int64                 // message limit per channel, as of the last successful check
+	fullAt       uint64                // the last sequence number when a check last found the stream at its byte limit, or 0
 	problem      error                 // error from the last check, or nil
 	failingSince time.Time             // when checks started failing, excluding any NATS outage
 	waiters      []waiter
@@ -331,6 +332,7 @@ func (s *Stream) finishCheck(asks []waiter, view CheckResult, err error) time.Du
 func (s *Stream) recordSuccess(v CheckResult) {
 	s.mu.Lock()
 	before := s.epoch
+	s.recordSize(v)
 	s.uncounted -= min(s.uncounted, v.State.LastSeq-s.info.LastSeq) // the difference wraps around if the stream was recreated
 	s.epoch, s.created, s.info, s.maxMessages = v.epoch, v.created, v.State, v.maxMessages
 	s.verified, s.problem, s.checkedAt = true, nil, s.now()

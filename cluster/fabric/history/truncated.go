@@ -120,6 +120,17 @@ func usualPause(span time.Duration, count uint64, messages []streams.Message) ti
 	return min(pause, 2*span)
 }
 
+// recordSize remembers that a check has found the stream at its byte limit. The caller
+// must hold mu.
+func (s *Stream) recordSize(v CheckResult) {
+	if v.epoch != s.epoch {
+		s.fullAt = 0
+	}
+	if v.State.FirstSeq > 1 && v.State.Bytes >= s.fullBytes() {
+		s.fullAt = v.State.LastSeq
+	}
+}
+
 // fullBytes returns the size from which the stream counts as being at its byte limit. The
 // margin is needed because a stream frees whole messages.
 func (s *Stream) fullBytes() uint64 {
@@ -133,7 +144,7 @@ func (s *Stream) fullBytes() uint64 {
 func (s *Stream) isFullAt(upTo uint64) (full, known bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.info.FirstSeq > 1 && s.info.Bytes >= s.fullBytes() {
+	if s.fullAt > 0 && s.info.FirstSeq <= s.fullAt {
 		return true, true
 	}
 	added := max(upTo, s.info.LastSeq) - s.info.LastSeq

@@ -65,8 +65,10 @@ type ChannelRule struct {
 	// Data selects how payloads are encoded for clients that use the JSON protocol, such as
 	// the JavaScript SDK. Default auto. With "auto", the node detects whether each payload is
 	// JSON, text or binary data and encodes it accordingly. Choose "bytes" for binary payloads
-	// that could be mistaken for text or a number.
-	Data DataForm `yaml:"data,omitempty" enum:"auto,bytes"`
+	// that could be mistaken for text or a number. Choose "text" for plain text, such as the
+	// tokens of a language model. Clients of every protocol then receive each payload as a
+	// JSON string.
+	Data DataForm `yaml:"data,omitempty" enum:"auto,bytes,text"`
 	// HistoryMessages is the number of publications retained for each channel. Default 256.
 	// All keys that start with "history_" apply only to rules with "class: history". A history rule
 	// that sets none of the retention keys shares the stream and the retention of a later
@@ -179,6 +181,7 @@ type DataForm string
 const (
 	AutoData  DataForm = "auto"  // send JSON and text unchanged, and anything else as bytes
 	BytesData DataForm = "bytes" // send every payload as bytes
+	TextData  DataForm = "text"  // send every payload as a JSON string
 )
 
 // SlowPolicy selects what happens when a client reads publications too slowly.
