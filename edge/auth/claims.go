@@ -33,8 +33,9 @@ type claims struct {
 	notBefore          time.Time
 	issuedAt           time.Time
 	subscribe, publish []string
+	channel            string // the channel that a subscription token grants; empty in a connection token
 	ignored            error  // why an invalid pattern was dropped from subscribe or publish, or nil
-	unknownField       string // alphabetically first field of the permissions claim that is not "sub" or "pub"
+	unknownField       string // alphabetically first field of the permissions claim that hawser does not read
 }
 
 // claimNames holds the names of the custom claims that a provider uses for the tenant and
@@ -77,10 +78,13 @@ func parseClaims(raw []byte, at claimNames) (claims, error) {
 	if c.user, err = o.idField("sub"); err != nil {
 		return claims{}, err
 	}
-	if c.user == "" {
+	if err := o.readPermissions(&c, at.permissions); err != nil {
+		return claims{}, err
+	}
+	if c.user == "" && c.channel == "" {
 		return claims{}, errors.New("the \"sub\" claim is missing; it must contain the user ID")
 	}
-	if err := names.CheckUser(c.user); err != nil {
+	if err := names.CheckUser(c.user); err != nil && c.user != "" {
 		return claims{}, fmt.Errorf("sub: %w", err)
 	}
 	if c.issuer, err = o.stringField("iss"); err != nil {
@@ -98,7 +102,7 @@ func parseClaims(raw []byte, at claimNames) (claims, error) {
 	if err := o.readTimes(&c); err != nil {
 		return claims{}, err
 	}
-	return c, o.readPermissions(&c, at.permissions)
+	return c, nil
 }
 
 // clientID returns the OAuth client that the token was issued to. Amazon Cognito access
@@ -170,9 +174,12 @@ func (o object) readPermissions(c *claims, name string) error {
 		return fmt.Errorf("%s: %w", names.Clip(last), err)
 	}
 	for field := range hw {
-		if field != "sub" && field != "pub" && (c.unknownField == "" || field < c.unknownField) {
+		if field != "sub" && field != "pub" && field != "channel" && (c.unknownField == "" || field < c.unknownField) {
 			c.unknownField = field
 		}
+	}
+	if c.channel, err = hw.channelField(); err != nil {
+		return fmt.Errorf("%s: %w", names.Clip(last), err)
 	}
 	if c.subscribe, err = hw.listField("sub", maxPatterns); err != nil {
 		return fmt.Errorf("%s: %w", names.Clip(last), err)

@@ -25,6 +25,10 @@
 //
 // An invalid pattern is logged and ignored. It does not invalidate the token.
 //
+// A token with the claim "hw": {"channel": "room.42"} is a subscription token. It lets the
+// user in "sub" subscribe to that channel, and it cannot be used to connect. It must have an
+// "exp" claim. Without "sub", it is valid only for anonymous connections.
+//
 // A client selects its tenant in the URL path, /ws/{tenant}, and the token must be valid
 // for that tenant. Some identity providers put the name of an API in aud. List such names
 // in Config.Audiences. The aud claim must then contain one of those names, and the tenant

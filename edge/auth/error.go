@@ -29,6 +29,7 @@ const (
 	ReasonWrongIssuer
 	ReasonWrongAudience
 	ReasonWrongTenant
+	ReasonWrongScope
 
 	reasonCount
 )
@@ -49,6 +50,7 @@ var reasons = [reasonCount]struct{ name, sentence string }{
 	ReasonWrongIssuer:     {"wrong_issuer", "the token's \"iss\" claim does not match a configured issuer"},
 	ReasonWrongAudience:   {"wrong_audience", "the token's \"aud\" claim does not contain a configured audience"},
 	ReasonWrongTenant:     {"wrong_tenant", "the token is not valid for the tenant in the URL path"},
+	ReasonWrongScope:      {"wrong_scope", "a subscription token is for another user or channel, or a connection token and a subscription token were confused"},
 }
 
 // Reasons returns all Reason values. Callers use the list to generate documentation and to

@@ -25,6 +25,7 @@ type Inspection struct {
 	Expires   *time.Time `json:"expires,omitempty"`
 	Subscribe []string   `json:"subscribe,omitempty"`
 	Publish   []string   `json:"publish,omitempty"`
+	Channel   string     `json:"channel,omitempty"` // set only for a subscription token
 
 	// Verified is true if the token was checked against keys. Only Verifier.Inspect
 	// performs that check. If Verified is false, Accepted is false and Message describes
@@ -59,7 +60,7 @@ var steps = []struct {
 	{"time", []Reason{ReasonExpired, ReasonNotYet}},
 	{"issuer", []Reason{ReasonWrongIssuer}},
 	{"audience", []Reason{ReasonWrongAudience}},
-	{"tenant", []Reason{ReasonWrongTenant}},
+	{"tenant", []Reason{ReasonWrongTenant, ReasonWrongScope}},
 }
 
 // Inspect decodes a token's claims and checks its format, without using any keys. It never
@@ -85,7 +86,12 @@ func (v *Verifier) Inspect(ctx context.Context, tenant, text string) Inspection 
 	}
 	in.Verified = true
 	verdict := make(chan error, 1) // buffered, so that the verification callback never blocks
-	v.Verify(tenant, text, func(_ ports.Identity, err error) { verdict <- err })
+	done := func(_ ports.Identity, err error) { verdict <- err }
+	if in.Channel != "" {
+		v.verify(scope{tenant, in.User, in.Channel}, text, done)
+	} else {
+		v.Verify(tenant, text, done)
+	}
 	select {
 	case err := <-verdict:
 		in.setResult(err)
@@ -109,7 +115,7 @@ func describeToken(text string, cfg Config) (Inspection, error) {
 	in.Issuer, in.User, in.Audience = c.issuer, c.user, c.audience
 	in.Tenants = cfg.tenantsOf(c)
 	in.IssuedAt, in.NotBefore, in.Expires = timeOrNil(c.issuedAt), timeOrNil(c.notBefore), timeOrNil(c.expires)
-	in.Subscribe, in.Publish, in.ignored = c.subscribe, c.publish, c.ignored
+	in.Subscribe, in.Publish, in.Channel, in.ignored = c.subscribe, c.publish, c.channel, c.ignored
 	if in.ignored == nil && c.unknownField != "" {
 		in.ignored = fmt.Errorf(`the %q claim contains the unknown field %q; use "sub" or "pub"`, cfg.claimNames().permissions, names.Clip(c.unknownField))
 	}

@@ -24,7 +24,9 @@ const (
 // JWT library. The package documentation lists the claims.
 type MintOptions struct {
 	Tenant string // required
-	User   string // required
+	User   string // required, except in a subscription token for anonymous clients
+	// Channel, if set, makes the token a subscription token for that channel.
+	Channel string
 	// TTL is how long the token is valid. The default is 1h and the maximum is one year.
 	TTL time.Duration
 	// Issuer sets the iss claim. Audience is included in the aud claim alongside the
@@ -72,8 +74,16 @@ func (o MintOptions) check() error {
 	if err := names.CheckTenant(o.Tenant); err != nil {
 		return fmt.Errorf("cannot create token: %w", err)
 	}
-	if err := names.CheckUser(o.User); err != nil {
+	if err := names.CheckUser(o.User); err != nil && (o.User != "" || o.Channel == "") {
 		return fmt.Errorf("cannot create token: %w", err)
+	}
+	if o.Channel != "" {
+		if err := names.CheckChannel(o.Channel); err != nil {
+			return fmt.Errorf("cannot create token: %w", err)
+		}
+		if len(o.Subscribe)+len(o.Publish) > 0 {
+			return errors.New("cannot create token: a subscription token grants only its channel, so it cannot contain channel patterns")
+		}
 	}
 	if o.TTL < 0 || o.TTL > MaxTTL {
 		return fmt.Errorf("cannot create token: TTL is %v; it must be greater than 0 and at most %v", o.TTL, MaxTTL)
@@ -96,10 +106,12 @@ func (o MintOptions) buildClaims() jwt.MapClaims {
 		ttl = DefaultTTL
 	}
 	c := jwt.MapClaims{
-		"sub": o.User,
 		"aud": audiencePrefix + o.Tenant,
 		"iat": now.Unix(),
 		"exp": now.Add(ttl).Unix(),
+	}
+	if o.User != "" {
+		c["sub"] = o.User
 	}
 	if o.Audience != "" {
 		c["aud"] = []string{o.Audience, audiencePrefix + o.Tenant}
@@ -113,8 +125,11 @@ func (o MintOptions) buildClaims() jwt.MapClaims {
 	return c
 }
 
-func (o MintOptions) buildPermissions() map[string][]string {
-	hw := map[string][]string{}
+func (o MintOptions) buildPermissions() map[string]any {
+	hw := map[string]any{}
+	if o.Channel != "" {
+		hw["channel"] = o.Channel
+	}
 	if len(o.Subscribe) > 0 {
 		hw["sub"] = o.Subscribe
 	}

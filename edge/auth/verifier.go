@@ -164,11 +164,16 @@ func (v *Verifier) Stats() KeySetStats {
 // must be fetched first, done is called later on the fetching goroutine. The callback must
 // therefore not block.
 func (v *Verifier) Verify(tenant, text string, done func(ports.Identity, error)) {
-	r := v.rules.Load()
 	if text == "" {
-		v.finishVerification(done, ports.Identity{}, r.checkAnonymous())
+		v.finishVerification(done, ports.Identity{}, v.rules.Load().checkAnonymous())
 		return
 	}
+	v.verify(scope{tenant: tenant}, text, done)
+}
+
+// verify checks that a token is valid for the given scope, as described for Verify.
+func (v *Verifier) verify(want scope, text string, done func(ports.Identity, error)) {
+	r := v.rules.Load()
 	t, err := parseToken(text, r.MaxTokenBytes)
 	if err != nil {
 		v.finishVerification(done, ports.Identity{}, err)
@@ -180,12 +185,12 @@ func (v *Verifier) Verify(tenant, text string, done func(ports.Identity, error))
 		return
 	}
 	if len(keys) == 0 && v.remote != nil {
-		v.verifyLater(r, t, tenant, guess, done)
+		v.verifyLater(r, t, want, guess, done)
 		return
 	}
-	id, err := v.checkToken(r, t, keys, tenant, v.clock.Now())
+	id, err := v.checkToken(r, t, keys, want, v.clock.Now())
 	if guess && isUnproven(err) {
-		v.verifyLater(r, t, tenant, guess, done)
+		v.verifyLater(r, t, want, guess, done)
 		return
 	}
 	v.attachClaims(r, t, &id, err)
@@ -194,7 +199,7 @@ func (v *Verifier) Verify(tenant, text string, done func(ports.Identity, error))
 
 // verifyLater verifies a token after the key set has been fetched. It is a separate
 // function so that the common path through Verify does not allocate a closure.
-func (v *Verifier) verifyLater(r *rules, t token, tenant string, guess bool, done func(ports.Identity, error)) {
+func (v *Verifier) verifyLater(r *rules, t token, want scope, guess bool, done func(ports.Identity, error)) {
 	v.remote.awaitKey(keyRequest{t.header.keyID, guess}, func(settled bool, err error) {
 		var id ports.Identity
 		var keys []key
@@ -202,10 +207,10 @@ func (v *Verifier) verifyLater(r *rules, t token, tenant string, guess bool, don
 			keys, _, err = v.findKeys(r, t.header)
 		}
 		if err == nil {
-			id, err = v.checkToken(r, t, keys, tenant, v.clock.Now())
+			id, err = v.checkToken(r, t, keys, want, v.clock.Now())
 		}
 		if !settled && isUnproven(err) {
-			v.verifyLater(r, t, tenant, guess, done)
+			v.verifyLater(r, t, want, guess, done)
 			return
 		}
 		v.attachClaims(r, t, &id, err)
@@ -282,7 +287,7 @@ func (r *rules) algorithmError(alg string) *Error {
 
 // checkToken verifies a token's signature and claims, and returns the identity that the
 // token describes.
-func (v *Verifier) checkToken(r *rules, t token, keys []key, tenant string, now time.Time) (ports.Identity, error) {
+func (v *Verifier) checkToken(r *rules, t token, keys []key, want scope, now time.Time) (ports.Identity, error) {
 	if len(keys) == 0 {
 		return ports.Identity{}, unknownKey(t.header.keyID)
 	}
@@ -299,11 +304,14 @@ func (v *Verifier) checkToken(r *rules, t token, keys []key, tenant string, now 
 	if err := r.checkIssuer(c); err != nil {
 		return ports.Identity{}, err
 	}
-	if err := r.checkTenant(c, tenant); err != nil {
+	if err := r.checkTenant(c, want.tenant); err != nil {
+		return ports.Identity{}, err
+	}
+	if err := r.checkScope(c, want); err != nil {
 		return ports.Identity{}, err
 	}
 	if c.ignored != nil {
-		v.log.Warn("token contains a grant with an invalid channel name; ignoring the grant", "tenant", tenant, "err", c.ignored)
+		v.log.Warn("token contains a grant with an invalid channel name; ignoring the grant", "tenant", want.tenant, "err", c.ignored)
 	}
 	return ports.Identity{User: c.user, Expires: r.sessionExpiry(c), Subscribe: c.subscribe, Publish: c.publish}, nil
 }
@@ -342,7 +350,7 @@ func signedByOne(t token, keys []key) bool {
 }
 
 func (r *rules) checkTimes(c claims, now time.Time) error {
-	if c.expires.IsZero() && r.RequireExpiry {
+	if c.expires.IsZero() && (r.RequireExpiry || c.channel != "") {
 		return permanentError(ReasonBadClaims, "token has no \"exp\" claim; an expiration time is required")
 	}
 	if past := now.Sub(c.expires); !c.expires.IsZero() && past >= r.Leeway {

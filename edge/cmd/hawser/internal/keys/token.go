@@ -45,7 +45,8 @@ func newTokenGen(p command.Process) *cobra.Command {
 			"auth.hmac_secret. You can set auth.hmac_secret in the --config file or in\n" +
 			"HAWSER_AUTH_HMAC_SECRET. There is no flag for the secret itself, because all users of a machine\n" +
 			"can see command-line arguments.",
-		Example: "  hawser token gen --config hawser.yml --tenant demo --user ann --ttl 1h --sub 'room.*' --pub 'room.*'",
+		Example: "  hawser token gen --config hawser.yml --tenant demo --user ann --ttl 1h --sub 'room.*' --pub 'room.*'\n" +
+			"  hawser token gen --config hawser.yml --tenant demo --user ann --ttl 5m --channel doc.42",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := findKey(s, &opts, keyFile, secretFile); err != nil {
@@ -61,7 +62,8 @@ func newTokenGen(p command.Process) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&opts.Tenant, "tenant", "", "tenant that the token is valid for (required unless auth.tenant is configured)")
-	f.StringVar(&opts.User, "user", "", "user ID to put in the \"sub\" claim (required)")
+	f.StringVar(&opts.User, "user", "", "user ID to put in the \"sub\" claim (required, except in a subscription token for anonymous clients)")
+	f.StringVar(&opts.Channel, "channel", "", "create a subscription token for this channel instead of a connection token")
 	f.DurationVar(&opts.TTL, "ttl", auth.DefaultTTL, "lifetime of the token")
 	f.StringSliceVar(&opts.Subscribe, "sub", nil, "channel patterns that the user may subscribe to")
 	f.StringSliceVar(&opts.Publish, "pub", nil, "channel patterns that the user may publish to")
@@ -276,7 +278,9 @@ func inspectionTable(w io.Writer, in auth.Inspection) {
 	command.Row(w, "expires", timeText(in.Expires))
 	command.Row(w, "subscribe", strings.Join(in.Subscribe, ", "))
 	command.Row(w, "publish", strings.Join(in.Publish, ", "))
-	if isUsable(in) && len(in.Subscribe)+len(in.Publish) == 0 {
+	if in.Channel != "" {
+		command.Row(w, "channel", in.Channel+" (subscription token)")
+	} else if isUsable(in) && len(in.Subscribe)+len(in.Publish) == 0 {
 		command.Row(w, "grants", `none; to grant access to channels, list them under "sub" or "pub" in the permissions claim ("hw" by default)`)
 	}
 	for _, c := range in.Checks {
