@@ -42,4 +42,5 @@
 //	session events  Config.EventRate  dropped; Stats.EventsDropped
 //	TCP breaks      Config.Queue      dropped; Stats.Unexplained
 //	corrections     Config.Queue      dropped, so node_lost remains; Stats.Uncorrected
+//	member changes  a session's budget  delayed and merged; Stats.MembersDeferred
 package journal

@@ -141,6 +141,7 @@ type Journal struct {
 	current     *segmentState              // nil until Begin is called
 	queue       []*queuedRecord            // records waiting to be written, in order
 	holds       holds                      // channels that the node subscribes to
+	members     members                    // presence members that webhooks report
 	breaks      []*clusterv1.JournalBreak  // unwritten TCP failure records for the current segment
 	corrections []*clusterv1.JournalRecord // unwritten corrections for earlier segments
 	opens       int                        // number of new connections whose records have not been written yet
@@ -262,6 +263,7 @@ func (j *Journal) Begin(incarnation uint64) {
 	j.mu.Lock()
 	j.current = &segmentState{incarnation: incarnation, subject: j.subjectOf(j.node, incarnation)}
 	j.holds.startSegment()
+	j.members.startSegment()
 	j.breaks = nil // these records belong to the previous segment
 	j.mu.Unlock()
 	wakeLoop(j.kick)

@@ -14,6 +14,7 @@ type journalCount struct {
 	fenced, sealed, nodeLost        atomic.Uint64
 	events, eventsDropped           atomic.Uint64
 	unexplained, uncorrected        atomic.Uint64
+	membersDeferred                 atomic.Uint64
 }
 
 // Stats is a snapshot of a Journal's counters and state. Counters are cumulative since
@@ -32,15 +33,16 @@ type Stats struct {
 	Events     uint64 // events sent to backends
 	// EventsDropped is the number of events dropped because Config.EventRate was exceeded,
 	// the publish queue was full, or NATS was down.
-	EventsDropped uint64
-	Unexplained   uint64 // TCP failures that could not be recorded
-	Uncorrected   uint64 // corrections of node_lost records that were dropped because the queue was full
-	Pending       int    // records waiting to be written
-	Waiting       int    // connections waiting for their open record to be written
-	Usable        bool   // true if the stream is writable
-	Err           error  // why the stream is not usable, or nil
-	Stream        string
-	Replicas      streams.ReplicaSet // the stream's replicas
+	EventsDropped   uint64
+	Unexplained     uint64 // TCP failures that could not be recorded
+	Uncorrected     uint64 // corrections of node_lost records that were dropped because the queue was full
+	MembersDeferred uint64 // joins and leaves that were delayed because their session had used up its budget
+	Pending         int    // records waiting to be written
+	Waiting         int    // connections waiting for their open record to be written
+	Usable          bool   // true if the stream is writable
+	Err             error  // why the stream is not usable, or nil
+	Stream          string
+	Replicas        streams.ReplicaSet // the stream's replicas
 }
 
 // Stats returns the current statistics.
@@ -50,7 +52,7 @@ func (j *Journal) Stats() Stats {
 		Opened: c.opened.Load(), Closed: c.closed.Load(), Unrecorded: c.unrecorded.Load(), Late: c.late.Load(),
 		Batches: c.batches.Load(), Records: c.records.Load(), Retries: c.retries.Load(), Fenced: c.fenced.Load(),
 		Sealed: c.sealed.Load(), NodeLost: c.nodeLost.Load(), Events: c.events.Load(), EventsDropped: c.eventsDropped.Load(),
-		Unexplained: c.unexplained.Load(), Uncorrected: c.uncorrected.Load(),
+		MembersDeferred: c.membersDeferred.Load(), Unexplained: c.unexplained.Load(), Uncorrected: c.uncorrected.Load(),
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -77,6 +77,7 @@ func (j *Journal) checkStream(ctx context.Context) (streams.ReplicaSet, error) {
 		return streams.ReplicaSet{}, err
 	}
 	j.refreshHolds(info.State.FirstSeq, info.State.LastSeq)
+	j.refreshMembers(info.State.FirstSeq, info.State.LastSeq)
 	return j.keeper.ReplicaSetAt(info, time.Now()), nil
 }
 

@@ -137,7 +137,7 @@ func (j *Journal) nextBatch() *batch {
 	b.buildMessage(j)
 	if b.segment == j.current {
 		b.message.Holds, b.message.Breaks = j.holds.takeDue(journalBatch), j.takeBreaks()
-		b.message.Corrections = j.takeCorrections()
+		b.message.Corrections, b.message.Members = j.takeCorrections(), j.members.takeDue()
 	}
 	return b
 }
@@ -349,6 +349,7 @@ func (j *Journal) requeue(b *batch) {
 	j.corrections = append(b.message.GetCorrections(), j.corrections...)
 	if b.segment == j.current {
 		j.holds.undoTakeDue(b.message.GetHolds())
+		j.members.undoTakeDue(b.message.GetMembers())
 		j.breaks = append(b.message.GetBreaks(), j.breaks...)
 	}
 }

@@ -148,7 +148,7 @@ var errCaughtUp = errors.New("webhook: catch-up pass complete")
 // then resumes queuing the events of their scopes.
 func (t *term) catchUp(ctx context.Context) {
 	events := newEventReader(t.receiver)
-	t.followJournal(ctx, func(from, batch uint64, b *clusterv1.JournalBatch) error {
+	t.followJournal(ctx, func() {}, func(from, batch uint64, b *clusterv1.JournalBatch) error {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		t.countLostFromBacklogs(from, batch)

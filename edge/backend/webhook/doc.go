@@ -1,5 +1,5 @@
-// Package webhook notifies application backends of session and channel events over HTTP. It
-// derives the events from the cluster's session journal, so it also reports the sessions of
+// Package webhook notifies application backends of session, channel and member events over
+// HTTP. It derives the events from the cluster's session journal, so it also reports the sessions of
 // a node that has crashed.
 //
 // # Terms
@@ -9,8 +9,8 @@
 //     derived from the record, so every node uses the same ID.
 //   - A position identifies a journal record by its batch number and its index in the
 //     batch.
-//   - A lane is the ordered queue of events for one session or channel. At most one request
-//     for a lane is in flight at a time.
+//   - A lane is the ordered queue of events for one session, one channel, or one user's
+//     members in a channel. At most one request for a lane is in flight at a time.
 //   - A scope is a lane, a user or a tenant. The anonymous sessions of a tenant count as
 //     one user, and the channels of a tenant count as another.
 //   - A circuit breaker limits a user, a tenant or the whole receiver to occasional probe

@@ -28,8 +28,21 @@ const (
 	ChannelVacated  = "channel.vacated"  // the channel lost its last subscriber
 )
 
+// Member event types. They are sent only to receivers that set Channels and list the type in
+// Events.
+const (
+	MemberJoined = "member.joined" // a session joined a channel's presence list
+	MemberLeft   = "member.left"   // a session left a channel's presence list
+)
+
 // Types lists all event types.
-var Types = []string{SessionOpened, SessionMoved, SessionClosed, SessionReplaced, ChannelOccupied, ChannelVacated}
+var Types = []string{SessionOpened, SessionMoved, SessionClosed, SessionReplaced, ChannelOccupied, ChannelVacated, MemberJoined, MemberLeft}
+
+// NeedsChannels reports whether events of the given type are sent only for the channels that
+// match Receiver.Channels.
+func NeedsChannels(kind string) bool {
+	return kind == ChannelOccupied || kind == ChannelVacated || kind == MemberJoined || kind == MemberLeft
+}
 
 // position identifies a record in the journal.
 type position struct {

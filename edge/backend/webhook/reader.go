@@ -21,10 +21,11 @@ type eventReader struct {
 	receiver Receiver
 	ledger   *ledger
 	channels *channels
+	members  *members
 }
 
 func newEventReader(r Receiver) *eventReader {
-	return &eventReader{r, newLedger(), newChannels(r.Channels)}
+	return &eventReader{r, newLedger(), newChannels(r.Channels), newMembers(r.MemberChannels())}
 }
 
 // read returns the events of a batch in order. If the caller stops iterating early, it must
@@ -44,6 +45,12 @@ func (r *eventReader) read(batch uint64, b *clusterv1.JournalBatch) iter.Seq[can
 				return
 			}
 		}
+		for _, c := range r.members.add(b) {
+			at := position{batch, c.index}
+			if r.receiver.isEventAccepted(c.kind, c.entry.GetTenant()) && !yield(candidate{originOfMember(c.entry), at, func() *event { return newMemberEvent(c, b, at) }}) {
+				return
+			}
+		}
 	}
 }
 
@@ -53,4 +60,14 @@ func originOfSession(r *clusterv1.JournalRecord) origin {
 
 func originOfChannel(c change) origin {
 	return origin{tenant: c.tenant, user: channelsUser, lane: c.tenant + " " + c.channel}
+}
+
+// originOfMember puts all events of one user in one channel into the same lane, so that
+// their "first" and "last" fields arrive in order.
+func originOfMember(m *clusterv1.JournalMember) origin {
+	lane := m.GetTenant() + "\x00" + m.GetChannel() + "\x00" + m.GetUser()
+	if m.GetUser() == "" {
+		lane += "\x00" + m.GetSession()
+	}
+	return origin{tenant: m.GetTenant(), user: m.GetUser(), lane: lane}
 }

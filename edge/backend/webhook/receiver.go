@@ -21,10 +21,10 @@ type Receiver struct {
 	// Secrets holds the keys that sign each request, newest first. See ParseSecret.
 	Secrets [][]byte
 	// Events and Tenants restrict the receiver to the listed event types and tenants. An
-	// empty list does not impose any restriction.
+	// empty list does not impose any restriction, except that member events must be listed.
 	Events, Tenants []string
-	// Channels lists channel patterns. Channel events are sent only for matching channels,
-	// so an empty list disables channel events.
+	// Channels lists channel patterns. Channel events and member events are sent only for
+	// matching channels, so an empty list disables them.
 	Channels []string
 	// Batch is the maximum number of events per request. If it is 1, each event is sent in
 	// its own request.
@@ -79,6 +79,15 @@ func ParseSecret(text string) ([]byte, error) {
 // isEventAccepted reports whether an event passes the receiver's filters.
 func (r Receiver) isEventAccepted(kind, tenant string) bool {
 	return (len(r.Events) == 0 || slices.Contains(r.Events, kind)) && (len(r.Tenants) == 0 || slices.Contains(r.Tenants, tenant))
+}
+
+// MemberChannels returns the patterns of the channels for which the receiver gets member
+// events.
+func (r Receiver) MemberChannels() []string {
+	if slices.Contains(r.Events, MemberJoined) || slices.Contains(r.Events, MemberLeft) {
+		return r.Channels
+	}
+	return nil
 }
 
 // redactedURL returns the URL without its password and query, for logs and status output.

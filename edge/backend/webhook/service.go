@@ -30,6 +30,8 @@ type Journal interface {
 	// Follow calls fn for each batch in order, starting at the given batch number. It
 	// returns when it reaches the end of the journal.
 	Follow(ctx context.Context, from uint64, fn func(number uint64, b *clusterv1.JournalBatch) error) error
+	// Tick appends a batch soon, even if there is nothing to record. It does not block.
+	Tick()
 }
 
 // CheckpointStore stores one checkpoint for each receiver. All nodes share the store.

@@ -131,8 +131,8 @@ func (t *term) load(ctx context.Context) error {
 // followJournal calls the read callback for each journal batch, starting at the beginning and
 // continuing as new batches are written. It returns when ctx is canceled or the callback
 // returns errCaughtUp. The callback's first parameter is the batch number that was expected
-// next.
-func (t *term) followJournal(ctx context.Context, read func(from, batch uint64, b *clusterv1.JournalBatch) error) {
+// next. The atEnd callback is called whenever the end of the journal has been reached.
+func (t *term) followJournal(ctx context.Context, atEnd func(), read func(from, batch uint64, b *clusterv1.JournalBatch) error) {
 	from, pause := uint64(1), time.NewTimer(0)
 	defer pause.Stop()
 	for {
@@ -149,7 +149,9 @@ func (t *term) followJournal(ctx context.Context, read func(from, batch uint64, 
 		if errors.Is(err, errCaughtUp) || ctx.Err() != nil {
 			return
 		}
-		t.readFailing.Report(err)
+		if t.readFailing.Report(err); err == nil {
+			atEnd()
+		}
 		pause.Reset(readInterval)
 	}
 }
@@ -157,7 +159,12 @@ func (t *term) followJournal(ctx context.Context, read func(from, batch uint64, 
 // readLoop reads the journal and queues its events until ctx is canceled.
 func (t *term) readLoop(ctx context.Context) {
 	events := newEventReader(t.receiver)
-	t.followJournal(ctx, func(from, batch uint64, b *clusterv1.JournalBatch) error {
+	endGracePeriods := func() {
+		if events.members.isOverdue(time.Now()) {
+			t.journal.Tick()
+		}
+	}
+	t.followJournal(ctx, endGracePeriods, func(from, batch uint64, b *clusterv1.JournalBatch) error {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		t.countLost(max(from, t.checkpoint.Next[0]), batch)

@@ -64,6 +64,9 @@ func (w *world) Follow(_ context.Context, from uint64, fn func(uint64, *clusterv
 	}
 }
 
+// Tick implements Journal.
+func (w *world) Tick() { w.write("node-1") }
+
 // Load implements CheckpointStore.
 func (w *world) Load(_ context.Context, name string) ([]byte, uint64, error) {
 	w.mu.Lock()

@@ -166,7 +166,12 @@ type JournalBatch struct {
 	// Close records that correct node_lost records. Other nodes wrote those records for
 	// connections of this node's earlier incarnations. The corrections have prior_conn set and
 	// are not counted in the closed field.
-	Corrections   []*JournalRecord `protobuf:"bytes,14,rep,name=corrections,proto3" json:"corrections,omitempty"`
+	Corrections []*JournalRecord `protobuf:"bytes,14,rep,name=corrections,proto3" json:"corrections,omitempty"`
+	// Changes to the node's presence members, in the channels for which a webhook requests member
+	// events. A session appears at most once per channel. When a segment is fenced or sealed, the
+	// grace period of its members starts. The entries for current members are repeated
+	// periodically, because old batches expire from the stream. Since 1.5.
+	Members       []*JournalMember `protobuf:"bytes,15,rep,name=members,proto3" json:"members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -299,6 +304,129 @@ func (x *JournalBatch) GetCorrections() []*JournalRecord {
 	return nil
 }
 
+func (x *JournalBatch) GetMembers() []*JournalMember {
+	if x != nil {
+		return x.Members
+	}
+	return nil
+}
+
+// JournalMember records that a session on the node has joined or left a channel's presence
+// list. Since 1.5.
+type JournalMember struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Tenant  string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Channel string                 `protobuf:"bytes,2,opt,name=channel,proto3" json:"channel,omitempty"`
+	Session string                 `protobuf:"bytes,3,opt,name=session,proto3" json:"session,omitempty"`
+	// Empty for an anonymous client.
+	User string `protobuf:"bytes,4,opt,name=user,proto3" json:"user,omitempty"`
+	// The user's public claims and the member data, as JSON. Both may be empty.
+	Claims []byte `protobuf:"bytes,5,opt,name=claims,proto3" json:"claims,omitempty"`
+	Data   []byte `protobuf:"bytes,6,opt,name=data,proto3" json:"data,omitempty"`
+	// The generation of the session's newest connection on the node.
+	Generation uint64 `protobuf:"varint,7,opt,name=generation,proto3" json:"generation,omitempty"`
+	// True if the session is no longer a member on this node.
+	Ended bool `protobuf:"varint,8,opt,name=ended,proto3" json:"ended,omitempty"`
+	// How long the session remains a member after this entry, if ended is true. Otherwise, how
+	// long it remains a member after the segment is fenced or sealed. In milliseconds.
+	GraceMs       int64 `protobuf:"varint,9,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JournalMember) Reset() {
+	*x = JournalMember{}
+	mi := &file_cluster_v1_journal_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JournalMember) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JournalMember) ProtoMessage() {}
+
+func (x *JournalMember) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_journal_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JournalMember.ProtoReflect.Descriptor instead.
+func (*JournalMember) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *JournalMember) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *JournalMember) GetChannel() string {
+	if x != nil {
+		return x.Channel
+	}
+	return ""
+}
+
+func (x *JournalMember) GetSession() string {
+	if x != nil {
+		return x.Session
+	}
+	return ""
+}
+
+func (x *JournalMember) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *JournalMember) GetClaims() []byte {
+	if x != nil {
+		return x.Claims
+	}
+	return nil
+}
+
+func (x *JournalMember) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+func (x *JournalMember) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *JournalMember) GetEnded() bool {
+	if x != nil {
+		return x.Ended
+	}
+	return false
+}
+
+func (x *JournalMember) GetGraceMs() int64 {
+	if x != nil {
+		return x.GraceMs
+	}
+	return 0
+}
+
 // JournalHold records that a node is reading a channel because the channel has local
 // subscribers. Since 1.4.
 type JournalHold struct {
@@ -313,7 +441,7 @@ type JournalHold struct {
 
 func (x *JournalHold) Reset() {
 	*x = JournalHold{}
-	mi := &file_cluster_v1_journal_proto_msgTypes[1]
+	mi := &file_cluster_v1_journal_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -325,7 +453,7 @@ func (x *JournalHold) String() string {
 func (*JournalHold) ProtoMessage() {}
 
 func (x *JournalHold) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_journal_proto_msgTypes[1]
+	mi := &file_cluster_v1_journal_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -338,7 +466,7 @@ func (x *JournalHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalHold.ProtoReflect.Descriptor instead.
 func (*JournalHold) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{1}
+	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *JournalHold) GetTenant() string {
@@ -375,7 +503,7 @@ type JournalBreak struct {
 
 func (x *JournalBreak) Reset() {
 	*x = JournalBreak{}
-	mi := &file_cluster_v1_journal_proto_msgTypes[2]
+	mi := &file_cluster_v1_journal_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -387,7 +515,7 @@ func (x *JournalBreak) String() string {
 func (*JournalBreak) ProtoMessage() {}
 
 func (x *JournalBreak) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_journal_proto_msgTypes[2]
+	mi := &file_cluster_v1_journal_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -400,7 +528,7 @@ func (x *JournalBreak) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalBreak.ProtoReflect.Descriptor instead.
 func (*JournalBreak) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{2}
+	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *JournalBreak) GetConn() uint64 {
@@ -461,7 +589,7 @@ type JournalRecord struct {
 
 func (x *JournalRecord) Reset() {
 	*x = JournalRecord{}
-	mi := &file_cluster_v1_journal_proto_msgTypes[3]
+	mi := &file_cluster_v1_journal_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -473,7 +601,7 @@ func (x *JournalRecord) String() string {
 func (*JournalRecord) ProtoMessage() {}
 
 func (x *JournalRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_journal_proto_msgTypes[3]
+	mi := &file_cluster_v1_journal_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -486,7 +614,7 @@ func (x *JournalRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalRecord.ProtoReflect.Descriptor instead.
 func (*JournalRecord) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{3}
+	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *JournalRecord) GetKind() JournalKind {
@@ -644,7 +772,7 @@ type SessionsAsk struct {
 
 func (x *SessionsAsk) Reset() {
 	*x = SessionsAsk{}
-	mi := &file_cluster_v1_journal_proto_msgTypes[4]
+	mi := &file_cluster_v1_journal_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -656,7 +784,7 @@ func (x *SessionsAsk) String() string {
 func (*SessionsAsk) ProtoMessage() {}
 
 func (x *SessionsAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_journal_proto_msgTypes[4]
+	mi := &file_cluster_v1_journal_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -669,7 +797,7 @@ func (x *SessionsAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionsAsk.ProtoReflect.Descriptor instead.
 func (*SessionsAsk) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{4}
+	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SessionsAsk) GetTenant() string {
@@ -727,7 +855,7 @@ type SessionsAnswer struct {
 
 func (x *SessionsAnswer) Reset() {
 	*x = SessionsAnswer{}
-	mi := &file_cluster_v1_journal_proto_msgTypes[5]
+	mi := &file_cluster_v1_journal_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -739,7 +867,7 @@ func (x *SessionsAnswer) String() string {
 func (*SessionsAnswer) ProtoMessage() {}
 
 func (x *SessionsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_journal_proto_msgTypes[5]
+	mi := &file_cluster_v1_journal_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -752,7 +880,7 @@ func (x *SessionsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionsAnswer.ProtoReflect.Descriptor instead.
 func (*SessionsAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{5}
+	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SessionsAnswer) GetNode() string {
@@ -797,7 +925,7 @@ type SessionInfo struct {
 
 func (x *SessionInfo) Reset() {
 	*x = SessionInfo{}
-	mi := &file_cluster_v1_journal_proto_msgTypes[6]
+	mi := &file_cluster_v1_journal_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -809,7 +937,7 @@ func (x *SessionInfo) String() string {
 func (*SessionInfo) ProtoMessage() {}
 
 func (x *SessionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_journal_proto_msgTypes[6]
+	mi := &file_cluster_v1_journal_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -822,7 +950,7 @@ func (x *SessionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionInfo.ProtoReflect.Descriptor instead.
 func (*SessionInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{6}
+	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SessionInfo) GetTenant() string {
@@ -894,7 +1022,7 @@ type KnownAsk struct {
 
 func (x *KnownAsk) Reset() {
 	*x = KnownAsk{}
-	mi := &file_cluster_v1_journal_proto_msgTypes[7]
+	mi := &file_cluster_v1_journal_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -906,7 +1034,7 @@ func (x *KnownAsk) String() string {
 func (*KnownAsk) ProtoMessage() {}
 
 func (x *KnownAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_journal_proto_msgTypes[7]
+	mi := &file_cluster_v1_journal_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -919,7 +1047,7 @@ func (x *KnownAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownAsk.ProtoReflect.Descriptor instead.
 func (*KnownAsk) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{7}
+	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *KnownAsk) GetTenant() string {
@@ -947,7 +1075,7 @@ type KnownAnswer struct {
 
 func (x *KnownAnswer) Reset() {
 	*x = KnownAnswer{}
-	mi := &file_cluster_v1_journal_proto_msgTypes[8]
+	mi := &file_cluster_v1_journal_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -959,7 +1087,7 @@ func (x *KnownAnswer) String() string {
 func (*KnownAnswer) ProtoMessage() {}
 
 func (x *KnownAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_journal_proto_msgTypes[8]
+	mi := &file_cluster_v1_journal_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -972,7 +1100,7 @@ func (x *KnownAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownAnswer.ProtoReflect.Descriptor instead.
 func (*KnownAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{8}
+	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *KnownAnswer) GetKnown() bool {
@@ -997,7 +1125,7 @@ type KickAsk struct {
 
 func (x *KickAsk) Reset() {
 	*x = KickAsk{}
-	mi := &file_cluster_v1_journal_proto_msgTypes[9]
+	mi := &file_cluster_v1_journal_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1009,7 +1137,7 @@ func (x *KickAsk) String() string {
 func (*KickAsk) ProtoMessage() {}
 
 func (x *KickAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_journal_proto_msgTypes[9]
+	mi := &file_cluster_v1_journal_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1022,7 +1150,7 @@ func (x *KickAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KickAsk.ProtoReflect.Descriptor instead.
 func (*KickAsk) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{9}
+	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *KickAsk) GetTenant() string {
@@ -1058,7 +1186,7 @@ type KickAnswer struct {
 
 func (x *KickAnswer) Reset() {
 	*x = KickAnswer{}
-	mi := &file_cluster_v1_journal_proto_msgTypes[10]
+	mi := &file_cluster_v1_journal_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1070,7 +1198,7 @@ func (x *KickAnswer) String() string {
 func (*KickAnswer) ProtoMessage() {}
 
 func (x *KickAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_journal_proto_msgTypes[10]
+	mi := &file_cluster_v1_journal_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1083,7 +1211,7 @@ func (x *KickAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KickAnswer.ProtoReflect.Descriptor instead.
 func (*KickAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{10}
+	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *KickAnswer) GetNode() string {
@@ -1104,7 +1232,7 @@ var File_cluster_v1_journal_proto protoreflect.FileDescriptor
 
 const file_cluster_v1_journal_proto_rawDesc = "" +
 	"\n" +
-	"\x18cluster/v1/journal.proto\x12\x11hawser.cluster.v1\x1a\x18cluster/v1/inquiry.proto\"\x97\x04\n" +
+	"\x18cluster/v1/journal.proto\x12\x11hawser.cluster.v1\x1a\x18cluster/v1/inquiry.proto\"\xd3\x04\n" +
 	"\fJournalBatch\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x16\n" +
@@ -1120,7 +1248,20 @@ const file_cluster_v1_journal_proto_rawDesc = "" +
 	"\arecords\x18\v \x03(\v2 .hawser.cluster.v1.JournalRecordR\arecords\x124\n" +
 	"\x05holds\x18\f \x03(\v2\x1e.hawser.cluster.v1.JournalHoldR\x05holds\x127\n" +
 	"\x06breaks\x18\r \x03(\v2\x1f.hawser.cluster.v1.JournalBreakR\x06breaks\x12B\n" +
-	"\vcorrections\x18\x0e \x03(\v2 .hawser.cluster.v1.JournalRecordR\vcorrections\"U\n" +
+	"\vcorrections\x18\x0e \x03(\v2 .hawser.cluster.v1.JournalRecordR\vcorrections\x12:\n" +
+	"\amembers\x18\x0f \x03(\v2 .hawser.cluster.v1.JournalMemberR\amembers\"\xec\x01\n" +
+	"\rJournalMember\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
+	"\achannel\x18\x02 \x01(\tR\achannel\x12\x18\n" +
+	"\asession\x18\x03 \x01(\tR\asession\x12\x12\n" +
+	"\x04user\x18\x04 \x01(\tR\x04user\x12\x16\n" +
+	"\x06claims\x18\x05 \x01(\fR\x06claims\x12\x12\n" +
+	"\x04data\x18\x06 \x01(\fR\x04data\x12\x1e\n" +
+	"\n" +
+	"generation\x18\a \x01(\x04R\n" +
+	"generation\x12\x14\n" +
+	"\x05ended\x18\b \x01(\bR\x05ended\x12\x19\n" +
+	"\bgrace_ms\x18\t \x01(\x03R\agraceMs\"U\n" +
 	"\vJournalHold\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\x12\x14\n" +
@@ -1212,37 +1353,39 @@ func file_cluster_v1_journal_proto_rawDescGZIP() []byte {
 }
 
 var file_cluster_v1_journal_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_cluster_v1_journal_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_cluster_v1_journal_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_cluster_v1_journal_proto_goTypes = []any{
 	(JournalState)(0),      // 0: hawser.cluster.v1.JournalState
 	(JournalKind)(0),       // 1: hawser.cluster.v1.JournalKind
 	(*JournalBatch)(nil),   // 2: hawser.cluster.v1.JournalBatch
-	(*JournalHold)(nil),    // 3: hawser.cluster.v1.JournalHold
-	(*JournalBreak)(nil),   // 4: hawser.cluster.v1.JournalBreak
-	(*JournalRecord)(nil),  // 5: hawser.cluster.v1.JournalRecord
-	(*SessionsAsk)(nil),    // 6: hawser.cluster.v1.SessionsAsk
-	(*SessionsAnswer)(nil), // 7: hawser.cluster.v1.SessionsAnswer
-	(*SessionInfo)(nil),    // 8: hawser.cluster.v1.SessionInfo
-	(*KnownAsk)(nil),       // 9: hawser.cluster.v1.KnownAsk
-	(*KnownAnswer)(nil),    // 10: hawser.cluster.v1.KnownAnswer
-	(*KickAsk)(nil),        // 11: hawser.cluster.v1.KickAsk
-	(*KickAnswer)(nil),     // 12: hawser.cluster.v1.KickAnswer
-	(*SessionState)(nil),   // 13: hawser.cluster.v1.SessionState
+	(*JournalMember)(nil),  // 3: hawser.cluster.v1.JournalMember
+	(*JournalHold)(nil),    // 4: hawser.cluster.v1.JournalHold
+	(*JournalBreak)(nil),   // 5: hawser.cluster.v1.JournalBreak
+	(*JournalRecord)(nil),  // 6: hawser.cluster.v1.JournalRecord
+	(*SessionsAsk)(nil),    // 7: hawser.cluster.v1.SessionsAsk
+	(*SessionsAnswer)(nil), // 8: hawser.cluster.v1.SessionsAnswer
+	(*SessionInfo)(nil),    // 9: hawser.cluster.v1.SessionInfo
+	(*KnownAsk)(nil),       // 10: hawser.cluster.v1.KnownAsk
+	(*KnownAnswer)(nil),    // 11: hawser.cluster.v1.KnownAnswer
+	(*KickAsk)(nil),        // 12: hawser.cluster.v1.KickAsk
+	(*KickAnswer)(nil),     // 13: hawser.cluster.v1.KickAnswer
+	(*SessionState)(nil),   // 14: hawser.cluster.v1.SessionState
 }
 var file_cluster_v1_journal_proto_depIdxs = []int32{
 	0,  // 0: hawser.cluster.v1.JournalBatch.state:type_name -> hawser.cluster.v1.JournalState
-	5,  // 1: hawser.cluster.v1.JournalBatch.records:type_name -> hawser.cluster.v1.JournalRecord
-	3,  // 2: hawser.cluster.v1.JournalBatch.holds:type_name -> hawser.cluster.v1.JournalHold
-	4,  // 3: hawser.cluster.v1.JournalBatch.breaks:type_name -> hawser.cluster.v1.JournalBreak
-	5,  // 4: hawser.cluster.v1.JournalBatch.corrections:type_name -> hawser.cluster.v1.JournalRecord
-	1,  // 5: hawser.cluster.v1.JournalRecord.kind:type_name -> hawser.cluster.v1.JournalKind
-	8,  // 6: hawser.cluster.v1.SessionsAnswer.sessions:type_name -> hawser.cluster.v1.SessionInfo
-	13, // 7: hawser.cluster.v1.SessionInfo.state:type_name -> hawser.cluster.v1.SessionState
-	8,  // [8:8] is the sub-list for method output_type
-	8,  // [8:8] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	6,  // 1: hawser.cluster.v1.JournalBatch.records:type_name -> hawser.cluster.v1.JournalRecord
+	4,  // 2: hawser.cluster.v1.JournalBatch.holds:type_name -> hawser.cluster.v1.JournalHold
+	5,  // 3: hawser.cluster.v1.JournalBatch.breaks:type_name -> hawser.cluster.v1.JournalBreak
+	6,  // 4: hawser.cluster.v1.JournalBatch.corrections:type_name -> hawser.cluster.v1.JournalRecord
+	3,  // 5: hawser.cluster.v1.JournalBatch.members:type_name -> hawser.cluster.v1.JournalMember
+	1,  // 6: hawser.cluster.v1.JournalRecord.kind:type_name -> hawser.cluster.v1.JournalKind
+	9,  // 7: hawser.cluster.v1.SessionsAnswer.sessions:type_name -> hawser.cluster.v1.SessionInfo
+	14, // 8: hawser.cluster.v1.SessionInfo.state:type_name -> hawser.cluster.v1.SessionState
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_cluster_v1_journal_proto_init() }
@@ -1257,7 +1400,7 @@ func file_cluster_v1_journal_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_v1_journal_proto_rawDesc), len(file_cluster_v1_journal_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
