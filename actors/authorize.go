@@ -7,10 +7,15 @@ import (
 )
 
 // requestDecision asks the backend to authorize a command. A subscribe command with a valid
-// grant is allowed without calling the backend.
+// grant is allowed without calling the backend. If the command has a subscription token
+// instead, the token alone decides.
 func (c *Conn) requestDecision(e session.RequestDecision) {
 	if e.Grant != "" && c.system.grants != nil && c.system.grants.IsGranted(c.grantScope(e.Channel, e.ByLogin), e.Grant) {
 		c.send(session.Decided{Ticket: e.Ticket})
+		return
+	}
+	if e.Token != "" {
+		c.verifySubscription(e)
 		return
 	}
 	if e.GrantOnly {
@@ -21,6 +26,17 @@ func (c *Conn) requestDecision(e session.RequestDecision) {
 	c.system.decider.Decide(q, func(data []byte, err error) {
 		c.send(session.Decided{Ticket: e.Ticket, Data: data, Err: err})
 	})
+}
+
+// verifySubscription decides on a subscribe command by its subscription token.
+func (c *Conn) verifySubscription(e session.RequestDecision) {
+	done := func(err error) { c.send(session.Decided{Ticket: e.Ticket, Err: err}) }
+	verifier, supported := c.system.authenticator.(ports.SubscriptionVerifier)
+	if !supported {
+		done(errNoSubscriptionTokens)
+		return
+	}
+	verifier.VerifySubscription(c.tenant, e.User, e.Channel, e.Token, done)
 }
 
 // noDecider is the Decider to use when no hooks are configured. It rejects every request.
@@ -43,9 +59,10 @@ var (
 	// errRefreshNeedsToken rejects a refresh command that does not include a token. The
 	// backend identifies clients without tokens by their HTTP handshake, which a refresh
 	// does not repeat.
-	errRefreshNeedsToken = status.Permanent(status.Unauthorized, "the \"refresh\" command requires a token; to authenticate without a token, reconnect instead")
-	errNoPresence        = status.Permanent(status.Unavailable, "presence is not available on this node")
-	errChangeTimeout     = status.Permanent(status.Timeout, "timed out while applying the change to the session; try again")
+	errRefreshNeedsToken    = status.Permanent(status.Unauthorized, "the \"refresh\" command requires a token; to authenticate without a token, reconnect instead")
+	errNoSubscriptionTokens = status.Permanent(status.Forbidden, "this node cannot verify subscription tokens")
+	errNoPresence           = status.Permanent(status.Unavailable, "presence is not available on this node")
+	errChangeTimeout        = status.Permanent(status.Timeout, "timed out while applying the change to the session; try again")
 	// errTooManyViews rejects a subscription that would exceed maxViews.
 	errTooManyViews = status.Temporary(status.Unavailable, "too many distinct filters for this channel on this node; use the same filter for more clients, so that fewer filters are needed")
 )

@@ -331,7 +331,9 @@ func (c *Conn) performEffect(effect session.Effect) (flush bool) {
 	case session.ChangeDone:
 		c.system.changes.complete(e)
 	case session.EnterPresence:
-		c.enterPresence(e.Channel, e.Claims)
+		c.enterPresence(e.Channel, e.Claims, e.Data)
+	case session.ConfirmMember:
+		return c.confirmMember(e)
 	case session.LeavePresence:
 		c.leavePresence(e.Channel, true)
 	case session.ReadPresence:

@@ -192,7 +192,7 @@ func (c *Conn) handleJournalOpened(e journalOpened) {
 	if holder != e.from {
 		s.announceTakeover(c, holder)
 	}
-	c.enterPresence("", nil)
+	c.enterPresence("", nil, nil)
 	c.step(session.Opened{ID: e.id, Session: c.sessionID, ResumeToken: c.issueResumeToken(), Resumed: e.resumed, ExpiresIn: c.expiresIn(e.expires)})
 }
 

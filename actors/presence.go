@@ -10,7 +10,7 @@ import (
 
 // These messages carry presence events and member lists to a shard.
 type (
-	// presenceChange carries the encoded join and leave events of a channel.
+	// presenceChange carries the encoded join, leave and member events of a channel.
 	presenceChange struct {
 		topic  *topic
 		frames [ports.WireCount][]*outbox.Frame // indexed by Wire.Index
@@ -22,24 +22,28 @@ type (
 		channel string
 		members []*clientv1.Member
 		total   int
+		users   int
 		err     error
 	}
 )
 
-// PresenceChanged sends a channel's join and leave events to the local clients that
-// requested them. All calls for one channel must come from the same goroutine. Like
+// PresenceChanged sends a channel's join, leave and member events to the local clients
+// that requested them. All calls for one channel must come from the same goroutine. Like
 // Deliver, it may block if a shard is behind.
-func (s *System) PresenceChanged(tenant, channel string, joined, left []*clientv1.Member) {
+func (s *System) PresenceChanged(tenant, channel string, joined, left, updated []*clientv1.Member) {
 	t := s.topics.find(channelKey{tenant, channel})
 	if t == nil {
 		return
 	}
-	messages := make([]*clientv1.ServerMessage, 0, len(joined)+len(left))
+	messages := make([]*clientv1.ServerMessage, 0, len(joined)+len(left)+len(updated))
 	for _, m := range left { // send leave events first, so that a member that left and rejoined is still listed
 		messages = append(messages, &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Leave{Leave: &clientv1.Leave{Channel: channel, Member: m}}})
 	}
 	for _, m := range joined {
 		messages = append(messages, &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Join{Join: &clientv1.Join{Channel: channel, Member: m}}})
+	}
+	for _, m := range updated {
+		messages = append(messages, memberMessage(0, channel, m))
 	}
 	r := &presenceChange{topic: t}
 	for i := range r.frames {
@@ -55,6 +59,10 @@ func (s *System) PresenceChanged(tenant, channel string, joined, left []*clientv
 			s.shards[i].sendPresence(r)
 		}
 	}
+}
+
+func memberMessage(id uint32, channel string, m *clientv1.Member) *clientv1.ServerMessage {
+	return &clientv1.ServerMessage{Id: id, Body: &clientv1.ServerMessage_Member{Member: &clientv1.MemberChanged{Channel: channel, Member: m}}}
 }
 
 // sendPresence queues a presence change for the shard. It blocks while maxBacklog
@@ -144,17 +152,23 @@ func (s *shard) replyPresence(m membersRead) {
 	}
 	// A list of a thousand members and their claims can exceed the outbox limit.
 	if m.conn.replyLarge(&clientv1.ServerMessage{Id: m.id, Body: &clientv1.ServerMessage_Presence{
-		Presence: &clientv1.Presence{Channel: m.channel, Members: m.members, Total: uint32(m.total)}}}) {
+		Presence: &clientv1.Presence{Channel: m.channel, Members: m.members, Total: uint32(m.total), Users: uint32(m.users)}}}) {
 		s.scheduleFlush(m.conn)
 	}
 }
 
 // enterPresence adds c's session to the members of the given channel. If channel is empty,
 // it adds the session to the user's list of sessions instead.
-func (c *Conn) enterPresence(channel string, claims []byte) {
+func (c *Conn) enterPresence(channel string, claims, data []byte) {
 	if p := c.system.presence; p != nil {
-		p.Enter(c.tenant, channel, c.sessionID, c.user, claims, c.generation)
+		p.Enter(c.tenant, channel, c.sessionID, c.user, claims, data, c.generation)
 	}
+}
+
+// confirmMember replies to a member command. It reports whether the caller must flush the
+// socket.
+func (c *Conn) confirmMember(e session.ConfirmMember) (flush bool) {
+	return c.reply(memberMessage(e.ID, e.Channel, &clientv1.Member{Session: c.sessionID, User: c.user, Claims: e.Claims, Data: e.Data}))
 }
 
 // leavePresence undoes enterPresence.
@@ -166,14 +180,14 @@ func (c *Conn) leavePresence(channel string, forGood bool) {
 
 // readPresence reads the members of a channel.
 func (c *Conn) readPresence(e session.ReadPresence) {
-	done := func(members []*clientv1.Member, total int, err error) {
-		c.shard.send(membersRead{c, e.ID, e.Channel, members, total, err})
+	done := func(members []*clientv1.Member, total, users int, err error) {
+		c.shard.send(membersRead{c, e.ID, e.Channel, members, total, users, err})
 	}
 	if p := c.system.presence; p != nil {
 		p.Members(c.tenant, e.Channel, done)
 		return
 	}
-	done(nil, 0, errNoPresence)
+	done(nil, 0, 0, errNoPresence)
 }
 
 // isFinalCause reports whether the given close cause means that the session will not be

@@ -20,7 +20,7 @@ type fakePresence struct {
 	entered    map[string]string // claims, keyed by "channel session generation"
 	log        []string
 	watched    map[string]int
-	asked      []func([]*clientv1.Member, int, error)
+	asked      []func([]*clientv1.Member, int, int, error)
 	violations []string
 }
 
@@ -36,7 +36,7 @@ func attended(w *world) *fakePresence {
 	return p
 }
 
-func (p *fakePresence) Enter(_, channel, session, user string, claims []byte, generation uint64) {
+func (p *fakePresence) Enter(_, channel, session, user string, claims, _ []byte, generation uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	id := fmt.Sprint(channel, " ", session, " ", generation)
@@ -74,7 +74,7 @@ func (p *fakePresence) Unwatch(_, channel string) {
 	}
 }
 
-func (p *fakePresence) Members(_, _ string, done func([]*clientv1.Member, int, error)) {
+func (p *fakePresence) Members(_, _ string, done func([]*clientv1.Member, int, int, error)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.asked = append(p.asked, done)
@@ -86,7 +86,7 @@ func (p *fakePresence) answer(members []*clientv1.Member, total int, err error) 
 	done := p.asked[0]
 	p.asked = p.asked[1:]
 	p.mu.Unlock()
-	done(members, total, err)
+	done(members, total, 0, err)
 }
 
 // took returns and clears the log of calls.
@@ -185,15 +185,15 @@ func TestPresenceInOrder(t *testing.T) {
 	hears.say(attend(2, "room"), whoIs(3, "room"))
 	deaf.say(whoIs(4, "room"))
 	w.settle()
-	w.system.PresenceChanged("acme", "room", []*clientv1.Member{member("s1"), member("s2")}, nil)
+	w.system.PresenceChanged("acme", "room", []*clientv1.Member{member("s1"), member("s2")}, nil, nil)
 	p.answer([]*clientv1.Member{member("s1"), member("s2")}, 2, nil)
 	p.answer(nil, 0, errFake503)
 	late.say(attend(2, "room"))
 	w.settle()
-	w.system.PresenceChanged("acme", "room", []*clientv1.Member{member("s3")}, []*clientv1.Member{member("s1")})
+	w.system.PresenceChanged("acme", "room", []*clientv1.Member{member("s3")}, []*clientv1.Member{member("s1")}, nil)
 	hears.say(unsubscribeMessage(5, "room"))
 	w.settle()
-	w.system.PresenceChanged("acme", "room", nil, []*clientv1.Member{member("s3")})
+	w.system.PresenceChanged("acme", "room", nil, []*clientv1.Member{member("s3")}, nil)
 	w.settle()
 	for _, c := range []struct {
 		who  *client
@@ -265,7 +265,7 @@ func TestWatchersAgainstModel(t *testing.T) {
 			k.take()
 		}
 		name := fmt.Sprint("s", step)
-		w.system.PresenceChanged("acme", "room", []*clientv1.Member{member(name)}, nil)
+		w.system.PresenceChanged("acme", "room", []*clientv1.Member{member(name)}, nil, nil)
 		w.settle()
 		for i, k := range all {
 			if got := attendance(t, k.take()); got != "" != watching[k] || watching[k] && got != "+"+name {

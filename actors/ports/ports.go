@@ -252,8 +252,9 @@ type Presence interface {
 	// Enter adds a session to the members of a channel. If channel is empty, Enter adds the
 	// session to the user's list of sessions instead. The generation identifies the
 	// connection. The claims argument is a JSON object with the user's public claims, or
-	// nil. Calling Enter again with the same generation updates the claims.
-	Enter(tenant, channel, session, user string, claims []byte, generation uint64)
+	// nil. The data argument is the member data. Calling Enter again with the same
+	// generation updates the claims and, unless data is nil, the data.
+	Enter(tenant, channel, session, user string, claims, data []byte, generation uint64)
 	// Leave undoes Enter. It does nothing if there was no matching Enter. The forGood
 	// argument is true if the session left deliberately, and false if the session lost its
 	// connection and may resume.
@@ -263,11 +264,11 @@ type Presence interface {
 	Watch(tenant, channel string)
 	Unwatch(tenant, channel string)
 	// Members reads the beginning of a channel's member list, which is ordered by session
-	// id. It also reads the total number of members. The done callback is called once, and
-	// its error may be a StatusError. For a given channel, the callback and PresenceChanged
+	// id. It also reads the total number of members and of distinct users. The done callback
+	// is called once, and its error may be a StatusError. For a given channel, the callback and PresenceChanged
 	// are never called concurrently. The list reflects exactly the changes that were
 	// reported before the callback was called.
-	Members(tenant, channel string, done func(members []*clientv1.Member, total int, err error))
+	Members(tenant, channel string, done func(members []*clientv1.Member, total, users int, err error))
 }
 
 // Grants issues and verifies grants. A grant proves that the backend subscribed a session

@@ -19,6 +19,8 @@ func KindOf(m *clientv1.ClientMessage) string {
 		return "refresh"
 	case *clientv1.ClientMessage_Presence:
 		return "presence"
+	case *clientv1.ClientMessage_Member:
+		return "member"
 	case *clientv1.ClientMessage_Ping:
 		return "ping"
 	case *clientv1.ClientMessage_History:
@@ -94,6 +96,8 @@ func channelOf(m *clientv1.ClientMessage) string {
 		return body.History.GetChannel()
 	case *clientv1.ClientMessage_Presence:
 		return body.Presence.GetChannel()
+	case *clientv1.ClientMessage_Member:
+		return body.Member.GetChannel()
 	}
 	return ""
 }

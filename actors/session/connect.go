@@ -34,8 +34,9 @@ type transient struct {
 	channels  []string // channels to subscribe to when the session opens, regardless of channel rules
 
 	// These fields are used while the session is open.
-	decisions []pendingDecision // commands that are waiting for the backend's authorization, in order of arrival
-	updates   int               // number of updates that are waiting to be stored
+	decisions  []pendingDecision // commands that are waiting for the backend's authorization, in order of arrival
+	updates    int               // number of updates that are waiting to be stored
+	memberData map[string][]byte // member data of the subscriptions that have not started yet, keyed by channel
 }
 
 func (s *Session) connect(m *clientv1.ClientMessage, out []Effect) []Effect {
@@ -158,7 +159,7 @@ func (s *Session) finishRefresh(e Verified, out []Effect) []Effect {
 	s.setIdentity(e.Identity)
 	if !bytes.Equal(before, s.publicClaims()) {
 		for i := range s.subs {
-			out = s.subs[i].enterPresence(s.publicClaims(), out)
+			out = s.subs[i].enterPresence(s.publicClaims(), nil, out)
 		}
 	}
 	return append(out, SetExpiry{e.Identity.Expires}, refreshedReply(e.ID, e.Identity.Expires, e.Now))

@@ -37,7 +37,7 @@ func (s *Session) requestDecision(q pendingDecision, out []Effect) []Effect {
 	q.ticket = s.attempts
 	s.transient.decisions = append(s.transient.decisions, q)
 	return append(out, RequestDecision{Ticket: q.ticket, Subscribe: q.subscribe != nil, Channel: q.channel, User: s.user, Claims: s.publicClaims(), Path: s.path(), Trace: q.publish.Trace, Data: q.publish.hookData(), Event: q.publish.Event,
-		Ops: q.update.GetOps(), Grant: q.subscribe.GetGrant(), GrantOnly: !q.byApp, ByLogin: s.byLogin, Required: q.publish.Destination == ToHook})
+		Ops: q.update.GetOps(), Grant: q.subscribe.GetGrant(), Token: q.subscribe.GetToken(), GrantOnly: !q.byApp, ByLogin: s.byLogin, Required: q.publish.Destination == ToHook})
 }
 
 func (s *Session) handleDecided(e Decided, out []Effect) []Effect {
@@ -74,7 +74,7 @@ func (s *Session) runDecided(out []Effect) []Effect {
 
 // releaseTransient frees s.transient if it no longer holds any state.
 func (s *Session) releaseTransient() {
-	if len(s.transient.decisions)+len(s.transient.channels)+s.transient.updates == 0 {
+	if len(s.transient.decisions)+len(s.transient.channels)+len(s.transient.memberData)+s.transient.updates == 0 {
 		s.transient = nil
 	}
 }

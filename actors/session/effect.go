@@ -61,6 +61,7 @@ type (
 		Event     string                // the publication's event name, if any
 		Ops       []*clientv1.Operation // the operations of an update
 		Grant     string                // grant from an earlier server-side subscription, if any
+		Token     string                // subscription token, if any; it replaces the call to the backend
 		GrantOnly bool                  // if true, an invalid grant is rejected without calling the backend
 		Required  bool                  // true if the publication is sent only to the hook, so the hook must respond
 		ByLogin   bool                  // the connect hook approved this connection; see ports.GrantScope
@@ -99,10 +100,12 @@ type (
 		Quiet   bool            // if true, the client is not notified, because a Join effect follows
 	}
 	// EnterPresence adds the session to a channel's members, or updates the session's
-	// claims if it is already a member. LeavePresence removes the session from the members.
+	// claims and data if it is already a member. LeavePresence removes the session from the
+	// members.
 	EnterPresence struct {
 		Channel string
 		Claims  []byte // the user's public claims
+		Data    []byte // the member data; nil keeps the data of an existing member
 	}
 	LeavePresence struct{ Channel string }
 	// ReadPresence reads the members of a channel. The shard sends the reply, so that the

@@ -464,7 +464,12 @@ func describe(effect Effect, now time.Time) string {
 		}
 		return fmt.Sprintf("publish#%d %s to=%s%s data=%s", e.ID, e.Channel, to, from, e.Data)
 	case EnterPresence:
+		if len(e.Data) > 0 {
+			return fmt.Sprintf("enter-presence %s claims=%s data=%s", e.Channel, e.Claims, e.Data)
+		}
 		return fmt.Sprintf("enter-presence %s claims=%s", e.Channel, e.Claims)
+	case ConfirmMember:
+		return fmt.Sprintf("confirm-member#%d %s data=%s", e.ID, e.Channel, e.Data)
 	case LeavePresence:
 		return "leave-presence " + e.Channel
 	case ReadHistory:

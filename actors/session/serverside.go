@@ -98,11 +98,15 @@ func (s *Session) serverSubscribe(e ServerSubscribe, out []Effect) []Effect {
 func (s *Session) adoptSubscription(i int, id uint32, m *clientv1.Subscribe, selection Selection, rule Rule, out []Effect) []Effect {
 	sub := &s.subs[i]
 	if !sub.joined {
+		m.Token = "" // the backend has authorized the subscription, so the token is not verified
 		out = append(out, sub.fail(errSubscribing), Release{sub.channel})
 		s.removeSubscription(i)
 		return s.startSubscription(id, m, selection, rule, out)
 	}
 	sub.byServer, sub.watch = false, rule.Presence && m.GetPresence()
+	if len(m.GetData()) > 0 {
+		out = sub.enterPresence(s.publicClaims(), m.GetData(), out)
+	}
 	return append(out, Leave{Channel: sub.channel, Quiet: true}, Join{Channel: sub.channel, Attempt: sub.attempt, ID: id, Since: m.GetSince(), Selection: selection, Watch: sub.watch})
 }
 
@@ -151,7 +155,7 @@ func (s *Session) serverRefresh(e ServerRefresh, out []Effect) []Effect {
 		}
 		s.claims.public = e.Claims
 		for i := range s.subs {
-			out = s.subs[i].enterPresence(e.Claims, out)
+			out = s.subs[i].enterPresence(e.Claims, nil, out)
 		}
 	}
 	if !e.Expires.IsZero() {

@@ -217,6 +217,8 @@ func (s *Session) runCommand(m *clientv1.ClientMessage, out []Effect) []Effect {
 		return s.refresh(m.Id, body.Refresh.GetToken(), out)
 	case *clientv1.ClientMessage_Presence:
 		return s.handlePresence(m.Id, body.Presence, out)
+	case *clientv1.ClientMessage_Member:
+		return s.setMember(m.Id, body.Member, out)
 	case *clientv1.ClientMessage_Ping:
 		return append(out, Reply{&clientv1.ServerMessage{Id: m.Id, Body: &clientv1.ServerMessage_Pong{Pong: &clientv1.Pong{}}}})
 	}

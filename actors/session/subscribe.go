@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/codec"
 	"hawser/proto/names"
 	"hawser/proto/tags"
 )
@@ -20,6 +21,7 @@ type subscription struct {
 	// byServer is true if the backend created the subscription. In that case, the id field
 	// contains the ticket of the ServerSubscribe event.
 	byServer bool
+	byToken  bool // a subscription token authorized the subscription
 }
 
 const (
@@ -40,6 +42,11 @@ func (s *Session) subscribe(id uint32, m *clientv1.Subscribe, out []Effect) []Ef
 	if len(m.GetSince().GetIncarnation()) > maxEpoch {
 		return append(out, errorReply(id, 400, "\"since.incarnation\" must be at most 64 bytes long", false))
 	}
+	data, err := codec.CompactMemberData(m.GetData())
+	if err != nil {
+		return append(out, errorReply(id, 400, err.Error(), false))
+	}
+	m.Data = data
 	selection, err := parseSelection(m)
 	if err != nil {
 		return append(out, errorReply(id, 400, err.Error(), false))
@@ -52,7 +59,10 @@ func (s *Session) subscribe(id uint32, m *clientv1.Subscribe, out []Effect) []Ef
 		return s.adoptSubscription(i, id, m, selection, rule, out)
 	}
 	granted := s.maySubscribe(rule, channel) || s.transient != nil && slices.Contains(s.transient.channels, channel)
-	if !granted && rule.Subscribe != ByApp && m.GetGrant() == "" {
+	if granted || rule.Subscribe != ByToken && rule.Subscribe != ByApp { // a subscription token is unnecessary or has no effect
+		m.Token = ""
+	}
+	if !granted && rule.Subscribe != ByApp && m.GetGrant() == "" && m.GetToken() == "" {
 		return append(out, rule.Subscribe.denialReply(id, "subscribing to", channel, "hw.sub"))
 	}
 	if reply, rejected := s.rejectSubscribe(id, channel, rule); rejected {
@@ -92,7 +102,10 @@ func (s *Session) startSubscription(id uint32, m *clientv1.Subscribe, selection 
 	channel := m.GetChannel()
 	s.attempts++
 	s.subs = append(s.subs, subscription{channel: channel, attempt: s.attempts, id: id,
-		present: rule.Presence, watch: rule.Presence && m.GetPresence()})
+		present: rule.Presence, watch: rule.Presence && m.GetPresence(), byToken: m.GetToken() != ""})
+	if rule.Presence {
+		s.keepMemberData(channel, m.GetData())
+	}
 	return append(out, Acquire{Channel: channel, Attempt: s.attempts, Since: m.GetSince(), Selection: selection})
 }
 
@@ -124,7 +137,7 @@ func (s *Session) handleAcquired(e Acquired, out []Effect) []Effect {
 	} else {
 		out = append(out, Join{Channel: e.Channel, Attempt: e.Attempt, ID: sub.id, Since: e.Since, Selection: e.Selection, Watch: sub.watch})
 	}
-	return sub.enterPresence(s.publicClaims(), out)
+	return sub.enterPresence(s.publicClaims(), s.takeMemberData(sub.channel), out)
 }
 
 // handleJoinFailed removes a client's subscription that failed after the broker
@@ -181,6 +194,7 @@ func (s *Session) findAttempt(channel string, attempt uint32) int {
 }
 
 func (s *Session) removeSubscription(i int) {
+	s.takeMemberData(s.subs[i].channel)
 	last := len(s.subs) - 1
 	s.subs[i] = s.subs[last]
 	s.subs[last] = subscription{}
@@ -190,10 +204,10 @@ func (s *Session) removeSubscription(i int) {
 }
 
 // enterPresence adds the session to the channel's members if the channel's rule enables
-// presence.
-func (sub *subscription) enterPresence(claims []byte, out []Effect) []Effect {
+// presence. If data is nil, a session that is already a member keeps its data.
+func (sub *subscription) enterPresence(claims, data []byte, out []Effect) []Effect {
 	if sub.present && sub.joined {
-		return append(out, EnterPresence{sub.channel, claims})
+		return append(out, EnterPresence{sub.channel, claims, data})
 	}
 	return out
 }

@@ -25,13 +25,16 @@
 // repairs a difference within a second. When the ring changes, nodes send their full state
 // to the new owners.
 //
+// Member data has its own sum in each checksum. The sum is 0 if no member has data, which is
+// also the value that older nodes imply by omitting it.
+//
 // # Goroutines
 //
 // Each Service runs Service.loop in one goroutine, and Close waits for it to exit. The
 // goroutine owns the registry, the pending requests and the current ring. It does not hold
 // the mutex when it calls the Sink, because the Sink may block.
 //
-// Enter, Leave, Watch, Unwatch, Members and Stats are safe for concurrent use. A single
+// Enter, Leave, Watch, Unwatch, Members, Observe and Stats are safe for concurrent use. A single
 // mutex guards the local claims and the mirror. The Gossip listeners only add messages to a
 // queue.
 //
@@ -41,6 +44,7 @@
 //	incoming messages      maxInbound          new messages are dropped and repaired later; Stats.Dropped
 //	Members requests       maxPendingRequests  error 503
 //	members in a response  maxMembers          the list is truncated, but the total is exact
+//	changes to one member  1 per 100 ms        later changes replace each other, and the last is sent
 //	size of a message      maxPart             the message is split
 //
 // The number of claims per node is bounded by edge.max_connections × edge.max_channels.

@@ -8,19 +8,22 @@ import (
 )
 
 // An identity describes the user of a session. It consists of the user ID, optionally
-// followed by a NUL byte and the user's public token claims. Using a single string saves
-// memory, because member lists store one identity per member and most members do not have
-// public claims.
+// followed by the user's public token claims and then the member data, each after a NUL
+// byte. Using a single string saves memory, because member lists store one identity per
+// member and most members have neither claims nor data.
 //
-// Checksums include only the user ID, so that they also match on older nodes, which do not
-// support public claims.
+// Checksums omit the public claims and cover the data in a separate sum, so that they also
+// match on older nodes.
 type identity string
 
-// separator divides the user ID from the public claims. It cannot occur in a user ID (see
+// separator divides the parts of an identity. It cannot occur in a user ID (see
 // names.CheckUser) or in JSON.
 const separator = "\x00"
 
-func identityOf(user string, claims []byte) identity {
+func identityOf(user string, claims, data []byte) identity {
+	if len(data) > 0 {
+		return identity(user + separator + string(claims) + separator + string(data))
+	}
 	if len(claims) == 0 {
 		return identity(user)
 	}
@@ -34,47 +37,75 @@ func (p identity) user() string {
 
 // publicClaims returns a copy of the claims that other clients can see, or nil if there are
 // none.
-func (p identity) publicClaims() []byte {
-	if _, claims, some := strings.Cut(string(p), separator); some {
-		return []byte(claims)
+func (p identity) publicClaims() []byte { return bytesOrNil(p.claimsText()) }
+
+// claimsText is like publicClaims, but does not copy the claims.
+func (p identity) claimsText() string {
+	_, rest, _ := strings.Cut(string(p), separator)
+	claims, _, _ := strings.Cut(rest, separator)
+	return claims
+}
+
+// memberData returns the JSON data that the member has set, or "" if there is none.
+func (p identity) memberData() string {
+	_, rest, _ := strings.Cut(string(p), separator)
+	_, data, _ := strings.Cut(rest, separator)
+	return data
+}
+
+// dataDigest returns the contribution of a member's data to a checksum. It is 0 if the
+// member has no data, so that checksums match those of nodes that do not support data.
+func (p identity) dataDigest(e entry) uint64 {
+	data := p.memberData()
+	if data == "" {
+		return 0
 	}
-	return nil
+	return hashStrings(e.tenant, e.channel, e.session, data)
+}
+
+func bytesOrNil(s string) []byte {
+	if s == "" {
+		return nil
+	}
+	return []byte(s)
 }
 
 // toRollMember returns the RollMember for a session of this user.
 func (p identity) toRollMember(session string) *clusterv1.RollMember {
-	return &clusterv1.RollMember{Session: session, User: p.user(), Claims: p.publicClaims()}
+	return &clusterv1.RollMember{Session: session, User: p.user(), Claims: p.publicClaims(), Data: bytesOrNil(p.memberData())}
 }
 
-// sizeOf returns the combined size of a member's session ID, user ID and public claims.
+// sizeOf returns the combined size of a member's session ID, user ID, public claims and data.
 func sizeOf(m *clusterv1.RollMember) int {
-	return len(m.GetSession()) + len(m.GetUser()) + len(m.GetClaims())
+	return len(m.GetSession()) + len(m.GetUser()) + len(m.GetClaims()) + len(m.GetData())
 }
 
 // forClients converts a member list to the client protocol's type.
 func forClients(members []*clusterv1.RollMember) []*clientv1.Member {
 	list := make([]*clientv1.Member, len(members))
 	for i, m := range members {
-		list[i] = &clientv1.Member{Session: m.GetSession(), User: m.GetUser(), Claims: m.GetClaims()}
+		list[i] = &clientv1.Member{Session: m.GetSession(), User: m.GetUser(), Claims: m.GetClaims(), Data: m.GetData()}
 	}
 	return list
 }
 
-// maxResponseClaims limits the total size in bytes of the public claims in one Members
-// response. It keeps the response within the size limits for both node-to-node and client
-// messages. The member list is truncated when the limit is reached.
+// maxResponseClaims limits the total size in bytes of the public claims and member data in
+// one Members response. It keeps the response within the size limits for both node-to-node
+// and client messages. The member list is truncated when the limit is reached.
 const maxResponseClaims = 256 << 10
 
 // memberList collects the members for a response.
 type memberList struct {
 	list   []*clusterv1.RollMember
-	claims int // total bytes of public claims
+	claims int // total bytes of public claims and member data
+	total  int // number of members, including those that are not listed
+	users  int // number of distinct users among all members
 }
 
 // add appends a member. It returns false if the list is full.
 func (a *memberList) add(session string, p identity, most int) bool {
 	m := p.toRollMember(session)
-	if a.claims += len(m.Claims); len(a.list) == most || a.claims > maxResponseClaims {
+	if a.claims += len(m.Claims) + len(m.Data); len(a.list) == most || a.claims > maxResponseClaims {
 		return false
 	}
 	a.list = append(a.list, m)

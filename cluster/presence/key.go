@@ -53,6 +53,7 @@ type entry struct {
 type checksum struct {
 	count uint32
 	sum   uint64
+	data  uint64 // sum of the hashes of the elements' member data; see identity.dataDigest
 }
 
 func (f *checksum) add(hash uint64)    { f.count, f.sum = f.count+1, f.sum+hash }

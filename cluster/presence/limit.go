@@ -61,7 +61,7 @@ func (ro *roll) connectedSessions() []session {
 		s := session{id: id}
 		for _, c := range p.claims {
 			if c.lost.IsZero() {
-				s.since, s.nodes = max(s.since, c.since), append(s.nodes, c.node)
+				s.since, s.nodes = max(s.since, c.rank), append(s.nodes, c.node)
 			}
 		}
 		if len(s.nodes) > 0 {

@@ -21,8 +21,10 @@ type local struct {
 	config         Config
 	owners         *ownership
 	held           map[entry]*localClaim
-	watched        map[key]int // number of local watchers per channel
+	updates        map[entry]*recentUpdate // members in held that have changed recently
+	watched        map[key]int             // number of local watchers per channel
 	feeds          map[string]*feed
+	observer       func(Membership)   // see Service.Observe; may be nil
 	mirrorChecksum func(key) checksum // returns the checksum of this node's copy of a watched channel's member list
 }
 
@@ -46,7 +48,7 @@ type feed struct {
 }
 
 func newLocal(c Config, ch *ownership, of func(key) checksum) *local {
-	l := &local{config: c, held: map[entry]*localClaim{}, watched: map[key]int{}, feeds: map[string]*feed{}, mirrorChecksum: of}
+	l := &local{config: c, held: map[entry]*localClaim{}, updates: map[entry]*recentUpdate{}, watched: map[key]int{}, feeds: map[string]*feed{}, mirrorChecksum: of}
 	l.setOwnership(ch)
 	return l
 }
@@ -68,7 +70,9 @@ func (l *local) setOwnership(ch *ownership) {
 		}
 	}
 	for e, h := range l.held {
-		l.feedFor(e.key).add(e.digest(h.since))
+		s := l.feedFor(e.key)
+		s.add(e.digest(h.since))
+		s.data += h.dataDigest(e)
 	}
 	for k := range l.watched {
 		l.feedFor(k).add(k.digest())
@@ -87,20 +91,15 @@ func (l *local) feedFor(k key) *feed {
 // addClaim records a connection's membership in a channel or in a user's session list. In a
 // user's list, each new connection makes its session the user's newest session, even if an
 // older connection still exists.
-func (l *local) addClaim(e entry, id identity, generation uint64, now time.Time) {
+func (l *local) addClaim(e entry, id identity, keepData bool, generation uint64, now time.Time) {
 	h, s := l.held[e], l.feedFor(e.key)
 	switch {
 	case h == nil:
 		h = &localClaim{identity: id}
 		l.held[e] = h
+		s.data += id.dataDigest(e)
 	case e.channel != "": // the order of a channel's members does not matter
-		if !slices.Contains(h.generations, generation) {
-			h.generations = append(h.generations, generation)
-		}
-		if h.identity != id {
-			h.identity = id
-			s.queueClaim(claimOf(e, h, clusterv1.ClaimState_CLAIM_STATE_UNSPECIFIED))
-		}
+		l.updateClaim(e, h, id, keepData, generation, now)
 		return
 	case slices.Contains(h.generations, generation):
 		return
@@ -110,6 +109,7 @@ func (l *local) addClaim(e entry, id identity, generation uint64, now time.Time)
 	h.since, h.generations = now.UnixMilli(), append(h.generations, generation)
 	s.add(e.digest(h.since))
 	s.queueClaim(claimOf(e, h, clusterv1.ClaimState_CLAIM_STATE_UNSPECIFIED))
+	l.notifyObserver(e, id, h.generations, clusterv1.ClaimState_CLAIM_STATE_UNSPECIFIED)
 }
 
 // removeClaim removes a connection's membership. The state parameter indicates whether the
@@ -126,8 +126,11 @@ func (l *local) removeClaim(e entry, generation uint64, state clusterv1.ClaimSta
 	if h.generations = slices.Delete(h.generations, i, i+1); len(h.generations) > 0 {
 		return
 	}
+	l.notifyObserver(e, l.latestIdentity(e, h), []uint64{generation}, state)
 	delete(l.held, e)
+	delete(l.updates, e)
 	s := l.feedFor(e.key)
+	s.data -= h.dataDigest(e)
 	s.remove(e.digest(h.since))
 	s.queueClaim(claimOf(e, h, state))
 }
@@ -200,6 +203,7 @@ type envelope[M any] struct {
 
 // flush returns the messages that are due to be sent to the nodes that own member lists.
 func (l *local) flush(now time.Time) (out []envelope[*clusterv1.Claims]) {
+	l.releaseUpdates(now)
 	everything := l.fullState()
 	for _, node := range l.owners.live {
 		s := l.feeds[node]
@@ -221,7 +225,7 @@ func (l *local) flush(now time.Time) (out []envelope[*clusterv1.Claims]) {
 		s.resendAll, s.claims, s.watches, s.sentAt, s.index = false, nil, nil, now, l.owners.index()
 		for i, part := range parts {
 			part.More = i < len(parts)-1
-			part.Count, part.Sum, part.ModifyIndex = s.count, s.sum, s.index
+			part.Count, part.Sum, part.DataSum, part.ModifyIndex = s.count, s.sum, s.data, s.index
 			out = append(out, envelope[*clusterv1.Claims]{node, part})
 		}
 	}
@@ -265,7 +269,7 @@ func splitIntoMessages(claims []*clusterv1.Claim, watches []*clusterv1.Watch) []
 		}
 	}
 	for _, c := range claims {
-		room(len(c.GetTenant()) + len(c.GetChannel()) + len(c.GetSession()) + len(c.GetUser()) + len(c.GetClaims()))
+		room(len(c.GetTenant()) + len(c.GetChannel()) + len(c.GetSession()) + len(c.GetUser()) + len(c.GetClaims()) + len(c.GetData()))
 		part.Claims = append(part.Claims, c)
 	}
 	for _, w := range watches {
@@ -278,12 +282,12 @@ func splitIntoMessages(claims []*clusterv1.Claim, watches []*clusterv1.Watch) []
 func claimOf(e entry, h *localClaim, state clusterv1.ClaimState) *clusterv1.Claim {
 	c := &clusterv1.Claim{Tenant: e.tenant, Channel: e.channel, Session: e.session, User: h.user(), State: state, SinceMs: h.since}
 	if state == clusterv1.ClaimState_CLAIM_STATE_UNSPECIFIED {
-		c.Claims = h.publicClaims()
+		c.Claims, c.Data, c.Generation = h.publicClaims(), bytesOrNil(h.memberData()), slices.Max(h.generations)
 	}
 	return c
 }
 
 func (l *local) watchOf(k key) *clusterv1.Watch {
 	have := l.mirrorChecksum(k)
-	return &clusterv1.Watch{Tenant: k.tenant, Channel: k.channel, Total: have.count, Sum: have.sum}
+	return &clusterv1.Watch{Tenant: k.tenant, Channel: k.channel, Total: have.count, Sum: have.sum, DataSum: have.data}
 }

@@ -41,10 +41,21 @@ func (s *Service) loop(ctx context.Context) {
 		case <-batch.C:
 			armed = false
 			s.flush(s.deps.Now())
+			if s.hasRecentUpdates() {
+				arm()
+			}
 		case <-ticker.C:
 			s.tick(s.deps.Now())
 		}
 	}
+}
+
+// hasRecentUpdates reports whether a member's change may be waiting for updateInterval to
+// end.
+func (s *Service) hasRecentUpdates() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.local.updates) > 0
 }
 
 // shutdown sends the pending changes and fails the pending requests.
@@ -52,7 +63,7 @@ func (s *Service) shutdown() {
 	now := s.deps.Now()
 	s.flush(now)
 	for id := range s.requests {
-		s.finishRequest(id, nil, 0, errClosing)
+		s.finishRequest(id, memberList{}, errClosing)
 	}
 }
 
@@ -224,7 +235,7 @@ func (s *Service) handleRoll(now time.Time, m *clusterv1.Roll) {
 // deliver reports a change in a channel's members to the Sink.
 func (s *Service) deliver(c change) {
 	if !c.isEmpty() {
-		s.deps.Sink.PresenceChanged(c.tenant, c.channel, forClients(c.joined), forClients(c.left))
+		s.deps.Sink.PresenceChanged(c.tenant, c.channel, forClients(c.joined), forClients(c.left), forClients(c.updated))
 	}
 }
 

@@ -34,19 +34,19 @@ var (
 type membersRequest struct {
 	key
 	due    time.Time
-	done   func(members []*clientv1.Member, total int, err error)
+	done   func(members []*clientv1.Member, total, users int, err error)
 	sentAt time.Time // when the request was last sent to the node that owns the list; zero if it has not been sent
 }
 
-// Members requests the list of sessions in a channel. It calls done once with the list and
-// the total number of members. The list is sorted by session ID. It contains up to 1000
-// members, or fewer if their public claims are large. For a watched channel, the result is
+// Members requests the list of sessions in a channel. It calls done once with the list, the
+// total number of members and the number of distinct users. The list is sorted by session
+// ID. It contains up to 1000 members, or fewer if their claims and data are large. For a watched channel, the result is
 // consistent with the PresenceChanged calls made so far.
 //
 // The callback runs on the same goroutine as the Sink methods and is ordered with respect
 // to them. If the request is rejected immediately, the callback runs on the caller's
 // goroutine instead. Every error wraps a temporary status.Error with code 503.
-func (s *Service) Members(tenant, channel string, done func(members []*clientv1.Member, total int, err error)) {
+func (s *Service) Members(tenant, channel string, done func(members []*clientv1.Member, total, users int, err error)) {
 	q := &membersRequest{key: key{tenant: tenant, channel: channel}, due: s.deps.Now().Add(s.config.RequestTimeout), done: done}
 	s.mu.Lock()
 	full, closed := s.waiting.Load() >= maxPendingRequests, s.closed
@@ -57,9 +57,9 @@ func (s *Service) Members(tenant, channel string, done func(members []*clientv1.
 	s.mu.Unlock()
 	switch {
 	case closed:
-		done(nil, 0, errClosing)
+		done(nil, 0, 0, errClosing)
 	case full:
-		done(nil, 0, errTooMany)
+		done(nil, 0, 0, errTooMany)
 	default:
 		s.wake()
 	}
@@ -76,32 +76,32 @@ func (s *Service) processRequests(now time.Time) {
 		s.requests[s.next] = q
 	}
 	for id, q := range s.requests { // the order of independent requests does not matter
-		if members, total, ok := s.findMembers(now, id, q); ok {
-			s.finishRequest(id, members, total, nil)
+		if answer, ok := s.findMembers(now, id, q); ok {
+			s.finishRequest(id, answer, nil)
 		} else if !now.Before(q.due) {
-			s.finishRequest(id, nil, 0, errTimeout)
+			s.finishRequest(id, memberList{}, errTimeout)
 		}
 	}
 }
 
-func (s *Service) finishRequest(id uint64, members []*clusterv1.RollMember, total int, err error) {
+func (s *Service) finishRequest(id uint64, answer memberList, err error) {
 	q := s.requests[id]
 	delete(s.requests, id)
 	s.waiting.Add(-1)
-	q.done(forClients(members), total, err)
+	q.done(forClients(answer.list), answer.total, answer.users, err)
 }
 
 // findMembers returns a channel's members if they are available locally. Otherwise it sends
 // a request to the node that owns the list, unless a request was sent recently.
-func (s *Service) findMembers(now time.Time, id uint64, q *membersRequest) (members []*clusterv1.RollMember, total int, ok bool) {
+func (s *Service) findMembers(now time.Time, id uint64, q *membersRequest) (answer memberList, ok bool) {
 	s.mu.Lock()
 	watched := s.mirror.channels[q.key] != nil
 	if watched {
-		members, total, ok = s.mirror.list(q.key, maxMembers)
+		answer, ok = s.mirror.list(q.key, maxMembers)
 	}
 	s.mu.Unlock()
 	if watched {
-		return members, total, ok
+		return answer, ok
 	}
 	owner := s.registry.owners.owner(q.key)
 	if owner == s.config.NodeID {
@@ -112,16 +112,16 @@ func (s *Service) findMembers(now time.Time, id uint64, q *membersRequest) (memb
 		cluster, _ := s.deps.Self()
 		s.sendToNode(owner, onGet, &clusterv1.RollGet{ClusterId: cluster, Node: s.config.NodeID, Id: id, Tenant: q.tenant, Channel: q.channel})
 	}
-	return nil, 0, false
+	return answer, false
 }
 
 // handleGet responds to another node's request for the members of a channel.
 func (s *Service) handleGet(m *clusterv1.RollGet) {
 	k := key{tenant: m.GetTenant(), channel: m.GetChannel()}
-	members, total, ok := s.registry.listMembers(k, maxMembers)
+	answer, ok := s.registry.listMembers(k, maxMembers)
 	r := &clusterv1.Roll{Answer: m.GetId()}
 	if ok {
-		r.Channels = []*clusterv1.RollChannel{{Tenant: k.tenant, Channel: k.channel, Joined: members, Total: uint32(total)}}
+		r.Channels = []*clusterv1.RollChannel{{Tenant: k.tenant, Channel: k.channel, Joined: answer.list, Total: uint32(answer.total), Users: uint32(answer.users)}}
 	} else {
 		r.Refused = "the member list is not available on this node yet"
 	}
@@ -135,5 +135,9 @@ func (s *Service) handleResponse(r *clusterv1.Roll) {
 		return
 	}
 	c := r.GetChannels()[0]
-	s.finishRequest(r.GetAnswer(), c.GetJoined(), int(c.GetTotal()), nil)
+	answer := memberList{list: c.GetJoined(), total: int(c.GetTotal()), users: int(c.GetUsers())}
+	if answer.users == 0 {
+		answer.users = answer.estimateUsers()
+	}
+	s.finishRequest(r.GetAnswer(), answer, nil)
 }

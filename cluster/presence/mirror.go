@@ -24,9 +24,11 @@ type mirroredRoll struct {
 	// The "absent" map holds the members that were reported to clients but are still
 	// missing from the list after it moved to a new owner node.
 	absent      map[string]absentee
-	owner       string // the node that sent the last list or change
-	current     bool   // true if this copy is in sync, so that incremental changes can be applied
-	known       bool   // true once a full list has been received
+	users       userCounts // counts the sessions in both "members" and "absent"
+	staleData   bool       // true if the member data differs from the owner's, so the full list is needed
+	owner       string     // the node that sent the last list or change
+	current     bool       // true if this copy is in sync, so that incremental changes can be applied
+	known       bool       // true once a full list has been received
 	requestedAt time.Time
 	// staged collects a full member list that arrives in several messages.
 	staged map[string]identity
@@ -37,14 +39,14 @@ type absentee struct {
 	expires time.Time
 }
 
-// A change lists the members that have joined or left a channel, for reporting to this
-// node's clients.
+// A change lists the members that have joined a channel, left it or changed their data, for
+// reporting to this node's clients.
 type change struct {
 	key
-	joined, left []*clusterv1.RollMember
+	joined, left, updated []*clusterv1.RollMember
 }
 
-func (c change) isEmpty() bool { return len(c.joined)+len(c.left) == 0 }
+func (c change) isEmpty() bool { return len(c.joined)+len(c.left)+len(c.updated) == 0 }
 
 func newMirror(c Config, ch *ownership) *mirror {
 	return &mirror{config: c, owners: ch, channels: map[key]*mirroredRoll{}}
@@ -52,14 +54,14 @@ func newMirror(c Config, ch *ownership) *mirror {
 
 // add starts mirroring a channel.
 func (m *mirror) add(k key, now time.Time) {
-	m.channels[k] = &mirroredRoll{members: map[string]identity{}, absent: map[string]absentee{}, owner: m.owners.owner(k), requestedAt: now}
+	m.channels[k] = &mirroredRoll{members: map[string]identity{}, absent: map[string]absentee{}, users: userCounts{}, owner: m.owners.owner(k), requestedAt: now}
 }
 
 func (m *mirror) remove(k key) { delete(m.channels, k) }
 
 // checksumOf returns the checksum of this node's copy of a channel's member list.
 func (m *mirror) checksumOf(k key) checksum {
-	if r := m.channels[k]; r != nil && r.known {
+	if r := m.channels[k]; r != nil && r.known && !r.staleData {
 		return r.checksum
 	}
 	return checksum{count: ^uint32(0)} // this checksum matches no real list, so the owner node will send the full list
@@ -93,7 +95,7 @@ func (m *mirror) applyUpdate(now time.Time, from string, c *clusterv1.RollChanne
 	}
 	if r.staged != nil {
 		for _, j := range c.GetJoined() {
-			r.staged[j.GetSession()] = identityOf(j.GetUser(), j.GetClaims())
+			r.staged[j.GetSession()] = identityOf(j.GetUser(), j.GetClaims(), j.GetData())
 		}
 		if c.GetMore() {
 			return ch, false
@@ -105,7 +107,8 @@ func (m *mirror) applyUpdate(now time.Time, from string, c *clusterv1.RollChanne
 	if c.GetMore() {
 		return ch, false
 	}
-	if r.checksum == (checksum{c.GetTotal(), c.GetSum()}) && (r.current || r.known) {
+	r.staleData = r.data != c.GetDataSum() // an older owner compares only the other fields and would not send the list
+	if r.checksum == (checksum{c.GetTotal(), c.GetSum(), c.GetDataSum()}) && (r.current || r.known) {
 		r.owner, r.current = from, true
 		return ch, false
 	}
@@ -136,48 +139,68 @@ func (m *mirror) installStaged(now time.Time, from string, r *mirroredRoll, fres
 		if fresh {
 			r.absent[session] = absentee{id, now.Add(m.config.Grace)}
 		} else {
-			ch.left = append(ch.left, id.toRollMember(session))
+			r.reportLeave(session, id, ch)
 		}
 	}
 	before, known := r.members, r.known
 	r.members, r.checksum = map[string]identity{}, checksum{}
 	for _, session := range slices.Sorted(maps.Keys(r.staged)) {
-		_, had := before[session]
-		r.join(session, r.staged[session], had || !known, ch) // do not report joins for the initial list
+		was, had := before[session]
+		r.put(session, r.staged[session], was, had, ch)
+	}
+	if !known {
+		ch.joined = nil // do not report joins for the initial list
 	}
 	r.staged, r.current, r.known, r.owner = nil, true, true, from
 }
 
 func (r *mirroredRoll) apply(c *clusterv1.RollChannel, ch *change) {
 	for _, j := range c.GetJoined() {
-		id := identityOf(j.GetUser(), j.GetClaims())
-		if _, had := r.members[j.GetSession()]; had {
-			r.members[j.GetSession()] = id // a change to the public claims is not reported as another join
-		} else {
-			r.join(j.GetSession(), id, false, ch)
+		was, had := r.members[j.GetSession()]
+		if had {
+			r.drop(entry{ch.key, j.GetSession()}, was)
 		}
+		r.put(j.GetSession(), identityOf(j.GetUser(), j.GetClaims(), j.GetData()), was, had, ch)
 	}
 	for _, session := range c.GetLeft() {
 		if id, had := r.members[session]; had {
-			delete(r.members, session)
-			r.remove(memberDigest(session, id.user()))
-			ch.left = append(ch.left, id.toRollMember(session))
+			r.drop(entry{ch.key, session}, id)
+			r.reportLeave(session, id, ch)
 		}
 	}
 }
 
-// join adds a member and reports the join, unless the boolean argument indicates that
-// clients have already seen the member.
-func (r *mirroredRoll) join(session string, id identity, had bool, ch *change) {
+// put adds a member to the list. If had is true, clients already know the member with the
+// identity "was", so only a change to its data is reported. A change to the public claims
+// is not reported.
+func (r *mirroredRoll) put(session string, id, was identity, had bool, ch *change) {
 	r.members[session] = id
 	r.add(memberDigest(session, id.user()))
-	if _, absent := r.absent[session]; absent {
+	r.data += id.dataDigest(entry{ch.key, session})
+	if a, absent := r.absent[session]; absent {
 		delete(r.absent, session)
-		had = true
+		was, had = a.identity, true
 	}
-	if !had {
+	switch {
+	case !had:
+		r.users.add(id.user())
 		ch.joined = append(ch.joined, id.toRollMember(session))
+	case id.memberData() != was.memberData():
+		ch.updated = append(ch.updated, id.toRollMember(session))
 	}
+}
+
+// drop removes a member from the list and its checksum without reporting a change.
+func (r *mirroredRoll) drop(e entry, id identity) {
+	delete(r.members, e.session)
+	r.remove(memberDigest(e.session, id.user()))
+	r.data -= id.dataDigest(e)
+}
+
+// reportLeave reports that a member has left.
+func (r *mirroredRoll) reportLeave(session string, id identity, ch *change) {
+	r.users.remove(id.user())
+	ch.left = append(ch.left, id.toRollMember(session))
 }
 
 // tick reports each absent member as having left once its grace period has ended. It also
@@ -188,7 +211,7 @@ func (m *mirror) tick(now time.Time) (changes []change, lacking []key) {
 		for _, session := range slices.Sorted(maps.Keys(r.absent)) {
 			if a := r.absent[session]; !now.Before(a.expires) && r.current {
 				delete(r.absent, session)
-				ch.left = append(ch.left, a.toRollMember(session))
+				r.reportLeave(session, a.identity, &ch)
 			}
 		}
 		if !ch.isEmpty() {
@@ -203,24 +226,24 @@ func (m *mirror) tick(now time.Time) (changes []change, lacking []key) {
 }
 
 // list returns a channel's members, sorted by session ID and truncated to the given limit.
-// It also returns the total number of members. The result matches what has been reported to
+// The counts include all members. The result matches what has been reported to
 // this node's clients. The boolean result is false until the node that owns the list has
 // sent it in full.
-func (m *mirror) list(k key, most int) (first []*clusterv1.RollMember, total int, ok bool) {
+func (m *mirror) list(k key, most int) (answer memberList, ok bool) {
 	r := m.channels[k]
 	if r == nil || !r.known {
-		return nil, 0, false
+		return answer, false
 	}
 	all := make(map[string]identity, len(r.members)+len(r.absent))
 	for session, a := range r.absent {
 		all[session] = a.identity
 	}
 	maps.Copy(all, r.members)
-	var answer memberList
+	answer.total, answer.users = len(all), r.users.distinct()
 	for _, session := range slices.Sorted(maps.Keys(all)) {
 		if !answer.add(session, all[session], most) {
 			break
 		}
 	}
-	return answer.list, len(all), true
+	return answer, true
 }

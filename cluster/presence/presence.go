@@ -26,8 +26,9 @@ type Gossip interface {
 // callbacks passed to Service.Members are called in order on a single goroutine. They may
 // block.
 type Sink interface {
-	// PresenceChanged reports the members that have joined and left a watched channel.
-	PresenceChanged(tenant, channel string, joined, left []*clientv1.Member)
+	// PresenceChanged reports the members that have joined a watched channel, left it or
+	// changed their data.
+	PresenceChanged(tenant, channel string, joined, left, updated []*clientv1.Member)
 	// Evict ends a session because its user has exceeded the session limit.
 	Evict(tenant, session string)
 }
@@ -160,14 +161,18 @@ func (s *Service) unlisten() {
 // generation number distinguishes the connections of a session.
 //
 // The claims parameter contains the user's public claims as a JSON object, or nil if there
-// are none. Calling Enter again with the same generation updates the claims.
-func (s *Service) Enter(tenant, channel, session, user string, claims []byte, generation uint64) {
+// are none. The data parameter contains the member data as JSON. Calling Enter again with the
+// same generation updates the claims and, unless data is nil, the data. Frequent updates are
+// coalesced.
+func (s *Service) Enter(tenant, channel, session, user string, claims, data []byte, generation uint64) {
 	k, counts := s.keyOf(tenant, channel, user)
 	if !counts {
 		return
 	}
 	now := s.deps.Now()
-	s.updateLocal(func() { s.local.addClaim(entry{k, session}, identityOf(user, claims), generation, now) })
+	s.updateLocal(func() {
+		s.local.addClaim(entry{k, session}, identityOf(user, claims, data), data == nil, generation, now)
+	})
 }
 
 // Leave reverses a call to Enter. It does nothing if there was no such call. The forGood

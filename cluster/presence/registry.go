@@ -36,6 +36,7 @@ type registry struct {
 type roll struct {
 	members  map[string]*member // keyed by session ID
 	checksum                    // checksum of the member list
+	users    userCounts         // nil for a user's list, and until a channel has two members
 	// The "was" map holds the previous state of each session that has changed since the
 	// last flush.
 	was      map[string]priorState
@@ -66,9 +67,12 @@ type member struct {
 
 // A claim is a node's report that the session is connected to that node.
 type claim struct {
-	node  string
-	since int64     // start time of the connection, in Unix milliseconds
-	lost  time.Time // when the connection or its node was lost; zero if the session is still connected
+	node string
+	// The rank orders connections from old to new. In a user's list, it is the start time in
+	// Unix milliseconds. In a channel's list, it is the generation, or 0 if the node does not
+	// report generations.
+	rank int64
+	lost time.Time // when the connection or its node was lost; zero if the session is still connected
 }
 
 // A loss is a membership whose connection or node has failed. The membership expires unless
@@ -82,8 +86,9 @@ type loss struct {
 // A source holds the memberships and watched channels that one node has reported.
 type source struct {
 	incarnation uint64
-	checksum                    // checksum of the node's memberships and watched channels
-	held        map[entry]int64 // start time of each membership
+	checksum                     // checksum of the node's memberships and watched channels
+	held        map[entry]int64  // start time of each membership
+	dataDigests map[entry]uint64 // see identity.dataDigest; contains only the memberships that have data
 	watched     map[key]struct{}
 	index       uint64    // index of the ring that the node uses
 	lastMessage time.Time // when the node's last message arrived
@@ -156,7 +161,7 @@ func (r *registry) applyClaims(now time.Time, m *clusterv1.Claims) (lacks bool) 
 		return false
 	}
 	r.finishResend(now, node, s)
-	if s.inSync = s.checksum == (checksum{m.GetCount(), m.GetSum()}); s.inSync {
+	if s.inSync = s.checksum == (checksum{m.GetCount(), m.GetSum(), m.GetDataSum()}); s.inSync {
 		s.index = m.GetModifyIndex()
 		return false
 	}
@@ -168,7 +173,18 @@ func (r *registry) applyClaims(now time.Time, m *clusterv1.Claims) (lacks bool) 
 }
 
 func newSource(incarnation uint64) *source {
-	return &source{incarnation: incarnation, held: map[entry]int64{}, watched: map[key]struct{}{}}
+	return &source{incarnation: incarnation, held: map[entry]int64{}, dataDigests: map[entry]uint64{}, watched: map[key]struct{}{}}
+}
+
+// setDataDigest updates the node's checksum for a membership's new data. A digest of 0
+// means that the membership has no data or has ended.
+func (s *source) setDataDigest(e entry, digest uint64) {
+	s.data += digest - s.dataDigests[e]
+	if digest == 0 {
+		delete(s.dataDigests, e)
+	} else {
+		s.dataDigests[e] = digest
+	}
 }
 
 func (r *registry) applyClaim(now time.Time, node string, s *source, c *clusterv1.Claim) {
@@ -183,9 +199,15 @@ func (r *registry) applyClaim(now time.Time, node string, s *source, c *clusterv
 		if s.resentClaims != nil {
 			s.resentClaims[e] = struct{}{}
 		}
-		r.addClaim(node, e, identityOf(c.GetUser(), c.GetClaims()), c.GetSinceMs())
+		id, rank := identityOf(c.GetUser(), c.GetClaims(), c.GetData()), c.GetSinceMs()
+		if e.channel != "" {
+			rank = int64(c.GetGeneration())
+		}
+		s.setDataDigest(e, id.dataDigest(e))
+		r.addClaim(node, e, id, rank)
 		return
 	}
+	s.setDataDigest(e, 0)
 	delete(s.held, e)
 	if c.GetState() == clusterv1.ClaimState_CLAIM_STATE_LEFT {
 		r.removeClaim(node, e)
@@ -213,7 +235,7 @@ func (r *registry) applyWatch(node string, s *source, w *clusterv1.Watch) {
 		s.resentWatches[k] = struct{}{}
 	}
 	ro := r.ensureRoll(k)
-	ro.watchers[node] = &watcher{has: checksum{w.GetTotal(), w.GetSum()}}
+	ro.watchers[node] = &watcher{has: checksum{w.GetTotal(), w.GetSum(), w.GetDataSum()}}
 	r.dirty[k] = ro
 }
 
@@ -234,6 +256,7 @@ func (r *registry) finishResend(now time.Time, node string, s *source) {
 		if _, told := s.resentClaims[e]; !told {
 			delete(s.held, e)
 			s.remove(e.digest(since))
+			s.setDataDigest(e, 0)
 			r.markLost(now, node, e)
 		}
 	}
@@ -260,24 +283,33 @@ func (r *registry) markChanged(k key, ro *roll, session string) {
 	r.dirty[k] = ro
 }
 
-// addClaim adds a membership, or renews one that is in its grace period. The user's most
-// recently reported public token claims replace any earlier values.
-func (r *registry) addClaim(node string, e entry, id identity, since int64) {
+// addClaim adds a membership, or renews one that is in its grace period. The reported
+// public claims and member data replace any earlier values, unless the session has a newer
+// connection on another node.
+func (r *registry) addClaim(node string, e entry, id identity, rank int64) {
 	ro := r.ensureRoll(e.key)
 	r.markChanged(e.key, ro, e.session)
 	p := ro.members[e.session]
 	if p == nil {
-		p = new(member)
+		p = &member{identity: id}
 		ro.members[e.session] = p
 		ro.add(memberDigest(e.session, id.user()))
+		ro.data += id.dataDigest(e)
+		if e.channel != "" {
+			ro.countUser(id.user())
+		}
 	}
-	p.identity = id
+	isNewer := func(c claim) bool { return c.node != node && c.lost.IsZero() && c.rank > rank }
+	if p.identity != id && (rank == 0 || !slices.ContainsFunc(p.claims, isNewer)) {
+		ro.data += id.dataDigest(e) - p.dataDigest(e)
+		p.identity = id
+	}
 	i := slices.IndexFunc(p.claims, func(c claim) bool { return c.node == node })
 	if i < 0 {
-		p.claims = append(p.claims, claim{node: node, since: since})
+		p.claims = append(p.claims, claim{node: node, rank: rank})
 		return
 	}
-	p.claims[i] = claim{node: node, since: since}
+	p.claims[i] = claim{node: node, rank: rank}
 }
 
 // removeClaim removes the membership of a session that has left deliberately. It also
@@ -299,6 +331,10 @@ func (r *registry) removeMatching(e entry, which func(claim) bool) {
 	if p.claims = slices.DeleteFunc(p.claims, which); len(p.claims) == 0 {
 		delete(ro.members, e.session)
 		ro.checksum.remove(memberDigest(e.session, p.user()))
+		ro.data -= p.dataDigest(e)
+		if ro.users != nil {
+			ro.users.remove(p.user())
+		}
 	}
 }
 
@@ -419,21 +455,21 @@ func (r *registry) expireLost(now time.Time) {
 }
 
 // listMembers returns the members of k, sorted by session ID and truncated to the given
-// limit. It also returns the total number of members. The boolean result is false if this
+// limit. The counts include all members. The boolean result is false if this
 // node does not own the list or is still waiting for other nodes to report their sessions.
-func (r *registry) listMembers(k key, most int) (first []*clusterv1.RollMember, total int, ok bool) {
+func (r *registry) listMembers(k key, most int) (answer memberList, ok bool) {
 	if !r.hasOwnedSinceSettled(k) {
-		return nil, 0, false
+		return answer, false
 	}
 	ro := r.rolls[k]
 	if ro == nil {
-		return nil, 0, true
+		return answer, true
 	}
-	var answer memberList
+	answer.total, answer.users = len(ro.members), ro.distinctUsers()
 	for _, session := range slices.Sorted(maps.Keys(ro.members)) {
 		if !answer.add(session, ro.members[session].identity, most) {
 			break
 		}
 	}
-	return answer.list, len(ro.members), true
+	return answer, true
 }

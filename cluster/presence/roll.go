@@ -54,7 +54,7 @@ func (r *registry) flush(now time.Time) []envelope[*clusterv1.Roll] {
 }
 
 // changesSinceFlush returns the sessions that have joined and left since the last flush, in sorted
-// order. A session whose public claims have changed is listed as joined.
+// order. A session whose public claims or data have changed is listed as joined.
 func (ro *roll) changesSinceFlush() (joined []*clusterv1.RollMember, left []string) {
 	for _, session := range slices.Sorted(maps.Keys(ro.was)) {
 		was, p := ro.was[session], ro.members[session]
@@ -136,7 +136,7 @@ func (p *outbox) addUpdate(node string, k key, ro *roll, begin, fresh bool, join
 	part, size := new(clusterv1.RollChannel), 0
 	add := func(more bool) {
 		part.Tenant, part.Channel, part.More, part.Fresh = k.tenant, k.channel, more, fresh
-		part.Total, part.Sum = ro.count, ro.sum
+		part.Total, part.Sum, part.DataSum = ro.count, ro.sum, ro.data
 		message := p.messageFor(node, size+len(k.tenant)+len(k.channel))
 		message.Channels = append(message.Channels, part)
 	}

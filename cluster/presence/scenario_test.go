@@ -51,9 +51,9 @@ func TestLimit(t *testing.T) {
 				w.lose(0.5)
 				w.change(func(n *clusterv1.Node) { n.Weight = 50 + n.Weight/2 })
 			}
-			n.service.Enter("t", "", fmt.Sprintf("s%d", i), "ann", nil, 1)
-			n.service.Enter("t", "", fmt.Sprintf("anonymous%d", i), "", nil, 1)
-			n.service.Enter("t", "", fmt.Sprintf("bob%d", i), fmt.Sprintf("bob%d", i), nil, 1)
+			n.service.Enter("t", "", fmt.Sprintf("s%d", i), "ann", nil, nil, 1)
+			n.service.Enter("t", "", fmt.Sprintf("anonymous%d", i), "", nil, nil, 1)
+			n.service.Enter("t", "", fmt.Sprintf("bob%d", i), fmt.Sprintf("bob%d", i), nil, nil, 1)
 			pass(10 * time.Second)
 			collect()
 		}
@@ -73,9 +73,9 @@ func TestLimit(t *testing.T) {
 // connected to two nodes.
 func TestLimitOfMovingSession(t *testing.T) {
 	bubble(t, func(w *world) { w.limit = 1 }, func(w *world) {
-		w.nodes["n1"].service.Enter("t", "", "s1", "ann", nil, 1)
+		w.nodes["n1"].service.Enter("t", "", "s1", "ann", nil, nil, 1)
 		pass(time.Second)
-		w.nodes["n2"].service.Enter("t", "", "s1", "ann", nil, 2)
+		w.nodes["n2"].service.Enter("t", "", "s1", "ann", nil, nil, 2)
 		pass(time.Second)
 		w.nodes["n1"].service.Leave("t", "", "s1", "ann", 1, false)
 		pass(time.Minute)
@@ -94,16 +94,16 @@ func TestLimitOfReturningSession(t *testing.T) {
 	for _, loss := range []float64{0, 1} {
 		bubble(t, func(w *world) { w.limit = 2 }, func(w *world) {
 			for i, session := range []string{"s1", "s2"} {
-				w.nodes[fmt.Sprintf("n%d", i+1)].service.Enter("t", "", session, "ann", nil, 1)
+				w.nodes[fmt.Sprintf("n%d", i+1)].service.Enter("t", "", session, "ann", nil, nil, 1)
 				pass(time.Second)
 			}
 			w.lose(loss)
-			w.nodes["n1"].service.Enter("t", "", "s1", "ann", nil, 2)
+			w.nodes["n1"].service.Enter("t", "", "s1", "ann", nil, nil, 2)
 			pass(time.Second)
 			w.lose(0)
 			w.nodes["n1"].service.Leave("t", "", "s1", "ann", 1, false)
 			pass(2 * DefaultRefresh)
-			w.nodes["n3"].service.Enter("t", "", "s3", "ann", nil, 1)
+			w.nodes["n3"].service.Enter("t", "", "s3", "ann", nil, nil, 1)
 			pass(time.Second)
 			for id, want := range map[string]string{"n1": "", "n2": "s2", "n3": ""} {
 				n := w.nodes[id]
@@ -250,7 +250,7 @@ func TestManyMembers(t *testing.T) {
 		w.change(func(n *clusterv1.Node) { n.Weight = 50 + n.Weight%7*20 })
 		pass(5 * time.Second)
 		for _, id := range w.live() {
-			w.nodes[id].service.Members("t", "room", func(first []*clientv1.Member, total int, err error) {
+			w.nodes[id].service.Members("t", "room", func(first []*clientv1.Member, total, _ int, err error) {
 				if len(first) != maxMembers || total != members || err != nil {
 					t.Errorf("%s: got %d of %d, %v", id, len(first), total, err)
 				}
@@ -266,7 +266,7 @@ func TestClaims(t *testing.T) {
 	bubble(t, nil, func(w *world) {
 		w.enter("n2", entry{room, "s2"})
 		enter := func(claims string) {
-			w.nodes["n1"].service.Enter("t", "room", "s1", "ann", []byte(claims), 100)
+			w.nodes["n1"].service.Enter("t", "room", "s1", "ann", []byte(claims), nil, 100)
 		}
 		enter(`{"name":"Ann"}`)
 		pass(time.Second)
@@ -277,7 +277,7 @@ func TestClaims(t *testing.T) {
 			enter(claims)
 			pass(time.Second)
 			for _, id := range w.live() {
-				w.nodes[id].service.Members("t", "room", func(members []*clientv1.Member, total int, err error) {
+				w.nodes[id].service.Members("t", "room", func(members []*clientv1.Member, total, _ int, err error) {
 					if err != nil || total != 2 || members[0].User != "ann" || string(members[0].Claims) != claims || members[1].Claims != nil {
 						t.Errorf("%s: got %v, %v, want ann with %s", id, members, err, claims)
 					}
@@ -299,13 +299,13 @@ func TestLongClaims(t *testing.T) {
 	bubble(t, nil, func(w *world) {
 		claims := []byte(`{"picture":"` + strings.Repeat("x", 1000) + `"}`)
 		for i := range maxMembers {
-			w.nodes["n1"].service.Enter("t", "room", fmt.Sprintf("s%04d", i), "ann", claims, 1)
+			w.nodes["n1"].service.Enter("t", "room", fmt.Sprintf("s%04d", i), "ann", claims, nil, 1)
 		}
 		pass(time.Second)
 		w.nodes["n3"].service.Watch("t", "room")
 		pass(time.Second)
 		for _, id := range w.live() {
-			w.nodes[id].service.Members("t", "room", func(members []*clientv1.Member, total int, err error) {
+			w.nodes[id].service.Members("t", "room", func(members []*clientv1.Member, total, _ int, err error) {
 				if want := maxResponseClaims / len(claims); len(members) != want || total != maxMembers || err != nil {
 					t.Errorf("%s: got %d of %d members, %v, want %d of %d", id, len(members), total, err, want, maxMembers)
 				}
@@ -327,7 +327,7 @@ func TestQuestions(t *testing.T) {
 		w.kill("n2")
 		var failed, refused int
 		for range maxPendingRequests + 10 {
-			w.nodes["n1"].service.Members(foreign.tenant, foreign.channel, func(_ []*clientv1.Member, _ int, err error) {
+			w.nodes["n1"].service.Members(foreign.tenant, foreign.channel, func(_ []*clientv1.Member, _, _ int, err error) {
 				switch err {
 				case errTimeout:
 					failed++
@@ -340,7 +340,7 @@ func TestQuestions(t *testing.T) {
 		if failed != maxPendingRequests || refused != 10 {
 			t.Errorf("%d without an answer, %d refused: want %d and 10", failed, refused, maxPendingRequests)
 		}
-		w.nodes["n1"].service.Members(foreign.tenant, foreign.channel, func(_ []*clientv1.Member, _ int, err error) {
+		w.nodes["n1"].service.Members(foreign.tenant, foreign.channel, func(_ []*clientv1.Member, _, _ int, err error) {
 			if err != errClosing {
 				t.Errorf("at the end: got %v, want %v", err, errClosing)
 			}

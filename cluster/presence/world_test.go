@@ -25,7 +25,8 @@ type world struct {
 	loss   float64 // fraction of messages that the bus loses
 	grace  time.Duration
 	limit  int
-	strict bool // a leave must never be reported for a session that is still a member
+	older  map[string]bool // nodes whose messages lack the fields for member data and user counts
+	strict bool            // a leave must never be reported for a session that is still a member
 
 	mu    sync.Mutex
 	luck  *rand.Rand // random source for the bus
@@ -51,6 +52,7 @@ type testNode struct {
 	mu      sync.Mutex
 	told    map[key]map[string]bool // built from the Members response and later joins and leaves
 	evicted []string
+	updates []string // the session and data of each reported update
 }
 
 func newWorld(t *testing.T, nodes ...string) *world { return newWorldOf(t, nil, nodes...) }
@@ -152,6 +154,9 @@ func (n *testNode) Tell(subject string, data []byte) error {
 		fn = other.listeners[subject]
 	}
 	w.mu.Unlock()
+	if fn != nil && (w.older[n.id] || w.older[to]) {
+		data = withoutMemberData(w.t, subject, data)
+	}
 	if fn != nil {
 		fn(subject, slices.Clone(data), nil)
 	}
@@ -175,10 +180,13 @@ func (n *testNode) Connected() bool {
 
 // PresenceChanged implements Sink. It verifies that no session joins twice and that only
 // members leave. If the bus loses no messages, it also verifies that each leave is real.
-func (n *testNode) PresenceChanged(tenant, channel string, joined, left []*clientv1.Member) {
+func (n *testNode) PresenceChanged(tenant, channel string, joined, left, updated []*clientv1.Member) {
 	k := key{tenant: tenant, channel: channel}
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	for _, m := range updated {
+		n.updates = append(n.updates, m.Session+"="+string(m.Data))
+	}
 	told := n.told[k]
 	if told == nil {
 		return // the member list has not been requested yet
@@ -221,7 +229,7 @@ func (w *world) isSteady(e entry) bool {
 func (w *world) watch(id string, k key) {
 	n := w.nodes[id]
 	n.service.Watch(k.tenant, k.channel)
-	n.service.Members(k.tenant, k.channel, func(members []*clientv1.Member, _ int, err error) {
+	n.service.Members(k.tenant, k.channel, func(members []*clientv1.Member, _, _ int, err error) {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		if err != nil {
@@ -249,7 +257,7 @@ func (w *world) enter(id string, e entry) {
 	service := w.nodes[id].service
 	w.mu.Unlock()
 	if !twice {
-		service.Enter(e.tenant, e.channel, e.session, "u-"+e.session, nil, generation)
+		service.Enter(e.tenant, e.channel, e.session, "u-"+e.session, nil, nil, generation)
 	}
 }
 
@@ -300,12 +308,12 @@ func (w *world) check(channels []key) {
 			}
 			n.mu.Unlock()
 			answered := make(chan struct{})
-			n.service.Members(k.tenant, k.channel, func(members []*clientv1.Member, total int, err error) {
+			n.service.Members(k.tenant, k.channel, func(members []*clientv1.Member, total, users int, err error) {
 				got := map[string]bool{}
 				for _, m := range members {
 					got[m.Session] = true
 				}
-				if err != nil || total != len(want) || !maps.Equal(got, want) {
+				if err != nil || total != len(want) || users != total || !maps.Equal(got, want) {
 					w.t.Errorf("%v %s answers for %s: %v, %d, %s", stamp(), id, k.channel, err, total, difference(got, want))
 				}
 				close(answered)

@@ -87,7 +87,7 @@ func (n *Node) reloadApp(c config.Config) error {
 type apiCluster struct{ node *Node }
 
 // Members implements appapi.Cluster.
-func (c apiCluster) Members(tenant, channel string, done func([]*clientv1.Member, int, error)) {
+func (c apiCluster) Members(tenant, channel string, done func([]*clientv1.Member, int, int, error)) {
 	c.node.presence.Members(tenant, channel, done)
 }
 

@@ -17,9 +17,9 @@ var (
 )
 
 // PresenceChanged implements presence.Sink.
-func (r *receiver) PresenceChanged(tenant, channel string, joined, left []*clientv1.Member) {
+func (r *receiver) PresenceChanged(tenant, channel string, joined, left, updated []*clientv1.Member) {
 	if s := r.system.Load(); s != nil {
-		s.PresenceChanged(tenant, channel, joined, left)
+		s.PresenceChanged(tenant, channel, joined, left, updated)
 	}
 }
 

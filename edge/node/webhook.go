@@ -34,6 +34,7 @@ func (n *Node) openWebhooks(cfg config.Config) error {
 		return err
 	}
 	n.watchChannels(receivers)
+	n.watchMembers(cfg, receivers)
 	n.marks = j.OpenMarks()
 	if len(receivers) > 0 {
 		n.marks.EnsureStream()
@@ -76,6 +77,7 @@ func (n *Node) reloadWebhooks(c config.Config) error {
 		n.marks.EnsureStream()
 	}
 	n.watchChannels(receivers)
+	n.watchMembers(c, receivers)
 	n.webhooks.Reload(receivers)
 	return nil
 }

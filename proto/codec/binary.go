@@ -28,6 +28,7 @@ const (
 	TypeGetHistory  byte = 0x09
 	TypeStream      byte = 0x0a
 	TypeUpdate      byte = 0x0b
+	TypeSetMember   byte = 0x0c
 
 	TypeConnected    byte = 0x81
 	TypePublished    byte = 0x82
@@ -48,6 +49,7 @@ const (
 	TypeDegraded     byte = 0x91
 	TypeState        byte = 0x92
 	TypeUpdated      byte = 0x93
+	TypeMember       byte = 0x94
 )
 
 func clientType(m *clientv1.ClientMessage) byte {
@@ -72,6 +74,8 @@ func clientType(m *clientv1.ClientMessage) byte {
 		return TypeGetHistory
 	case *clientv1.ClientMessage_Stream:
 		return TypeStream
+	case *clientv1.ClientMessage_Member:
+		return TypeSetMember
 	case *clientv1.ClientMessage_Update:
 		return TypeUpdate
 	}
@@ -114,6 +118,8 @@ func serverType(m *clientv1.ServerMessage) byte {
 		return TypeLeave
 	case *clientv1.ServerMessage_Degraded:
 		return TypeDegraded
+	case *clientv1.ServerMessage_Member:
+		return TypeMember
 	case *clientv1.ServerMessage_State:
 		return TypeState
 	case *clientv1.ServerMessage_Updated:

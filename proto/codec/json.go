@@ -76,8 +76,11 @@ type jsonClient struct {
 		Recover  string        `json:"recover"`
 		Filter   jsonFilter    `json:"filter"`
 		Grant    string        `json:"grant"`
+		Token    string        `json:"token"`
+		payload
 	} `json:"subscribe"`
-	Unsubscribe *jsonChannel `json:"unsubscribe"`
+	Member      *jsonSetMember `json:"member"`
+	Unsubscribe *jsonChannel   `json:"unsubscribe"`
 	Publish     *struct {
 		Channel     string   `json:"channel"`
 		Tags        jsonTags `json:"tags"`
@@ -127,7 +130,7 @@ func (j *jsonClient) proto() (*clientv1.ClientMessage, error) {
 	if s := j.Subscribe; s != nil {
 		bodies++
 		m.Body = &clientv1.ClientMessage_Subscribe{Subscribe: &clientv1.Subscribe{Channel: s.Channel, Since: s.Since.proto(), Presence: s.Presence,
-			Recover: s.Recover, Filter: s.Filter, Grant: s.Grant}}
+			Recover: s.Recover, Filter: s.Filter, Grant: s.Grant, Token: s.Token, Data: s.bytes()}}
 	}
 	if u := j.Unsubscribe; u != nil {
 		bodies++
@@ -145,6 +148,10 @@ func (j *jsonClient) proto() (*clientv1.ClientMessage, error) {
 	if r := j.Refresh; r != nil {
 		bodies++
 		m.Body = &clientv1.ClientMessage_Refresh{Refresh: &clientv1.Refresh{Token: r.Token}}
+	}
+	if j.Member != nil {
+		bodies++
+		m.Body = j.Member.proto()
 	}
 	if j.Ping != nil {
 		bodies++
@@ -177,16 +184,17 @@ type jsonMember struct {
 	Session string     `json:"session"`
 	User    string     `json:"user"`
 	Claims  jsonClaims `json:"claims"`
+	payload
 }
 
 func (m *jsonMember) proto() *clientv1.Member {
 	if m == nil {
 		return nil
 	}
-	return &clientv1.Member{Session: m.Session, User: m.User, Claims: m.Claims}
+	return &clientv1.Member{Session: m.Session, User: m.User, Claims: m.Claims, Data: m.bytes()}
 }
 
-// jsonPresent is the body of a presence "join" or "leave" message.
+// jsonPresent is the body of a presence "join", "leave" or "member" message.
 type jsonPresent struct {
 	Channel string      `json:"channel"`
 	Member  *jsonMember `json:"member"`
@@ -267,6 +275,7 @@ type jsonServer struct {
 		Channel string        `json:"channel"`
 		Members []*jsonMember `json:"members"`
 		Total   uint32        `json:"total"`
+		Users   uint32        `json:"users"`
 	} `json:"presence"`
 	History *struct {
 		Channel      string             `json:"channel"`
@@ -279,6 +288,7 @@ type jsonServer struct {
 	} `json:"history"`
 	Join     *jsonPresent `json:"join"`
 	Leave    *jsonPresent `json:"leave"`
+	Member   *jsonPresent `json:"member"`
 	Degraded *struct {
 		On     bool   `json:"on"`
 		Reason string `json:"reason"`
@@ -335,7 +345,7 @@ func serverFromJSON(raw []byte) (*clientv1.ServerMessage, error) {
 func (j *jsonServer) laterBody(m *clientv1.ServerMessage) {
 	switch {
 	case j.Presence != nil:
-		p := &clientv1.Presence{Channel: j.Presence.Channel, Total: j.Presence.Total}
+		p := &clientv1.Presence{Channel: j.Presence.Channel, Total: j.Presence.Total, Users: j.Presence.Users}
 		for _, member := range j.Presence.Members {
 			p.Members = append(p.Members, member.proto())
 		}
@@ -351,6 +361,8 @@ func (j *jsonServer) laterBody(m *clientv1.ServerMessage) {
 		m.Body = &clientv1.ServerMessage_History{History: h}
 	case j.Join != nil:
 		m.Body = &clientv1.ServerMessage_Join{Join: &clientv1.Join{Channel: j.Join.Channel, Member: j.Join.Member.proto()}}
+	case j.Member != nil:
+		m.Body = &clientv1.ServerMessage_Member{Member: &clientv1.MemberChanged{Channel: j.Member.Channel, Member: j.Member.Member.proto()}}
 	case j.Leave != nil:
 		m.Body = &clientv1.ServerMessage_Leave{Leave: &clientv1.Leave{Channel: j.Leave.Channel, Member: j.Leave.Member.proto()}}
 	case j.Degraded != nil:
@@ -422,7 +434,11 @@ func appendClientJSON(b []byte, m *clientv1.ClientMessage) []byte {
 		o.writeText("recover", body.Subscribe.Recover)
 		o.writeFilter("filter", body.Subscribe.Filter)
 		o.writeText("grant", body.Subscribe.Grant)
+		o.writeText("token", body.Subscribe.Token)
+		o.writeData(body.Subscribe.Data)
 		b = append(o.b, '}')
+	case *clientv1.ClientMessage_Member:
+		b = appendSetMember(b, body.Member)
 	case *clientv1.ClientMessage_Unsubscribe:
 		b = appendChannel(b, `"unsubscribe":{`, body.Unsubscribe.Channel)
 	case *clientv1.ClientMessage_Publish:
@@ -560,6 +576,7 @@ func appendLater(b []byte, m *clientv1.ServerMessage, asBytes bool) []byte {
 		o.writeText("channel", body.Presence.Channel)
 		appendList(&o, "members", body.Presence.Members, appendMember)
 		o.writeNumber("total", uint64(body.Presence.Total))
+		o.writeNumber("users", uint64(body.Presence.Users))
 		return append(o.b, '}')
 	case *clientv1.ServerMessage_History:
 		o := object{b: append(b, `"history":{`...)}
@@ -575,6 +592,8 @@ func appendLater(b []byte, m *clientv1.ServerMessage, asBytes bool) []byte {
 		return append(o.b, '}')
 	case *clientv1.ServerMessage_Join:
 		return appendPresent(append(b, `"join":{`...), body.Join.Channel, body.Join.Member)
+	case *clientv1.ServerMessage_Member:
+		return appendPresent(append(b, `"member":{`...), body.Member.Channel, body.Member.Member)
 	case *clientv1.ServerMessage_Leave:
 		return appendPresent(append(b, `"leave":{`...), body.Leave.Channel, body.Leave.Member)
 	case *clientv1.ServerMessage_Degraded:
@@ -614,11 +633,12 @@ func appendMember(b []byte, m *clientv1.Member) []byte {
 	o.writeText("session", m.GetSession())
 	o.writeText("user", m.GetUser())
 	o.writeClaims("claims", m.GetClaims())
+	o.writeData(m.GetData())
 	return append(o.b, '}')
 }
 
-// appendPresent appends the fields and closing brace of a presence "join" or "leave"
-// message.
+// appendPresent appends the fields and closing brace of a presence "join", "leave" or
+// "member" message.
 func appendPresent(b []byte, channel string, m *clientv1.Member) []byte {
 	o := object{b: b}
 	o.writeText("channel", channel)

@@ -28,7 +28,7 @@ func TestMessageJSON(t *testing.T) {
 			Since: &clientv1.Position{Incarnation: "k3", Seq: 1<<64 - 1}, Limit: 7},
 		`{"publications":[{"channel":"a","seq":1,"data_base64":"MTE="}],"more":true,"gap":false,"bytes":true}`: &appv1.HistoryResponse{
 			Publications: []*clientv1.Publication{{Channel: "a", Seq: 1, Data: []byte("11")}}, More: true, Bytes: true},
-		`{"members":[],"total":0}`: &appv1.PresenceResponse{},
+		`{"members":[],"total":0,"users":0}`: &appv1.PresenceResponse{},
 	} {
 		got := want.ProtoReflect().New().Interface()
 		if err := codec.UnmarshalMessage([]byte(text), got); err != nil || !proto.Equal(got, want) {

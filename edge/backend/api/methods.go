@@ -350,8 +350,8 @@ func (s *Server) presence(tenant, channel string) future {
 		return failedFuture(newError(403, "presence is not enabled for this channel; set \"presence: true\" in the channel's rule"))
 	}
 	done := make(chan result[*appv1.PresenceResponse], 1)
-	s.cluster.Members(tenant, channel, func(members []*clientv1.Member, total int, err error) {
-		done <- result[*appv1.PresenceResponse]{&appv1.PresenceResponse{Members: members, Total: uint32(total)}, err}
+	s.cluster.Members(tenant, channel, func(members []*clientv1.Member, total, users int, err error) {
+		done <- result[*appv1.PresenceResponse]{&appv1.PresenceResponse{Members: members, Total: uint32(total), Users: uint32(users)}, err}
 	})
 	return func(ctx context.Context) (proto.Message, error) { return await(ctx, done) }
 }
@@ -371,7 +371,8 @@ func (s *Server) count(tenant string, q *appv1.CountRequest) future {
 			if p, err := wait(ctx); err != nil {
 				one.Error = s.recordItem(ctx, err)
 			} else {
-				one.Total = p.(*appv1.PresenceResponse).GetTotal()
+				counts := p.(*appv1.PresenceResponse)
+				one.Total, one.Users = counts.GetTotal(), counts.GetUsers()
 			}
 			all.Answers = append(all.Answers, one)
 		}

@@ -82,8 +82,8 @@ func (c *cluster) History(_ string, q *clientv1.GetHistory, done func(*clientv1.
 	done(&clientv1.History{Publications: []*clientv1.Publication{{Channel: q.GetChannel(), Seq: uint64(q.GetLimit()), Data: []byte("11")}}}, nil)
 }
 
-func (c *cluster) Members(_, _ string, done func([]*clientv1.Member, int, error)) {
-	done([]*clientv1.Member{{Session: "s1", User: "ann", Claims: []byte(`{"name":"Ann"}`)}}, 7, nil)
+func (c *cluster) Members(_, _ string, done func([]*clientv1.Member, int, int, error)) {
+	done([]*clientv1.Member{{Session: "s1", User: "ann", Claims: []byte(`{"name":"Ann"}`)}}, 7, 5, nil)
 }
 
 func (c *cluster) Sessions(_ context.Context, _, user, after string) (*appv1.SessionsResponse, error) {
@@ -447,7 +447,7 @@ func TestGRPC(t *testing.T) {
 			}
 			return answer.Msg, nil
 		}
-		if got, err := ask(key, "news"); err != nil || got.GetTotal() != 7 || got.GetMembers()[0].GetUser() != "ann" {
+		if got, err := ask(key, "news"); err != nil || got.GetTotal() != 7 || got.GetUsers() != 5 || got.GetMembers()[0].GetUser() != "ann" {
 			t.Errorf("got %v, %v", got, err)
 		}
 		if _, err := ask(key, "none"); connect.CodeOf(err) != connect.CodeNotFound {

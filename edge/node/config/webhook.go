@@ -35,13 +35,14 @@ type Webhook struct {
 	// rereads the file on SIGHUP.
 	SecretsFile string `yaml:"secrets_file,omitempty"`
 	// Events are the event types to send, such as session.closed. An empty list selects all
-	// types.
+	// types except member.joined and member.left, which are sent only if they are listed.
 	Events []string `yaml:"events,omitempty"`
 	// Tenants are the tenants whose events are sent. An empty list selects all tenants.
 	Tenants []string `yaml:"tenants,omitempty"`
-	// Channels are patterns for the channels that generate channel.occupied and channel.vacated
-	// events. If the list is empty, these events are not sent. A new pattern applies only to
-	// subscriptions that start after you add it.
+	// Channels are patterns for the channels that generate channel events, such as
+	// channel.occupied, and member events, such as member.joined. If the list is empty, these
+	// events are not sent. A new pattern applies only to subscriptions that start after you add
+	// it.
 	Channels []string `yaml:"channels,omitempty"`
 	// Batch is the maximum number of events in one request. Default 1. If the value is 1,
 	// the request body is the event itself. If the value is higher, the body is always a
@@ -118,8 +119,8 @@ func (k *checker) checkWebhooks(c Config) {
 				k.fail(path("tenants"), tenant, "must consist of letters, digits, underscores and hyphens")
 			}
 		}
-		if len(w.Channels) == 0 && (slices.Contains(w.Events, webhook.ChannelOccupied) || slices.Contains(w.Events, webhook.ChannelVacated)) {
-			k.fail(path("channels"), "", "must list at least one pattern, because the \"events\" key includes channel events")
+		if len(w.Channels) == 0 && slices.ContainsFunc(w.Events, webhook.NeedsChannels) {
+			k.fail(path("channels"), "", "must list at least one pattern, because the \"events\" key includes channel events or member events")
 		}
 		for _, pattern := range w.Channels {
 			if err := names.CheckPattern(pattern); err != nil {

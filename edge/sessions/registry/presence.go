@@ -16,6 +16,7 @@ const presenceService = "presence"
 type memberList struct {
 	Members []member `json:"members"` // at most 1000 members, sorted by session ID
 	Total   int      `json:"total"`
+	Users   int      `json:"users"` // number of distinct users; each anonymous session counts as one
 }
 
 // presenceError is the error response of the presence service.
@@ -30,6 +31,7 @@ type member struct {
 	// Claims is a JSON object with the token claims that are listed in the
 	// auth.public_claims setting.
 	Claims json.RawMessage `json:"claims,omitempty"`
+	Data   json.RawMessage `json:"data,omitempty"` // the member data that the client has set
 }
 
 func (r *Registry) handlePresence(tenant, channel string, _ []byte, reply func([]byte)) {
@@ -44,21 +46,21 @@ func (r *Registry) handlePresence(tenant, channel string, _ []byte, reply func([
 	case !rule.Presence:
 		answer(presenceError{"presence is not enabled for this channel; set presence in its channel rule", 403})
 	default:
-		r.Presence.Members(tenant, channel, func(members []*clientv1.Member, total int, err error) {
-			answer(newMemberList(members, total, err))
+		r.Presence.Members(tenant, channel, func(members []*clientv1.Member, total, users int, err error) {
+			answer(newMemberList(members, total, users, err))
 		})
 	}
 }
 
-func newMemberList(members []*clientv1.Member, total int, err error) any {
+func newMemberList(members []*clientv1.Member, total, users int, err error) any {
 	var status ports.StatusError
 	if errors.As(err, &status) {
 		code, message, _ := status.Status()
 		return presenceError{message, code}
 	}
-	list := memberList{Members: make([]member, len(members)), Total: total}
+	list := memberList{Members: make([]member, len(members)), Total: total, Users: users}
 	for i, m := range members {
-		list.Members[i] = member{m.GetSession(), m.GetUser(), m.GetClaims()}
+		list.Members[i] = member{m.GetSession(), m.GetUser(), m.GetClaims(), m.GetData()}
 	}
 	return list
 }

@@ -101,8 +101,11 @@ type Claims struct {
 	// message, and the sum of their hashes. These values are valid only in the last part, in
 	// which the more field is false. A mismatch means that a message was lost, and the owner
 	// then requests a full snapshot.
-	Count         uint32 `protobuf:"varint,9,opt,name=count,proto3" json:"count,omitempty"`
-	Sum           uint64 `protobuf:"fixed64,10,opt,name=sum,proto3" json:"sum,omitempty"`
+	Count uint32 `protobuf:"varint,9,opt,name=count,proto3" json:"count,omitempty"`
+	Sum   uint64 `protobuf:"fixed64,10,opt,name=sum,proto3" json:"sum,omitempty"`
+	// The sum of the hashes of the member data in those claims. It is separate from the sum
+	// field because older nodes do not support member data. Since 1.5.
+	DataSum       uint64 `protobuf:"fixed64,11,opt,name=data_sum,json=dataSum,proto3" json:"data_sum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -207,6 +210,13 @@ func (x *Claims) GetSum() uint64 {
 	return 0
 }
 
+func (x *Claims) GetDataSum() uint64 {
+	if x != nil {
+		return x.DataSum
+	}
+	return 0
+}
+
 // Claim records that a session is subscribed to a channel or belongs to a user.
 type Claim struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -221,7 +231,12 @@ type Claim struct {
 	SinceMs int64 `protobuf:"varint,6,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
 	// The user's token claims that other clients may see, as a JSON object. It may be empty.
 	// Since 1.4.
-	Claims        []byte `protobuf:"bytes,7,opt,name=claims,proto3" json:"claims,omitempty"`
+	Claims []byte `protobuf:"bytes,7,opt,name=claims,proto3" json:"claims,omitempty"`
+	// The member data that the client has set, as JSON. It may be empty. Since 1.5.
+	Data []byte `protobuf:"bytes,8,opt,name=data,proto3" json:"data,omitempty"`
+	// The generation of the session's newest connection on the node. While two nodes report a
+	// session, the claims and data of the higher generation apply. Since 1.5.
+	Generation    uint64 `protobuf:"varint,9,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -305,6 +320,20 @@ func (x *Claim) GetClaims() []byte {
 	return nil
 }
 
+func (x *Claim) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+func (x *Claim) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
 // Watch subscribes to a channel's join and leave events.
 type Watch struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -314,8 +343,10 @@ type Watch struct {
 	Stop bool `protobuf:"varint,3,opt,name=stop,proto3" json:"stop,omitempty"`
 	// The number of members in the node's copy of the list, and the sum of their hashes. If both
 	// match, the owner does not need to send the list.
-	Total         uint32 `protobuf:"varint,4,opt,name=total,proto3" json:"total,omitempty"`
-	Sum           uint64 `protobuf:"fixed64,5,opt,name=sum,proto3" json:"sum,omitempty"`
+	Total uint32 `protobuf:"varint,4,opt,name=total,proto3" json:"total,omitempty"`
+	Sum   uint64 `protobuf:"fixed64,5,opt,name=sum,proto3" json:"sum,omitempty"`
+	// The sum of the hashes of the member data in the node's copy. Since 1.5.
+	DataSum       uint64 `protobuf:"fixed64,6,opt,name=data_sum,json=dataSum,proto3" json:"data_sum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -381,6 +412,13 @@ func (x *Watch) GetTotal() uint32 {
 func (x *Watch) GetSum() uint64 {
 	if x != nil {
 		return x.Sum
+	}
+	return 0
+}
+
+func (x *Watch) GetDataSum() uint64 {
+	if x != nil {
+		return x.DataSum
 	}
 	return 0
 }
@@ -505,14 +543,18 @@ type RollChannel struct {
 	// True if the owner is new and is still collecting the nodes' Claims messages, so the list
 	// may be incomplete.
 	Fresh bool `protobuf:"varint,5,opt,name=fresh,proto3" json:"fresh,omitempty"`
-	// Members that joined. An entry for an existing member updates its token claims.
+	// Members that joined. An entry for an existing member updates its token claims and data.
 	Joined []*RollMember `protobuf:"bytes,6,rep,name=joined,proto3" json:"joined,omitempty"`
 	// IDs of the sessions that left.
 	Left []string `protobuf:"bytes,7,rep,name=left,proto3" json:"left,omitempty"`
 	// The number of members after this message, and the sum of their hashes. These values are
 	// valid only in the last part, in which the more field is false.
-	Total         uint32 `protobuf:"varint,8,opt,name=total,proto3" json:"total,omitempty"`
-	Sum           uint64 `protobuf:"fixed64,9,opt,name=sum,proto3" json:"sum,omitempty"`
+	Total uint32 `protobuf:"varint,8,opt,name=total,proto3" json:"total,omitempty"`
+	Sum   uint64 `protobuf:"fixed64,9,opt,name=sum,proto3" json:"sum,omitempty"`
+	// The sum of the hashes of the members' data. Since 1.5.
+	DataSum uint64 `protobuf:"fixed64,10,opt,name=data_sum,json=dataSum,proto3" json:"data_sum,omitempty"`
+	// The number of distinct users. It is set only in the response to a RollGet. Since 1.5.
+	Users         uint32 `protobuf:"varint,11,opt,name=users,proto3" json:"users,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -610,13 +652,29 @@ func (x *RollChannel) GetSum() uint64 {
 	return 0
 }
 
+func (x *RollChannel) GetDataSum() uint64 {
+	if x != nil {
+		return x.DataSum
+	}
+	return 0
+}
+
+func (x *RollChannel) GetUsers() uint32 {
+	if x != nil {
+		return x.Users
+	}
+	return 0
+}
+
 // RollMember is one session in a channel's member list.
 type RollMember struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Session string                 `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
 	User    string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
 	// Same as Claim.claims. Since 1.4.
-	Claims        []byte `protobuf:"bytes,3,opt,name=claims,proto3" json:"claims,omitempty"`
+	Claims []byte `protobuf:"bytes,3,opt,name=claims,proto3" json:"claims,omitempty"`
+	// Same as Claim.data. Since 1.5.
+	Data          []byte `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -668,6 +726,13 @@ func (x *RollMember) GetUser() string {
 func (x *RollMember) GetClaims() []byte {
 	if x != nil {
 		return x.Claims
+	}
+	return nil
+}
+
+func (x *RollMember) GetData() []byte {
+	if x != nil {
+		return x.Data
 	}
 	return nil
 }
@@ -756,7 +821,7 @@ var File_cluster_v1_presence_proto protoreflect.FileDescriptor
 
 const file_cluster_v1_presence_proto_rawDesc = "" +
 	"\n" +
-	"\x19cluster/v1/presence.proto\x12\x11hawser.cluster.v1\"\xb8\x02\n" +
+	"\x19cluster/v1/presence.proto\x12\x11hawser.cluster.v1\"\xd3\x02\n" +
 	"\x06Claims\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -769,7 +834,8 @@ const file_cluster_v1_presence_proto_rawDesc = "" +
 	"\awatches\x18\b \x03(\v2\x18.hawser.cluster.v1.WatchR\awatches\x12\x14\n" +
 	"\x05count\x18\t \x01(\rR\x05count\x12\x10\n" +
 	"\x03sum\x18\n" +
-	" \x01(\x06R\x03sum\"\xcf\x01\n" +
+	" \x01(\x06R\x03sum\x12\x19\n" +
+	"\bdata_sum\x18\v \x01(\x06R\adataSum\"\x83\x02\n" +
 	"\x05Claim\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\x12\x18\n" +
@@ -777,13 +843,18 @@ const file_cluster_v1_presence_proto_rawDesc = "" +
 	"\x04user\x18\x04 \x01(\tR\x04user\x123\n" +
 	"\x05state\x18\x05 \x01(\x0e2\x1d.hawser.cluster.v1.ClaimStateR\x05state\x12\x19\n" +
 	"\bsince_ms\x18\x06 \x01(\x03R\asinceMs\x12\x16\n" +
-	"\x06claims\x18\a \x01(\fR\x06claims\"u\n" +
+	"\x06claims\x18\a \x01(\fR\x06claims\x12\x12\n" +
+	"\x04data\x18\b \x01(\fR\x04data\x12\x1e\n" +
+	"\n" +
+	"generation\x18\t \x01(\x04R\n" +
+	"generation\"\x90\x01\n" +
 	"\x05Watch\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\x12\x12\n" +
 	"\x04stop\x18\x03 \x01(\bR\x04stop\x12\x14\n" +
 	"\x05total\x18\x04 \x01(\rR\x05total\x12\x10\n" +
-	"\x03sum\x18\x05 \x01(\x06R\x03sum\"\x8f\x02\n" +
+	"\x03sum\x18\x05 \x01(\x06R\x03sum\x12\x19\n" +
+	"\bdata_sum\x18\x06 \x01(\x06R\adataSum\"\x8f\x02\n" +
 	"\x04Roll\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -793,7 +864,7 @@ const file_cluster_v1_presence_proto_rawDesc = "" +
 	"\bchannels\x18\x05 \x03(\v2\x1e.hawser.cluster.v1.RollChannelR\bchannels\x12.\n" +
 	"\x05evict\x18\x06 \x03(\v2\x18.hawser.cluster.v1.ClaimR\x05evict\x12\x16\n" +
 	"\x06answer\x18\a \x01(\x04R\x06answer\x12\x18\n" +
-	"\arefused\x18\b \x01(\tR\arefused\"\xf2\x01\n" +
+	"\arefused\x18\b \x01(\tR\arefused\"\xa3\x02\n" +
 	"\vRollChannel\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\x12\x14\n" +
@@ -803,12 +874,16 @@ const file_cluster_v1_presence_proto_rawDesc = "" +
 	"\x06joined\x18\x06 \x03(\v2\x1d.hawser.cluster.v1.RollMemberR\x06joined\x12\x12\n" +
 	"\x04left\x18\a \x03(\tR\x04left\x12\x14\n" +
 	"\x05total\x18\b \x01(\rR\x05total\x12\x10\n" +
-	"\x03sum\x18\t \x01(\x06R\x03sum\"R\n" +
+	"\x03sum\x18\t \x01(\x06R\x03sum\x12\x19\n" +
+	"\bdata_sum\x18\n" +
+	" \x01(\x06R\adataSum\x12\x14\n" +
+	"\x05users\x18\v \x01(\rR\x05users\"f\n" +
 	"\n" +
 	"RollMember\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x16\n" +
-	"\x06claims\x18\x03 \x01(\fR\x06claims\"~\n" +
+	"\x06claims\x18\x03 \x01(\fR\x06claims\x12\x12\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\"~\n" +
 	"\aRollGet\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +

@@ -1,0 +1,55 @@
+package presence
+
+// userCounts holds the number of sessions that each user has in one channel. Anonymous
+// sessions are counted under the empty user ID.
+type userCounts map[string]int32
+
+func (u userCounts) add(user string) { u[user]++ }
+
+func (u userCounts) remove(user string) {
+	if u[user]--; u[user] <= 0 {
+		delete(u, user)
+	}
+}
+
+// distinct returns the number of users. Each anonymous session counts as one user.
+func (u userCounts) distinct() int {
+	if anonymous := u[""]; anonymous > 0 {
+		return len(u) - 1 + int(anonymous)
+	}
+	return len(u)
+}
+
+// countUser counts the user of a session that has just been added to a channel's members.
+// The counts are allocated when the second member joins, because many channels never have
+// more than one.
+func (ro *roll) countUser(user string) {
+	switch {
+	case ro.users != nil:
+		ro.users.add(user)
+	case len(ro.members) > 1:
+		ro.users = userCounts{}
+		for _, p := range ro.members {
+			ro.users.add(p.user())
+		}
+	}
+}
+
+// distinctUsers returns the number of users in a channel.
+func (ro *roll) distinctUsers() int {
+	if ro.users == nil {
+		return len(ro.members)
+	}
+	return ro.users.distinct()
+}
+
+// estimateUsers derives the number of users from a response of an older node, which does
+// not count them. The result is exact if the list is complete. Each member that is not
+// listed counts as one user.
+func (a *memberList) estimateUsers() int {
+	users := userCounts{}
+	for _, m := range a.list {
+		users.add(m.GetUser())
+	}
+	return users.distinct() + max(a.total-len(a.list), 0)
+}
