@@ -47,7 +47,7 @@ func newTokenGen(p command.Process) *cobra.Command {
 			"can see command-line arguments.",
 		Example: "  hawser token gen --config hawser.yml --tenant demo --user ann --ttl 1h --sub 'room.*' --pub 'room.*'\n" +
 			"  hawser token gen --config hawser.yml --tenant demo --user ann --ttl 5m --channel doc.42",
-		Args:    cobra.NoArgs,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := findKey(s, &opts, keyFile, secretFile); err != nil {
 				return command.Usage(err)
