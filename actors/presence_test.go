@@ -157,7 +157,7 @@ func TestPresenceOfEnds(t *testing.T) {
 		{"lost", func(k *client) { k.conn.SocketClosed(cause.PeerLost) }, "-ann room false"},
 		{"page gone", func(k *client) { k.conn.SocketClosed(cause.ClientGone) }, "-ann room false"},
 		{"kicked", func(k *client) { k.conn.Kick(cause.Kicked, 0); k.conn.SocketClosed(cause.Kicked) }, "-ann room true"},
-		{"defect", func(k *client) { w.broken.Store(true); k.say(whoIs(9, "bad channel")); w.broken.Store(false) }, "-ann room false"},
+		{"defect", func(k *client) { w.broken.Store(true); k.say(whoIs(9, "bad*channel")); w.broken.Store(false) }, "-ann room false"},
 	} {
 		k := w.dial("ann").subscribe("room", "quiet.room")
 		w.settle()
@@ -214,7 +214,7 @@ func TestPresenceRefused(t *testing.T) {
 	p := attended(w)
 	k := w.dial("ann")
 	k.take()
-	k.say(whoIs(2, "bad channel"), whoIs(3, "quiet.room"), whoIs(4, "own.room"), whoIs(5, "room"), whoIs(6, "room"))
+	k.say(whoIs(2, "bad*channel"), whoIs(3, "quiet.room"), whoIs(4, "own.room"), whoIs(5, "room"), whoIs(6, "room"))
 	w.settle()
 	p.answer(nil, 0, nil)
 	w.settle()
