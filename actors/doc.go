@@ -37,6 +37,8 @@
 //     most recent publications.
 //   - During recovery, a resubscribing client receives the publications that it missed.
 //   - A loss is a range of publications that this node missed and cannot retrieve.
+//   - A state channel holds keys instead of publications. A subscriber that is new or slow is
+//     behind, and receives one catch-up message instead of each change.
 //   - A node is degraded while it cannot deliver messages.
 //
 // Scheduling and limits:
@@ -62,6 +64,7 @@
 //     Its last call is SocketEnded.
 //   - The broker's dispatchers call System.Deliver, Lost, DeliverUser and DeliverSession.
 //     Deliver and Lost may block if a shard is behind.
+//   - The store of state channels calls System.StateChanged, which may block too.
 //   - The presence service calls System.PresenceChanged, which may block too. The service
 //     also completes Presence.Members requests. It uses a single goroutine for each
 //     channel.
@@ -73,8 +76,10 @@
 // and the hot buffer cache have one mutex each. Each shard has a mutex for its connection
 // table and its pending moves.
 //
-// No mutex is held while sending to an actor, calling a port or waiting. The exception is
-// the outbox's mutex, which is held during Writer.WriteBatch. That call must not block.
+// No mutex is held while sending to an actor, calling a port or waiting. There are two
+// exceptions, and none of these calls may block. The outbox's mutex is held during
+// Writer.WriteBatch and while the outbox wakes a shard (see Outbox.AfterPaced). The mutexes of a
+// state channel's cache are held during States.ChangesSince and Encoder.Message.
 //
 // # Invariants
 //

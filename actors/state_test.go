@@ -127,7 +127,7 @@ func TestStateServerSideSubscription(t *testing.T) {
 	c.conn.send(session.ServerSubscribe{Channel: "state.a"})
 	w.settle()
 	const empty = `{"state":{"channel":"state.a","incarnation":"e0","snapshot":true}}`
-	c.wants(`{"subscribed":{"channel":"state.a","recoverable":true,"state":true}}`, empty)
+	c.wants(`{"subscribed":{"channel":"state.a","recoverable":true,"state":true,"grant":"none"}}`, empty)
 	c.subscribe("state.a").wants(stateSubscribed, empty)
 	if got := f.takeCalls(); got != "enter state.a" {
 		t.Errorf("got %q, want the session to enter once and stay", got)

@@ -23,6 +23,8 @@ func (s *Session) publish(m *clientv1.ClientMessage, out []Effect) []Effect {
 	switch {
 	case !known:
 		return append(out, s.rejectUnknownChannel(id, channel))
+	case rule.State:
+		return append(out, rejectOnState(id, `"publish"`, `use "update"`))
 	case rule.Publish != ByApp && !s.mayPublish(rule, channel):
 		return append(out, rule.Publish.denialReply(id, "publishing to", channel, "hw.pub"))
 	case len(p.GetTags()) > 0 && !rule.Tags:
@@ -148,6 +150,8 @@ func (s *Session) handleHistory(id uint32, q *clientv1.GetHistory, out []Effect)
 		return append(out, errorReply(id, 400, "\"since\" and \"newest\" cannot be used together", false))
 	case !known:
 		return append(out, s.rejectUnknownChannel(id, channel))
+	case rule.State:
+		return append(out, rejectOnState(id, `"history"`, "subscribe to receive its keys"))
 	case !s.mayRead(rule, channel):
 		return append(out, rule.Subscribe.denialReply(id, "reading the history of", channel, "hw.sub"))
 	case s.isBusy():

@@ -55,6 +55,9 @@ func (s *Session) subscribe(id uint32, m *clientv1.Subscribe, out []Effect) []Ef
 	if !known {
 		return append(out, s.rejectUnknownChannel(id, channel))
 	}
+	if rule.State && selection != (Selection{}) {
+		return append(out, rejectOnState(id, `"filter" and "recover"`, "every subscriber receives all keys"))
+	}
 	if i := s.findSubscription(channel); i >= 0 && s.subs[i].byServer {
 		return s.adoptSubscription(i, id, m, selection, rule, out)
 	}
@@ -113,7 +116,7 @@ func (s *Session) startSubscription(id uint32, m *clientv1.Subscribe, selection 
 // channel's rule rejects commands in that state.
 func (s *Session) rejectIfDegraded(id uint32, rule Rule) (reply Reply, ok bool) {
 	reason := s.config.degraded()
-	if reason == "" || rule.Degraded != RefuseDegraded || reason == DegradedHistory && !rule.History {
+	if reason == "" || rule.Degraded != RefuseDegraded || reason == DegradedHistory && !rule.History && !rule.State {
 		return Reply{}, false
 	}
 	return errorReply(id, 503, "this node is degraded ("+reason+") and the channel is unavailable; try again later", true), true

@@ -41,7 +41,7 @@ func (n *Node) serveApp(cfg config.Config, l net.Listener, m *metrics.Metrics) (
 		}
 		c.TLS.NextProtos = []string{"h2", "http/1.1"} // gRPC requires h2
 	}
-	n.app = appapi.New(c, appapi.Deps{Broker: n.fabric, Cluster: apiCluster{n}, Recorder: m, Logger: n.log, Ready: n.Ready, Evacuating: n.evacuator.Active, Report: n.reportAppFailure}, access)
+	n.app = appapi.New(c, appapi.Deps{Broker: n.fabric, Cluster: apiCluster{n}, States: n.fabric.States(), Recorder: m, Logger: n.log, Ready: n.Ready, Evacuating: n.evacuator.Active, Report: n.reportAppFailure}, access)
 	silence, err := n.fabric.ServeTraced(appService, n.app.ServeNATS)
 	if err != nil {
 		return nil, err
@@ -65,7 +65,7 @@ func (n *Node) serveApp(cfg config.Config, l net.Listener, m *metrics.Metrics) (
 // appAccess returns the API keys and the channel rules that are configured in c.
 func appAccess(c config.Config) (a appapi.Access, err error) {
 	for _, r := range c.Rules() {
-		a.Rules = append(a.Rules, appapi.Rule{Pattern: r.Pattern, Presence: r.Presence, Bytes: r.Data == config.BytesData})
+		a.Rules = append(a.Rules, appapi.Rule{Pattern: r.Pattern, Presence: r.Presence, State: r.Class == config.State, Lease: r.StateLease, Bytes: r.Data == config.BytesData})
 	}
 	a.Keys, err = c.Applications.ReadKeys()
 	return a, err

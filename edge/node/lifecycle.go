@@ -222,6 +222,7 @@ func (n *Node) serve(ctx context.Context, s *startup) error {
 		return err
 	}
 	defer stopApp()
+	metrics.RegisterAppends(s.collectors, n.app.Appends)
 
 	close(n.started)
 	n.log.Info("serving", "node", cfg.Node.ID, "version", n.version, "edge", n.addrs.Edge, "admin", n.addrs.Admin, "nats", names.RedactURLs(n.addrs.NATS))

@@ -17,13 +17,17 @@
 // # Goroutines
 //
 // Package net/http runs one goroutine for each connection and one for each HTTP/2 stream.
-// Each call over NATS also runs in its own goroutine. Close waits for all of them.
+// Each call over NATS also runs in its own goroutine. An append request has two more,
+// which read its body and wait for its key to end. Close waits for all of them.
 //
 // # Limits
 //
 //	resource                       limit                     when exceeded
 //	calls in progress              Config.MaxCalls           503 with Retry-After
 //	calls per key or tenant        see callSlots             503 with Retry-After
+//	append requests in progress    2 × MaxCalls              503 with Retry-After
+//	unconfirmed text of an append  see appendBytes           the body is not read
+//	silence of an append's body    maxSilence                408
 //	connections without a key      4 × MaxCalls              the oldest connection is closed
 //	connections with a key         4 × MaxCalls              the longest-idle connection is closed
 //	requests without a call slot   see streamsPerConnection  the HTTP/2 stream is reset

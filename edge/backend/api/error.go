@@ -8,6 +8,7 @@ import (
 	"connectrpc.com/connect"
 
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/statemap"
 	"hawser/proto/support/status"
 )
 
@@ -55,6 +56,7 @@ var codes = map[uint32]connect.Code{
 	status.Forbidden:       connect.CodePermissionDenied,
 	status.NotFound:        connect.CodeNotFound,
 	status.Conflict:        connect.CodeAborted,
+	statemap.CodeEnded:     connect.CodeFailedPrecondition,
 	status.TooManyRequests: connect.CodeResourceExhausted,
 	status.Unavailable:     connect.CodeUnavailable,
 	status.Timeout:         connect.CodeDeadlineExceeded,

@@ -48,6 +48,11 @@ func (s *Server) recordFailure(c *caller, err error) {
 	case err == errOverShare:
 		s.recorder.AppCallRejected(RejectedShare)
 		kind = FailureOverloaded
+	case err == errTooManyAppends:
+		s.recorder.AppCallRejected(RejectedAppendLimit)
+		kind = FailureOverloaded
+	case err == errDraining: // expected, and the caller repeats the request
+		return
 	case code == 401:
 		kind = FailureUnauthenticated
 	case code == 403:

@@ -79,7 +79,7 @@ func readFailureStatus(status int) int {
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	began, conn := time.Now(), connectionOf(r.Context())
-	if s.evacuating != nil && s.evacuating() {
+	if s.isEvacuating() {
 		w.Header().Set("Connection", "close") // with HTTP/2, net/http sends GOAWAY instead
 	}
 	target, known := s.routes[r.URL.Path]
@@ -89,6 +89,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case r.URL.Path == shortPath+"openapi.json":
 		s.serveWithoutSlot(w, r, func() { serveDocument(w, r) })
+		return
+	case r.URL.Path == shortPath+AppendMethod:
+		s.serveAppend(x, r, trace.Extract(r.Header.Values))
 		return
 	case known && target.method == "":
 		s.serveWithoutSlot(w, r, func() { s.serveStandardService(x, r, target, typeErr) })
@@ -169,7 +172,7 @@ func (s *Server) rejectUnknownMethod(x *exchange, r *http.Request) {
 	if !short && (isRPCClient(r) || strings.HasPrefix(r.URL.Path, longPath)) {
 		code = connect.CodeUnimplemented
 	}
-	text := fmt.Sprintf("unknown method %q; see /v1/openapi.json%s", names.Clip(r.URL.Path), didYouMean(names.Clip(name), Methods()))
+	text := fmt.Sprintf("unknown method %q; see /v1/openapi.json%s", names.Clip(r.URL.Path), didYouMean(names.Clip(name), append(Methods(), AppendMethod)))
 	_ = s.errors.Write(x, r, connect.NewError(code, errors.New(text))) // fails if the caller has disconnected
 }
 
@@ -189,6 +192,18 @@ func (s *Server) reject(x *exchange, r *http.Request, err error) {
 // admit checks the headers of an API call. On success, it stores the caller's API key in
 // x.key and reserves a concurrency slot in x.slot.
 func (s *Server) admit(x *exchange, r *http.Request, typeErr error) (err error) {
+	if err := s.authenticate(x, r); err != nil {
+		return err
+	}
+	if err := checkRequest(x, r, typeErr); err != nil {
+		return err
+	}
+	x.slot, err = s.slots.acquire(x.key)
+	return err
+}
+
+// authenticate checks the caller's API key and stores it in x.key.
+func (s *Server) authenticate(x *exchange, r *http.Request) error {
 	if r.Header.Get("Origin") != "" {
 		return newError(403, "requests from browsers are not allowed, because a web page would expose the API key to its visitors; call the API from your backend")
 	}
@@ -200,11 +215,7 @@ func (s *Server) admit(x *exchange, r *http.Request, typeErr error) (err error) 
 		return unknownKeyError(strings.TrimSpace(bearer))
 	}
 	s.conns.authenticate(connectionOf(r.Context()))
-	if err := checkRequest(x, r, typeErr); err != nil {
-		return err
-	}
-	x.slot, err = s.slots.acquire(x.key)
-	return err
+	return nil
 }
 
 // checkRequest checks the HTTP method and the Content-Length. If both are valid, it returns

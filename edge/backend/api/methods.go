@@ -68,8 +68,8 @@ func (s *Server) startRequest(ctx context.Context, k *Key, q proto.Message) futu
 	if q, ok := q.(*appv1.BatchRequest); ok {
 		return s.startBatch(ctx, k, q)
 	}
-	if scope := scopeOf(q); !slices.Contains(k.Scopes, scope) {
-		return failedFuture(newError(403, fmt.Sprintf("API key %s does not have the %q scope", k.Name, scope)))
+	if err := k.checkScope(scopeOf(q)); err != nil {
+		return failedFuture(err)
 	}
 	tenant, err := k.resolveTenant(q.(interface{ GetTenant() string }).GetTenant())
 	if err != nil {
@@ -82,6 +82,10 @@ func (s *Server) startRequest(ctx context.Context, k *Key, q proto.Message) futu
 		return s.broadcast(ctx, tenant, q)
 	case *appv1.HistoryRequest:
 		return s.history(tenant, q)
+	case *appv1.UpdateRequest:
+		return s.update(ctx, tenant, q)
+	case *appv1.StateRequest:
+		return s.readState(tenant, q)
 	case *appv1.PresenceRequest:
 		return s.presence(tenant, q.GetChannel())
 	case *appv1.CountRequest:
@@ -110,10 +114,18 @@ func (s *Server) startRequest(ctx context.Context, k *Key, q proto.Message) futu
 	return failedFuture(fmt.Errorf("api: no handler for request type %T", q)) // every method in the schema needs a case in the switch above
 }
 
+// checkScope returns an error unless k has the given scope.
+func (k *Key) checkScope(scope Scope) error {
+	if !slices.Contains(k.Scopes, scope) {
+		return newError(403, fmt.Sprintf("API key %s does not have the %q scope", k.Name, scope))
+	}
+	return nil
+}
+
 // scopeOf returns the scope that a request requires. The request must not be a batch.
 func scopeOf(q proto.Message) Scope {
 	switch q.(type) {
-	case *appv1.PublishRequest, *appv1.BroadcastRequest, *appv1.SendRequest:
+	case *appv1.PublishRequest, *appv1.BroadcastRequest, *appv1.UpdateRequest, *appv1.SendRequest:
 		return ScopePublish
 	case *appv1.DisconnectRequest, *appv1.SubscribeRequest, *appv1.UnsubscribeRequest, *appv1.RefreshRequest, *appv1.BlockRequest, *appv1.UnblockRequest:
 		return ScopeUsers
@@ -166,6 +178,9 @@ func (s *Server) publish(ctx context.Context, tenant string, q *appv1.PublishReq
 // checkPublication.
 func (s *Server) publishTo(ctx context.Context, tenant, channel string, q publication) future {
 	rule, err := s.access.Load().rule(channel)
+	if rule.State {
+		return failedFuture(errIsState)
+	}
 	data := q.GetData()
 	if err == nil && rule.Text {
 		data, err = readText(ctx, data)
@@ -316,6 +331,8 @@ func (s *Server) history(tenant string, q *appv1.HistoryRequest) future {
 	switch {
 	case err != nil:
 		return failedFuture(err)
+	case rule.State:
+		return failedFuture(errIsState)
 	case q.GetNewest() && q.GetSince() != nil:
 		return failedFuture(newError(400, `"newest" and "since" cannot be used together`))
 	case q.GetBefore() != nil && q.GetSince() != nil:

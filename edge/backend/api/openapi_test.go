@@ -60,6 +60,7 @@ func buildDocument(t *testing.T) []byte {
 				"default": answer(object{"$ref": "#/components/schemas/Refusal"}, "The call failed. If the status is 503 or 504, the operation may still have taken effect.")},
 		}}
 	}
+	paths[shortPath+AppendMethod] = describeAppend()
 	schemas["Refusal"] = object{"type": "object", "required": []string{"code", "message"}, "properties": object{
 		"code":    object{"type": "string", "description": "The gRPC or Connect error code, such as not_found."},
 		"message": object{"type": "string", "description": "A human-readable description. The text may change between releases."}}}
@@ -105,14 +106,15 @@ var requiredMembers = map[protoreflect.Name][]string{
 	"PresenceRequest": {"channel"}, "CountRequest": {"channels"}, "SessionsRequest": {"user"}, "SubscribeRequest": {"channels"},
 	"UnsubscribeRequest": {"channels"}, "BlockRequest": {"user", "for_ms"}, "UnblockRequest": {"user"},
 	"PurgeRequest": {"channel"}, "UpdateRequest": {"channel", "ops"}, "StateRequest": {"channel"},
-	"Position": {"incarnation", "seq"},
+	"Operation": {"op", "key"},
+	"Position":  {"incarnation", "seq"},
 }
 
 // neverEmpty lists the string fields that are always present in a response. Other string
 // fields are omitted if they are empty.
 var neverEmpty = []string{"Publication.channel", "Member.session", "Position.incarnation", "Error.message", "BlockedResponse.User.user",
 	"ChannelsResponse.Channel.channel", "SessionsResponse.Session.session", "SessionsResponse.Session.node",
-	"SubscribeResponse.Refusal.session", "SubscribeResponse.Refusal.channel"}
+	"StateResponse.Entry.key", "SubscribeResponse.Refusal.session", "SubscribeResponse.Refusal.channel"}
 
 // schemaOf adds the schemas of m and its nested messages to the given map, and returns a
 // reference to the schema of m.
@@ -213,7 +215,7 @@ func TestOpenAPIRequiredMembers(t *testing.T) {
 	}
 	bearer, key := newKey(t, "demo")
 	s, url := serveKeys(t, Config{}, &cluster{}, key)
-	s.Reload(Access{Keys: []Key{key}, Rules: []Rule{{Pattern: ">", Presence: true}}})
+	s.Reload(Access{Keys: []Key{key}, Rules: []Rule{{Pattern: "board", State: true}, {Pattern: ">", Presence: true}}})
 	examples, methods := readExamples(t), appService().Methods()
 	for i := range methods.Len() {
 		m := methods.Get(i)

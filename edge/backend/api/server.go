@@ -56,6 +56,7 @@ type Config struct {
 type Deps struct {
 	Broker   Broker
 	Cluster  Cluster
+	States   States
 	Recorder Recorder
 	Logger   *slog.Logger
 	// Ready returns nil if the node should receive calls. Its result determines the gRPC
@@ -81,8 +82,11 @@ type Access struct {
 type Rule struct {
 	Pattern  string
 	Presence bool
-	Bytes    bool // treat data as binary, even if it looks like text
-	Text     bool // data is plain text
+	State    bool // the channel is a state channel
+	// Lease is how long a streaming key of a state channel stays open without an append.
+	Lease time.Duration
+	Bytes bool // treat data as binary, even if it looks like text
+	Text  bool // data is plain text
 }
 
 // rule returns the first channel rule that matches the given channel. It returns an error
@@ -103,6 +107,7 @@ type Server struct {
 	// Immutable after New.
 	broker     Broker
 	cluster    Cluster
+	states     States
 	recorder   Recorder
 	ready      func() error
 	evacuating func() bool // may be nil
@@ -118,11 +123,12 @@ type Server struct {
 	endServing  context.CancelFunc
 
 	// Safe for concurrent use.
-	access    atomic.Pointer[Access] // replaced by Reload
-	conns     *connections
-	slots     *callSlots
-	pending   *pendingBudget
-	natsCalls sync.WaitGroup // calls over NATS that are in progress
+	access      atomic.Pointer[Access] // replaced by Reload
+	conns       *connections
+	slots       *callSlots
+	appendSlots *callSlots
+	pending     *pendingBudget
+	natsCalls   sync.WaitGroup // calls over NATS that are in progress
 }
 
 // New returns a Server that uses the given keys and channel rules. Call Serve to accept
@@ -131,7 +137,8 @@ func New(cfg Config, deps Deps, access Access) *Server {
 	maxCalls := cmp.Or(cfg.MaxCalls, DefaultMaxCalls)
 	s := &Server{broker: deps.Broker, cluster: deps.Cluster, recorder: deps.Recorder, ready: deps.Ready, evacuating: deps.Evacuating, report: deps.Report,
 		routes: make(map[string]route), requests: make(map[string]protoreflect.MessageType), errors: connect.NewErrorWriter(),
-		slots:   newCallSlots(maxCalls),
+		states: deps.States,
+		slots:  newCallSlots(maxCalls), appendSlots: newCallSlots(appendsPerCall * maxCalls),
 		pending: newPendingBudget(cmp.Or(cfg.MaxPendingBytes, 8<<20), cmp.Or(cfg.MaxPublications, 4096), cmp.Or(cfg.MaxSends, 2048))}
 	s.conns = newConnections(max(connectionsPerCall*maxCalls, minConnections), s.recordEviction)
 	s.callCtx, s.cancelCalls = context.WithCancel(context.Background())
@@ -161,8 +168,8 @@ func appService() protoreflect.ServiceDescriptor {
 	return appv1.File_app_v1_app_proto.Services().ByName("App")
 }
 
-// Methods returns the names of all API methods as they appear in /v1/NAME paths and in
-// metric labels.
+// Methods returns the names of the schema's methods as they appear in /v1/NAME paths and in
+// metric labels. The list does not include AppendMethod.
 func Methods() (all []string) {
 	methods := appService().Methods()
 	for i := range methods.Len() {

@@ -177,7 +177,7 @@ type backend interface {
 }
 
 func depsOf(c backend) Deps {
-	return Deps{Broker: c, Cluster: c, Recorder: c, Logger: slog.New(slog.DiscardHandler), Ready: c.ready, Report: c.report}
+	return Deps{Broker: c, Cluster: c, States: newFakeStates(), Recorder: c, Logger: slog.New(slog.DiscardHandler), Ready: c.ready, Report: c.report}
 }
 
 // serve runs a server and returns two bearer tokens. The first is valid for all tenants and
@@ -199,7 +199,7 @@ func serveKeys(t *testing.T, cfg Config, c backend, keys ...Key) (s *Server, url
 	if err != nil {
 		t.Fatal(err)
 	}
-	s = New(cfg, depsOf(c), Access{keys, []Rule{{Pattern: "news", Presence: true}, {Pattern: "raw", Bytes: true}}})
+	s = New(cfg, depsOf(c), Access{keys, []Rule{{Pattern: "news", Presence: true}, {Pattern: "raw", Bytes: true}, {Pattern: "board", State: true}}})
 	done := make(chan error, 1)
 	go func() { done <- s.Serve(l) }()
 	t.Cleanup(func() {

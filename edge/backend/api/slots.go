@@ -12,11 +12,12 @@ type Rejection string
 const (
 	RejectedNodeLimit   Rejection = "node_limit"   // the node's limit on concurrent calls was reached
 	RejectedShare       Rejection = "caller_share" // the API key or tenant had reached its share of the limit on concurrent calls
+	RejectedAppendLimit Rejection = "append_limit" // the limit on append requests, or the caller's share of it, was reached
 	RejectedStreamLimit Rejection = "stream_limit" // too many HTTP/2 streams were open; see streamsPerConnection
 )
 
 // Rejections lists all reasons for a rejection.
-var Rejections = []Rejection{RejectedNodeLimit, RejectedShare, RejectedStreamLimit}
+var Rejections = []Rejection{RejectedNodeLimit, RejectedShare, RejectedAppendLimit, RejectedStreamLimit}
 
 // callSlots limits the number of API calls in progress. Each call occupies one slot. To
 // prevent one caller from taking every slot, each API key and tenant is limited to a fixed

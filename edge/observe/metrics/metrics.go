@@ -202,7 +202,7 @@ func (m *Metrics) initSeries() {
 		m.commandErrors.WithLabelValues(strconv.Itoa(code))
 	}
 	m.commandErrors.WithLabelValues("app")
-	for _, method := range api.Methods() {
+	for _, method := range append(api.Methods(), api.AppendMethod) {
 		m.calls.WithLabelValues(method)
 	}
 	for _, code := range errorCodes {
@@ -240,7 +240,7 @@ func (m *Metrics) initSeries() {
 }
 
 // errorCodes lists the error codes defined in the "Errors" section of PROTOCOL.md.
-var errorCodes = [...]int{400, 401, 403, 404, 409, 413, 429, 500, 503, 504}
+var errorCodes = [...]int{400, 401, 403, 404, 409, 410, 413, 429, 500, 503, 504}
 
 // EnableExemplars makes the histograms attach sampled traces to their observations as exemplars.
 // The node calls it if an OpenTelemetry collector is configured. It must be called before

@@ -25,7 +25,7 @@ func (m *Metrics) Totals() traffic.Totals {
 		t.Closed[code] = sumCounters(c)
 	}
 	for _, reason := range ports.DropReasons {
-		if reason != ports.DropClosed { // ignore frames for connections that were already closed
+		if reason != ports.DropClosed && reason != ports.DropMerged { // no connected client misses anything in these cases
 			t.Dropped += sumCounters(m.dropped.WithLabelValues(string(reason)))
 		}
 	}
