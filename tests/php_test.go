@@ -100,7 +100,7 @@ func newCustomer(t *testing.T, h *harness.Process, shop, user string) customer {
 		}
 		defer answer.Body.Close()
 		page, err := io.ReadAll(answer.Body)
-		channel = regexp.MustCompile(`private\.[\w.]+`).FindString(string(page))
+		channel = regexp.MustCompile(`private\.[\w.@]+`).FindString(string(page))
 		return err == nil && strings.Contains(string(page), "Hello "+user)
 	})
 	address, err := url.Parse(shop)

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"embed"
 	"encoding/json"
 	"flag"
@@ -18,6 +17,8 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/nats-io/nats.go"
+
+	"hawser/proto/names"
 )
 
 // tenant is the last part of the URL that clients connect to: /ws/demo.
@@ -72,35 +73,27 @@ func main() {
 	log.Fatal(http.Serve(listener, nil))
 }
 
-// simpleID matches the user IDs that are valid in a channel name without hashing.
-var simpleID = regexp.MustCompile(`^[\w-]{1,64}$`)
+// privateChannel returns the channel that only the given user may read. The rule
+// "user:{user}" of the starter configuration reserves the channel for that user.
+func privateChannel(user string) string { return "user:" + user }
 
-// privateChannel returns the channel that only the given user may read. Channel names allow
-// only letters, digits, _, - and dots, so an ID such as ann@example.org is hashed.
-func privateChannel(user string) string {
-	if simpleID.MatchString(user) {
-		return "private." + user
-	}
-	return fmt.Sprintf("private.sha256.%x", sha256.Sum256([]byte(user)))
-}
-
-// userID matches the user IDs that this example accepts. They cannot contain spaces or
-// control characters.
-var userID = regexp.MustCompile(`^[^\pC\pZ]+$`)
+// userID matches the user IDs that this example accepts. They cannot contain spaces,
+// control characters or wildcards.
+var userID = regexp.MustCompile(`^[^\pC\pZ*>]+$`)
 
 // login responds with hawser's address, a token and the user's private channel. A real
 // application would read the user ID from its session cookie, not from the query string.
 func (c *chat) login(w http.ResponseWriter, r *http.Request) {
 	user := r.URL.Query().Get("user")
-	if len(user) > 255 || !utf8.ValidString(user) || !userID.MatchString(user) {
-		http.Error(w, "user must be 1 to 255 bytes of text without spaces", http.StatusBadRequest)
+	if len(user) > 200 || !utf8.ValidString(user) || !userID.MatchString(user) {
+		http.Error(w, "user must be 1 to 200 bytes of text without spaces, * or >", http.StatusBadRequest)
 		return
 	}
 	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{
 		"sub": user,
 		"aud": tenant,
 		"exp": time.Now().Add(time.Hour).Unix(),
-		"hw":  map[string][]string{"sub": {"room.*", privateChannel(user)}, "pub": {"room.*"}},
+		"hw":  map[string][]string{"sub": {"room.*"}, "pub": {"room.*"}},
 	}).SignedString(c.secret)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
@@ -129,7 +122,7 @@ func (c *chat) remind(m *nats.Msg) {
 	}
 	time.AfterFunc(time.Duration(call.Seconds)*time.Second, func() {
 		text, _ := json.Marshal(call.Text) // encoding a string cannot fail
-		if err := c.nats.Publish("hw.pub."+tenant+"."+privateChannel(user), text); err != nil {
+		if err := c.nats.Publish("hw.pub."+tenant+"."+names.Subject(privateChannel(user)), text); err != nil {
 			log.Printf("cannot publish the reminder for %s: %v", user, err)
 		}
 	})

@@ -69,7 +69,7 @@ class Tutorial(unittest.IsolatedAsyncioTestCase):
     async def test_the_token_is_good(self) -> None:
         made: dict[str, Any] = {}
         exec(steps()[3], made)
-        for user in ("ann@example.org", "auth0|5f7c", "zoë", "x" * 255):
+        for user in ("ann@example.org", "auth0|5f7c", "zoë", "x" * 200):
             async with hawser.connect(URL, token=made["token"](user, SECRET)) as other, other.subscribe(made["private_channel"](user)):
                 assert other.session
                 self.assertEqual(other.session.user, user)

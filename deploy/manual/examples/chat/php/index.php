@@ -16,12 +16,12 @@ if ($path === "/hawser/connect") {
     header("Content-Type: application/json");
     $user = $_SESSION["user"] ?? null;
     if ($user === null) http_response_code(401);
-    exit(json_encode($user !== null ? ["user" => $user, "subscribe" => [private_channel($user)]] : ["error" => ["code" => 401, "message" => "log in first"]]));
+    exit(json_encode($user !== null ? ["user" => $user] : ["error" => ["code" => 401, "message" => "log in first"]]));
 }
 
 session_start();
 $login = $_GET["user"] ?? ""; // a real site asks for a password
-if (is_string($login) && strlen($login) <= 255 && preg_match('/^[^\pC\pZ]+$/uD', $login)) $_SESSION["user"] = $login;
+if (is_string($login) && strlen($login) <= 200 && preg_match('/^[^\pC\pZ*>]+$/uD', $login)) $_SESSION["user"] = $login;
 $user = $_SESSION["user"] ??= "guest";
 
 if ($path === "/buy" && $_SERVER["REQUEST_METHOD"] === "POST") {
@@ -31,11 +31,10 @@ if ($path === "/buy" && $_SERVER["REQUEST_METHOD"] === "POST") {
     exit;
 }
 
-// private_channel returns the channel that only one user may read. Channel names allow only
-// letters, digits, _, - and dots, so an id such as ann@example.org is hashed.
+// private_channel returns the channel that a rule in hawser.yml reserves for one user.
 function private_channel(string $user): string
 {
-    return preg_match('/^[A-Za-z0-9_-]{1,64}$/D', $user) ? "private.$user" : "private.sha256." . hash("sha256", $user);
+    return "private.$user";
 }
 
 // call sends a request to hawser's HTTP API.
@@ -62,7 +61,7 @@ function call(string $method, array $request): array
   const hw = new Hawser({ url: "ws://<?= $hawser ?>/ws/demo" });
   const show = (text) => news.appendChild(document.createElement("li")).textContent = text;
   hw.subscribe("shop.sold", (what) => show(`sold: ${what}`), { history: 10 });
-  hw.subscribe("<?= private_channel($user) ?>", show);
+  hw.subscribe(<?= json_encode(private_channel($user), JSON_HEX_TAG) ?>, show);
   buy.onsubmit = (event) => {
     event.preventDefault();
     fetch("/buy", { method: "POST", body: new FormData(buy) });
