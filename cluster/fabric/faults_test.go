@@ -696,7 +696,7 @@ func TestPublisherStores(t *testing.T) {
 		}
 	}
 	s.wait("h.room", numbers(1, 3)...)
-	wantError(t, p.Store(t.Context(), "acme", "h..room", nil), status.CodeBadName, false)
+	wantError(t, p.Store(t.Context(), "acme", "h*room", nil), status.CodeBadName, false)
 }
 
 // sweepAlways makes a node use a sweep no matter how few channels are waiting.
