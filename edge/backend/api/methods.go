@@ -290,7 +290,7 @@ func (s *Server) startBatch(ctx context.Context, k *Key, q *appv1.BatchRequest) 
 			if err != nil {
 				all.Failed++
 			}
-			all.Answers = append(all.Answers, batchAnswer(bodyOf(q.GetCommands()[i]), done, s.recordItem(ctx, err)))
+			all.Answers = append(all.Answers, batchAnswer(q.GetCommands()[i], done, s.recordItem(ctx, err)))
 		}
 		return all, nil
 	}
@@ -307,6 +307,9 @@ func bodyOf(command *appv1.BatchRequest_Command) protoreflect.FieldDescriptor {
 // requestOf returns the request that a batch command contains, or nil if the command is
 // empty.
 func requestOf(command *appv1.BatchRequest_Command) proto.Message {
+	if q := command.GetPublish(); q != nil {
+		return q // the most frequent command avoids reflection
+	}
 	field := bodyOf(command)
 	if field == nil {
 		return nil
@@ -316,13 +319,16 @@ func requestOf(command *appv1.BatchRequest_Command) proto.Message {
 
 // batchAnswer builds the response to one command of a batch. A successful result is stored
 // in the response field with the same name as the command's field.
-func batchAnswer(command protoreflect.FieldDescriptor, done proto.Message, failure *clientv1.Error) *appv1.BatchResponse_Answer {
+func batchAnswer(command *appv1.BatchRequest_Command, done proto.Message, failure *clientv1.Error) *appv1.BatchResponse_Answer {
 	if failure != nil {
 		return &appv1.BatchResponse_Answer{Body: &appv1.BatchResponse_Answer_Error{Error: failure}}
 	}
+	if published, ok := done.(*appv1.PublishResponse); ok { // the most frequent response avoids reflection
+		return &appv1.BatchResponse_Answer{Body: &appv1.BatchResponse_Answer_Publish{Publish: published}}
+	}
 	answer := &appv1.BatchResponse_Answer{}
 	m := answer.ProtoReflect()
-	m.Set(m.Descriptor().Fields().ByName(command.Name()), protoreflect.ValueOfMessage(done.ProtoReflect()))
+	m.Set(m.Descriptor().Fields().ByName(bodyOf(command).Name()), protoreflect.ValueOfMessage(done.ProtoReflect()))
 	return answer
 }
 
