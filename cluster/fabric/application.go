@@ -35,6 +35,10 @@ func (f *Fabric) Publish(tenant, key string, p *clientv1.Publication, done func(
 		done(nil, bad)
 		return
 	}
+	if f.states.Has(channel) {
+		done(nil, errPublishToState)
+		return
+	}
 	stream := f.history.Find(channel)
 	if stream == nil {
 		o.Sent = func(err error) { done(nil, err) }
@@ -50,6 +54,8 @@ func (f *Fabric) Publish(tenant, key string, p *clientv1.Publication, done func(
 	}
 	f.historyClient.store(stream, o, done)
 }
+
+var errPublishToState = &status.Error{Code: status.CodeBadName, Message: "cannot publish to a state channel; use the update method to change its keys"}
 
 // keyID returns the Nats-Msg-Id for a publication with an idempotency key. NATS
 // deduplicates across all channels of a stream, so different arguments must produce

@@ -99,6 +99,7 @@
 //	node requests       maxNodeRequests          error 503; Stats.AsksRefused
 //	backend requests    maxServed                new requests are dropped and time out
 //	Watch               maxWatched, watchRate    new messages are dropped; above 50 per second they are only counted
+//	purges              maxPurges                further calls wait until their context ends; Stats.Purges counts completions
 //	interests           Config.MaxInterests      error 503; Stats.InterestsRefused
 //	buffer per channel  maxHeldMessages          new messages are dropped and read from the stream; Stats.HeldDropped
 //	                    and maxHeldBytes

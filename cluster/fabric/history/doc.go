@@ -14,6 +14,8 @@
 //     subscription or to repair a gap.
 //   - A page is a part of a channel's history that a client has requested.
 //   - A sweep is a single pass over a stream that serves the fetches of many channels.
+//   - A purge marker is an empty message that ends a channel's earlier history. Clients
+//     never receive it.
 //   - A proof is the evidence that a result is free of gaps. Streams remove their oldest
 //     messages first, so the usual proof is that the message at the position still exists.
 //
