@@ -76,7 +76,7 @@ func TestApplicationByHTTP(t *testing.T) {
 		}
 	}
 	for range 2 { // the second publication is a duplicate
-		if answer := call("publish", `"channel":"chat","data":{"n":1},"idempotency_key":"1"`); answer != "{}" {
+		if answer := call("publish", `"channel":"chat","data":{"n":1},"idempotency_key":"1"`); !strings.HasSuffix(answer, `"seq":1}}`) {
 			t.Fatalf("publish: got %s", answer)
 		}
 	}
@@ -87,7 +87,7 @@ func TestApplicationByHTTP(t *testing.T) {
 	if want := []string{"3", "direct 2", `{"n":1}`}; !slices.Equal(all, want) {
 		t.Errorf("got %q, want %q", all, want)
 	}
-	want("history", `"channel":"chat"`, `"data":{"n":1}},{"channel":"chat"`)
+	want("history", `"channel":"chat"`, `"seq":1,"data":{"n":1},"time_ms":`)
 	want("presence", `"channel":"chat"`, `"user":"ann"}],"total":1`)
 	want("count", `"channels":["chat","empty"]`, `{"channel":"chat","total":1},{"channel":"empty","total":0}`)
 	want("sessions", `"user":"ann"`, `"node":"one"`)
