@@ -41,7 +41,7 @@ func TestLargeCallsFitSmallQueues(t *testing.T) {
 		c.NATS.PublishQueue, c.NATS.PublishQueueBytes, c.NATS.MaxRequests = 32, 64<<10, 32
 	})
 	testkit.Eventually(t, "the stream accepts publications", func() bool {
-		return postToAPI(t, n, config.DevAppKey, "publish", `{"tenant":"demo","channel":"first"}`) == "{}"
+		return strings.HasPrefix(postToAPI(t, n, config.DevAppKey, "publish", `{"tenant":"demo","channel":"first"}`), `{"position":`)
 	})
 	var channels, commands []string
 	for i := range 100 {

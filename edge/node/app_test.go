@@ -95,7 +95,7 @@ func TestApplicationByHTTP(t *testing.T) {
 
 	// A subscription that the backend creates is active as soon as the call returns.
 	want("subscribe", `"user":"ann","channels":["given"]`, `{"sessions":1,"refusals":[]}`)
-	if answer := call("publish", `"channel":"given","data":4`); answer != "{}" {
+	if answer := call("publish", `"channel":"given","data":4`); !strings.HasPrefix(answer, `{"position":`) {
 		t.Fatalf("publish: got %s", answer)
 	}
 	select {
