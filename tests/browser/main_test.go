@@ -4,10 +4,11 @@ import (
 	"os"
 	"testing"
 
+	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
 
 func TestMain(m *testing.M) {
 	testkit.SkipPackageIfShort()
-	os.Exit(testkit.Run(m))
+	os.Exit(harness.RunTests(m))
 }

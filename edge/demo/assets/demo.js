@@ -1,5 +1,7 @@
 // The demo page: wires the SDK to the cards.
 import { Hawser } from "./hawser.js";
+import { ANSWER_CHANNEL, ANSWER_TTL_MS, watchAnswer } from "./answer.js";
+import { watchBoard } from "./board.js";
 import { startChat } from "./chat.js";
 import { startMeasuring, watchConnection } from "./connection.js";
 import { $, element, note, putCommand } from "./dom.js";
@@ -21,6 +23,8 @@ function start() {
   client.on("direct", (data) => log("direct message", { data }));
   client.on("connect", () => commands());
   for (const [channel, entry] of subscriptions) entry.subscription = open(channel, entry);
+  watchBoard(client);
+  watchAnswer(client);
   client.connect();
 }
 
@@ -118,6 +122,8 @@ async function commands() {
   if (subjects.api) {
     const body = JSON.stringify({ tenant: of, channel: room, data: message });
     putCommand("command-curl", `curl ${word(`${subjects.api}/v1/publish`)} -H "Authorization: Bearer ${subjects.key ?? "$(cat api-key)"}" -d ${word(body)}`);
+    const append = `${subjects.api}/v1/append?${new URLSearchParams({ tenant: of, channel: ANSWER_CHANNEL, ttl_ms: ANSWER_TTL_MS, cancellable: true })}&key=`;
+    putCommand("command-answer", `curl -T . -X POST -H "Authorization: Bearer ${subjects.key ?? "$(cat api-key)"}" ${word(append)}$(date +%s)`);
   }
   putCommand("command-chat", `${nats} pub ${word(subjects.channel)} '${JSON.stringify(message)}'`);
   putCommand("command-text", `${nats} pub ${word(subjects.channel)} 'plain text works too'`);

@@ -68,7 +68,7 @@ test("rpc: answers, application errors, nobody there", options, async (t) => {
   await client.connect();
   assert.deepEqual(await client.rpc("test.echo", { q: [1, 2] }), { q: [1, 2] });
   await assert.rejects(client.rpc("nobody.here"), (error: HawserError) => error.kind === "server" && error.code >= 400);
-  await assert.rejects(client.subscribe("bad channel", () => {}).ready, (error: HawserError) => error.code === 400);
+  await assert.rejects(client.subscribe("bad*channel", () => {}).ready, (error: HawserError) => error.code === 400);
 });
 
 test("direct messages find the session", options, async (t) => {

@@ -1,0 +1,51 @@
+package browser
+
+import (
+	"strings"
+	"testing"
+)
+
+// TestDemoBoard verifies that notes and cursors appear in a second tab, that notes survive a
+// reload, and that a cursor disappears with its session.
+func TestDemoBoard(t *testing.T) {
+	t.Parallel()
+	b, n := newBrowser(t), startNode(t)
+	one, two := openDemo(b, n, "one"), openDemo(b, n, "two")
+	one.Wait(`#board[data-state="active"]`, "")
+	one.Fill("#name", "Ann")
+	one.Fill("#board-text", "<b>ship</b> it")
+	one.Click("#board-form button")
+	two.Wait("#board .sticky", "<b>ship</b> it")
+	b.do(command{Do: "reload", Tab: "two"}, nil)
+	two.Wait("#board .sticky", "<b>ship</b> it")
+
+	one.evaluate(`document.querySelector("#board").dispatchEvent(new PointerEvent("pointermove", { clientX: 1, clientY: 1 }))`, nil)
+	two.Wait("#board .cursor", "Ann")
+	one.evaluate(`document.querySelector("#toggle").click()`, nil)
+	two.Wait("#board:not(:has(.cursor))", "")
+	two.Click("#board .sticky button")
+	two.Wait("#board:not(:has(.sticky))", "")
+	one.CheckProblems(nil)
+	two.CheckProblems(nil)
+}
+
+// TestDemoAnswer verifies that an answer continues after its writer is reloaded, and that another
+// tab can stop it.
+func TestDemoAnswer(t *testing.T) {
+	t.Parallel()
+	b, n := newBrowser(t), startNode(t)
+	one, two := openDemo(b, n, "one"), openDemo(b, n, "two")
+	one.Click("#answer-start")
+	two.Wait("#answer", "This text is")
+	b.do(command{Do: "reload", Tab: "one"}, nil)
+	const start = "This text is being appended to one key of a state channel, a word at a time, as a language model would write it."
+	one.Wait("#answer", start)
+	two.evaluate(`document.querySelector("#answer-stop").click()`, nil)
+	for _, tab := range []*Tab{one, two} {
+		tab.Wait("#answer-status", "cancelled")
+		tab.CheckProblems(nil)
+	}
+	if first, second := one.Text("#answer"), two.Text("#answer"); first != second || !strings.HasPrefix(first, start) {
+		t.Errorf("the tabs show %q and %q, want the same text", first, second)
+	}
+}
