@@ -64,17 +64,15 @@ func (e *goroutineEngine) handshake(raw net.Conn, in admission.Entry) {
 	}()
 	deadline := time.Now().Add(e.config.HeaderTimeout)
 	raw.SetDeadline(deadline)
-	buf := e.headBuffers.Get().(*[]byte)
-	defer e.headBuffers.Put(buf)
 	var refusal *admission.Refusal
 	var client netip.Addr
 	if in.Proxied {
-		header := &io.LimitedReader{R: raw, N: int64(len(*buf))}
+		header := &io.LimitedReader{R: raw, N: proxyheader.MaxBytes}
 		var err error
-		switch client, err = proxyheader.Read(header, *buf); {
+		switch client, err = proxyheader.Read(header, make([]byte, proxyheader.MaxBytes)); {
 		case err == nil:
 			e.admission.ApplyProxyHeader(&in, client)
-		case header.N == int64(len(*buf)) && time.Since(in.Accepted) < e.config.HeaderTimeout:
+		case header.N == proxyheader.MaxBytes && time.Since(in.Accepted) < e.config.HeaderTimeout:
 			return // the peer closed the socket without sending anything
 		default:
 			refusal = admission.RefuseBadRequest
@@ -86,11 +84,14 @@ func (e *goroutineEngine) handshake(raw net.Conn, in admission.Entry) {
 		defer tapOf(secure).stop()
 		nc = secure
 		if refusal == nil {
-			if taken = e.handshakeTLS(secure, in); taken {
+			var done bool
+			if taken, done = e.handshakeTLS(secure, in); done {
 				return
 			}
 		}
 	}
+	buf := e.headBuffers.Get().(*[]byte) // taken late, so that waiting TLS handshakes do not hold one
+	defer e.headBuffers.Put(buf)
 	var head, early []byte
 	if refusal == nil {
 		head, early, refusal = readHead(nc, *buf)

@@ -12,23 +12,31 @@ import (
 	"hawser/edge/transport/internal/h3"
 )
 
-// handshakeTLS performs the TLS handshake. If the client negotiated HTTP/2, it passes the
-// connection to the HTTP/2 server and returns true.
-func (e *goroutineEngine) handshakeTLS(nc *tls.Conn, in admission.Entry) bool {
+// acmeProtocol is the ALPN name of a TLS-ALPN-01 challenge. Such a connection carries no data
+// after its handshake (RFC 8737 §4).
+const acmeProtocol = "acme-tls/1"
+
+// handshakeTLS performs the TLS handshake. The result "done" is true if the caller must not read
+// an HTTP/1.1 request. The result "taken" is true if the HTTP/2 server now owns the connection.
+func (e *goroutineEngine) handshakeTLS(nc *tls.Conn, in admission.Entry) (taken, done bool) {
 	err := nc.Handshake()
 	tapOf(nc).handshakeEnded()
 	if err != nil {
-		return false // the caller gets the same error when it reads the request
+		return false, false // the caller gets the same error when it reads the request
 	}
 	state := nc.ConnectionState()
 	e.recorder.Secured(state.DidResume)
-	if e.http2 == nil || state.NegotiatedProtocol != h2.Protocol {
-		return false
+	switch {
+	case state.NegotiatedProtocol == acmeProtocol:
+		nc.Close()
+		return false, true
+	case e.http2 == nil || state.NegotiatedProtocol != h2.Protocol:
+		return false, false
 	}
 	tapOf(nc).stop()
 	nc.SetDeadline(time.Time{})
 	e.http2.Serve(nc, e.admission.NewLink(in), e.conns.Done)
-	return true
+	return true, true
 }
 
 // ServeHTTP3 serves HTTP/3 on pc until Close is called, and then returns nil. Config.HTTP3

@@ -3,12 +3,15 @@ package transport
 import (
 	"bufio"
 	"bytes"
+	"crypto/fips140"
 	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
+	"os/exec"
 	"runtime"
 	"strings"
 	"sync"
@@ -83,6 +86,35 @@ func TestTLS_Paths(t *testing.T) {
 			}
 			r.awaitPath(path, 4)
 		})
+	}
+}
+
+// TestTLS_FIPS verifies that a node in FIPS 140 mode leaves its connections in crypto/tls. The mode
+// can be set only when a process starts, so the test runs itself again.
+func TestTLS_FIPS(t *testing.T) {
+	testkit.SkipIfShort(t)
+	if !fips140.Enabled() {
+		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestTLS_FIPS$")
+		cmd.Env = append(os.Environ(), "GODEBUG=fips140=on")
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Errorf("%v: %s", err, out)
+		}
+		return
+	}
+	r := newRig(t, overTLS, rigOptions{})
+	r.tls.CurvePreferences = nil // X25519 is not approved
+	r.connected(t)
+	r.awaitPath(TLSFIPS, 1)
+}
+
+// TestTLS_ACMEChallenge verifies that a challenge completes its handshake and is then closed.
+func TestTLS_ACMEChallenge(t *testing.T) {
+	r := newRig(t, overTLS, rigOptions{edge: func(c *Config) {
+		c.TLS.NextProtos, c.HeaderTimeout = []string{"http/1.1", acmeProtocol}, 2*patience
+	}})
+	secure := tls.Client(r.socket(t), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{acmeProtocol}})
+	if got, err := io.ReadAll(secure); len(got) > 0 || err != nil || secure.ConnectionState().NegotiatedProtocol != acmeProtocol {
+		t.Errorf("got %q, %v, want a handshake and the end of the stream", got, err)
 	}
 }
 
