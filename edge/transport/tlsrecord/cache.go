@@ -11,14 +11,24 @@ import (
 // SweepInterval is how often the owner of a Cache must call Sweep.
 const SweepInterval = 2 * time.Second
 
+const (
+	// idleSweeps is the number of sweeps without use after which a cipher is removed.
+	idleSweeps = 5
+	// setupSweeps is the number of sweeps that must pass before a new connection's ciphers are cached.
+	setupSweeps = 2
+	// maxPingBytes is the size of the largest record content that is assumed to be a ping or a pong.
+	maxPingBytes = 32
+)
+
 // Cache keeps the expanded ciphers of busy connections. An AES-GCM cipher takes 768 bytes, which
 // is twice the size of a Conn. Expanding it for a single record costs about a microsecond and
 // leaves garbage behind (see BenchmarkSeal).
 //
-// A cipher is cached when its connection is new, or when it is needed for the second time within
-// two sweeps. Pings alone therefore do not fill the cache. A cipher is removed after a whole
-// interval without use. A full cache admits nothing and evicts nothing, because a fan-out visits
-// its connections in a cycle. Evicting the least recently used cipher would make every lookup miss.
+// A cipher is cached when it is first needed for a message, and removed after about ten seconds
+// without use. Pings and the messages that set up a connection do not count, because they are also
+// exchanged by connections that then stay idle. A full cache admits nothing and evicts nothing,
+// because a fan-out visits its connections in a cycle. Evicting the least recently used cipher
+// would make every lookup miss.
 //
 // A Cache is safe for concurrent use.
 type Cache struct {
@@ -35,14 +45,12 @@ type Cache struct {
 type cacheEntry struct {
 	aead  cipher.AEAD // accessed only by the half of the Conn that owns the entry
 	owner *keys
-	used  atomic.Bool // the cipher was used since the last sweep
+	idle  atomic.Uint32 // number of sweeps since the cipher was last used
 }
 
 // NewCache returns a Cache that holds at most the given number of ciphers.
 func NewCache(ciphers int) *Cache {
-	c := &Cache{limit: int64(ciphers)}
-	c.epoch.Store(2) // so that new keys, whose expandedEpoch is 0, do not count as recently used
-	return c
+	return &Cache{limit: int64(ciphers)}
 }
 
 // Len returns the number of cached ciphers.
@@ -51,8 +59,8 @@ func (c *Cache) Len() int { return int(c.size.Load()) }
 // Misses returns how often a cipher had to be expanded.
 func (c *Cache) Misses() uint64 { return c.misses.Load() }
 
-// Sweep removes the ciphers that were not used since the previous call. It also renews each
-// connection's allowance of key updates.
+// Sweep removes the ciphers that are no longer used. It also renews each connection's allowance of
+// key updates.
 func (c *Cache) Sweep() {
 	c.epoch.Add(1)
 	c.mu.Lock()
@@ -61,7 +69,7 @@ func (c *Cache) Sweep() {
 	c.mu.Unlock()
 	before := len(entries)
 	entries = slices.DeleteFunc(entries, func(e *cacheEntry) bool {
-		if e.used.Swap(false) {
+		if e.idle.Add(1) < idleSweeps {
 			return false
 		}
 		e.owner.cached.CompareAndSwap(e, nil)
@@ -73,11 +81,11 @@ func (c *Cache) Sweep() {
 	c.entries = append(c.entries, entries...)
 }
 
-// cipher returns the cipher for the current key of k.
-func (c *Cache) cipher(k *keys) (cipher.AEAD, error) {
+// cipher returns the cipher for the current key of k, for a record with content of the given size.
+func (c *Cache) cipher(k *keys, bytes int) (cipher.AEAD, error) {
 	if e := k.cached.Load(); e != nil {
-		if !e.used.Load() {
-			e.used.Store(true)
+		if e.idle.Load() != 0 {
+			e.idle.Store(0)
 		}
 		return e.aead, nil
 	}
@@ -86,11 +94,9 @@ func (c *Cache) cipher(k *keys) (cipher.AEAD, error) {
 		return nil, err
 	}
 	c.misses.Add(1)
-	epoch := c.epoch.Load()
-	if epoch-k.expandedEpoch <= 1 {
+	if bytes > maxPingBytes && c.epoch.Load()-k.firstEpoch >= setupSweeps {
 		c.add(k, aead)
 	}
-	k.expandedEpoch = epoch
 	return aead, nil
 }
 
@@ -103,7 +109,6 @@ func (c *Cache) add(k *keys, aead cipher.AEAD) {
 	defer c.mu.Unlock()
 	if c.size.Load() < c.limit {
 		e := &cacheEntry{aead: aead, owner: k}
-		e.used.Store(true)
 		k.cached.Store(e)
 		c.entries = append(c.entries, e)
 		c.size.Add(1)
@@ -114,6 +119,6 @@ func (c *Cache) add(k *keys, aead cipher.AEAD) {
 func (k *keys) uncache() {
 	if e := k.cached.Swap(nil); e != nil {
 		e.aead = nil
-		e.used.Store(false)
+		e.idle.Store(idleSweeps)
 	}
 }

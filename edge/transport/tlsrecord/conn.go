@@ -81,10 +81,11 @@ var ErrUnverified = errors.New("tlsrecord: the traffic secret does not open the 
 // other implementation can keep the connection. If it succeeds and c is used for writing, the
 // other implementation must never write again.
 func (c *Conn) Init(cache *Cache, suite uint16, read, write Position) error {
-	c.cache = cache
-	err := c.in.resume(cache, suite, read)
+	epoch := cache.epoch.Load()
+	c.cache, c.in.firstEpoch, c.out.firstEpoch = cache, epoch, epoch
+	err := c.in.resume(suite, read)
 	if err == nil {
-		err = c.out.resume(cache, suite, write)
+		err = c.out.resume(suite, write)
 	}
 	if err != nil {
 		c.Clear()

@@ -12,8 +12,14 @@ import (
 	"unsafe"
 )
 
-// newPair returns the two ends of a connection.
+// message is long enough for its cipher to be cached.
+var message = strings.Repeat("x", maxPingBytes+1)
+
+// newPair returns the two ends of a connection that is old enough to use the cache.
 func newPair(t testing.TB, cache *Cache) (server, client *Conn) {
+	for range setupSweeps {
+		defer cache.Sweep()
+	}
 	return fromSecrets(t, cache, tls.TLS_AES_128_GCM_SHA256, clientSecret, serverSecret),
 		fromSecrets(t, NewCache(2), tls.TLS_AES_128_GCM_SHA256, serverSecret, clientSecret)
 }
@@ -151,6 +157,8 @@ func TestSeal_UpdatesKey(t *testing.T) {
 			t.Fatalf("got %q, %v", got, err)
 		}
 	}
+	sealed, _ := server.Seal(nil, []byte(message)) // both ends cache a cipher, which the update must replace
+	client.Open(nil, sealed)
 	server.out.sequence, client.in.sequence = maxRecordsPerKey-1, maxRecordsPerKey-1
 	send(0)
 	send(1)
@@ -177,10 +185,8 @@ func TestSeal_Refuses(t *testing.T) {
 
 func TestClear(t *testing.T) {
 	server, client := newPair(t, NewCache(2))
-	for range 2 { // the second use caches the ciphers
-		server.Open(nil, sealInner(t, client, "x\x17"))
-		server.Seal(nil, []byte("x"))
-	}
+	server.Open(nil, sealInner(t, client, message+"\x17"))
+	server.Seal(nil, []byte(message))
 	entry := server.out.cached.Load()
 	server.Clear()
 	for _, k := range []*keys{&server.in, &server.out} {
@@ -215,26 +221,32 @@ func TestCache(t *testing.T) {
 	cache := NewCache(3)
 	var conns []*Conn
 	for range 5 {
-		server, _ := newPair(t, cache)
-		conns = append(conns, server)
+		c := new(Conn)
+		read, write := Position{Secret: clientSecret, Record: clientRecord}, Position{Secret: serverSecret, Record: serverRecord}
+		if err := c.Init(cache, tls.TLS_AES_128_GCM_SHA256, read, write); err != nil {
+			t.Fatal(err)
+		}
+		conns = append(conns, c)
 	}
-	round := func(what string, cached int, misses uint64) {
+	round := func(what string, sweeps int, content string, cached int, misses uint64) {
 		t.Helper()
+		for range sweeps {
+			cache.Sweep()
+		}
 		before := cache.Misses()
 		for _, c := range conns {
-			c.Seal(nil, []byte("x"))
+			c.Seal(nil, []byte(content))
 		}
 		if cache.Len() != cached || cache.Misses()-before != misses {
 			t.Errorf("%s: got %d ciphers and %d misses, want %d and %d", what, cache.Len(), cache.Misses()-before, cached, misses)
 		}
 	}
-	round("first use", 0, 5)
-	round("second use", 3, 5)
-	cache.Sweep()
-	round("full cache", 3, 2)
-	cache.Sweep()
-	cache.Sweep()
-	round("after a pause", 0, 5)
+	round("new connections", 0, message, 0, 5)
+	round("pings", setupSweeps, "ping", 0, 5)
+	round("first message", 0, message, 3, 5)
+	round("full cache", idleSweeps-1, message, 3, 2)
+	round("still busy", idleSweeps-1, "ping", 3, 2)
+	round("after a pause", idleSweeps, "ping", 0, 5)
 }
 
 // TestConcurrentHalves is meant for the race detector.
@@ -245,8 +257,8 @@ func TestConcurrentHalves(t *testing.T) {
 	for _, ends := range [][2]*Conn{{server, client}, {client, server}} {
 		all.Go(func() {
 			for range 500 {
-				sealed, _ := ends[0].Seal(nil, []byte("x"))
-				if got, err := ends[1].Open(nil, sealed); string(got) != "x" {
+				sealed, _ := ends[0].Seal(nil, []byte(message))
+				if got, err := ends[1].Open(nil, sealed); string(got) != message {
 					t.Errorf("got %q, %v", got, err)
 					return
 				}

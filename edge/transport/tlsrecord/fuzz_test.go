@@ -150,6 +150,7 @@ func FuzzAgainstCryptoTLS(f *testing.F) {
 		r.serverWire.input = bytes.NewReader(stream)
 		want, wantErr := io.ReadAll(r.server)
 		server := fromSecrets(t, NewCache(int(chunk%3)), r.suite, r.clientSecret, r.serverSecret)
+		server.cache.epoch.Store(setupSweeps)
 		var got []byte
 		for part := range slices.Chunk(stream, int(chunk)+1) {
 			got, _ = server.Open(got, part)

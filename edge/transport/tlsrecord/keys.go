@@ -58,12 +58,12 @@ type keys struct {
 	secret   [sha512.Size384]byte
 	suite    uint16 // 0 if this direction is closed
 
-	expandedEpoch uint32 // the Cache epoch in which a cipher was last expanded
-	cached        atomic.Pointer[cacheEntry]
+	firstEpoch uint32 // the Cache epoch in which the connection was initialized
+	cached     atomic.Pointer[cacheEntry]
 }
 
 // resume derives the keys from p and positions k after the record in p.
-func (k *keys) resume(cache *Cache, id uint16, p Position) error {
+func (k *keys) resume(id uint16, p Position) error {
 	s, known := suites[id]
 	if !known || len(p.Secret) != s.secretBytes {
 		return fmt.Errorf("tlsrecord: unsupported cipher suite %#04x with a secret of %d bytes", id, len(p.Secret))
@@ -84,7 +84,6 @@ func (k *keys) resume(cache *Cache, id uint16, p Position) error {
 	for skipped := range uint64(maxTickets + 1) {
 		k.sequence = p.MinSequence + skipped
 		if _, kind, err := k.open(aead, scratch, p.Record); err == nil && kind == typeData {
-			cache.add(k, aead) // a new connection is about to exchange its first messages
 			return nil
 		}
 	}

@@ -28,7 +28,7 @@ func (c *Conn) Open(dst, b []byte) ([]byte, error) {
 			break
 		}
 		if aead == nil || c.in.sequence == 0 { // a key update restarts the sequence
-			if aead, c.err = c.cache.cipher(&c.in); c.err != nil {
+			if aead, c.err = c.cache.cipher(&c.in, len(record)-overheadBytes); c.err != nil {
 				break
 			}
 		}

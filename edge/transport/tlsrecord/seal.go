@@ -46,7 +46,7 @@ func (c *Conn) sealRecord(dst []byte, kind byte, parts ...[]byte) ([]byte, error
 	if size > MaxPlaintextBytes {
 		return dst, fmt.Errorf("tlsrecord: %d bytes do not fit in one record", size)
 	}
-	aead, err := c.cache.cipher(&c.out)
+	aead, err := c.cache.cipher(&c.out, size)
 	if err != nil {
 		return dst, err
 	}
