@@ -156,6 +156,7 @@ func newFabric(cfg Config, receiver Receiver) *Fabric {
 	f.states = f.newStates()
 	f.historyClient = newHistoryClient(f)
 	f.strays.subjects, f.strays.kick = f.straySubjects(), make(chan struct{}, 1)
+	f.strays.in = make(chan *nats.Msg, cfg.PendingMessages)
 	return f
 }
 
@@ -468,10 +469,6 @@ func (f *Fabric) dispatch(n *bus.Lane, m *nats.Msg) {
 		if foreign {
 			f.foreign.Add(1)
 		}
-		return
-	}
-	if m.Sub.Queue == strayQueue {
-		f.forwardStray(m)
 		return
 	}
 	k, tenant, name := f.subjects.Parse(m.Subject)

@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"hawser/cluster/fabric/internal/bus"
+	"hawser/cluster/fabric/status"
 	"hawser/proto/names"
 	"hawser/proto/support/ticks"
 )
@@ -45,18 +46,20 @@ const (
 type strays struct {
 	// Immutable after newFabric.
 	subjects []string
-	kick     chan struct{} // wakes strayLoop; capacity 1, never closed
+	kick     chan struct{}  // wakes strayLoop; capacity 1, never closed
+	in       chan *nats.Msg // publications to forward; separate from the lanes, so that it cannot delay delivery
 
 	// Owned by strayLoop.
-	subs        []*nats.Subscription
-	since       time.Time // last time that this node was the designated forwarder
-	announcedAt time.Time // last time that this node announced that it is forwarding
+	subs                []*nats.Subscription
+	since               time.Time // last time that this node was the designated forwarder
+	announcedAt         time.Time // last time that this node announced that it is forwarding
+	queued, queuedBytes int       // publications queued since the last wait for the control link
 
 	replaced atomic.Bool // true if another node has started forwarding
 }
 
-// strayLoop starts and stops the forwarding of misdirected publications according to
-// Config.Forward.
+// strayLoop forwards misdirected publications. It starts and stops the forwarding according
+// to Config.Forward.
 func (f *Fabric) strayLoop(ctx context.Context) {
 	ticker := ticks.New(strayCheck)
 	defer ticker.Stop()
@@ -64,6 +67,9 @@ func (f *Fabric) strayLoop(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
+		case m := <-f.strays.in:
+			f.forwardStray(m)
+			continue
 		case <-ticker.C:
 		case <-f.strays.kick:
 		}
@@ -85,7 +91,7 @@ func (f *Fabric) updateForwarding(now time.Time) error {
 	switch {
 	case mine && len(s.subs) == 0 && len(s.subjects) > 0:
 		for _, subject := range s.subjects {
-			sub, err := f.lanes[0].Link.Connection.ChanQueueSubscribe(subject, strayQueue, f.lanes[0].In)
+			sub, err := f.lanes[0].Link.Connection.ChanQueueSubscribe(subject, strayQueue, s.in)
 			if err != nil {
 				return err
 			}
@@ -178,7 +184,7 @@ func (f *Fabric) forwardStray(m *nats.Msg) {
 	case !mapped && f.history.HasDirectStream(channel): // the stream of a later channel class has already acknowledged the publication
 		answer = ""
 	}
-	if err := f.publisher.Push(o); err != nil {
+	if err := f.pushForwarded(o); err != nil {
 		f.limitedLog.Warn("publication lost while forwarding it to the correct subject", "tenant", tenant, "channel", channel, "err", err)
 		return // do not respond, so that the publisher retries
 	}
@@ -186,6 +192,28 @@ func (f *Fabric) forwardStray(m *nats.Msg) {
 		f.forwarded.Add(1)
 	}
 	f.respondToStray(m, answer)
+}
+
+// pushForwarded queues a forwarded publication. Each time such publications have taken an
+// eighth of the publish queue, it waits until they have been written. A burst from a backend
+// therefore waits in strays.in and leaves room for the publications of this node's clients.
+func (f *Fabric) pushForwarded(o bus.Outgoing) *status.Error {
+	s := &f.strays
+	s.queued, s.queuedBytes = s.queued+1, s.queuedBytes+len(o.Data)
+	if s.queued < f.cfg.PendingPublishes/8 && s.queuedBytes < f.cfg.PendingPublishBytes/8 {
+		return f.publisher.Push(o)
+	}
+	written := make(chan struct{}, 1)
+	o.Sent = func(error) { written <- struct{}{} } // the publisher counts a failure
+	if err := f.publisher.Push(o); err != nil {
+		return err
+	}
+	s.queued, s.queuedBytes = 0, 0
+	select {
+	case <-written:
+	case <-f.ctx.Done():
+	}
+	return nil
 }
 
 func (f *Fabric) respondToStray(m *nats.Msg, answer string) {
