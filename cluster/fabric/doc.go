@@ -79,7 +79,7 @@
 //     returned by Serve waits for it.
 //   - expiryLoop expires pending requests and direct messages.
 //   - strayLoop decides whether this node forwards strays, and owns the subscriptions for
-//     them. The first lane's dispatchLoop does the forwarding.
+//     them and forwards them.
 //   - canaryLoop sends the canary and the embedded server's heartbeat.
 //   - history.Retirer.Loop removes the subjects from streams that no channel class uses any
 //     more.
@@ -92,6 +92,7 @@
 //
 //	queue               limit                    when full
 //	lane                Config.PendingMessages   new messages are dropped and logged; Stats.Dropped
+//	strays              Config.PendingMessages   as for a lane
 //	publish queue       Config.PendingPublishes  error 503; Stats.PublishesRefused
 //	                    and PendingPublishBytes
 //	requests            Config.PendingRequests   error 503; Stats.RequestsRefused
