@@ -37,8 +37,9 @@ func newPublicationRig(t *testing.T) *publicationRig {
 	text.Pattern, text.Class, text.Data = "text", config.History, config.TextData
 	fire.Pattern = "fire"
 	app.Pattern, app.PublishTo = "app", config.ToApp
+	state := config.ChannelRule{Pattern: "board", Subscribe: config.Allow, Class: config.State}
 	r := &publicationRig{t: t, Node: startNode(t, func(c *config.Config) {
-		c.Channels, c.Applications.Listen = []config.ChannelRule{kept, text, fire, app}, "127.0.0.1:0"
+		c.Channels, c.Applications.Listen = []config.ChannelRule{kept, text, fire, app, state}, "127.0.0.1:0"
 	})}
 	var err error
 	if r.nats, err = nats.Connect(r.Addrs().NATS); err != nil {
@@ -138,7 +139,8 @@ func (r *publicationRig) want(got chan client.Publication, event, data string) c
 func TestPublications(t *testing.T) {
 	r := newPublicationRig(t)
 	for name, test := range map[string]func(*publicationRig){"clients": testClientPublications, "headers": testPublicationHeaders,
-		"api": testAPIPublications, "text": testTextPublications, "event stream": testNamedEvents, "bad input": testBadPublications} {
+		"api": testAPIPublications, "text": testTextPublications, "event stream": testNamedEvents,
+		"state": testStatePurge, "bad input": testBadPublications} {
 		t.Run(name, func(t *testing.T) { test(&publicationRig{r.Node, t, r.nats}) })
 	}
 }
@@ -304,6 +306,20 @@ func testNamedEvents(r *publicationRig) {
 	}
 }
 
+func testStatePurge(r *publicationRig) {
+	countKeys := func() int {
+		response := new(appv1.StateResponse)
+		r.call("http", "State", `"channel":"board"`, nil, response)
+		return len(response.Entries)
+	}
+	r.call("http", "Update", `"channel":"board","ops":[{"op":"set","key":"a","data":1}]`, nil, new(appv1.UpdateResponse))
+	before := countKeys()
+	r.call("http", "Purge", `"channel":"board"`, nil, new(appv1.PurgeResponse))
+	if after := countKeys(); before != 1 || after != 0 {
+		r.t.Errorf("got %d keys before the purge and %d after it, want 1 and 0", before, after)
+	}
+}
+
 func testBadPublications(r *publicationRig) {
 	for _, c := range []struct {
 		method, members string
@@ -312,6 +328,7 @@ func testBadPublications(r *publicationRig) {
 		{"publish", `"channel":"fire","event":"a\r\nHw-User: root"`, 400},
 		{"publish", `"channel":"fire","exclude_session":"a b"`, 400},
 		{"publish", `"channel":"text","data_base64":"/w=="`, 400},
+		{"publish", `"channel":"board","data":1`, 400},
 		{"purge", `"channel":"fire"`, 404},
 		{"purge", `"channel":"unknown"`, 404},
 	} {

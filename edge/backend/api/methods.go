@@ -86,6 +86,8 @@ func (s *Server) startRequest(ctx context.Context, k *Key, q proto.Message) futu
 		return s.update(ctx, tenant, q)
 	case *appv1.StateRequest:
 		return s.readState(tenant, q)
+	case *appv1.PurgeRequest:
+		return s.purge(tenant, q)
 	case *appv1.PresenceRequest:
 		return s.presence(tenant, q.GetChannel())
 	case *appv1.CountRequest:
@@ -129,6 +131,8 @@ func scopeOf(q proto.Message) Scope {
 		return ScopePublish
 	case *appv1.DisconnectRequest, *appv1.SubscribeRequest, *appv1.UnsubscribeRequest, *appv1.RefreshRequest, *appv1.BlockRequest, *appv1.UnblockRequest:
 		return ScopeUsers
+	case *appv1.PurgeRequest:
+		return ScopePurge
 	}
 	return ScopeRead
 }

@@ -26,6 +26,9 @@ type Broker interface {
 	// History reads one page of history. q.Limit must be between 1 and 1000. The callback
 	// must not modify h.
 	History(tenant string, q *clientv1.GetHistory, done func(h *clientv1.History, err error))
+	// Purge deletes the history or the state of a channel. Unlike the other methods, it blocks
+	// until it has finished or ctx is done.
+	Purge(ctx context.Context, tenant, channel string) error
 }
 
 // Cluster queries and modifies sessions across all nodes.

@@ -1,0 +1,43 @@
+package api
+
+import (
+	"context"
+	"slices"
+	"testing"
+)
+
+func (c *cluster) Purge(_ context.Context, tenant, channel string) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.published = append(c.published, "purge "+tenant+" "+channel)
+	return nil
+}
+
+// TestPurgeScope verifies that a key needs the purge scope, so that the keys that existed
+// before this method cannot delete anything.
+func TestPurgeScope(t *testing.T) {
+	older, olderKey, _ := NewKey("older", "demo", []Scope{ScopePublish, ScopeRead, ScopeUsers})
+	eraser, eraserKey, _ := NewKey("eraser", "demo", []Scope{ScopePurge})
+	c := &cluster{}
+	s, url := serveKeys(t, Config{}, c, olderKey, eraserKey)
+	s.Reload(Access{Keys: []Key{olderKey, eraserKey}, Rules: []Rule{{Pattern: "news"}}})
+	for _, call := range []struct {
+		bearer, body string
+		want         int
+	}{
+		{older, `{"channel":"news"}`, 403},
+		{eraser, `{"tenant":"other","channel":"news"}`, 403},
+		{eraser, `{"channel":"unknown"}`, 404},
+		{eraser, `{"channel":"*"}`, 400},
+		{eraser, `{"channel":"news"}`, 200},
+	} {
+		if status, text := post(t, url+shortPath+"purge", call.bearer, call.body); status != call.want {
+			t.Errorf("%s: got %d %s, want %d", call.body, status, text, call.want)
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if want := []string{"purge demo news"}; !slices.Equal(c.published, want) {
+		t.Errorf("got %q, want %q", c.published, want)
+	}
+}
