@@ -414,7 +414,8 @@ channels:
   # publication is delivered to all subscribers, as in a chat room. With "app", it is
   # sent to the NATS subject hw.in.TENANT.CHANNEL, and publishing fails if that subject
   # has no subscriber. With "hook", only the publish hook receives the publication. The
-  # value "hook" requires "publish: app". Accepts app, channel or hook. (live)
+  # value "hook" requires "publish: app". State rules always use "channel". Accepts app,
+  # channel or hook. (live)
   # slow: The policy for a slow client whose send queue reaches edge.outbox_bytes.
   # Default disconnect. With "disconnect", the connection is closed with code 4413. With
   # "drop_oldest", the oldest queued publications are dropped. With "conflate", only the
@@ -433,7 +434,10 @@ channels:
   # For a "fire" channel, backends publish to the NATS subject hw.fire.TENANT.CHANNEL.
   # For a "history" channel, they publish to hw.pub.TENANT.CHANNEL. Changing the pattern
   # of a history rule requires a restart. After the restart, the rule's history is
-  # empty. Accepts fire or history.
+  # empty. With "state", each channel is a map of keys that is stored in a JetStream
+  # stream, and every subscriber receives the whole map and then its changes. Changing
+  # the pattern of a state rule also requires a restart, after which the rule's channels
+  # are empty. Accepts fire, history or state.
   # presence: Enables tracking of each channel's members. Default false. Clients that
   # are allowed to subscribe can list the members and receive join and leave events.
   # Backends can list the members with a NATS request to hw.presence.TENANT.CHANNEL.
@@ -448,8 +452,9 @@ channels:
   # data: Selects how payloads are encoded for clients that use the JSON protocol, such
   # as the JavaScript SDK. Default auto. With "auto", the node detects whether each
   # payload is JSON, text or binary data and encodes it accordingly. Choose "bytes" for
-  # binary payloads that could be mistaken for text or a number. Accepts auto or bytes.
-  # (live)
+  # binary payloads that could be mistaken for text or a number. Choose "text" for plain
+  # text, such as the tokens of a language model. Clients of every protocol then receive
+  # each payload as a JSON string. Accepts auto, bytes or text. (live)
   # history_messages: The number of publications retained for each channel. Default 256.
   # All keys that start with "history_" apply only to rules with "class: history". A
   # history rule that sets none of the retention keys shares the stream and the
@@ -467,10 +472,24 @@ channels:
   # The limit is enforced with a delay of about 100 ms, so a burst of new channels can
   # exceed it. Each channel uses about 0.7 KB of memory on every NATS server that stores
   # the stream. Accepts 1 to 100000000.
-  # replicas: The number of NATS servers that store the history stream. A value of 0
+  # state_age: How long a state channel is retained without updates. Default 720h. After
+  # that, all of its keys are deleted. Channels with subscribers are not deleted, and a
+  # channel is retained for at least half of this time after its last subscriber has
+  # left. All keys that start with "state_" apply only to rules with "class: state".
+  # Accepts 2m to 87600h.
+  # state_bytes: The storage for all state channels that match this rule. Default
+  # 256MiB. A channel takes up to twice the size of its keys plus 16 KiB, and the number
+  # of channels is limited to one per KiB. When three quarters of the storage are used,
+  # updates that add data fail with error 503. Stored keys are never removed to make
+  # room. Accepts 8MiB to 1PiB.
+  # state_lease: How long ephemeral and streaming keys outlive a writer that has
+  # disappeared. Default 20s. An ephemeral key is then deleted, and a streaming key is
+  # cancelled. With less than 20s, a NATS leader election can end the keys of live
+  # writers. Accepts 100ms to 1h.
+  # replicas: The number of NATS servers that store the rule's stream. A value of 0
   # selects 3 replicas, or fewer until the NATS cluster has three servers. Accepts 0 to
   # 5.
-  # storage: Selects where the history stream is stored. Default file. File storage
+  # storage: Selects where the rule's stream is stored. Default file. File storage
   # survives a NATS restart. Memory storage is faster, but its contents are lost on
   # restart. Accepts file or memory.
   - pattern: '>'
@@ -817,12 +836,14 @@ webhooks:
   # secrets_file: A file that contains additional secrets, one per line. The node
   # rereads the file on SIGHUP. (live)
   # events: The event types to send, such as session.closed. An empty list selects all
-  # types. (live)
+  # types except member.joined and member.left, which are sent only if they are listed.
+  # (live)
   # tenants: The tenants whose events are sent. An empty list selects all tenants.
   # (live)
-  # channels: Patterns for the channels that generate channel.occupied and
-  # channel.vacated events. If the list is empty, these events are not sent. A new
-  # pattern applies only to subscriptions that start after you add it. (live)
+  # channels: Patterns for the channels that generate channel events, such as
+  # channel.occupied, and member events, such as member.joined. If the list is empty,
+  # these events are not sent. A new pattern applies only to subscriptions that start
+  # after you add it. (live)
   # batch: The maximum number of events in one request. Default 1. If the value is 1,
   # the request body is the event itself. If the value is higher, the body is always a
   # JSON array. Accepts 1 to 100. (live)
