@@ -61,7 +61,7 @@ func TestProtocolPermissions(t *testing.T) {
 	if m := harness.NextMessage(t, events); m.Subject != "hw.event.demo.session.opened" || !strings.Contains(string(m.Data), `"session":"`+c.Session().ID+`"`) {
 		t.Errorf("event: got %s %s, want opened of session %s", m.Subject, m.Data, c.Session().ID)
 	}
-	if m, err := nc.RequestWithContext(ctx, "hw.presence.demo.empty", nil); err != nil || string(m.Data) != `{"members":[],"total":0}` {
+	if m, err := nc.RequestWithContext(ctx, "hw.presence.demo.empty", nil); err != nil || string(m.Data) != `{"members":[],"total":0,"users":0}` {
 		t.Errorf("presence: %v, %v", m, err)
 	}
 	harness.PublishFire(t, nc, "news", []byte(`"to all"`))
