@@ -19,6 +19,7 @@ var deterministic = []struct {
 	{"cluster/home", true},
 	{"cluster/membership/rules.go", true},
 	{"edge/client/machine", true},
+	{"edge/client/replica", true},
 	{"sim", false},
 	{"proto/cause", true},
 	{"proto/codec", true},

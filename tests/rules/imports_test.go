@@ -24,8 +24,8 @@ func brokenRule(from, to string) string {
 			return "rule 2: transport, auth, backend and balancer import only actors, frame and proto"
 		}
 	case within(from, "edge/client", "edge/frame"):
-		if !within(to, "proto", "edge/frame", "edge/client") || within(to, "proto/support") {
-			return "rule 3: the client imports only frame and proto, without proto/support"
+		if !within(to, "proto", "edge/frame", "edge/client") || within(to, "proto/support") && to != "proto/support/mergepatch" {
+			return "rule 3: the client imports only frame and proto, and from proto/support only mergepatch"
 		}
 	case top == "edge" && !within(from, "edge/cmd"):
 		if within(to, "actors", "cluster") && !within(from, "edge/sessions", "edge/observe", "edge/node") {
