@@ -89,7 +89,7 @@ func TestApplicationByHTTP(t *testing.T) {
 	}
 	want("history", `"channel":"chat"`, `"seq":1,"data":{"n":1},"time_ms":`)
 	want("presence", `"channel":"chat"`, `"user":"ann"}],"total":1`)
-	want("count", `"channels":["chat","empty"]`, `{"channel":"chat","total":1},{"channel":"empty","total":0}`)
+	want("count", `"channels":["chat","empty"]`, `{"channel":"chat","total":1,"users":1},{"channel":"empty","total":0,"users":0}`)
 	want("sessions", `"user":"ann"`, `"node":"one"`)
 	want("channels", `"pattern":"*"`, `{"channels":[{"channel":"chat","subscribers":1}],"more":false}`)
 

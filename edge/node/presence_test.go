@@ -23,7 +23,7 @@ func TestRollCallOfApplications(t *testing.T) {
 		return !errors.Is(err, nats.ErrNoResponders)
 	})
 	for channel, want := range map[string]string{
-		"room.1": `{"members":[],"total":0}`,
+		"room.1": `{"members":[],"total":0,"users":0}`,
 		"news":   `{"error":"presence is not enabled for this channel; set presence in its channel rule","code":403}`,
 		"other":  `{"error":"unknown channel: no channel rule matches it","code":404}`,
 	} {

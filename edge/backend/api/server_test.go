@@ -255,9 +255,9 @@ func TestMethods(t *testing.T) {
 				`{"error":{"code":400,"message":"the command is empty; set exactly one field, such as \"publish\"","temporary":false}}],"failed":2}`},
 		{"history", `{"tenant":"demo","channel":"news"}`, `{"publications":[{"channel":"news","seq":100,"data":11}],"more":false,"gap":false,"bytes":false}`},
 		{"history", `{"tenant":"demo","channel":"raw","limit":5}`, `{"publications":[{"channel":"raw","seq":5,"data_base64":"MTE="}],"more":false,"gap":false,"bytes":true}`},
-		{"presence", `{"tenant":"demo","channel":"news"}`, `{"members":[{"session":"s1","user":"ann","claims":{"name":"Ann"}}],"total":7}`},
+		{"presence", `{"tenant":"demo","channel":"news"}`, `{"members":[{"session":"s1","user":"ann","claims":{"name":"Ann"}}],"total":7,"users":5}`},
 		{"count", `{"tenant":"demo","channels":["news","raw"]}`,
-			`{"answers":[{"channel":"news","total":7},{"channel":"raw","total":0,"error":{"code":403,"message":"presence is not enabled for this channel; set \"presence: true\" in the channel's rule","temporary":false}}]}`},
+			`{"answers":[{"channel":"news","total":7,"users":5},{"channel":"raw","total":0,"error":{"code":403,"message":"presence is not enabled for this channel; set \"presence: true\" in the channel's rule","temporary":false},"users":0}]}`},
 		{"subscribe", `{"tenant":"demo","user":"ann","channels":["news"]}`, `{"sessions":2,"refusals":[]}`},
 		{"subscribe", `{"tenant":"demo","session":"full","channels":["news"]}`,
 			`{"sessions":0,"refusals":[{"session":"full","channel":"news","error":{"code":429,"message":"too many","temporary":false}}]}`},
@@ -465,7 +465,7 @@ func TestNATS(t *testing.T) {
 	c := &cluster{}
 	s := New(Config{MaxCalls: 1}, depsOf(c), Access{Rules: []Rule{{Pattern: "news", Presence: true}}})
 	for _, call := range []struct{ method, body, want string }{
-		{"count", `{"channels":["news"]}`, `{"answers":[{"channel":"news","total":7}]}`},
+		{"count", `{"channels":["news"]}`, `{"answers":[{"channel":"news","total":7,"users":5}]}`},
 		{"blocked", ``, `{"users":[{"user":"demo","until_ms":7}],"more":true}`},
 		{"presence", `{"channel":"none"}`, `{"error":"unknown channel: no channel rule matches this channel name","code":404}`},
 		{"presence", `{"tenant":"other","channel":"news"}`, `{"error":"the \"tenant\" field does not match the tenant of the API key or NATS subject","code":403}`},
