@@ -253,8 +253,8 @@ func TestMethods(t *testing.T) {
 		{"batch", `{"commands":[{"publish":{"tenant":"demo","channel":"raw","data":"x"}},{"publish":{"channel":"news"}},{"send":{"tenant":"demo","user":"ann"}},{"disconnect":{"tenant":"demo","session":"gone"}},{}]}`,
 			`{"answers":[{"publish":{}},{"error":{"code":400,"message":"the \"tenant\" field is required because this API key is valid for all tenants","temporary":false}},{"send":{"delivered":true}},{"disconnect":{"sessions":0}},` +
 				`{"error":{"code":400,"message":"the command is empty; set exactly one field, such as \"publish\"","temporary":false}}],"failed":2}`},
-		{"history", `{"tenant":"demo","channel":"news"}`, `{"publications":[{"channel":"news","seq":100,"data":11}],"more":false,"gap":false,"bytes":false}`},
-		{"history", `{"tenant":"demo","channel":"raw","limit":5}`, `{"publications":[{"channel":"raw","seq":5,"data_base64":"MTE="}],"more":false,"gap":false,"bytes":true}`},
+		{"history", `{"tenant":"demo","channel":"news"}`, `{"publications":[{"channel":"news","seq":100,"data":11}],"more":false,"gap":false,"bytes":false,"truncated":false}`},
+		{"history", `{"tenant":"demo","channel":"raw","limit":5}`, `{"publications":[{"channel":"raw","seq":5,"data_base64":"MTE="}],"more":false,"gap":false,"bytes":true,"truncated":false}`},
 		{"presence", `{"tenant":"demo","channel":"news"}`, `{"members":[{"session":"s1","user":"ann","claims":{"name":"Ann"}}],"total":7,"users":5}`},
 		{"count", `{"tenant":"demo","channels":["news","raw"]}`,
 			`{"answers":[{"channel":"news","total":7,"users":5},{"channel":"raw","total":0,"error":{"code":403,"message":"presence is not enabled for this channel; set \"presence: true\" in the channel's rule","temporary":false},"users":0}]}`},
@@ -271,7 +271,7 @@ func TestMethods(t *testing.T) {
 		{"sessions", `{"tenant":"demo","user":"ann"}`, `{"sessions":[{"session":"s1","node":"node-1","opened_ms":5}],"more":true}`},
 		{"sessions", `{"tenant":"demo","user":"ann","after":"s1"}`, `{"sessions":[{"session":"s2","node":"node-2","opened_ms":6}],"more":false}`},
 		{"history", `{"tenant":"demo","channel":"news","before":{"incarnation":"i","seq":3},"filter":{"region":"us"}}`,
-			`{"publications":[{"seq":2,"tags":{"region":"us"}}],"more":false,"gap":false,"bytes":false,"earlier":{"incarnation":"i","seq":1}}`},
+			`{"publications":[{"seq":2,"tags":{"region":"us"}}],"more":false,"gap":false,"bytes":false,"earlier":{"incarnation":"i","seq":1},"truncated":false}`},
 		{"send", `{"tenant":"demo","session":"s2"}`, `{"delivered":false}`},
 		{"disconnect", `{"tenant":"demo","user":"ann"}`, `{"sessions":2}`},
 	} {
