@@ -28,15 +28,15 @@ func subjects(tenant, channel string) Subjects {
 	return Subjects{Channel: "hw.pub." + tenant + "." + channel, Session: "hw.session." + tenant}
 }
 
-// TestSubjects verifies that /subjects returns the node's subjects. Names that could inject
-// text into an example command must produce empty subjects.
+// TestSubjects verifies that /subjects returns the node's subjects. Invalid names must
+// produce empty subjects. The page quotes valid names in its example commands.
 func TestSubjects(t *testing.T) {
 	for query, want := range map[string]string{
-		"?tenant=demo&channel=chat":   `{"channel":"hw.pub.demo.chat","session":"hw.session.demo"}`,
-		"?tenant=demo&channel=a+b":    `{"channel":"","session":""}`,
-		"?tenant=de.mo&channel=chat":  `{"channel":"","session":""}`,
-		"?tenant=demo&channel=chat'x": `{"channel":"","session":""}`,
-		"":                            `{"channel":"","session":""}`,
+		"?tenant=demo&channel=chat":  `{"channel":"hw.pub.demo.chat","session":"hw.session.demo"}`,
+		"?tenant=demo&channel=a*b":   `{"channel":"","session":""}`,
+		"?tenant=de.mo&channel=chat": `{"channel":"","session":""}`,
+		"?tenant=demo&channel=a%0Ab": `{"channel":"","session":""}`,
+		"":                           `{"channel":"","session":""}`,
 	} {
 		answer := get(t, "GET", "/subjects"+query, nil)
 		body, err := io.ReadAll(answer.Body)

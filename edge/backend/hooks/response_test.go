@@ -156,7 +156,7 @@ func TestConnectDecisionValues(t *testing.T) {
 	if err != nil || id.User != "17" || string(id.Claims) != `{"a": "<"}` || !slices.Equal(id.Subscribe, news) || len(id.Publish) > 0 || !slices.Equal(id.Channels, news) {
 		t.Errorf("got %+v, %v", id, err)
 	}
-	if r.outage != nil || !strings.Contains(log.String(), "private.ann@example.org") {
+	if r.outage != nil || !strings.Contains(log.String(), "private.*ann") {
 		t.Errorf("got the failure %v and the log %s, want only a warning about the grant", r.outage, &log)
 	}
 	for _, body := range []string{`{"user":"a\nb"}`, `{"user":false}`, `{"usr":"ann"}`, `{"claims":{"a":"` + strings.Repeat("x", 2000) + `"}}`} {

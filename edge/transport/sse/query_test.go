@@ -18,7 +18,7 @@ func TestCheckQuery(t *testing.T) {
 		"channel=a&chanenl=b":       `\"channel\"`,
 		"channel[]=a":               `\"channel\"`,
 		"channel=a&history=20":      "not supported",
-		"channel=room.id,chat":      "room.id,chat",
+		"channel=room.*,chat":       "room.*,chat",
 		"":                          "(got 0)",
 	} {
 		query, _ := url.ParseQuery(text)
