@@ -15,8 +15,8 @@ func (f *Fabric) newStates() *state.Store {
 	if onChange == nil {
 		onChange = func(string, *clientv1.State) {}
 	}
-	return state.New(state.Config{History: f.history, JetStreamDomain: f.cfg.JetStreamDomain, Limits: f.cfg.StateLimits, IsLeader: f.cfg.leaderFunc(),
-		OnChange: onChange, Log: f.limitedLog, Outage: f.outage})
+	return state.New(state.Config{History: f.history, JetStreamDomain: f.cfg.JetStreamDomain, Embedded: f.cfg.URL == "", Limits: f.cfg.StateLimits,
+		IsLeader: f.cfg.leaderFunc(), OnChange: onChange, Log: f.limitedLog, Outage: f.outage})
 }
 
 // handleEpochChange notifies the readers of a stream that it has a new epoch.

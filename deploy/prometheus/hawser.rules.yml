@@ -163,7 +163,7 @@ groups:
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "A history stream is unavailable on {{ $labels.instance }}; publishing to its channels fails and clients cannot recover missed messages"
+          summary: "A history or state stream is unavailable on {{ $labels.instance }}; publishing to its channels fails and clients cannot recover missed messages"
           runbook: RUNBOOK.md#nats-loss
       - alert: HawserLost
         expr: >-
@@ -179,6 +179,14 @@ groups:
         annotations:
           summary: "Publications were permanently lost on channels with history; subscribers were notified of the gap"
           runbook: RUNBOOK.md#messages-were-lost
+      - alert: HawserStateStorage
+        expr: >-
+          hawser_fabric_state_storage_used_ratio > 0.9
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A state rule has used {{ $value | humanizePercentage }} of its storage; updates that add data fail when it is full"
+          runbook: RUNBOOK.md#state-channels-are-full
       - alert: HawserSlowReaders
         expr: >-
           sum by (instance) (rate(hawser_actors_closed_total{cause="slow_consumer"}[5m])) > 1

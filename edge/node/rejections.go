@@ -35,6 +35,11 @@ func (n *Node) watchRejections(r *host.Rejections, m *metrics.Metrics) {
 	limit("tokens were rejected because the key set (JWKS) could not be fetched", verified(auth.ReasonKeysUnavailable))
 	limit("tokens were rejected because too many verifications were waiting for the key set (JWKS) to be fetched", verified(auth.ReasonOverflow))
 	limit("publications to new channels were rejected because the history_channels limit was reached", stats(func(s fabric.Stats) uint64 { return s.HistoryChannelsRefused }))
+	add(stateRunbook, "updates of state channels were rejected because the state_bytes limit was reached", func() uint64 { return n.fabric.States().Stats().RefusedStorage }, nil)
+	add(stateRunbook, "requests for state channels were rejected because they would exceed the node's memory limits", func() uint64 {
+		s := n.fabric.States().Stats()
+		return s.RefusedMemory + s.RefusedWaiting
+	}, nil)
 	limit("publications were rejected because nats.publish_queue was full", stats(func(s fabric.Stats) uint64 { return s.PublishQueueFull }))
 	limit("subscriptions were rejected because the node or NATS had reached its channel limit", stats(func(s fabric.Stats) uint64 { return s.InterestsRefused }))
 	limit("history reads were rejected because the read queue was full", stats(func(s fabric.Stats) uint64 { return s.FetchesRefused }))

@@ -33,6 +33,7 @@ func (n *Node) newGoroutineBudget(cfg config.Config) *host.GoroutineBudget {
 	return host.NewGoroutineBudget(filepath.Join(cfg.Node.DataDir, "recordings"), n.conditions,
 		host.GoroutineOwner{Needs: n.edge.Goroutines, Code: []string{"hawser/edge/transport.", "hawser/edge/transport/internal/h2.",
 			"hawser/edge/transport/internal/relay.", "net/http."}},
+		host.GoroutineOwner{Needs: func() int { return n.fabric.States().Stats().Workers }, Code: []string{"hawser/cluster/fabric/state."}},
 		host.GoroutineOwner{Needs: n.fabric.ServerGoroutines, Code: []string{"github.com/nats-io/nats-server/"}})
 }
 

@@ -8,7 +8,8 @@ type Channel struct {
 	// Tenant and Channel identify the channel.
 	Tenant  string `json:"tenant"`
 	Channel string `json:"channel"`
-	// Subject is the NATS subject that backends use to publish to the channel.
+	// Subject is the NATS subject that backends use to publish to the channel. It is empty
+	// for a state channel.
 	Subject string `json:"subject"`
 	// Rule is the first rule in the responding node's configuration that matches the
 	// channel. If no rule matches, this field is absent and clients receive an "unknown
@@ -24,6 +25,9 @@ type Channel struct {
 	// History describes the channel's stored publications. It is absent if the channel has
 	// no history or its JetStream stream is unavailable.
 	History *ChannelHistory `json:"history,omitempty"`
+	// State describes the keys of a state channel. It is absent for other channels and if the
+	// JetStream stream is unavailable.
+	State *ChannelState `json:"state,omitempty"`
 	// Notes lists possible reasons why a client is not receiving publications, with the
 	// most likely reason first.
 	Notes []string `json:"notes"`
@@ -66,9 +70,9 @@ type ChannelRule struct {
 	// PublishTo is the destination of the messages that clients publish: "app", "channel"
 	// or "hook".
 	PublishTo string `json:"publish_to" enum:"app,channel,hook"`
-	// Class is the delivery class: "fire" (at most once) or "history" (stored in a
-	// JetStream stream).
-	Class string `json:"class" enum:"fire,history"`
+	// Class is the delivery class: "fire" (at most once), "history" (stored in a
+	// JetStream stream) or "state" (a map of keys).
+	Class string `json:"class" enum:"fire,history,state"`
 	// Slow is the policy for clients that read too slowly.
 	Slow string `json:"slow" enum:"disconnect,drop_oldest,conflate"`
 	// Presence is true if presence tracking is enabled for the channel.
@@ -91,6 +95,22 @@ type ChannelNode struct {
 	// the channel's history. It is 0 if the node has no subscribers or the channel has no
 	// history.
 	ReadSeq uint64 `json:"read_seq"`
+}
+
+// ChannelState describes the keys of one state channel.
+type ChannelState struct {
+	// Stream is the name of the JetStream stream.
+	Stream string `json:"stream"`
+	// Keys is the number of keys.
+	Keys int `json:"keys"`
+	// Bytes is the size of the state, and MaxBytes is its limit.
+	Bytes    int `json:"bytes"`
+	MaxBytes int `json:"max_bytes"`
+	// Incarnation and Seq are the position of the state.
+	Incarnation string `json:"incarnation"`
+	Seq         uint64 `json:"seq"`
+	// LastTime records when the channel was last written. It is absent if nothing is stored.
+	LastTime *time.Time `json:"last_time,omitempty"`
 }
 
 // ChannelHistory describes the stored publications of one channel.

@@ -111,23 +111,40 @@ func (s *Stream) WaitForEpoch(ctx context.Context, fresh bool) (string, error) {
 	}
 }
 
-// CountWrite records that the node is adding n bytes to a state stream. The stream is checked
-// again whenever the node has added a small part of its capacity.
-func (s *Stream) CountWrite(n int) {
+// stateWrites counts the bytes that this node adds to a state stream, because a burst of
+// writes could use up the stream's reserve before the next check.
+type stateWrites struct {
+	begun, ended int64
+	checked      int64 // the value of ended when the last successful check started
+	triggered    int64 // the value of ended when EndWrite last triggered a check
+}
+
+// BeginWrite records that the node is sending n bytes to a state stream.
+func (s *Stream) BeginWrite(n int) {
 	s.mu.Lock()
-	s.unchecked += int64(n)
-	due := s.unchecked >= s.Class.MaxBytes/64 && s.problem == nil
-	if due {
-		s.unchecked = 0
-	}
-	s.mu.Unlock()
-	if due {
+	defer s.mu.Unlock()
+	s.writes.begun += int64(n)
+}
+
+// EndWrite ends a write that BeginWrite has recorded. The stream is checked again whenever
+// the node has added a small part of its capacity.
+func (s *Stream) EndWrite(n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	w := &s.writes
+	if w.ended += int64(n); w.ended-w.triggered >= s.Class.MaxBytes/64 && s.problem == nil {
+		w.triggered = w.ended
 		s.wake()
 	}
 }
 
-// IsFull reports whether a state stream had room only for deletions and snapshots at the
-// last check.
+func (s *Stream) endedWrites() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.writes.ended
+}
+
+// IsFull reports whether a state stream may have room only for deletions and snapshots.
 func (s *Stream) IsFull() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,12 +152,25 @@ func (s *Stream) IsFull() bool {
 }
 
 // exceedsSoftLimit implements IsFull. The caller must hold mu.
-func (s *Stream) exceedsSoftLimit() bool { return s.info.Bytes > uint64(s.Class.MaxBytes/4*3) }
+func (s *Stream) exceedsSoftLimit() bool {
+	return int64(s.info.Bytes)+s.writes.begun-s.writes.checked > s.Class.softLimit()
+}
+
+func (c Class) softLimit() int64        { return c.MaxBytes / 4 * 3 }
+func (c Class) maxStateChannels() int64 { return c.MaxBytes / stateChannelBytes }
 
 // HasTooManyChannels reports whether a state stream had no room for another channel at the
 // last check.
 func (s *Stream) HasTooManyChannels() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.info.NumSubjects >= uint64(s.Class.MaxBytes/stateChannelBytes)
+	return int64(s.info.NumSubjects) >= s.Class.maxStateChannels()
+}
+
+// StateUsage returns the share of its bytes or its channels, whichever is higher, that a
+// state stream had used at the last check. At 1, the stream refuses to grow.
+func (s *Stream) StateUsage() float64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return max(float64(s.info.Bytes)/float64(s.Class.softLimit()), float64(s.info.NumSubjects)/float64(s.Class.maxStateChannels()))
 }

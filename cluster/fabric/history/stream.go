@@ -58,8 +58,8 @@ type Stream struct {
 	lookups      int       // client publications waiting for a channel lookup
 	uncounted    uint64    // number of client publications that s.info may not include yet
 	recountedAt  time.Time // when recountIfFilling last triggered a check
-	unchecked    int64     // bytes added to a state stream since CountWrite last triggered a check
-	rewound      bool      // true if sequence numbers were reused, which requires a new epoch
+	writes       stateWrites
+	rewound      bool // true if sequence numbers were reused, which requires a new epoch
 	closed       bool
 }
 
@@ -70,6 +70,7 @@ type CheckResult struct {
 	State       jetstream.StreamState
 	replicas    streams.ReplicaSet
 	maxAge      time.Duration
+	endedWrites int64 // stateWrites.ended when the check started
 	maxMessages int64 // maximum number of messages retained per channel
 }
 
@@ -336,7 +337,7 @@ func (s *Stream) recordSuccess(v CheckResult) {
 	s.uncounted -= min(s.uncounted, v.State.LastSeq-s.info.LastSeq) // the difference wraps around if the stream was recreated
 	s.epoch, s.created, s.info, s.maxMessages = v.epoch, v.created, v.State, v.maxMessages
 	s.verified, s.problem, s.checkedAt = true, nil, s.now()
-	s.replicas = v.replicas
+	s.replicas, s.writes.checked = v.replicas, v.endedWrites
 	late := len(s.waiters) > 0 // callbacks that were queued during a retry did not wake streamLoop
 	s.mu.Unlock()
 	s.broken.Report(nil)
@@ -389,6 +390,7 @@ func (s *Stream) close() {
 func (s *Stream) fetchState(ctx context.Context) (CheckResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
 	defer cancel()
+	ended := s.endedWrites()
 	info, err := s.keeper.Reconcile(ctx, s.now())
 	if err == nil {
 		info, err = s.renewEpoch(ctx, info)
@@ -398,7 +400,7 @@ func (s *Stream) fetchState(ctx context.Context) (CheckResult, error) {
 	}
 	return CheckResult{
 		epoch: Epoch(info), created: info.Created, State: info.State, replicas: s.keeper.ReplicaSetAt(info, s.now()),
-		maxAge: info.Config.MaxAge, maxMessages: info.Config.MaxMsgsPerSubject,
+		maxAge: info.Config.MaxAge, maxMessages: info.Config.MaxMsgsPerSubject, endedWrites: ended,
 	}, nil
 }
 

@@ -47,7 +47,7 @@ func (s *Store) submit(tenant, name string, r *request) {
 }
 
 func (s *Store) enqueue(tenant, name string, r *request) error {
-	r.arrived, r.bytes = time.Now(), requestBytes+statemap.UpdateBytes(r.update)
+	r.arrived, r.bytes = time.Now(), requestBytes+statemap.UpdateBytes(r.update)+operationBytes*len(r.update.GetOps())
 	session := r.writer.Session
 	if !s.Link.IsConnected() {
 		return status.ErrDown

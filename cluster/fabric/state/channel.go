@@ -32,6 +32,7 @@ type channel struct {
 	group *group
 	channelID
 	subject, live string
+	checkEvery    time.Duration
 	timer         *time.Timer // schedules the next step
 
 	// Guarded by store.mu.
@@ -313,7 +314,7 @@ func (c *channel) postponeCheck() {
 	if c.checkAt.IsZero() {
 		c.checkAt = time.Now().Add(firstCheck)
 	} else {
-		c.checkAt = time.Now().Add(checkEvery + rand.N(checkEvery/2))
+		c.checkAt = time.Now().Add(c.checkEvery + rand.N(c.checkEvery/2))
 	}
 }
 

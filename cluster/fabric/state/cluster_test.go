@@ -13,6 +13,7 @@ import (
 
 	"hawser/cluster/fabric"
 	"hawser/cluster/fabric/embedded"
+	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/freeport"
 	"hawser/tests/testkit"
 )
@@ -94,6 +95,7 @@ func (w *steadyWriter) check(t *testing.T, keys map[string]string) {
 // has the stream's leader in between.
 func TestCompactionOnThreeReplicas(t *testing.T) {
 	testkit.SkipIfShort(t)
+	t.Parallel()
 	const writersPerNode = 4
 	nodes, writers := openCluster(t), make([][writersPerNode]steadyWriter, 3)
 	stop, running := make(chan struct{}), new(sync.WaitGroup)
@@ -143,5 +145,14 @@ func TestCompactionOnThreeReplicas(t *testing.T) {
 	}
 	nodes[a].expect(format(keys))
 	nodes[b].expect(format(keys))
+
+	// The leader's response for this record exceeds max_payload, and crosses a route for one node.
+	large := &clientv1.Update{Channel: channelNumber(1), Ops: []*op{set("a", filler(950<<10))}}
+	nodes[a].expectCode(0, large)
+	for _, n := range []*node{nodes[a], nodes[b]} {
+		if keys, _ := n.read(large.Channel); len(keys["a"]) != 950<<10 {
+			t.Errorf("got a value of %d bytes", len(keys["a"]))
+		}
+	}
 	openNode(t, "new", nodes[b].fabric.URL(), func(c *fabric.Config) { c.Reconcile = func() bool { return false } }).waitReady().expectRead(format(keys))
 }

@@ -35,8 +35,8 @@
 // # Limits
 //
 //	resource          limit                           when full
-//	state of a        statemap.MaxBytes, and less     error 413 for updates that add data
-//	channel           if max_payload is below 1 MiB
+//	state of a        Store.maxStateBytes             error 413 for updates that add data
+//	channel
 //	stream            three quarters of MaxBytes      error 503 for updates that add data; Stats.RefusedStorage
 //	memory of copies  Limits.MemoryBytes, and half    error 503 for further channels and for updates that
 //	                  of it per tenant                add data; Stats.RefusedMemory

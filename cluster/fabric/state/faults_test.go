@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -19,11 +20,21 @@ import (
 func isLive(m *nats.Msg) bool { return strings.HasPrefix(m.Subject, "_hw.changed.") }
 func loseNone(*nats.Msg) bool { return false }
 
+func TestIdleChannelIsChecked(t *testing.T) {
+	a, b := openPair(t, nil)
+	b.CheckEvery(50 * time.Millisecond)
+	b.watch().Lose(isLive)
+	for _, value := range []string{"1", "2"} {
+		a.write(set("a", value))
+		b.expect("a=" + value)
+	}
+}
+
 func TestLostLiveMessages(t *testing.T) {
 	a, b := openPair(t, nil)
 	b.watch().Lose(isLive)
 	a.write(add("t", "1"))
-	b.expect("t=1") // the channel is idle, so only the periodic check finds the record
+	b.expectRead("t=1")
 
 	// The results of a node that is behind do not depend on its outdated copy.
 	a.write(add("t", "2"))
@@ -101,6 +112,7 @@ func TestDeletedStream(t *testing.T) {
 // TestRewoundStream restarts NATS with an older copy of its store, as after a power failure.
 // A node that was not running before then reuses the sequence numbers.
 func TestRewoundStream(t *testing.T) {
+	t.Parallel()
 	dir, backup := t.TempDir(), t.TempDir()
 	ns := runServer(t, -1, dir)
 	url, port := ns.ClientURL(), ns.Addr().(*net.TCPAddr).Port
@@ -148,12 +160,30 @@ func TestDamagedLog(t *testing.T) {
 	b.expectRead("")
 }
 
+// TestPurgeOfAFullStream verifies that a purge works even if NATS accepts no more messages.
+func TestPurgeOfAFullStream(t *testing.T) {
+	a, _ := openPair(t, func(c *fabric.Config) { c.Classes[0].MaxBytes = 8 << 20 })
+	a.write(set("a", filler(1000)))
+	js, err := jetstream.New(natstest.Connect(t, a.fabric.URL()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for size := 512 << 10; size > 0; {
+		if _, err := js.Publish(t.Context(), subject+".other", make([]byte, size)); err != nil {
+			size /= 2
+		}
+	}
+	a.expectCode(503, updateOf(set("a", "1")))
+	a.wait(func(done func(error)) { a.Purge(tenant, board, done) })
+	a.expectRead("")
+}
+
 // TestLoweredLimit verifies that a smaller size limit removes nothing from a stream.
 func TestLoweredLimit(t *testing.T) {
 	a, _ := openPair(t, func(c *fabric.Config) { c.Reconcile = func() bool { return c.NodeID == "a" } })
 	a.write(set("a", "1"))
-	for i := range 10 {
-		a.expectCode(0, &clientv1.Update{Channel: channelNumber(i), Ops: []*op{set("a", filler(900<<10))}})
+	for i := range 12 {
+		a.expectCode(0, &clientv1.Update{Channel: channelNumber(i), Ops: []*op{set("a", filler(700<<10))}})
 	}
 	a.close()
 	c := openNode(t, "c", a.fabric.URL(), func(c *fabric.Config) { c.Classes[0].MaxBytes = 8 << 20 }).waitReady()

@@ -5,7 +5,8 @@ import "sync/atomic"
 const (
 	channelBytes    = 4 << 10 // estimated memory of a channel without keys
 	requestBytes    = 512     // estimated memory of a request or a live message without data
-	maxSessionBytes = 2 << 20 // waiting updates of one session
+	operationBytes  = 160     // estimated memory of an operation without data
+	maxSessionBytes = 4 << 20 // waiting updates of one session
 )
 
 // Limits bounds the memory of a Store. One tenant can use half of each limit.
@@ -51,8 +52,10 @@ type counters struct {
 
 // Stats contains the gauges and counters of a Store.
 type Stats struct {
-	Channels                  int // copies in memory
-	MemoryBytes, WaitingBytes int // see Limits
+	Channels                  int     // copies in memory
+	MemoryBytes, WaitingBytes int     // see Limits
+	Workers                   int     // running goroutines, apart from a fixed number
+	StorageUsed               float64 // the highest Stream.StateUsage
 
 	Updates     uint64 // updates that succeeded
 	Writes      uint64 // records with changes that this node stored
@@ -73,8 +76,11 @@ func (s *Store) Stats() Stats {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	n := &s.count
-	return Stats{Channels: len(s.channels), MemoryBytes: s.memory.total, WaitingBytes: s.waiting.total,
+	n, workers, used := &s.count, 0, 0.0
+	for stream, g := range s.groups {
+		workers, used = workers+g.workers, max(used, stream.StateUsage())
+	}
+	return Stats{Workers: workers, StorageUsed: used, Channels: len(s.channels), MemoryBytes: s.memory.total, WaitingBytes: s.waiting.total,
 		Updates: n.updates.Load(), Writes: n.writes.Load(), Conflicts: n.conflicts.Load(), Compactions: n.compactions.Load(),
 		Loads: n.loads.Load(), Reclaimed: n.reclaimed.Load(), Failures: n.failures.Load(), Dropped: n.dropped.Load(),
 		RefusedMemory: n.refusedMemory.Load(), RefusedWaiting: n.refusedWaiting.Load(), RefusedStorage: n.refusedStorage.Load()}

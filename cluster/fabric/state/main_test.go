@@ -85,8 +85,9 @@ func openNode(t *testing.T, id, url string, change func(*fabric.Config)) *node {
 	return n
 }
 
-// openPair returns two nodes that share one NATS server.
+// openPair returns two nodes that share one NATS server, and makes the test parallel.
 func openPair(t *testing.T, change func(*fabric.Config)) (a, b *node) {
+	t.Parallel()
 	url := runServer(t, -1, t.TempDir()).ClientURL()
 	return openNode(t, "a", url, change).waitReady(), openNode(t, "b", url, change).waitReady()
 }

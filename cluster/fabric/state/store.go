@@ -28,6 +28,7 @@ const (
 type Config struct {
 	History         *history.History // maintains the streams
 	JetStreamDomain string
+	Embedded        bool // the NATS servers run inside the nodes, so there are no leaf nodes
 	Limits          Limits
 	IsLeader        func() bool // reports whether this node reclaims abandoned channels
 	// OnChange receives the changes of watched channels, one at a time for each channel. It
@@ -63,6 +64,7 @@ type Store struct {
 	memory     quota
 	waiting    quota
 	bySession  map[string]int // waiting bytes
+	checkEvery time.Duration  // differs from the constant only in tests
 }
 
 type channelID struct{ tenant, name string }
@@ -87,7 +89,7 @@ func New(cfg Config) *Store {
 	}
 	s := &Store{cfg: cfg, api: streams.APIPrefix(cfg.JetStreamDomain), writer: rand.Uint64() | 1, groups: map[*history.Stream]*group{},
 		received: make(chan *nats.Msg, maxReceived), channels: map[channelID]*channel{}, bySubject: map[string]*channel{},
-		memory: newQuota(cfg.Limits.MemoryBytes), waiting: newQuota(cfg.Limits.WaitingBytes), bySession: map[string]int{}}
+		memory: newQuota(cfg.Limits.MemoryBytes), waiting: newQuota(cfg.Limits.WaitingBytes), bySession: map[string]int{}, checkEvery: checkEvery}
 	s.ctx, s.cancel = context.WithCancel(context.Background()) // Close ends the lifetime of the Store
 	s.Link = &bus.Link{Name: "state", Log: cfg.Log, Outage: cfg.Outage, InOrder: true, OnConnect: s.Recheck, OnSlow: s.handleSlow}
 	for _, stream := range all {
@@ -215,7 +217,7 @@ func (s *Store) findOrAdd(tenant, name string) (*channel, error) {
 		s.count.refusedMemory.Add(1)
 		return nil, errMemoryFull
 	}
-	c := &channel{store: s, group: g, channelID: id, subject: g.stored + rest, live: g.live + rest, memoryBytes: channelBytes, stale: true}
+	c := &channel{store: s, group: g, channelID: id, subject: g.stored + rest, live: g.live + rest, memoryBytes: channelBytes, stale: true, checkEvery: s.checkEvery}
 	c.timer = time.AfterFunc(checkEvery, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()

@@ -101,7 +101,7 @@ func TestAppendsAreJoined(t *testing.T) {
 }
 
 func TestDeadlines(t *testing.T) {
-	const lease = 1500 * time.Millisecond
+	const lease = 3 * time.Second
 	a, b := openPair(t, func(c *fabric.Config) { c.Classes[0].Lease = lease })
 	a.watch()
 	b.watch()
@@ -164,6 +164,7 @@ func TestSizeLimits(t *testing.T) {
 	for range 3 { // the third write causes a compaction
 		a.write(keys...)
 	}
+	natstest.Eventually(t, "a compaction", func() bool { return a.Stats().Compactions > 0 })
 	a.expectCode(413, updateOf(set("large", filler(100<<10))))
 	start := time.Now()
 	b.watch()
@@ -175,14 +176,19 @@ func TestSizeLimits(t *testing.T) {
 	large := func(i int) *clientv1.Update {
 		return &clientv1.Update{Channel: channelNumber(i), Ops: []*op{set("a", filler(300<<10))}}
 	}
-	count := 0
-	for ; a.Stats().RefusedStorage == 0 && count < 40; count++ {
-		if _, err := a.try("", large(count)); err != nil && codeOf(err) != 503 {
-			t.Fatal(err)
-		}
+	const count = 40 // a burst that would exceed the size of the stream
+	var writers sync.WaitGroup
+	for i := range count {
+		writers.Go(func() {
+			if _, err := a.try("", large(i)); err != nil && codeOf(err) != 503 {
+				t.Error(err)
+			}
+		})
 	}
-	a.expectCode(503, large(count))
-	for i := range 8 {
+	if writers.Wait(); a.Stats().RefusedStorage < count/3 {
+		t.Fatalf("got %+v", a.Stats())
+	}
+	for i := range count {
 		a.expectCode(0, &clientv1.Update{Channel: channelNumber(i), Ops: []*op{del("a")}})
 	}
 	natstest.Eventually(t, "deletions free space", func() bool { _, err := a.try("", large(count)); return err == nil })

@@ -26,7 +26,7 @@ const (
 	// it finds the channel's subject empty, which has the same meaning.
 	purgeLife = "1m"
 	// envelopeBytes is the part of max_payload that is reserved for headers and receipts.
-	envelopeBytes = 16 << 10
+	envelopeBytes = 24 << 10
 )
 
 // JetStream API error codes, from errors.json in nats-server.
@@ -47,7 +47,13 @@ var (
 // maxStateBytes returns the size limit for the state of a channel and for one record.
 func (s *Store) maxStateBytes() int {
 	payload := int(s.Link.Connection.MaxPayload())
-	return min(statemap.MaxBytes, max(payload-envelopeBytes, payload/2))
+	room := max(payload-envelopeBytes, payload/2)
+	if !s.cfg.Embedded {
+		// fetchFromLeader receives a record in base64. A leaf node closes its connection if a
+		// message exceeds max_payload (see processLeafMsgArgs in nats-server).
+		room = room / 4 * 3
+	}
+	return min(statemap.MaxBytes, room)
 }
 
 // publish stores the encoded record r and returns its sequence number. If expected is not
@@ -63,7 +69,8 @@ func (s *Store) publish(stream *history.Stream, subject string, data []byte, r *
 	if r.Purge {
 		m.Header.Set(jetstream.MsgTTLHeader, purgeLife)
 	}
-	stream.CountWrite(len(data) + recordBytes)
+	stream.BeginWrite(len(data) + recordBytes)
+	defer stream.EndWrite(len(data) + recordBytes)
 	var ack struct {
 		Seq   uint64              `json:"seq"`
 		Error *jetstream.APIError `json:"error"`
@@ -92,6 +99,18 @@ func (s *Store) publishPurge(stream *history.Stream, subject string, expected *u
 		_, err = s.publish(stream, subject, data, r, expected)
 	}
 	return err
+}
+
+// removeRecords removes all records of a subject at once, which needs no space in the stream.
+func (s *Store) removeRecords(stream *history.Stream, subject string) error {
+	body, _ := json.Marshal(jetstream.StreamPurgeRequest{Subject: subject}) // the request can always be encoded
+	var response struct {
+		Error *jetstream.APIError `json:"error"`
+	}
+	if err := s.request(&nats.Msg{Subject: s.api + "STREAM.PURGE." + stream.Name, Data: body}, &response); err != nil || response.Error == nil {
+		return err
+	}
+	return response.Error
 }
 
 // request sends a request and decodes the JSON response.

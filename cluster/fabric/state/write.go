@@ -233,6 +233,11 @@ func (c *channel) purge() error {
 		return err
 	}
 	err := s.publishPurge(c.group.stream, c.subject, nil)
+	if errors.Is(err, errRefused) { // even the reserve of the stream is used up
+		if err = s.removeRecords(c.group.stream, c.subject); err == nil {
+			err = s.publishPurge(c.group.stream, c.subject, nil)
+		}
+	}
 	switch r := shift(&c.writes); {
 	case err == nil:
 		c.stale = true

@@ -23,6 +23,7 @@ const channelTopic = ".channel"
 // Values of api.ChannelRule.Class and api.ChannelRule.Subscribe.
 const (
 	classHistory  = "history"
+	classState    = "state"
 	accessRefuse  = "refuse"
 	accessByApp   = "app"
 	accessByToken = "token"
@@ -80,6 +81,10 @@ func (r *Registry) Channel(ctx context.Context, tenant, channel string) (*api.Ch
 	if c.Rule != nil && c.Rule.Class == classHistory {
 		c.History, lost = r.readHistoryInfo(ctx, tenant, channel)
 	}
+	if c.Rule != nil && c.Rule.Class == classState {
+		c.Subject = ""
+		c.State, lost = r.readStateInfo(ctx, tenant, channel)
+	}
 	c.Notes = append(c.Notes, channelNotes(c, answers, lost, r.Fabric.Forwards(channel))...)
 	return c, nil
 }
@@ -99,9 +104,24 @@ func (r *Registry) readHistoryInfo(ctx context.Context, tenant, channel string) 
 	return h, nil
 }
 
+// readStateInfo returns a summary of the keys of a state channel.
+func (r *Registry) readStateInfo(ctx context.Context, tenant, channel string) (*api.ChannelState, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	d, err := r.Fabric.States().Describe(ctx, tenant, channel)
+	if err != nil {
+		return nil, err
+	}
+	s := &api.ChannelState{Stream: d.Stream, Keys: d.Keys, Bytes: d.Bytes, MaxBytes: d.MaxBytes, Incarnation: d.Position.Incarnation, Seq: d.Position.Seq}
+	if !d.Written.IsZero() {
+		s.LastTime = &d.Written
+	}
+	return s, nil
+}
+
 // channelNotes returns the possible reasons why a client might not receive messages on
-// channel c. The "lost" argument is the error, if any, from reading the channel's history.
-// The "forwarded" argument is true if the cluster forwards messages from the wrong NATS
+// channel c. The "lost" argument is the error, if any, from reading the channel's history
+// or state. The "forwarded" argument is true if the cluster forwards messages from the wrong NATS
 // subject (see otherSubject) to the correct subject.
 func channelNotes(c *api.Channel, answers []*clusterv1.ChannelAnswer, lost error, forwarded bool) (notes []string) {
 	note := func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
@@ -123,8 +143,13 @@ func channelNotes(c *api.Channel, answers []*clusterv1.ChannelAnswer, lost error
 		note("only the user %q and backends can publish", names.Owner(c.Rule.Pattern, c.Channel))
 	}
 	var status *status.Error
-	if errors.As(lost, &status) {
+	switch {
+	case lost != nil && c.Rule.Class == classState:
+		note("the state cannot be read at the moment; run hawser doctor, and check the log of this node: %v", lost)
+	case errors.As(lost, &status):
 		note("publications cannot be stored or delivered at the moment: %s", status.Message)
+	case c.State != nil && c.State.Bytes > c.State.MaxBytes/10*9:
+		note("the state takes %d of %d bytes; updates that exceed the limit fail with error 413", c.State.Bytes, c.State.MaxBytes)
 	}
 	for _, a := range answers {
 		if own := ruleText(c.Rule); a.GetRule() != own {
@@ -137,7 +162,7 @@ func channelNotes(c *api.Channel, answers []*clusterv1.ChannelAnswer, lost error
 	if c.Subscribers == 0 && len(c.Unanswered) == 0 {
 		note("no client is subscribed")
 	}
-	if !forwarded {
+	if !forwarded && c.Rule.Class != classState {
 		note("messages published to %s are not delivered; publish to %s instead", otherSubject(c), c.Subject)
 	}
 	return notes

@@ -37,7 +37,14 @@ type value struct {
 }
 
 func (v *value) size(key string) int {
-	return KeyOverheadBytes + len(key) + len(v.data) + len(v.session) + len(v.user)
+	return v.overhead() + len(key) + len(v.data) + len(v.session) + len(v.user)
+}
+
+func (v *value) overhead() int {
+	if v.status == notStream && v.deadlines == [2]int64{} { // an ephemeral key has a lease
+		return KeyOverheadBytes
+	}
+	return KeyOverheadBytes + detailBytes
 }
 
 // change returns a change that gives a key the status and the deadlines of v.

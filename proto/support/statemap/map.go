@@ -208,14 +208,16 @@ func (m *Map) setValue(e *entry, v value) {
 			m.owned[v.session][e.key] = e
 		}
 	}
-	m.bytes += v.size(e.key) - e.size(e.key)
 	v.deadlines = e.deadlines
+	m.bytes += v.size(e.key) - e.size(e.key)
 	e.value = v
 }
 
 func (m *Map) setDeadlines(e *entry, expiryMs, leaseMs int64) {
+	m.bytes -= e.overhead()
 	m.due[expiry].set(e, expiryMs)
 	m.due[lease].set(e, leaseMs)
+	m.bytes += e.overhead()
 }
 
 // Read returns a "set" operation for each of the given keys that exists, sorted by key. If

@@ -175,7 +175,7 @@ func (p *Plan) Release(session string) error {
 
 // hasRoom reports whether a change without data fits into the Plan.
 func (p *Plan) hasRoom(key string) bool {
-	return p.changeBytes+KeyOverheadBytes+len(key) <= p.options.MaxBytes
+	return p.changeBytes+KeyOverheadBytes+detailBytes+len(key) <= p.options.MaxBytes
 }
 
 func (p *Plan) find(key string) draft {
@@ -192,7 +192,7 @@ func (p *Plan) find(key string) draft {
 func (p *Plan) put(key string, d draft, kind statev1.Change_Kind, data []byte) {
 	old, c := p.find(key), d.change(kind, key, data)
 	p.stateBytes += d.size(key) - old.size(key)
-	p.changeBytes += KeyOverheadBytes + len(key) + len(data) + len(c.Session) + len(c.User)
+	p.changeBytes += d.overhead() + len(key) + len(data) + len(c.Session) + len(c.User)
 	p.drafts[key] = d
 	p.changes = append(p.changes, c)
 }

@@ -161,7 +161,7 @@ func TestLimits(t *testing.T) {
 	if size := proto.Size(c.Snapshot()); size > c.Bytes() {
 		t.Errorf("the snapshot takes %d bytes, but the state counts as %d", size, c.Bytes())
 	}
-	large := `{"a":"` + strings.Repeat("x", 100<<10) + `"}`
+	large := `{"a":"` + strings.Repeat("x", 300<<10) + `"}`
 	if err := c.update(Writer{}, set("large", large)); codeOf(err) != 413 || c.Len() != 5000 {
 		t.Errorf("past the limit: got %v and %d keys", err, c.Len())
 	}
@@ -212,6 +212,7 @@ func (m clientMap) apply(ops []*op) {
 func TestClientsAgree(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	c, live, earlier := newChannel(), clientMap{}, map[uint64]clientMap{}
+	c.now = 1 << 42 // as many digits as a real time
 	for range 1000 {
 		c.now += 7
 		p := c.plan()
@@ -236,7 +237,7 @@ func TestClientsAgree(t *testing.T) {
 		if since == 0 {
 			resumed = clientMap{}
 		}
-		if resumed.apply(ops); !ok || !reflect.DeepEqual(live, loaded) || !reflect.DeepEqual(live, resumed) || planned != c.Bytes() {
+		if resumed.apply(ops); !ok || !reflect.DeepEqual(live, loaded) || !reflect.DeepEqual(live, resumed) || planned != c.Bytes() || proto.Size(c.Snapshot()) > planned+4 {
 			t.Fatalf("at %d: live %v, loaded %v, resumed %v (%v), %d bytes instead of %d", c.seq, live, loaded, resumed, ok, c.Bytes(), planned)
 		}
 	}

@@ -33,9 +33,11 @@ const (
 	// MaxBytes limits the size of a channel's state and of an update. It leaves 64 KiB of the
 	// default max_payload of NATS for the other contents of a message.
 	MaxBytes = 960 << 10
-	// KeyOverheadBytes is added to the size of each key and each operation. It is an upper
-	// bound on the bytes that the stored format adds.
-	KeyOverheadBytes = 48
+	// KeyOverheadBytes is added to the size of each key and each operation, and
+	// detailBytes is added if the key has a status, an owner or a deadline. They are upper
+	// bounds on the bytes that the stored format adds.
+	KeyOverheadBytes = 16
+	detailBytes      = 32
 	MaxTTLMs         = 10 * 365 * 24 * 60 * 60 * 1000 // ten years
 )
 

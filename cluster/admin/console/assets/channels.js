@@ -21,10 +21,11 @@ function show(c) {
   const kept = c.history;
   facts($("channel-facts"), {
     Subscribers: number(c.subscribers),
-    "NATS subject": c.subject,
+    "NATS subject": c.subject || undefined,
     "Who can subscribe": c.rule ? access[c.rule.subscribe] ?? c.rule.subscribe : undefined,
     "Who can publish": c.rule ? access[c.rule.publish] ?? c.rule.publish : undefined,
-    History: kept ? `${number(kept.messages)} publications${kept.messages ? `, sequence ${kept.first_seq} to ${kept.last_seq}` : ""}` : c.rule ? "none (at-most-once delivery)" : undefined,
+    History: kept ? `${number(kept.messages)} publications${kept.messages ? `, sequence ${kept.first_seq} to ${kept.last_seq}` : ""}` : c.rule && c.rule.class !== "state" ? "none (at-most-once delivery)" : undefined,
+    State: c.state ? `${number(c.state.keys)} keys, ${bytes(c.state.bytes)} of ${bytes(c.state.max_bytes)}, sequence ${c.state.seq}` : undefined,
     Rule: c.rule ? c.rule.pattern : "none",
   });
   reconcile($("channel-notes"), c.notes, (n) => n, (n) => element("li", { text: n }), () => {});

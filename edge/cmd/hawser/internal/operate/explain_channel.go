@@ -18,7 +18,7 @@ import (
 func newExplainChannel(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "channel TENANT CHANNEL",
-		Short:   "Show a channel's rule, NATS subject, subscribers and history",
+		Short:   "Show a channel's rule, NATS subject, subscribers and history or state",
 		Example: "  hawser explain channel demo chat",
 		Args:    cobra.ExactArgs(2),
 	}
@@ -35,10 +35,16 @@ func channelTable(w io.Writer, c *api.Channel) {
 		command.Row(w, "subscribe", r.Subscribe)
 		command.Row(w, "publish", publishText(r))
 		command.Row(w, "class", classText(r))
-		command.Row(w, "slow policy", r.Slow)
+		if r.Class != "state" {
+			command.Row(w, "slow policy", r.Slow)
+		}
 	}
 	if h := c.History; h != nil {
 		command.Row(w, "history", keptText(h))
+	}
+	if s := c.State; s != nil {
+		command.Row(w, "state", fmt.Sprintf("%d keys in stream %s, %d of %d bytes", s.Keys, s.Stream, s.Bytes, s.MaxBytes))
+		command.Row(w, "position", fmt.Sprintf("incarnation %s, seq %d", s.Incarnation, s.Seq))
 	}
 	command.Row(w, "subscribers", fmt.Sprint(c.Subscribers))
 	fmt.Fprintln(w, "\nNODE\tSUBSCRIBERS\tLAST SEQ READ")
@@ -64,6 +70,9 @@ func publishText(r *api.ChannelRule) string {
 }
 
 func classText(r *api.ChannelRule) string {
+	if r.Class == "state" {
+		return "state: a map of keys that every subscriber receives"
+	}
 	if r.HistoryMessages == 0 {
 		return r.Class + ": delivered at most once, no history"
 	}
