@@ -4,6 +4,7 @@
 //   - internal/bus manages NATS connections, subscriptions, requests and messages between
 //     nodes.
 //   - history maintains and reads the JetStream streams of channels with history.
+//   - state stores the keys of state channels.
 //   - journal records the start and end of every client connection.
 //   - embedded runs a NATS server inside the node.
 //   - streams contains the code that all JetStream streams share.
@@ -48,6 +49,8 @@
 //	hw.app.<tenant>.<method>            API request from a backend; see Fabric.Serve
 //	hw.event.<tenant>.session.<event>   to the backend: opened, moved or closed
 //	_hw.journal.<node>.<incarnation>    one segment of the journal
+//	_hw.state.<stream>.<tenant>.<channel>    into the stream of a state channel
+//	_hw.changed.<stream>.<tenant>.<channel>  from that stream to the nodes, and between its writers
 //	_hw.canary.<node>                   from a node to itself
 //	_hw.stray.<rest of the subject>     to the node that forwards strays
 //	_hw.store.<name>.<tenant>.<channel> into an indirect stream, which cannot listen on hw.pub
@@ -83,7 +86,7 @@
 //   - canaryLoop sends the canary and the embedded server's heartbeat.
 //   - history.Retirer.Loop removes the subjects from streams that no channel class uses any
 //     more.
-//   - history.History and embedded.Server.Watch run further goroutines, which are
+//   - history.History, state.Store and embedded.Server.Watch run further goroutines, which are
 //     described in their own packages.
 //
 // nats.go and nats-server also run goroutines, which Close stops.

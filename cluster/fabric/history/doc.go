@@ -1,5 +1,6 @@
 // Package history maintains and reads the JetStream streams that store the history of
-// channels.
+// channels. It also maintains the streams of state channels, which package state reads
+// and writes.
 //
 // # Terms
 //
