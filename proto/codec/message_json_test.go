@@ -26,7 +26,7 @@ func TestMessageJSON(t *testing.T) {
 			{Body: &appv1.BatchRequest_Command_Send{Send: &appv1.SendRequest{User: "ann", Data: []byte(`"hi"`)}}}}},
 		`{"channel":"a","since":{"incarnation":"k3","seq":18446744073709551615},"newest":false,"limit":7}`: &appv1.HistoryRequest{Channel: "a",
 			Since: &clientv1.Position{Incarnation: "k3", Seq: 1<<64 - 1}, Limit: 7},
-		`{"publications":[{"channel":"a","seq":1,"data_base64":"MTE="}],"more":true,"gap":false,"bytes":true}`: &appv1.HistoryResponse{
+		`{"publications":[{"channel":"a","seq":1,"data_base64":"MTE="}],"more":true,"gap":false,"bytes":true,"truncated":false}`: &appv1.HistoryResponse{
 			Publications: []*clientv1.Publication{{Channel: "a", Seq: 1, Data: []byte("11")}}, More: true, Bytes: true},
 		`{"members":[],"total":0,"users":0}`: &appv1.PresenceResponse{},
 	} {
