@@ -16,20 +16,25 @@ import (
 type stateNode struct {
 	*harness.Process
 	api string // URL prefix of the API methods
+	key string
 }
 
 // startStateNode starts a node on which clients may change the channels under "board." and only
 // read those under "answer.".
 func startStateNode(t *testing.T, plain bool) *stateNode {
 	t.Helper()
-	h := harness.Start(t, harness.Setup{Command: "dev", Plain: plain, Config: `
+	output, _, _ := harness.Run(t, nil, "token", "app", "backend", "--tenant=demo", "--scope=publish,read")
+	key := strings.Fields(output) // key K applications.keys ENTRY
+	h := harness.Start(t, harness.Setup{Plain: plain, Args: []string{"--applications.listen=" + harness.Loopback() + ":0"}, Config: `
+auth: {allow_anonymous: true}
+applications: {keys: ["` + key[3] + `"]}
 channels:
   - {pattern: 'board.>', class: state, subscribe: allow, publish: allow, presence: true}
   - {pattern: 'answer.>', class: state, subscribe: allow, state_lease: 2s}
 `})
 	var line map[string]any
 	testkit.Eventually(t, "the API to listen", func() bool { line = h.Log.Find("application API listening"); return line != nil })
-	return &stateNode{h, fmt.Sprint("http://", line["app"], "/v1/")}
+	return &stateNode{h, fmt.Sprint("http://", line["app"], "/v1/"), key[1]}
 }
 
 // call sends an API request and returns the status and the body of the response. If there is
@@ -39,7 +44,7 @@ func (n *stateNode) call(method string, body io.Reader) (int, string) {
 	if err != nil {
 		return 0, err.Error()
 	}
-	r.Header.Set("Authorization", "Bearer dev")
+	r.Header.Set("Authorization", "Bearer "+n.key)
 	r.Close = true
 	response, err := http.DefaultClient.Do(r)
 	if err != nil {

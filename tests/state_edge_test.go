@@ -51,7 +51,7 @@ func TestStateOverTheWire(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			process := *node.Process
 			process.T = t
-			story(t, &stateNode{&process, node.api})
+			story(t, &stateNode{&process, node.api, node.key})
 		})
 	}
 }
@@ -187,7 +187,7 @@ func curlAppendStory(t *testing.T, n *stateNode) {
 		t.Skip("curl is not installed")
 	}
 	reader := n.follow("answer.curl", nil)
-	curl := exec.CommandContext(testkit.Context(t), "curl", "-sS", "--noproxy", "*", "-T", "-", "-X", "POST", "-H", "Authorization: Bearer dev", n.api+"append?tenant=demo&channel=answer.curl&key=text")
+	curl := exec.CommandContext(testkit.Context(t), "curl", "-sS", "--noproxy", "*", "-T", "-", "-X", "POST", "-H", "Authorization: Bearer "+n.key, n.api+"append?tenant=demo&channel=answer.curl&key=text")
 	var output strings.Builder
 	curl.Stdout, curl.Stderr = &output, &output
 	input, err := curl.StdinPipe()
