@@ -21,11 +21,11 @@ type stateNode struct {
 
 // startStateNode starts a node on which clients may change the channels under "board." and only
 // read those under "answer.".
-func startStateNode(t *testing.T, plain bool) *stateNode {
+func startStateNode(t *testing.T, plain bool, args ...string) *stateNode {
 	t.Helper()
 	output, _, _ := harness.Run(t, nil, "token", "app", "backend", "--tenant=demo", "--scope=publish,read")
 	key := strings.Fields(output) // key K applications.keys ENTRY
-	h := harness.Start(t, harness.Setup{Plain: plain, Args: []string{"--applications.listen=" + harness.Loopback() + ":0"}, Config: `
+	h := harness.Start(t, harness.Setup{Plain: plain, Args: append(args, "--applications.listen="+harness.Loopback()+":0"), Config: `
 auth: {allow_anonymous: true}
 applications: {keys: ["` + key[3] + `"]}
 channels:

@@ -86,6 +86,10 @@ func cursorStory(t *testing.T, n *stateNode) {
 		t.Error("the cursor has no session")
 	}
 	watcher.Refused(403, `"update":{"channel":"board.cursors","ops":[{"op":"delete","key":"cursor"}]}`)
+	watcher.Send(`{"id":3,"presence":{"channel":"board.cursors"}}`)
+	if r := watcher.Next(); !strings.Contains(r.Text, `"total":2`) {
+		t.Errorf("presence: got %s, want two members", r.Text)
+	}
 	owner.Goodbye()
 	watcher.until(func() bool { return len(watcher.values) == 0 })
 }
@@ -215,6 +219,26 @@ func stateOverNATSStory(t *testing.T, n *stateNode) {
 	}
 }
 
+// TestAppendAcrossNATSRestart verifies that the node repeats the appends that an outage has
+// interrupted.
+func TestAppendAcrossNATSRestart(t *testing.T) {
+	t.Parallel()
+	nats := harness.StartNATS(t)
+	n := startStateNode(t, false, "--nats.url="+nats.URL())
+	reader := n.follow("board.outage", nil)
+	body, result := n.stream("board.outage")
+	io.WriteString(body, "before, ")
+	reader.untilText("before, ", "streaming")
+	nats.Kill()
+	io.WriteString(body, "during, ")
+	testkit.Stays(t, time.Second, "the request stays open", func() bool { return len(result) == 0 })
+	nats.Restart()
+	io.WriteString(body, "after")
+	body.Close()
+	wantResponse(t, result, "200", `"length":21`)
+	reader.untilText("before, during, after", "done")
+}
+
 // skipUnlessMeasuring skips a test that exists to print a figure.
 func skipUnlessMeasuring(t *testing.T) {
 	if os.Getenv("HAWSER_SCALE") == "" {
@@ -246,7 +270,7 @@ func TestMeasureAnswerBytes(t *testing.T) {
 }
 
 // TestMeasureBoardSubscription prints the time from a subscribe command until the client has
-// received and decoded 5,000 keys.
+// received and decoded 5,000 keys, and the node's CPU time for a snapshot that is not cached.
 func TestMeasureBoardSubscription(t *testing.T) {
 	skipUnlessMeasuring(t)
 	n := startStateNode(t, true)
@@ -259,11 +283,13 @@ func TestMeasureBoardSubscription(t *testing.T) {
 		return time.Since(began), c.bytes
 	}
 	var first, further []time.Duration
-	bytes := 0
+	bytes, cpu := 0, time.Duration(0)
 	for i := range 15 {
 		channel := fmt.Sprint("board.", i)
 		n.fillBoard(channel)
+		before := n.CPU()
 		one, _ := measure(channel)
+		cpu += n.CPU() - before
 		two, size := measure(channel)
 		first, further, bytes = append(first, one), append(further, two), size
 	}
@@ -271,4 +297,5 @@ func TestMeasureBoardSubscription(t *testing.T) {
 	slices.Sort(further)
 	t.Logf("%d bytes; median %v for a channel's first subscriber (%v to %v), and %v for the next (%v to %v)", bytes,
 		first[7], first[0], first[14], further[7], further[0], further[14])
+	t.Logf("%v of the node's CPU time per first subscriber", cpu/15)
 }

@@ -79,6 +79,7 @@ func (s *Server) serveAppend(x *exchange, r *http.Request, carrier string) {
 	_ = control.EnableFullDuplex() // otherwise an HTTP/1 response would wait for the body
 	q, err := s.admitAppend(x, r)
 	if err != nil {
+		x.status = int(statusOf(err).GetCode()) // serveWithoutSlot may reset the stream instead of responding
 		s.serveWithoutSlot(x.ResponseWriter, r, func() { s.respondToAppend(x, r, appendResponse{}, err) })
 		return
 	}
