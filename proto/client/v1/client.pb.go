@@ -3315,8 +3315,8 @@ type State struct {
 	Snapshot bool         `protobuf:"varint,4,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	Ops      []*Operation `protobuf:"bytes,5,rep,name=ops,proto3" json:"ops,omitempty"`
 	// True if the operations continue in the channel's next State message. The
-	// client applies all parts together when the last part arrives. Each part has
-	// the same seq, and only the first part has the incarnation and snapshot
+	// client applies all parts together when the last part arrives, and takes the
+	// seq from that part. Only the first part has the incarnation and snapshot
 	// fields.
 	More          bool `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
