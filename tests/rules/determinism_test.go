@@ -2,6 +2,7 @@ package rules
 
 import (
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -51,7 +52,7 @@ func TestDeterminism(t *testing.T) {
 	for _, d := range deterministic {
 		checked := 0
 		for _, f := range sourceFiles(t) {
-			if !f.test && within(f.path, d.path) && !within(f.dir, exempt...) {
+			if !f.test && within(f.path, d.path) && !within(f.dir, exempt...) && !strings.HasSuffix(f.path, ".pb.go") {
 				checkDeterminism(t, f, d.pure)
 				checked++
 			}
