@@ -12,13 +12,13 @@ import (
 func TestInvalidGrantFailsAlone(t *testing.T) {
 	var log bytes.Buffer
 	v := newVerifier(t, secretConfig(), Options{Log: slog.New(slog.NewTextHandler(&log, nil))})
-	token := signSecret(t, nil, goodClaims().with(fields{"hw": fields{"sub": []string{"private.ann@example.org", "news"}, "pub": "a.>.b"}}))
+	token := signSecret(t, nil, goodClaims().with(fields{"hw": fields{"sub": []string{"private.*ann", "news"}, "pub": "a.>.b"}}))
 	id, err := verifyNow(t, v, "demo", token)
 	if err != nil || !slices.Equal(id.Subscribe, []string{"news"}) || len(id.Publish) > 0 {
 		t.Errorf("got %+v, %v", id, err)
 	}
 	for _, text := range []string{log.String(), Inspect(token).Message, v.Inspect(t.Context(), "demo", token).Message} {
-		if !strings.Contains(text, "private.ann@example.org") {
+		if !strings.Contains(text, "private.*ann") {
 			t.Errorf("%q does not name the grant", text)
 		}
 	}
