@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unsafe"
 
 	"hawser/actors/outbox"
 	"hawser/actors/ports"
@@ -41,6 +42,14 @@ func (all replicas) catchUp(c *client, f *fakeStates, channels ...string) {
 		if time.Now().After(deadline) {
 			c.w.t.Fatalf("the client did not catch up on %s", channels[i])
 		}
+	}
+}
+
+// TestTopicFits verifies that the state pointer does not move every channel into a larger
+// allocation size class.
+func TestTopicFits(t *testing.T) {
+	if size := unsafe.Sizeof(topic{}); size > 176 {
+		t.Errorf("a topic takes %d bytes, want at most 176", size)
 	}
 }
 

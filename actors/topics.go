@@ -25,9 +25,9 @@ type topic struct {
 	sender atomic.Bool   // subscribers see the sender of each publication
 
 	// tail holds the channel's position and recent publications. It is nil if the channel
-	// does not have history. Except on a state channel, it starts out non-nil. If the broker reports
-	// that the channel does not have history, finishSubscribe clears this field before the
-	// first subscriber joins.
+	// does not have history. Except on a state channel, it starts out non-nil. If the broker
+	// reports that the channel does not have history, finishSubscribe clears this field before
+	// the first subscriber joins.
 	tail atomic.Pointer[recent.Tail]
 	// progress records how far each shard has processed the channel's publications. For a
 	// channel with history, it is allocated before the first subscriber joins.
@@ -38,11 +38,11 @@ type topic struct {
 	view  *view                    // nil for the channel's main topic
 	views atomic.Pointer[[]*topic] // the channel's additional topics (see view); set only on the main topic; written under topics.mu
 
+	rate recent.RateCounter
+
 	// wires counts the subscribers that use each wire format, so that a publication is
 	// encoded only in the formats in use. It is written by adjustCount and read by Deliver.
 	wires [ports.WireCount]atomic.Int32
-
-	rate recent.RateCounter
 
 	// Guarded by topics.mu.
 	refs      int32  // number of connections that have acquired the topic
