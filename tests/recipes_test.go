@@ -22,33 +22,43 @@ import (
 
 var (
 	// recipeFile matches a code block whose first line is a comment with a file name.
-	recipeFile = regexp.MustCompile("(?s)```(?:js|yaml)\n(?://|#) ([\\w-]+\\.(?:mjs|yml))\n(.*?)```")
-	// recipeOutput matches the output that a recipe shows for its demo.
+	recipeFile = regexp.MustCompile("(?s)```(?:js|yaml|sh)\n(?://|#) ([\\w-]+\\.(?:mjs|yml|sh))\n(.*?)```")
+	// recipeOutput matches the output that a recipe shows for one of its demos.
 	recipeOutput = regexp.MustCompile("(?s)```text\n(.*?)```")
 	// tableRule matches a channel rule in a table cell.
 	tableRule = regexp.MustCompile("\\| `(\\{pattern: .*\\})` \\|")
 )
 
-// TestRecipes runs each recipe's demo and compares the output with the recipe's page.
+// TestRecipes runs each recipe's demo.mjs, and then its demo.sh if it has one. It compares
+// their output with the recipe's page.
 func TestRecipes(t *testing.T) {
 	t.Parallel()
 	requireNode(t)
 	for _, name := range []string{"notifications", "logout", "chat", "streamed-answer", "live-board"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			want := recipeOutput.FindStringSubmatch(readAppsPage(t, "recipes/"+name))
-			if want == nil {
-				t.Fatal("the page does not show the output of its demo")
+			page := readAppsPage(t, "recipes/"+name)
+			scripts := []string{"demo.mjs"}
+			if strings.Contains(page, "\n# demo.sh\n") {
+				scripts = append(scripts, "demo.sh")
+			}
+			outputs := recipeOutput.FindAllStringSubmatch(page, -1)
+			if len(outputs) != len(scripts) {
+				t.Fatalf("the page shows %d outputs, want one for each of %v", len(outputs), scripts)
 			}
 			_, dir, _ := startRecipe(t, name)
-			if err := os.CopyFS(filepath.Join(dir, "node_modules/hawser/dist"), os.DirFS(harness.FromRoot("edge/client/js/dist"))); err != nil {
-				t.Fatal(err)
-			}
-			writeRecipeFile(t, dir, "node_modules/hawser/package.json", harness.MustRead(t, harness.FromRoot("edge/client/js/package.json")))
+			installSDK(t, dir)
 
-			demo, log := recipeCommand(testkit.Context(t), dir, "demo.mjs")
-			if got, err := demo.Output(); err != nil || string(got) != want[1] {
-				t.Errorf("got error %v and output:\n%s\nwant:\n%s\nstderr:\n%s", err, got, want[1], log)
+			for i, script := range scripts {
+				t.Run(script, func(t *testing.T) {
+					if _, err := exec.LookPath("curl"); err != nil && script == "demo.sh" {
+						t.Skip("the script needs curl, which is not installed")
+					}
+					demo, log := recipeCommand(testkit.Context(t), dir, script)
+					if got, err := demo.Output(); err != nil || string(got) != outputs[i][1] {
+						t.Errorf("got error %v and output:\n%s\nwant:\n%s\nstderr:\n%s", err, got, outputs[i][1], log)
+					}
+				})
 			}
 		})
 	}
@@ -68,6 +78,7 @@ func TestExpressRecipe(t *testing.T) {
 	if out, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("npm install: %v\n%s", err, out)
 	}
+	installSDK(t, dir)
 	server, log := recipeCommand(t.Context(), dir, "server.mjs")
 	server.Env = append(os.Environ(), "HOOKS_TOKEN="+hookToken, "SESSION_SECRET=example-session-secret")
 	if err := server.Start(); err != nil {
@@ -132,6 +143,15 @@ func TestManualChannelRules(t *testing.T) {
 	}
 }
 
+// installSDK copies the JavaScript SDK into the node_modules directory of a recipe.
+func installSDK(t *testing.T, dir string) {
+	t.Helper()
+	if err := os.CopyFS(filepath.Join(dir, "node_modules/hawser/dist"), os.DirFS(harness.FromRoot("edge/client/js/dist"))); err != nil {
+		t.Fatal(err)
+	}
+	writeRecipeFile(t, dir, "node_modules/hawser/package.json", harness.MustRead(t, harness.FromRoot("edge/client/js/package.json")))
+}
+
 func requireNode(t *testing.T) {
 	t.Helper()
 	if _, err := exec.LookPath("node"); err != nil {
@@ -177,11 +197,14 @@ func writeRecipeFile(t *testing.T, dir, name, text string) string {
 	return path
 }
 
-// recipeCommand returns a command that runs a script with Node.js, and the log that
-// collects the command's standard error. Node.js 20 needs --experimental-websocket to
+// recipeCommand returns a command that runs a script with Node.js or the shell, and the log
+// that collects the command's standard error. Node.js 20 needs --experimental-websocket to
 // provide a global WebSocket.
 func recipeCommand(ctx context.Context, dir, script string) (*exec.Cmd, *harness.Log) {
 	command, log := exec.CommandContext(ctx, "node", "--experimental-websocket", script), new(harness.Log)
+	if filepath.Ext(script) == ".sh" {
+		command = exec.CommandContext(ctx, "sh", "-e", script)
+	}
 	command.Dir, command.Stderr = dir, log
 	harness.Tie(command)
 	return command, log
