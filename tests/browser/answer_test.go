@@ -37,7 +37,7 @@ const answerPage = `import("/hawser.js").then(({ Hawser }) => {
 		const { value = "", status: now = "" } = entries.get("reply") ?? {};
 		if (!value.startsWith(answer.Text)) answer.Errors.push(value.length + " characters do not extend the previous " + answer.Text.length);
 		answer.Text = value;
-		status.textContent = now + " " + value.slice(-12);
+		status.textContent = now + " " + value;
 	});
 	return hw.connect().then(() => state.ready);
 })`

@@ -33,8 +33,21 @@ func WalkFiles(visit func(name string) error) error {
 }
 
 // FromRoot converts a path that is relative to the repository root into one that is
-// relative to the "tests" directory.
-func FromRoot(name string) string { return filepath.Join("..", filepath.FromSlash(name)) }
+// relative to the working directory, which is the directory of the package under test.
+func FromRoot(name string) string { return filepath.Join(root(), filepath.FromSlash(name)) }
+
+// root returns the relative path of the nearest parent directory that contains go.mod.
+func root() string {
+	const maxDepth = 8
+	dir := ".."
+	for range maxDepth {
+		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+			return dir
+		}
+		dir = filepath.Join(dir, "..")
+	}
+	return ".."
+}
 
 // MustRead returns the contents of a file. It fails the test on error.
 func MustRead(t *testing.T, path string) string {
