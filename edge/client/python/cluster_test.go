@@ -22,7 +22,8 @@ cluster: {move_within: 30s}
 `
 
 // TestCluster drains and kills nodes in a three-node cluster. It verifies that the Python
-// SDK's clients receive each publication exactly once and in order.
+// SDK's clients receive each publication exactly once and in order, and that their copies of a
+// state channel end up equal to what was written.
 func TestCluster(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()

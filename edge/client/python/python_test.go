@@ -85,6 +85,9 @@ channels:
   - {pattern: "room.>", subscribe: allow, publish: allow, publish_to: channel, presence: true, sender: true}
   - {pattern: "closed.>", subscribe: refuse, publish: refuse}
   - {pattern: "private.>", subscribe: token}
+  - {pattern: "doc.*", subscribe: token, class: history}
+  - {pattern: "state.>", class: state, subscribe: allow, publish: allow, presence: true, state_lease: 2m}
+  - {pattern: "answer.*", class: state, subscribe: allow}
   - {pattern: ">", subscribe: allow, publish: allow, publish_to: channel, class: history, presence: true, tags: true}
 `
 
@@ -134,7 +137,7 @@ func unittest(t *testing.T, modules []string, environ ...string) {
 func TestSDK(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
-	for _, module := range []string{"client", "moves", "readers", "values", "vectors", "websocket"} {
+	for _, module := range []string{"answer", "client", "moves", "readers", "state", "values", "vectors", "websocket"} {
 		t.Run(module, func(t *testing.T) {
 			t.Parallel()
 			unittest(t, []string{"tests.test_" + module})
@@ -149,11 +152,12 @@ func TestNode(t *testing.T) {
 	find(t)
 	key := sha256.Sum256([]byte("a-key-of-the-tests"))
 	h := harness.Start(t, harness.Setup{Config: config, Args: []string{"--applications.listen=127.0.0.1:0", "--edge.stream_secret=required",
-		"--applications.keys=test:demo:publish+read+users:" + hex.EncodeToString(key[:])}})
+		"--applications.keys=test:demo:publish+read+users+purge:" + hex.EncodeToString(key[:])}})
 	serveRPC(t, harness.ConnectApp(t, h.NATS))
 	api := h.Log.Find("application API listening")["app"]
 	environ := append(startProxies(t, h.Edge), "HAWSER_URL=ws://"+h.Edge+"/ws/demo", fmt.Sprintf("HAWSER_API=http://%v", api))
 	t.Run("asyncio", func(t *testing.T) { unittest(t, []string{"tests.test_node", "tests.test_tutorial"}, environ...) })
+	t.Run("channels", func(t *testing.T) { unittest(t, []string{"tests.test_node_channels"}, environ...) })
 	t.Run("uvloop", func(t *testing.T) {
 		err := exec.CommandContext(t.Context(), find(t), "-c", "import uvloop").Run()
 		if err != nil && os.Getenv("HAWSER_REQUIRE_UVLOOP") == "" {

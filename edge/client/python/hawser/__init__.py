@@ -10,10 +10,13 @@
 ``hawser.api`` is for backends, which call by HTTP.
 """
 
+from . import ops
 from ._client import Client, connect
 from ._errors import HawserError
 from ._login import Login
+from ._replica import Entry, Status
 from ._settings import VERSION as __version__
+from ._shared import SharedState
 from ._subscription import Subscription
 from ._types import Claims, Degraded, Filter, Gap, Limits, Member, Page, Position, Presence, Publication, Sender, Session, State, StateChange, Tags
 from ._types import HistoryResult, TagValue, TagValues
@@ -22,6 +25,7 @@ __all__ = [
     "Claims",
     "Client",
     "Degraded",
+    "Entry",
     "Filter",
     "Gap",
     "HawserError",
@@ -35,12 +39,15 @@ __all__ = [
     "Publication",
     "Sender",
     "Session",
+    "SharedState",
     "State",
     "StateChange",
+    "Status",
     "Subscription",
     "TagValue",
     "TagValues",
     "Tags",
     "__version__",
     "connect",
+    "ops",
 ]

@@ -5,17 +5,21 @@ from __future__ import annotations
 import asyncio
 import logging
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Any, Final
 
 from ._calls import Calls, Done
 from ._cover import Cover, compute_cover
 from ._errors import HINTS, HawserError
 from ._history import Backfill, HistoryReader
 from ._link import Link, server_error
+from ._member import build_member, encode_member, send_member
+from ._permit import Permit
 from ._presence import Ears, Roll
+from ._replica import EpochMismatch, Replica
 from ._settings import BACKOFF_MAX, BACKOFF_MIN, Settings
+from ._shared import SendUpdate, SharedState, Watcher, check_class
 from ._subscription import Feed, Subscription, is_at_or_before
 from ._types import Gap, Position
 from ._wire import Message, member_of, position_of, presence_of, publication_of, wire_position
@@ -43,6 +47,10 @@ class Asking:
     """The reader whose ``since``, ``history`` or ``latest`` determines where a new channel begins."""
     from_now: bool = False
     """Subscribe has no position, because a reader starts now. The other readers catch up from history."""
+    accepted: bool = False
+    member: bytes | None = b""
+    """The member data that the server has for this subscription; None if that is uncertain."""
+    sending_member: bool = False
 
 
 @dataclass(eq=False)
@@ -88,6 +96,15 @@ class Channel:
     """The subscription on ``source`` was given up for one with other options, which is not accepted yet."""
     replaying: bool = False
     """The subscription on ``source`` resumed from a position, and older publications may still be arriving."""
+    has_state: bool = False
+    """The last accepted subscription was to a state channel."""
+    replica: Replica | None = None
+    """Set once the channel has had a watcher."""
+    member: bytes = b""
+    """The latest member data of this session, as JSON."""
+    permit: Permit | None = None
+    fetching: asyncio.Task[None] | None = None
+    """Fetches a subscription token."""
 
     def has(self, read: Position | None, begins: Position | None) -> bool:
         """Whether all between two positions was read.
@@ -121,6 +138,9 @@ class Channel:
         for timer in self.timers:
             timer.cancel()
         self.timers.clear()
+        if self.fetching:
+            self.fetching.cancel()
+            self.fetching = None
 
 
 class Channels:
@@ -129,8 +149,11 @@ class Channels:
     A channel is heard on one link at a time: during a move on the old one until the heir has answered.
     """
 
-    def __init__(self, settings: Settings, calls: Calls) -> None:
+    def __init__(self, settings: Settings, calls: Calls, update: SendUpdate) -> None:
         self._loop = asyncio.get_running_loop()
+        self.spawn: Callable[[Coroutine[Any, Any, None]], asyncio.Task[None]] = self._loop.create_task
+        """Starts a task. The connection replaces it, so that closing waits for the task."""
+        self._update = update
         self._settings = settings
         self._calls = calls
         self._history = HistoryReader(calls, settings.command_timeout, lambda feed, error: self.remove(feed, explained(feed.channel, error)))
@@ -140,11 +163,16 @@ class Channels:
         self._link: Link | None = None  # that is asked
         self._held = False  # nobody is asked: an heir is about to join
 
-    def add(self, feed: Feed) -> None:
+    def add(self, feed: Feed, permit: Permit | None = None, member: bytes = b"") -> None:
         """Adds a reader. If the subscription on the wire does not cover it, that subscription is replaced."""
         known = self._channels.get(feed.channel)
+        if known and known.source and (mismatch := check_class(feed, known.has_state)):
+            return feed.end(mismatch)
         channel = self._channels[feed.channel] = known or Channel(feed.channel, None)
-        channel.feeds[feed] = None
+        self._enlist(channel, feed)
+        channel.permit = permit or channel.permit
+        channel.member = member or channel.member
+        send_member(channel, self._send)
         needs_presence = feed.ears is not None and not channel.roll
         if feed.ears:
             channel.roll = channel.roll or Roll()
@@ -160,6 +188,19 @@ class Channels:
             replays = not serving and feed.starts_now and not asking.from_now and can_skip(channel, asking.link)
             if needs_presence or replays or not asking.cover.includes(feed):
                 self._replace(channel)
+
+    def _enlist(self, channel: Channel, feed: Feed) -> None:
+        channel.feeds[feed] = None
+        feed.set_member = self._set_member
+        if isinstance(feed, Watcher):
+            feed.replica = channel.replica = channel.replica or feed.replica
+
+    def _set_member(self, feed: Feed, data: Any) -> None:
+        member = encode_member(data, self._settings.encoder)
+        if not feed.ended:
+            channel = self._channels[feed.channel]
+            channel.member = member
+            send_member(channel, self._send)
 
     def remove(self, feed: Feed, error: HawserError | None = None) -> None:
         feed.end(error)
@@ -264,11 +305,26 @@ class Channels:
             else:
                 feed.advance(channel.position)
 
+    def apply_state(self, link: Link, wire: Message) -> None:
+        """Applies a state message, and notifies the watchers if the message is complete."""
+        channel = self._channels.get(wire.get("channel", ""))
+        if not channel or not channel.replica or channel.source is not link or channel.replacing:
+            return
+        try:
+            touched = channel.replica.receive(wire)
+        except EpochMismatch:
+            return self._replace(channel)
+        for feed in channel.feeds:
+            if touched is not None and isinstance(feed, Watcher):
+                feed.notify(touched)
+
     def skipped(self, link: Link, subscribed: Message) -> None:
         """The server has lost publications to us."""
         channel = self._channels.get(subscribed.get("channel", ""))
         if not channel or not channel.delivers(link):
             return
+        if channel.has_state and channel.replica:
+            return channel.replica.discard_parts()
         begins = position_of(subscribed.get("position"))
         if not channel.has(begins, begins):  # else another node had them
             for feed in self._settle(channel, begins, recovered=bool(subscribed.get("recovered")), asked=True, live=True):
@@ -280,15 +336,25 @@ class Channels:
         known = self._channels.get(name)
         if known:  # it is being asked for
             known.grant = grant
+            if known.replica and known.source is link:
+                known.replica.discard_parts()
             return
-        accept = self._settings.accept
-        if not accept:
+        has_state = bool(subscribed.get("state"))
+        feed: Feed
+        if has_state and self._settings.accept_state:
+            feed = Watcher(name, None, self.remove)
+            self._loop.call_soon(self._settings.accept_state, SharedState(feed, self._update))
+        elif not has_state and self._settings.accept:
+            feed = Feed(name, 0, self._settings.recover, None, False, None, None, self.remove, self.catch_up)
+            self._loop.call_soon(self._settings.accept, Subscription(feed))
+        else:
+            if self._settings.accept:
+                log.warning("%s: the backend subscribed this client to a state channel; pass accept_state to receive it", name)
             return
-        feed = Feed(name, 0, self._settings.recover, None, False, None, None, self.remove, self.catch_up)
-        channel = Channel(name, position_of(subscribed.get("position")), grant, {feed: None}, Asking(link, True), link, True)
-        self._channels[name] = channel
+        position = None if has_state else position_of(subscribed.get("position"))
+        channel = self._channels[name] = Channel(name, position, grant, {}, Asking(link, True, accepted=True), link, True, has_state=has_state)
+        self._enlist(channel, feed)
         self._start(channel, feed)
-        self._loop.call_soon(accept, Subscription(feed))
         if link is not self._link:
             self._ask(channel)  # an heir has not heard of it
 
@@ -305,7 +371,7 @@ class Channels:
         self._refused(channel, server_error(why))
 
     def attended(self, link: Link, wire: Message, joined: bool) -> None:
-        """Hands on a join or a leave."""
+        """Hands on a join, a change of member data or a leave."""
         channel = self._channels.get(wire.get("channel", ""))
         if channel and channel.source is link and channel.roll:
             channel.roll.attended(link, member_of(wire.get("member", {})), joined, channel.ears())
@@ -341,6 +407,9 @@ class Channels:
         if not link or self._held:
             return
         asking = channel.asking = Asking(link, cover=compute_cover(channel.feeds))
+        if channel.permit and channel.permit.token is None:
+            channel.fetching = self.spawn(self._fetch_token(channel, asking, channel.permit))
+            return
         asking.from_now = can_skip(channel, link) and any(feed.starts_now for feed in channel.feeds)
         if channel.begun:
             return self._join(channel, asking, begin)
@@ -353,6 +422,18 @@ class Channels:
             self._read(channel, asking, leader, begin)
         else:
             self._join(channel, asking, begin)
+
+    async def _fetch_token(self, channel: Channel, asking: Asking, permit: Permit) -> None:
+        try:
+            await permit.fetch(channel.name, self._settings.connect_timeout)
+        except HawserError as error:
+            if self._wants(channel, asking):
+                channel.fetching = None
+                self._refused(channel, error)
+            return
+        if self._wants(channel, asking):
+            channel.fetching = channel.asking = None
+            self._ask(channel)
 
     def _read(self, channel: Channel, asking: Asking, leader: Feed, begin: Begin) -> None:
         """Asks for the last publications, and then for what follows them: so nothing is missing or double in between."""
@@ -382,8 +463,13 @@ class Channels:
             subscribe: Message = {"channel": channel.name}
             if asking.cover.filter:
                 subscribe["filter"] = asking.cover.filter.to_wire()
-            if read:
-                subscribe["since"] = wire_position(read)
+            if since := read or (channel.replica.position if channel.replica else None):
+                subscribe["since"] = wire_position(since)
+            permit = channel.permit if channel.permit and channel.permit.token is not None else None
+            if permit and permit.token:
+                subscribe["token"] = permit.token
+            asking.member = channel.member
+            subscribe.update(build_member(channel.member))
             if channel.roll:
                 subscribe["presence"] = True
             if channel.grant:
@@ -395,9 +481,14 @@ class Channels:
             def done(outcome: Message | HawserError) -> None:
                 answered()
                 if self._wants(channel, asking):
-                    if isinstance(outcome, HawserError):
+                    if isinstance(outcome, HawserError) and has_other_token(channel, permit, outcome):
+                        channel.asking = None
+                        self._ask(channel)
+                    elif isinstance(outcome, HawserError):
                         self._refused(channel, outcome)
                     else:
+                        if permit:
+                            permit.refusals = 0
                         if latest and not outcome.get("subscribed", {}).get("recoverable"):
                             log.warning("%s: recover=\"latest\" has no effect because the channel has no history", channel.name)
                         self._accepted(channel, asking, outcome.get("subscribed", {}), read)
@@ -416,6 +507,14 @@ class Channels:
         return self._channels.get(channel.name) is channel and channel.asking is asking
 
     def _accepted(self, channel: Channel, asking: Asking, subscribed: Message, read: Position | None) -> None:
+        channel.has_state = bool(subscribed.get("state"))
+        for feed in list(channel.feeds):
+            if mismatch := check_class(feed, channel.has_state):
+                self.remove(feed, mismatch)
+        if not channel.feeds:
+            return
+        asking.accepted = True
+        send_member(channel, self._send)
         broken, replaced, page, source = channel.broken, channel.replacing, channel.page, channel.source
         channel.source, channel.cover = asking.link, asking.cover
         channel.begun = True
@@ -423,12 +522,15 @@ class Channels:
         channel.replaying = read is not None
         channel.page = None
         channel.attempt = 0
+        if channel.has_state:
+            return self._restart_state(channel, asking.link, source, broken)
+        channel.replica = None
         begins = position_of(subscribed.get("position"))
         recovered = bool(subscribed.get("recovered")) or channel.has(read, begins)
         if (leader := asking.leader) and not leader.ended:
             leader.started, leader.cursor, leader.since = True, read, None
             if page:
-                leader.begin(page.backfill.publications, page.backfill.head)
+                leader.begin(page.backfill.publications, page.backfill.head, page.backfill.truncated)
         if broken and self._settings.on_resubscribed:
             self._loop.call_soon(self._settings.on_resubscribed, channel.name, recovered)
         running = [feed for feed in channel.feeds if feed.started]
@@ -459,8 +561,21 @@ class Channels:
         if source:
             self._drained(source)
 
+    def _restart_state(self, channel: Channel, link: Link, previous: Link | None, broken: bool) -> None:
+        """Follows a new subscription to a state channel. The watchers resume with its first state message."""
+        channel.position = None
+        if channel.replica:
+            channel.replica.restart()
+        if broken and self._settings.on_resubscribed:
+            self._loop.call_soon(self._settings.on_resubscribed, channel.name, True)
+        self._count(channel, link)
+        if previous:
+            self._drained(previous)
+
     def _start(self, channel: Channel, feed: Feed) -> None:
         """Starts a reader on a running subscription that covers it."""
+        if isinstance(feed, Watcher):
+            return feed.notify({}) if feed.replica.synced else None
         feed.started = True
         if feed.latest and channel.position:
             feed.wants = max(feed.wants, 1)
@@ -596,6 +711,13 @@ class Channels:
 def can_skip(channel: Channel, link: Link) -> bool:
     """Reports whether a subscribe on ``link`` may omit the position. After an interruption the server must judge it first."""
     return not channel.begun or channel.source is link
+
+
+def has_other_token(channel: Channel, sent: Permit | None, error: HawserError) -> bool:
+    """Reports whether a rejected subscribe should be repeated with another token. An expired token is discarded."""
+    if error.kind != "server" or error.code not in (401, 403):
+        return False
+    return channel.permit is not sent or (error.code == 401 and sent is not None and sent.discard())
 
 
 def explained(channel: str, error: HawserError) -> HawserError:

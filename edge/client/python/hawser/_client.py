@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import ssl as tls
-import sys
-from collections.abc import AsyncGenerator, AsyncIterator, Callable, Mapping, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterable, Mapping, Sequence
 from types import TracebackType
 from typing import Any, Literal
 
@@ -17,12 +16,17 @@ from ._connection import Connection
 from ._encoding import Encoder
 from ._errors import HawserError, closed_error, usage_error
 from ._login import Login
+from ._member import encode_member
+from ._permit import Permit, SubscriptionToken
 from ._presence import Attendance, Ears
 from ._settings import VERSION, Recover, Settings, Token, urls_of
-from ._subscription import Feed, Subscription
+from ._shared import SharedState, Watcher
+from ._subscription import ALL, Feed, Subscription
 from ._tags import compile_filter
 from ._types import Degraded, Filter, Page, Position, Presence, Session, State, StateChange, TagValues
-from ._wire import NOTHING, Message, data_of, page_of, payload, presence_of
+from ._update import build_update, read_position
+from ._wire import NOTHING, Message, data_of, page_of, payload, position_of, presence_of
+from .ops import Operation
 
 
 class Client:
@@ -39,7 +43,7 @@ class Client:
             raise usage_error("connect: must be called from a coroutine, because the client needs a running event loop") from None
         self._settings = settings
         self._calls = Calls(settings.encoder)
-        self._channels = Channels(settings, self._calls)
+        self._channels = Channels(settings, self._calls, self.update)
         self._connection = Connection(settings, self._calls, self._channels)
 
     def __repr__(self) -> str:
@@ -90,12 +94,15 @@ class Client:
         self,
         channel: str,
         *,
-        history: int = 0,
+        history: int | Literal["all"] = 0,
         since: Position | None = None,
         recover: Recover | Literal["latest"] | None = None,
         filter: Filter | None = None,
         join: Attendance | None = None,
         leave: Attendance | None = None,
+        change: Attendance | None = None,
+        member: Any = None,
+        token: SubscriptionToken | None = None,
     ) -> Subscription:
         """Subscribes to a channel, from now on, and over all reconnects.
 
@@ -106,7 +113,7 @@ class Client:
         A client may have several subscriptions to one channel, each with its own options.
 
         :param history: Begins with this many of the last publications that match the filter. ``Subscription.history``
-            reports how many the channel had.
+            reports how many the channel had. ``"all"`` reads every retained publication.
         :param since: Begins behind a position that an earlier subscription had; not with ``history``.
         :param recover: Called, and awaited, when publications may be missing, before any later one is read.
             When it raises, the loop over the subscription does, and the subscription ends. ``"latest"`` is
@@ -115,19 +122,22 @@ class Client:
         :param filter: Only publications whose tags fit. An invalid filter ends the subscription with error 400.
         :param join: Told who is subscribed, this client too, and then each who joins.
         :param leave: Told who has left. Nothing comes where the channel's rule keeps no presence.
+        :param change: Called with a member whose data has changed.
+        :param member: The member data of this session. See ``Subscription.set_member``.
+        :param token: A subscription token, or a function that returns one for a channel name. The function may be
+            async. It is called again when the server reports that the token has expired.
         """
         check_channel("subscribe", channel)
-        history = check_integer("subscribe: history", history or 0, 0, sys.maxsize)
+        history = ALL if history == "all" else check_integer("subscribe: history", history or 0, 0, ALL)
         since = check_position("subscribe: since", since)
         if history and since:
             raise usage_error("subscribe: history and since cannot be combined")
         if recover and recover != "latest" and not callable(recover):
             raise invalid_argument("subscribe: recover", 'a function or "latest"', recover)
-        check_callback("subscribe: join", join or None)
-        check_callback("subscribe: leave", leave or None)
+        ears = build_ears("subscribe", join, leave, change)
+        permit, encoded = Permit(token) if token else None, encode_member(member, self._settings.encoder)
         if self.state in ("closed", "failed"):
             raise closed_error()
-        ears = Ears(join or ignore, leave or ignore) if join or leave else None
         latest = recover == "latest"
         told = None if recover == "latest" else recover or self._settings.recover
         feed = Feed(check_text("channel", channel), history, told, ears, latest, None, since, self._channels.remove, self._channels.catch_up)
@@ -136,24 +146,73 @@ class Client:
         except HawserError as error:  # reported like the server's rejection of a filter
             feed.end(explained(channel, error))
         else:
-            self._channels.add(feed)
+            self._channels.add(feed, permit, encoded)
         return Subscription(feed)
 
+    def watch(
+        self,
+        channel: str,
+        *,
+        join: Attendance | None = None,
+        leave: Attendance | None = None,
+        change: Attendance | None = None,
+        member: Any = None,
+        token: SubscriptionToken | None = None,
+    ) -> SharedState:
+        """Subscribes to a state channel, and returns a mapping that stays current. The options are those of ``subscribe``."""
+        check_channel("watch", channel)
+        ears = build_ears("watch", join, leave, change)
+        permit, encoded = Permit(token) if token else None, encode_member(member, self._settings.encoder)
+        if self.state in ("closed", "failed"):
+            raise closed_error()
+        watcher = Watcher(check_text("channel", channel), ears, self._channels.remove)
+        self._channels.add(watcher, permit, encoded)
+        return SharedState(watcher, self.update)
+
+    async def update(
+        self, channel: str, operations: Operation | Iterable[Operation], *, if_position: Position | None = None, timeout: float | None = None
+    ) -> Position:
+        """Applies operations from ``hawser.ops`` to a state channel, either all of them or none.
+
+        Returns a position at which the state includes the operations. Only ephemeral keys require a subscription.
+
+        :param if_position: The update fails with error 409 if the state has changed since this position.
+        """
+        check_channel("update", channel)
+        answer = await self._channel_call(channel, {"update": build_update(channel, operations, if_position)}, timeout)
+        return read_position(answer.get("updated", {}))
+
     async def publish(
-        self, channel: str, data: Any, *, tags: TagValues | None = None, timeout: float | None = None, traceparent: str = "", tracestate: str = ""
-    ) -> None:
-        """Publishes any JSON value, or bytes.
+        self,
+        channel: str,
+        data: Any,
+        *,
+        tags: TagValues | None = None,
+        event: str = "",
+        exclude_self: bool = False,
+        timeout: float | None = None,
+        traceparent: str = "",
+        tracestate: str = "",
+    ) -> Position | None:
+        """Publishes any JSON value, or bytes. Returns the position of the publication if the channel has stored it.
 
         Returns once hawser has handed it on, which does not say that it was received. After the errors
         ``disconnected`` and ``timeout`` it may or may not have been published.
 
         :param tags: For the filters of subscribers. The channel's rule must let clients set them.
+        :param event: A name for subscribers to dispatch on.
+        :param exclude_self: This session does not receive the publication.
         :param traceparent: The span that this is part of, as W3C Trace Context writes it.
         :param tracestate: The W3C tracestate that accompanies ``traceparent``.
         """
         check_channel("publish", channel)
         command: Message = {"channel": channel, **payload(data), **build_tags(tags)}
-        await self._channel_call(channel, {**build_trace(traceparent, tracestate), "publish": command}, timeout)
+        if event:
+            command["event"] = check_text("publish: event", event)
+        if exclude_self:
+            command["exclude_self"] = True
+        answer = await self._channel_call(channel, {**build_trace(traceparent, tracestate), "publish": command}, timeout)
+        return position_of(answer.get("published", {}).get("position"))
 
     async def rpc(self, method: str, data: Any = NOTHING, *, timeout: float | None = None, traceparent: str = "", tracestate: str = "") -> Any:
         """Calls ``service.method`` of the application, and returns its answer."""
@@ -262,6 +321,12 @@ def ignore(_: object) -> None:
     pass
 
 
+def build_ears(what: str, join: Attendance | None, leave: Attendance | None, change: Attendance | None) -> Ears | None:
+    for name, callback in (("join", join), ("leave", leave), ("change", change)):
+        check_callback(f"{what}: {name}", callback or None)
+    return Ears(join or ignore, leave or ignore, change or ignore) if join or leave or change else None
+
+
 def check_channel(what: str, channel: str) -> None:
     if not isinstance(channel, str) or not channel:
         raise invalid_argument(what, "a channel name", channel)
@@ -275,6 +340,7 @@ def connect(
     login: Login | None = None,
     recover: Recover | None = None,
     accept: Callable[[Subscription], object] | None = None,
+    accept_state: Callable[[SharedState], object] | None = None,
     on_state: Callable[[StateChange], object] | None = None,
     on_direct: Callable[[Any], object] | None = None,
     on_degraded: Callable[[Degraded], object] | None = None,
@@ -303,6 +369,7 @@ def connect(
     :param recover: The ``recover`` of subscriptions that have none of their own.
     :param accept: Given each Subscription that the application has begun for this client from its side, to be
         read by a task of yours. It lasts as long as the session. Default: what comes is dropped.
+    :param accept_state: Like ``accept``, for state channels. Keep a reference to the SharedState, or the subscription ends.
     :param on_state: Told each change of the state.
     :param on_direct: Given the data of each message to this user or session, outside any channel.
     :param on_degraded: Told when the node in use cannot deliver, and when it can again.
@@ -322,6 +389,7 @@ def connect(
             login=login,
             recover=recover,
             accept=accept,
+            accept_state=accept_state,
             on_state=on_state,
             on_direct=on_direct,
             on_degraded=on_degraded,

@@ -97,6 +97,7 @@ class Connection:
         self._settings = settings
         self._calls = calls
         self._channels = channels
+        channels.spawn = self._spawn
         self._tokens = Tokens(settings, self._spawn)
         self.welcome: asyncio.Future[None] = self._loop.create_future()
         """Done with the first welcome; with an exception when there will be none."""
@@ -290,6 +291,8 @@ class Connection:
             self._answered(link, message)
         elif "publication" in message:
             self._channels.deliver(link, message["publication"])
+        elif "state" in message:
+            self._channels.apply_state(link, message["state"])
         elif "direct" in message:
             if self._settings.on_direct:
                 self._loop.call_soon(self._settings.on_direct, data_of(message["direct"]))
@@ -303,6 +306,8 @@ class Connection:
             self._asked(link, message["move"])
         elif "join" in message:
             self._channels.attended(link, message["join"], True)
+        elif "member" in message:
+            self._channels.attended(link, message["member"], True)
         elif "leave" in message:
             self._channels.attended(link, message["leave"], False)
         elif "degraded" in message:

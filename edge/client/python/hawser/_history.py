@@ -35,6 +35,8 @@ class Backfill:
         self.publications: deque[Publication] = deque()
         self.head: Position | None = None
         """The end of the channel when the first page was read."""
+        self.truncated = False
+        """The reader wants more than the channel retains, and older publications have been removed."""
         self._feed = feed
         self._count = feed.wants
         self._floor = feed.cursor or feed.since  # the reader has everything up to here
@@ -57,6 +59,7 @@ class Backfill:
         unread = [p for p in page.publications if not is_at_or_before(Position(stream, p.seq), self._floor)]
         self.publications.extendleft(reversed(unread[len(self.publications) - self._count :]))
         self._before = page.earlier
+        self.truncated = page.truncated and len(self.publications) < self._count
         return len(self.publications) == self._count or not page.earlier or is_at_or_before(page.earlier, self._floor)
 
 
@@ -113,7 +116,7 @@ class HistoryReader:
         def done(backfill: Backfill | HawserError) -> None:
             if isinstance(backfill, HawserError):
                 return self._fail(feed, backfill)
-            feed.begin(backfill.publications, backfill.head)
+            feed.begin(backfill.publications, backfill.head, backfill.truncated)
             feed.advance(channel.position)
 
         self.read_last(channel, link, feed, self._claim(channel, link, feed), done)

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
+from ._replica import is_same
 from ._types import Member, Presence
 
 Attendance = Callable[[Member], object]
@@ -16,6 +17,7 @@ class Ears(NamedTuple):
 
     join: Attendance
     leave: Attendance
+    change: Attendance
 
 
 class Roll:
@@ -50,10 +52,11 @@ class Roll:
             (self._join if joined else self._leave)(member, all_ears)
 
     def _join(self, member: Member, all_ears: Iterable[Ears]) -> None:
-        if member.session not in self._members:
+        known = self._members.get(member.session)
+        if not known or not is_same(known.data, member.data):
             self._members[member.session] = member
             for ears in all_ears:
-                self._loop.call_soon(ears.join, member)
+                self._loop.call_soon(ears.change if known else ears.join, member)
 
     def _leave(self, member: Member, all_ears: Iterable[Ears]) -> None:
         if self._members.pop(member.session, None):

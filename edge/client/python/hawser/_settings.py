@@ -16,6 +16,7 @@ from ._login import Login
 from ._types import Degraded, Gap, StateChange
 
 if TYPE_CHECKING:
+    from ._shared import SharedState
     from ._subscription import Subscription
 
 VERSION: Final = "0.1.0"
@@ -70,6 +71,7 @@ class Settings:
     ssl: ssl.SSLContext | None
     encoder: Encoder | None = None
     login: Login | None = None
+    accept_state: Callable[[SharedState], object] | None = None
 
     def check(self) -> None:
         """Raises HawserError for the first option that cannot work."""
@@ -77,7 +79,7 @@ class Settings:
             raise usage_error("url: at least one URL is required")
         if len({url.split(":")[0] for url in self.urls}) > 1:  # a token that left over TLS is not sent without it
             raise usage_error(f"url {list(self.urls)}: all URLs must use the same scheme")
-        for name in ("accept", "on_state", "on_direct", "on_degraded", "on_resubscribed", "encoder"):
+        for name in ("accept", "accept_state", "on_state", "on_direct", "on_degraded", "on_resubscribed", "encoder"):
             check_callback(name, getattr(self, name) or None)
         check_callback("recover", self.recover or None, may_be_async=True)
         if self.token and not callable(self.token):

@@ -5,10 +5,11 @@ from __future__ import annotations
 import asyncio
 import inspect
 import logging
+import sys
 from collections import deque
 from collections.abc import Callable, Collection
 from types import TracebackType
-from typing import Final, Union
+from typing import Any, Final, Union
 
 from ._errors import HawserError
 from ._presence import Ears
@@ -21,6 +22,9 @@ log: Final = logging.getLogger("hawser")
 
 MAX_WAITING: Final = 1024
 """Publications that may wait for one reader. What follows comes from the channel's history, or is a gap where it has none."""
+
+ALL: Final = sys.maxsize
+"""The number of publications that ``history="all"`` requests."""
 
 Item = Union["tuple[Publication, Position | None]", Gap]
 
@@ -71,12 +75,14 @@ class Feed:
         self.active: asyncio.Future[None]
         """Done once publications flow; with an exception when they never will."""
         self.ended = False
+        self.set_member: Callable[[Feed, Any], None] = lambda feed, data: None
+        """Replaces the member data of the channel. It is set when the reader is added."""
         self._loop = asyncio.get_running_loop()
         self._leave = leave
         self._catch_up = catch_up
         self._recover = recover
         self._items: deque[Item] = deque()
-        self._limit = MAX_WAITING + history
+        self._limit = MAX_WAITING + (0 if history == ALL else history)
         self._history = history
         self._held: list[tuple[Publication, Position | None]] | None = None  # live, while the last publications are being read
         self._fallback: Gap | None = None  # reported if history no longer has the publications after the cursor
@@ -172,10 +178,11 @@ class Feed:
         self._behind = self.asks = False
         self._fallback = None
 
-    def begin(self, last: Collection[Publication], head: Position | None) -> None:
+    def begin(self, last: Collection[Publication], head: Position | None, truncated: bool) -> None:
         """Queues the last publications up to ``head``, and then the live publications that were held."""
         if self._history and not self.history_result:
-            self.history_result = HistoryResult(self._history, len(last), len(last) < self._history)
+            self.history_result = HistoryResult("all" if self._history == ALL else self._history, len(last), len(last) < self._history, truncated)
+            self._limit = max(self._limit, MAX_WAITING + len(last))
         self.wants, self.since = 0, None
         if head:
             self._items.extend((p, Position(head.incarnation, p.seq)) for p in last)
@@ -325,6 +332,13 @@ class Subscription:
     async def ready(self) -> None:
         """Returns once publications flow. Raises HawserError when the server refuses for good, or it is closed before."""
         await asyncio.shield(self._feed.active)
+
+    def set_member(self, data: Any) -> None:
+        """Replaces this session's member data in the channel with a JSON value of at most 1024 bytes. None removes it.
+
+        The client sends the latest value in the background, and again after each reconnect. A rejection is logged.
+        """
+        self._feed.set_member(self._feed, data)
 
     def unsubscribe(self) -> None:
         """Ends it. Calling it again does nothing."""

@@ -99,16 +99,21 @@ class Tokens:
         """Raises HawserError."""
         if not callable(self._source):
             return (self._source or "").strip()
-        try:
-            token = self._source()
-            if inspect.isawaitable(token):
-                token = await asyncio.wait_for(token, self._limit)
-        except HawserError:
-            raise
-        except (asyncio.TimeoutError, TimeoutError) as why:
-            raise HawserError("token", 401, f"the token function did not return within {self._limit:g} s", True) from why
-        except Exception as why:
-            raise HawserError("token", 401, f"the token function failed: {why!r}", True) from why
-        if not isinstance(token, str):
-            raise usage_error(f"token: got {type(token).__name__} instead of a JWT string; pass the token itself, not the whole JSON response")
-        return check_text("token", token).strip()  # endpoints and files end with a line break
+        return await call_token_function(self._source, self._limit)
+
+
+async def call_token_function(source: Callable[[], str | Awaitable[str]], limit: float) -> str:
+    """Waits at most ``limit`` seconds for the application's token. Raises HawserError."""
+    try:
+        token = source()
+        if inspect.isawaitable(token):
+            token = await asyncio.wait_for(token, limit)
+    except HawserError:
+        raise
+    except (asyncio.TimeoutError, TimeoutError) as why:
+        raise HawserError("token", 401, f"the token function did not return within {limit:g} s", True) from why
+    except Exception as why:
+        raise HawserError("token", 401, f"the token function failed: {why!r}", True) from why
+    if not isinstance(token, str):
+        raise usage_error(f"token: got {type(token).__name__} instead of a JWT string; pass the token itself, not the whole JSON response")
+    return check_text("token", token).strip()  # endpoints and files end with a line break

@@ -70,6 +70,10 @@ class Publication(PublicationFields):
 
     tracestate: str = ""
     """The W3C tracestate that accompanies ``traceparent``."""
+    time_ms: int = 0
+    """The time of publication, in Unix milliseconds. It is 0 if the node is too old to report it."""
+    event: str = ""
+    """The event name that the publisher set."""
 
 
 class PageFields(NamedTuple):
@@ -87,16 +91,20 @@ class Page(PageFields):
 
     earlier: Position | None = None
     """Set on a page of ``newest`` or ``before`` if the channel may retain older publications. Pass it as ``before``."""
+    truncated: bool = False
+    """The page starts with the oldest retained publication, and older publications have been removed."""
 
 
 class HistoryResult(NamedTuple):
     """The outcome of the option ``history`` of a subscription."""
 
-    requested: int
+    requested: int | Literal["all"]
     delivered: int
     """The number of publications that precede the live ones."""
     exhausted: bool
     """Fewer were delivered than requested, because the channel retains no more that match."""
+    truncated: bool = False
+    """The history is exhausted, and its beginning has been removed."""
 
 
 class Gap(NamedTuple):
@@ -111,22 +119,32 @@ class Gap(NamedTuple):
     """The connection did not break: the node has lost publications, or the application reads too slowly."""
 
 
-class Member(NamedTuple):
-    """One session that is subscribed to a channel."""
-
+class MemberFields(NamedTuple):
     session: str
     user: str
     """Empty for an anonymous client."""
     claims: Claims
 
 
-class Presence(NamedTuple):
-    """Who is subscribed to a channel."""
+class Member(MemberFields):
+    """One session that is subscribed to a channel."""
 
+    data: Any = None
+    """The JSON value that the member has set. Unlike the claims, it is not verified."""
+
+
+class PresenceFields(NamedTuple):
     members: list[Member]
     """The first 1000."""
     total: int
     """Also beyond ``members``."""
+
+
+class Presence(PresenceFields):
+    """Who is subscribed to a channel."""
+
+    users: int = 0
+    """The number of distinct users. Each anonymous session counts as one. It is 0 if the node is too old to report it."""
 
 
 class Limits(NamedTuple):

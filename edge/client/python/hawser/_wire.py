@@ -85,6 +85,9 @@ def publication_of(channel: str, wire: Message) -> Publication:
     publication = Publication(channel, data_of(wire), wire.get("seq", 0), sender, wire.get("traceparent", ""), wire.get("tags", {}))
     if "tracestate" in wire:
         publication.tracestate = wire["tracestate"]
+    publication.time_ms = wire.get("time_ms", 0)
+    if "event" in wire:
+        publication.event = wire["event"]
     return publication
 
 
@@ -93,15 +96,20 @@ def page_of(channel: str, wire: Message) -> Page:
     position = position_of(wire.get("position", {})) or Position("", 0)
     page = Page(publications, position, wire.get("more", False), wire.get("gap", False))
     page.earlier = position_of(wire.get("earlier"))
+    page.truncated = wire.get("truncated", False)
     return page
 
 
 def member_of(wire: Message) -> Member:
-    return Member(wire.get("session", ""), wire.get("user", ""), wire.get("claims", {}))
+    member = Member(wire.get("session", ""), wire.get("user", ""), wire.get("claims", {}))
+    member.data = wire.get("data")
+    return member
 
 
 def presence_of(wire: Message) -> Presence:
-    return Presence([member_of(m) for m in wire.get("members", [])], wire.get("total", 0))
+    presence = Presence([member_of(m) for m in wire.get("members", [])], wire.get("total", 0))
+    presence.users = wire.get("users", 0)
+    return presence
 
 
 def limits_of(wire: Message | None) -> Limits | None:

@@ -18,20 +18,28 @@ import re
 import selectors
 import ssl
 import threading
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import AsyncIterable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import timedelta
 from typing import Any, Final, NamedTuple, Union
 from urllib.parse import urlsplit
 from uuid import UUID
 
+from ._answer import Answer, Chunk, Writer, stream_answer, stream_answer_async
 from ._arguments import check_callback, check_integer, check_seconds, check_text, format_id, invalid_argument, list_values
 from ._commands import build_history, build_tags, check_page
 from ._encoding import Encoder, decode_json
 from ._errors import HawserError, usage_error
+from ._replica import read_entry
+from ._results import BatchResult, BroadcastResult, Snapshot
 from ._settings import VERSION, check_ssl
 from ._types import Filter, Page, Position, Presence, Sender, TagValues
-from ._wire import Message, encode, page_of, payload, presence_of
+from ._update import build_update, read_position
+from ._wire import Message, encode, page_of, payload, position_of, presence_of
+from .ops import Append, Operation
 
 __all__ = ["App", "Block", "Command", "Disconnect", "Publish", "Refresh", "Send", "Subscribe", "Unblock", "Unsubscribe", "UserSession"]
+__all__ += ["Answer", "BatchResult", "BroadcastResult", "Snapshot", "Update"]
 
 TEMPORARY: Final = (408, 429, 502, 503, 504)
 
@@ -39,9 +47,7 @@ Id = Union[str, int, UUID]
 """A user id or an idempotency key. An integer or a UUID is sent as its text."""
 
 
-class Publish(NamedTuple):
-    """Sends data to the subscribers of a channel."""
-
+class PublishFields(NamedTuple):
     channel: str
     data: Any
     idempotency_key: Id = ""
@@ -51,8 +57,51 @@ class Publish(NamedTuple):
     tags: TagValues | None = None
     """For the filters of subscribers."""
 
+
+class Publish(PublishFields):
+    """Sends data to the subscribers of a channel. Later additions are attributes, because the length of the tuple is fixed."""
+
+    event: str = ""
+    """A name for subscribers to dispatch on."""
+    exclude_session: str = ""
+    """The ID of a session that does not receive the publication."""
+
+    def __new__(
+        cls,
+        channel: str,
+        data: Any,
+        idempotency_key: Id = "",
+        sender: Sender | None = None,
+        tags: TagValues | None = None,
+        *,
+        event: str = "",
+        exclude_session: str = "",
+    ) -> Publish:
+        self = super().__new__(cls, channel, data, idempotency_key, sender, tags)
+        self.event, self.exclude_session = event, exclude_session
+        return self
+
+    def _replace(self, /, **changes: Any) -> Publish:  # type: ignore[override]
+        return type(self)(**{**self._asdict(), "event": self.event, "exclude_session": self.exclude_session, **changes})
+
+    __replace__ = _replace  # for copy.replace
+
     def wire(self) -> Message:
-        return {"channel": format_id("publish: channel", self.channel), **payload(self.data), **extras(self.idempotency_key, self.sender, self.tags)}
+        more = extras(self.idempotency_key, self.sender, self.tags, self.event, self.exclude_session)
+        return {"channel": format_id("publish: channel", self.channel), **payload(self.data), **more}
+
+
+@dataclass(frozen=True)
+class Update:
+    """Applies operations to a state channel, either all of them or none."""
+
+    channel: str
+    operations: Operation | Iterable[Operation]
+    if_position: Position | None = None
+    """The update fails with error 409 if the state has changed since this position."""
+
+    def wire(self) -> Message:
+        return build_update(format_id("update: channel", self.channel), self.operations, self.if_position)
 
 
 class Send(NamedTuple):
@@ -132,7 +181,7 @@ class Unblock(NamedTuple):
         return {"user": format_id("unblock: user", self.user)}
 
 
-Command = Union[Publish, Send, Disconnect, Subscribe, Unsubscribe, Refresh, Block, Unblock]
+Command = Union[Publish, Update, Send, Disconnect, Subscribe, Unsubscribe, Refresh, Block, Unblock]
 
 
 class UserSession(NamedTuple):
@@ -200,21 +249,80 @@ class App:
         self._threads = threading.local()  # kept: the Kept of each
 
     def publish(
-        self, channel: str, data: Any, *, idempotency_key: Id = "", sender: Sender | None = None, tags: TagValues | None = None
-    ) -> None:
-        """Returns when NATS has the data, for a channel with history when its stream has it.
+        self,
+        channel: str,
+        data: Any,
+        *,
+        idempotency_key: Id = "",
+        sender: Sender | None = None,
+        tags: TagValues | None = None,
+        event: str = "",
+        exclude_session: str = "",
+    ) -> Position | None:
+        """Returns when NATS has the data. For a channel with history, it returns the position at which the data is stored.
 
         After an error that is temporary it may be stored all the same: send it again with the same key.
         """
-        self._call("publish", Publish(channel, data, idempotency_key, sender, tags).wire())
+        command = Publish(channel, data, idempotency_key, sender, tags, event=event, exclude_session=exclude_session)
+        return position_of(self._call("publish", command.wire()).get("position"))
 
     def broadcast(
-        self, channels: Sequence[str], data: Any, *, idempotency_key: Id = "", sender: Sender | None = None, tags: TagValues | None = None
-    ) -> dict[str, HawserError]:
+        self,
+        channels: Sequence[str],
+        data: Any,
+        *,
+        idempotency_key: Id = "",
+        sender: Sender | None = None,
+        tags: TagValues | None = None,
+        event: str = "",
+        exclude_session: str = "",
+    ) -> BroadcastResult:
         """Publishes the same to at most 1000 channels. Returns those that failed, each with its error."""
-        request = {"channels": list_channels(channels), **payload(data), **extras(idempotency_key, sender, tags)}
+        request = {"channels": list_channels(channels), **payload(data), **extras(idempotency_key, sender, tags, event, exclude_session)}
         answers = self._call("broadcast", request).get("answers", [])
-        return {answer["channel"]: error_of(answer["error"]) for answer in answers if "error" in answer}
+        result = BroadcastResult({answer["channel"]: error_of(answer["error"]) for answer in answers if "error" in answer})
+        result.positions = {answer["channel"]: position for answer in answers if (position := position_of(answer.get("position")))}
+        return result
+
+    def purge(self, channel: str) -> None:
+        """Deletes the history of a channel, or all keys of a state channel. The API key needs the scope ``purge``."""
+        self._call("purge", {"channel": format_id("purge: channel", channel)})
+
+    def update(self, channel: str, operations: Operation | Iterable[Operation], *, if_position: Position | None = None) -> Position:
+        """Applies operations from ``hawser.ops`` to a state channel, as ``Client.update`` does."""
+        return read_position(self._call("update", Update(channel, operations, if_position).wire()))
+
+    def state(self, channel: str, keys: Iterable[str] | None = None) -> Snapshot:
+        """Reads the given keys of a state channel, or all of its keys. Keys that do not exist are omitted."""
+        wanted = None if keys is None else [check_text("state: keys", key) for key in list_values(keys)]
+        answer = self._call("state", {"channel": format_id("state: channel", channel), "keys": wanted or []})
+        entries = [] if wanted == [] else answer.get("entries", [])  # the server reads all keys for an empty list
+        return Snapshot({entry["key"]: read_entry(entry) for entry in entries}, read_position(answer))
+
+    def append(self, channel: str, key: str, source: Iterable[Chunk], *, cancellable: bool = False, ttl: float | timedelta | None = None) -> Answer:
+        """Streams text into a key of a state channel, and ends the key when the source ends.
+
+        Temporary failures are retried without duplicating text. If a client cancels the answer, the source is
+        closed after its next piece, and the result has the status ``cancelled``. If the source raises an
+        exception, the answer is cancelled and the exception propagates.
+
+        :param cancellable: Every subscriber of the channel may cancel the answer.
+        :param ttl: Deletes the key this many seconds after the last append.
+        """
+        return stream_answer(self._new_writer(channel, Append(key, "", cancellable=cancellable, ttl=ttl)), source)
+
+    async def append_async(
+        self, channel: str, key: str, source: AsyncIterable[Chunk], *, cancellable: bool = False, ttl: float | timedelta | None = None
+    ) -> Answer:
+        """Like ``append``, for an async source. It does not block the event loop.
+
+        A client's cancellation also interrupts a source that is waiting. Cancelling the calling task cancels the answer.
+        """
+        return await stream_answer_async(self._new_writer(channel, Append(key, "", cancellable=cancellable, ttl=ttl)), source)
+
+    def _new_writer(self, channel: str, first: Append) -> Writer:
+        Update(channel, first).wire()  # rejects invalid arguments before the source is read
+        return Writer(first, lambda operations: self.update(channel, operations), self.close)
 
     def send(self, data: Any, *, user: Id = "", session: str = "") -> bool:
         """Sends data to all connections of a user, or to a session. Returns whether there is one."""
@@ -267,11 +375,13 @@ class App:
         page = self._call("channels", {**request, "limit": check_integer("channels: limit", limit or 0, 0, 2**32 - 1)})
         return {one["channel"]: one.get("subscribers", 0) for one in page.get("channels", [])}
 
-    def batch(self, commands: Iterable[Command]) -> list[HawserError | None]:
+    def batch(self, commands: Iterable[Command]) -> BatchResult:
         """Does at most 1000 things in one call, in order. Returns an error for each that was not done for all, else None."""
         wires = [{type(command).__name__.lower(): {**self._tenant, **command.wire()}} for command in list_commands(commands)]
         answers = self._call("batch", {"commands": wires}, {}).get("answers", [])
-        return [error_of(answer["error"]) if "error" in answer else refusal_of(answer.get("subscribe", {})) for answer in answers]
+        result = BatchResult(error_of(answer["error"]) if "error" in answer else refusal_of(answer.get("subscribe", {})) for answer in answers)
+        result.positions = [position_of(answer.get("publish", answer.get("update", {})).get("position")) for answer in answers]
+        return result
 
     def history(
         self,
@@ -292,13 +402,18 @@ class App:
         """Says which sessions are in a channel."""
         return presence_of(self._call("presence", {"channel": format_id("presence: channel", channel)}))
 
-    def count(self, channels: Sequence[str]) -> dict[str, int]:
-        """Says how many sessions are in each of at most 100 channels. Raises the first error that one has."""
+    def count(self, channels: Sequence[str], *, users: bool = False) -> dict[str, int]:
+        """Says how many sessions are in each of at most 100 channels. Raises the first error that one has.
+
+        :param users: Counts distinct users instead. Each anonymous session counts as one user.
+        """
         answers = self._call("count", {"channels": list_channels(channels)}).get("answers", [])
         for answer in answers:
             if "error" in answer:
                 raise error_of(answer["error"])
-        return {answer["channel"]: answer.get("total", 0) for answer in answers}
+            if users and answer.get("total") and not answer.get("users"):
+                raise HawserError("server", 501, "count: the node is too old to count users")
+        return {answer["channel"]: answer.get("users" if users else "total", 0) for answer in answers}
 
     def sessions(self, user: Id) -> list[UserSession]:
         """Lists the connected sessions of a user."""
@@ -356,8 +471,12 @@ class App:
         return kept.connection
 
 
-def extras(idempotency_key: Id, sender: Sender | None, tags: TagValues | None) -> Message:
+def extras(idempotency_key: Id, sender: Sender | None, tags: TagValues | None, event: str = "", exclude_session: str = "") -> Message:
     found = build_tags(tags)
+    if event:
+        found["event"] = check_text("event", event)
+    if exclude_session:
+        found["exclude_session"] = check_text("exclude_session", exclude_session)
     if key := format_id("idempotency_key", idempotency_key):
         found["idempotency_key"] = key
     if sender:

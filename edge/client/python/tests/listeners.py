@@ -13,6 +13,8 @@ import sys
 
 import hawser
 
+from .watchers import Board
+
 
 class Listener:
     """One client, and the numbers that it has heard by channel."""
@@ -61,6 +63,7 @@ async def main(clients: int, channels: int, urls: list[str]) -> None:
     listeners = [Listener(names, urls[i % len(urls) :] + urls[: i % len(urls)]) for i in range(clients)]
     await asyncio.gather(*(one.client.connect() for one in listeners))
     tasks = [asyncio.create_task(one.listen(name)) for one in listeners for name in names]
+    board = Board([one.client for one in listeners[:12]])
     while True:
         command, *numbers = (await asyncio.to_thread(sys.stdin.readline)).split() or ["end", *"0" * channels]
         if command == "end":
@@ -68,6 +71,7 @@ async def main(clients: int, channels: int, urls: list[str]) -> None:
         await until(listeners, [{name: number + 1 for name, number in one.last.items()} for one in listeners])
         print(flush=True)
     await until(listeners, [dict(zip(names, map(int, numbers)))] * clients)
+    listeners[0].wrong += await board.check()
     await asyncio.gather(*(one.client.close() for one in listeners))
     await asyncio.gather(*tasks)
     wrong = [text for one in listeners for text in one.wrong]

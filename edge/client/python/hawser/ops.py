@@ -1,0 +1,70 @@
+"""The operations of an update to a state channel.
+
+::
+
+    await client.update("board", [ops.Set("card-7", {"done": False}), ops.Delete("draft")])
+
+A ``ttl`` is the time after which the key is deleted, as a number of seconds or a timedelta.
+"""
+
+from __future__ import annotations
+
+from dataclasses import KW_ONLY, dataclass
+from datetime import timedelta
+from typing import Any, Literal
+
+__all__ = ["Append", "Delete", "End", "Operation", "Patch", "Set"]
+
+
+@dataclass(frozen=True)
+class Set:
+    """Replaces the value of a key with any JSON value. Without ``ttl``, it removes an earlier expiry."""
+
+    key: str
+    value: Any
+    _: KW_ONLY
+    ttl: float | timedelta | None = None
+    ephemeral: bool = False
+    """The key belongs to this client's session, and is deleted when the session leaves the channel."""
+
+
+@dataclass(frozen=True)
+class Patch:
+    """Merges an object into a value that is an object. A member that is ``None`` is removed (RFC 7396)."""
+
+    key: str
+    patch: Any
+    _: KW_ONLY
+    ttl: float | timedelta | None = None
+
+
+@dataclass(frozen=True)
+class Append:
+    """Adds text to a key. The first append creates the key with the status ``streaming``."""
+
+    key: str
+    text: str
+    _: KW_ONLY
+    offset: int | None = None
+    """The number of UTF-8 bytes that precede the text. With an offset, a retry is harmless."""
+    cancellable: bool = False
+    """Every subscriber may cancel the key. Only the append that creates the key decides this."""
+    ttl: float | timedelta | None = None
+
+
+@dataclass(frozen=True)
+class End:
+    """Ends a streaming key."""
+
+    key: str
+    status: Literal["done", "cancelled"] = "done"
+
+
+@dataclass(frozen=True)
+class Delete:
+    """Removes a key. It succeeds even if the key does not exist."""
+
+    key: str
+
+
+Operation = Set | Patch | Append | End | Delete
