@@ -5,7 +5,15 @@ from __future__ import annotations
 from typing import Final
 
 from . import ops
-from ._arguments import MAX_UINT64, check_integer, check_position, check_seconds, check_text, invalid_argument, list_values
+from ._arguments import (
+    MAX_UINT64,
+    check_integer,
+    check_position,
+    check_seconds,
+    check_text,
+    invalid_argument,
+    list_values,
+)
 from ._types import Position
 from ._wire import Message, position_of, wire_position
 

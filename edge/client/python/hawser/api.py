@@ -81,7 +81,7 @@ class Publish(PublishFields):
         self.event, self.exclude_session = event, exclude_session
         return self
 
-    def _replace(self, /, **changes: Any) -> Publish:  # type: ignore[override]
+    def _replace(self, /, **changes: Any) -> Publish:
         return type(self)(**{**self._asdict(), "event": self.event, "exclude_session": self.exclude_session, **changes})
 
     __replace__ = _replace  # for copy.replace

@@ -187,6 +187,7 @@ class Subscribing(unittest.TestCase):
     @connected()
     async def test_all_of_a_truncated_history(self, bench: Bench) -> None:
         news = bench.client.subscribe("news", history="all")
+        await settled()
         await bench.server.answer("history", {"history": {**page(8, 9)["history"], "earlier": {"incarnation": "i1", "seq": 8}}})
         await bench.server.answer("history", {"history": {**page(5, 7)["history"], "truncated": True}})
         await bench.grant("news", recovered=True, **HISTORY)
