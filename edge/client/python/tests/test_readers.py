@@ -69,7 +69,7 @@ class Reader:
         if self.since is not None:
             past, live = ([entry for entry in entries if entry.seq > self.since] for entries in (past, live))
         first = past[-self.history :] if self.history else past[-1:] if self.latest else past if self.since is not None else []
-        if self.history and self.subscription.history not in ((self.history, len(first), len(first) < self.history), self.left and None):
+        if self.history and self.subscription.history not in ((self.history, len(first), len(first) < self.history, False), self.left and None):
             return False
         expected = [entry.seq for entry in first + live]
         if self.received != [seq for seq in expected if seq in self.received]:
@@ -170,7 +170,7 @@ class Cases(unittest.TestCase):
         self.assertEqual(bench.server.last("history")["history"], {"channel": "news", "newest": True, "limit": 5})
         await bench.server.answer("history", page(1, 1))
         await bench.grant("news", recovered=True, **HISTORY)
-        self.assertEqual((await take(news, 1), news.history), ([1], (5, 1, True)))
+        self.assertEqual((await take(news, 1), news.history), ([1], (5, 1, True, False)))
 
     @connected()
     async def test_history_that_only_a_subscriber_may_read(self, bench):
