@@ -17,6 +17,9 @@ func (f *Fabric) straySubjects() (subjects []string) {
 	classes, embedded := f.cfg.Classes, f.cfg.URL == ""
 	for i, class := range classes {
 		filter, exact := class.SubjectFilter()
+		if class.State && !exact {
+			continue // the filter would match other classes, and a state channel has no publications to forward
+		}
 		pub, fire := f.subjects.Pub+"*."+filter, f.subjects.Fire+"*."+filter
 		switch mixed := classes.Mixed(i); {
 		case mixed && !exact && embedded: // no mapping can separate the strays from regular traffic
@@ -60,6 +63,9 @@ func (f *Fabric) classMappings() (all []mapping) {
 	classes := f.cfg.Classes
 	for i, class := range classes {
 		filter, exact := class.SubjectFilter()
+		if class.State && !exact {
+			continue
+		}
 		for _, prefix := range []string{f.subjects.Pub, f.subjects.Fire} {
 			to, wrong := prefix, class.History != (prefix == f.subjects.Pub)
 			switch {

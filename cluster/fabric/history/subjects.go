@@ -65,10 +65,10 @@ func (h *History) HasDirectStream(channel string) bool {
 // that has the opposite History setting. This is the case if the pattern overlaps the
 // pattern of such an earlier class, or if NATS cannot express the pattern.
 func (cs Classes) Mixed(i int) bool {
-	if filter, exact := cs[i].SubjectFilter(); !exact {
+	if filter, exact := cs[i].SubjectFilter(); !exact && !cs[i].State {
 		return slices.ContainsFunc(cs, func(c Class) bool {
 			other, _ := c.SubjectFilter()
-			return c.History != cs[i].History && names.Overlap(filter, other)
+			return !c.State && c.History != cs[i].History && names.Overlap(filter, other)
 		})
 	}
 	return slices.ContainsFunc(cs[:i], func(c Class) bool {

@@ -86,7 +86,7 @@ channels:
   - {pattern: "closed.>", subscribe: refuse, publish: refuse}
   - {pattern: "private.>", subscribe: token}
   - {pattern: "doc.*", subscribe: token, class: history}
-  - {pattern: "state.>", class: state, subscribe: allow, publish: allow, presence: true, state_lease: 2m}
+  - {pattern: "state:*", class: state, subscribe: allow, publish: allow, presence: true, state_lease: 2m}
   - {pattern: "answer.*", class: state, subscribe: allow}
   - {pattern: ">", subscribe: allow, publish: allow, publish_to: channel, class: history, presence: true, tags: true}
 `

@@ -2,7 +2,7 @@
 // normally a backend. Here it is the page itself, or a command in a terminal.
 import { $, escapeControls, note } from "./dom.js";
 
-export const ANSWER_CHANNEL = "state.demo.answer";
+export const ANSWER_CHANNEL = "state:demo.answer";
 export const ANSWER_TTL_MS = 3_600_000;
 const WORD_MS = 120;
 

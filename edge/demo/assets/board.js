@@ -1,7 +1,7 @@
 // The board: each note and each cursor is one key of a state channel.
 import { $, element, escapeControls, note } from "./dom.js";
 
-const CHANNEL = "state.demo.board";
+const CHANNEL = "state:demo.board";
 const MAX_NOTES = 30; // the page adds no more, and shows at most twice as many keys
 const SEND_MS = 50; // the shortest time between two positions of a cursor or a dragged note
 const STEP = 3; // how far an arrow key moves a note, in percent

@@ -381,7 +381,7 @@ func Dev() Config {
 	c.Applications.Keys = []string{devAppKey()}
 	c.Channels = []ChannelRule{
 		{Pattern: "fire.>", Subscribe: Allow, Publish: Allow, PublishTo: ToChannel, Class: Fire, Presence: true},
-		{Pattern: "state.>", Subscribe: Allow, Publish: Allow, PublishTo: ToChannel, Class: State, Presence: true},
+		{Pattern: "state:*", Subscribe: Allow, Publish: Allow, PublishTo: ToChannel, Class: State, Presence: true},
 		{Pattern: ">", Subscribe: Allow, Publish: Allow, PublishTo: ToChannel, Class: History, Presence: true},
 	}
 	return c

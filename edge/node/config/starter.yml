@@ -21,6 +21,6 @@ channels:
   - {pattern: "user:{user}", subscribe: user, class: history}
   # All other channels are private: the client's token must grant access. Channels under "fire." have no history.
   - {pattern: "fire.>", subscribe: token, publish: token, publish_to: channel, presence: true}
-  # Channels under "state." are maps of keys, for shared state and streamed answers.
-  - {pattern: "state.>", subscribe: token, publish: token, class: state, presence: true}
+  # Channels that start with "state:" are maps of keys, for shared state and streamed answers.
+  - {pattern: "state:*", subscribe: token, publish: token, class: state, presence: true}
   - {pattern: ">", subscribe: token, publish: token, publish_to: channel, class: history, presence: true, sender: true}

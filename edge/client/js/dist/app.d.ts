@@ -28,7 +28,7 @@ export interface AppPublishOptions {
  *
  * @example
  * const app = new App({ url: "http://127.0.0.1:8060", key: "dev", tenant: "demo" });
- * await app.append("state.answer.42", "reply", tokens, { cancellable: true });
+ * await app.append("state:answer.42", "reply", tokens, { cancellable: true });
  */
 export declare class App {
     #private;

@@ -59,7 +59,7 @@ export declare class Hawser {
      * If the channel's rule does not have `class: state`, the subscription ends with code 400.
      *
      * @example
-     * const board = hw.watch("state.board.1", ({ entries }) => draw(entries));
+     * const board = hw.watch("state:board.1", ({ entries }) => draw(entries));
      * await board.set("card-1", { title: "Ship it" });
      *
      * @throws HawserError `usage` for an invalid argument.

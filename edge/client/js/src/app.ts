@@ -45,7 +45,7 @@ const TEMPORARY = [408, 429, 502, 503, 504];
  *
  * @example
  * const app = new App({ url: "http://127.0.0.1:8060", key: "dev", tenant: "demo" });
- * await app.append("state.answer.42", "reply", tokens, { cancellable: true });
+ * await app.append("state:answer.42", "reply", tokens, { cancellable: true });
  */
 export class App {
   readonly #urls: readonly string[];

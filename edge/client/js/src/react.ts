@@ -338,7 +338,7 @@ export interface SharedStateResult<T = unknown> extends View<T> {
  * the hook does not subscribe.
  *
  * @example
- * const { entries, set } = useSharedState<{ title: string }>("state.board.1");
+ * const { entries, set } = useSharedState<{ title: string }>("state:board.1");
  */
 export function useSharedState<T = unknown>(channel: string | null | undefined, options?: AccessOptions): SharedStateResult<T> {
   const client = useHawser();
@@ -370,7 +370,7 @@ export interface Answer extends Pick<View<string>, "state" | "error"> {
  * when that key changes. If `channel` or `key` is null, the hook does not subscribe.
  *
  * @example
- * const { text, status, cancel } = useAnswer("state.answer.42", "reply");
+ * const { text, status, cancel } = useAnswer("state:answer.42", "reply");
  */
 export function useAnswer(channel: string | null | undefined, key: string | null | undefined, options?: AccessOptions): Answer {
   const client = useHawser();

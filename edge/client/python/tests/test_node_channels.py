@@ -103,11 +103,11 @@ class Node(unittest.IsolatedAsyncioTestCase):
     async def test_an_answer_can_be_repeated(self) -> None:
         tokens = [f"wörd{n} " for n in range(2000)]
         for _ in range(2):
-            self.assertEqual(self.app.append("state.answer", "text", tokens, ttl=600), api.Answer("done", "".join(tokens)))
-        self.assertEqual(self.app.append("state.answer", "empty", []), api.Answer("done", ""))
-        self.assertEqual(self.app.state("state.answer").entries, {"text": Entry("".join(tokens), "done"), "empty": Entry("", "done")})
+            self.assertEqual(self.app.append("state:answer", "text", tokens, ttl=600), api.Answer("done", "".join(tokens)))
+        self.assertEqual(self.app.append("state:answer", "empty", []), api.Answer("done", ""))
+        self.assertEqual(self.app.state("state:answer").entries, {"text": Entry("".join(tokens), "done"), "empty": Entry("", "done")})
         with self.assertRaisesRegex(hawser.HawserError, "409|410"):
-            self.app.append("state.answer", "text", "another answer")
+            self.app.append("state:answer", "text", "another answer")
 
     async def test_a_client_cancels_answers(self) -> None:
         closed: list[str] = []
