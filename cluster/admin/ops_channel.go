@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -27,6 +28,8 @@ type Messages interface {
 	// Publish sends m to the subscribers of a channel. If the channel has history, a
 	// non-empty key prevents a retry from storing a duplicate.
 	Publish(ctx context.Context, tenant, channel, key string, m api.PublishMessage) (*api.Published, error)
+	// Keys returns up to limit of the keys of a state channel that start with prefix.
+	Keys(ctx context.Context, tenant, channel, prefix string, limit int) (*api.StateKeys, error)
 	// Purge deletes the history or the state of a channel.
 	Purge(ctx context.Context, tenant, channel string) error
 	// Watch calls the "show" callback for each new publication until ctx ends. The callback
@@ -53,12 +56,18 @@ var channelOperations = []operation{
 			{name: "limit", kind: "integer", text: "The maximum number of channels to return. The default is 50 and the maximum is 200."}},
 		output: api.Channels{}, serve: (*Server).listChannels},
 	{id: "getChannel", method: http.MethodGet, path: "/v1/channels/{tenant}/{channel}", role: access.Viewer, place: here, tag: "channels",
-		summary: "Get a channel's rule, NATS subject, subscribers per node and history status. Queries every node.",
+		summary: "Get a channel's rule, NATS subject, subscribers per node, presence counts and the status of its history or state. Queries every node.",
 		output:  api.Channel{}, serve: (*Server).getChannel},
 	{id: "getMessages", method: http.MethodGet, path: "/v1/channels/{tenant}/{channel}/messages", role: access.Operator, place: here, tag: "channels",
 		summary: "Get the most recent publications in a channel's history.",
 		query:   []parameter{{name: "limit", kind: "integer", text: "The maximum number of publications to return. The default is 20 and the maximum is 100."}},
 		output:  api.Messages{}, serve: (*Server).getMessages},
+	{id: "getStateKeys", method: http.MethodGet, path: "/v1/channels/{tenant}/{channel}/state", role: access.Operator, place: here, tag: "channels",
+		summary: "List the keys of a state channel, with the beginning of each value.",
+		query: []parameter{
+			{name: "prefix", kind: "string", text: "Return only the keys that start with this text."},
+			{name: "limit", kind: "integer", text: "The maximum number of keys to return. The default is 100 and the maximum is 1000."}},
+		output: api.StateKeys{}, serve: (*Server).getStateKeys},
 	{id: "publish", method: http.MethodPost, path: "/v1/channels/{tenant}/{channel}/messages", role: access.Operator, place: here, tag: "channels", audited: true,
 		summary: "Publish a message to a channel, as a backend would.",
 		input:   api.PublishMessage{}, output: api.Published{}, serve: (*Server).publish},
@@ -146,6 +155,16 @@ func (s *Server) getMessages(c *call) (any, error) {
 		limit = usual
 	}
 	return all.Newest(c.r.Context(), tenant, channel, int(min(limit, most)))
+}
+
+func (s *Server) getStateKeys(c *call) (any, error) {
+	const usual, most = 100, 1000
+	all, tenant, channel, err := c.messagesForChannel()
+	if err != nil {
+		return nil, err
+	}
+	limit := cmp.Or(c.uintParam("limit"), usual)
+	return all.Keys(c.r.Context(), tenant, channel, c.param("prefix"), int(min(limit, most)))
 }
 
 func (s *Server) publish(c *call) (any, error) {

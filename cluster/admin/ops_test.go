@@ -50,6 +50,7 @@ func TestEveryOperation(t *testing.T) {
 		{"POST", "/v1/channels/acme/news.sport/messages", api.PublishMessage{Data: []byte(`{"text":"hello"}`)}},
 		{"DELETE", "/v1/channels/acme/news.sport/messages", nil},
 		{"GET", "/v1/channels/acme/news.sport/messages?limit=5", nil},
+		{"GET", "/v1/channels/acme/board/state?prefix=card&limit=5", nil},
 		{"GET", "/v1/channels/acme/news.sport/trace?seq=7", nil},
 		{"GET", "/v1/channels?tenant=acme&limit=5", nil},
 		{"GET", "/v1/checkup", nil},

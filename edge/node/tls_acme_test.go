@@ -80,6 +80,9 @@ func TestACMECluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	testkit.Eventually(t, "the leader reports the problem", func() bool { return len(first.acmeTroubles()) == 1 })
+	testkit.Eventually(t, "the checkup behind doctor and the console has the problem", func() bool {
+		return strings.Contains(getAdmin(t, first, "/v1/checkup"), `"an-acme-order-fails"`)
+	})
 	if !strings.Contains(scrapeMetrics(t, first), "\nhawser_edge_acme_failing 1\n") || handshake(third, "ws.example.test") != nil {
 		t.Error("the alert metric must be 1, and the certificate must remain in use")
 	}
@@ -95,8 +98,13 @@ func TestACMECluster(t *testing.T) {
 
 func scrapeMetrics(t *testing.T, n *Node) string {
 	t.Helper()
+	return getAdmin(t, n, "/metrics")
+}
+
+func getAdmin(t *testing.T, n *Node, path string) string {
+	t.Helper()
 	defer http.DefaultClient.CloseIdleConnections()
-	response, err := http.Get("http://" + n.Addrs().Admin + "/metrics")
+	response, err := http.Get("http://" + n.Addrs().Admin + path)
 	if err != nil {
 		t.Fatal(err)
 	}

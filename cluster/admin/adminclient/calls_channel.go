@@ -54,6 +54,16 @@ func (c *Client) Messages(ctx context.Context, tenant, channel string, limit int
 	return call[api.Messages](ctx, c, get, channelPath(tenant, channel, "/messages"), query, nil, opts)
 }
 
+// StateKeys returns the keys of a state channel that start with prefix. If limit is 0, it
+// returns up to 100 keys.
+func (c *Client) StateKeys(ctx context.Context, tenant, channel, prefix string, limit int, opts ...Option) (*api.StateKeys, error) {
+	query := url.Values{"prefix": {prefix}}
+	if limit > 0 {
+		query.Set("limit", strconv.Itoa(limit))
+	}
+	return call[api.StateKeys](ctx, c, get, channelPath(tenant, channel, "/state"), query, nil, opts)
+}
+
 // Publish sends JSON data to the subscribers of a channel.
 func (c *Client) Publish(ctx context.Context, tenant, channel string, data json.RawMessage, opts ...Option) (*api.Published, error) {
 	return call[api.Published](ctx, c, post, channelPath(tenant, channel, "/messages"), nil, api.PublishMessage{Data: data}, opts)

@@ -106,6 +106,11 @@ func (c *clients) Publish(_ context.Context, _, _, _ string, m api.PublishMessag
 	return &api.Published{Stored: true}, nil
 }
 
+// Keys implements admin.Messages.
+func (c *clients) Keys(_ context.Context, _, _, prefix string, _ int) (*api.StateKeys, error) {
+	return &api.StateKeys{Keys: []api.StateKey{{Key: prefix + "1", Value: `"so far"`, Bytes: 8, Status: "streaming"}}, Total: 1}, nil
+}
+
 // Purge implements admin.Messages.
 func (c *clients) Purge(context.Context, string, string) error {
 	c.mu.Lock()

@@ -28,6 +28,9 @@ type Channel struct {
 	// State describes the keys of a state channel. It is absent for other channels and if the
 	// JetStream stream is unavailable.
 	State *ChannelState `json:"state,omitempty"`
+	// Presence counts the channel's members. It is absent if the rule does not enable presence
+	// or the members cannot be read at the moment.
+	Presence *ChannelPresence `json:"presence,omitempty"`
 	// Notes lists possible reasons why a client is not receiving publications, with the
 	// most likely reason first.
 	Notes []string `json:"notes"`
@@ -97,12 +100,22 @@ type ChannelNode struct {
 	ReadSeq uint64 `json:"read_seq"`
 }
 
+// ChannelPresence counts the members of one channel.
+type ChannelPresence struct {
+	// Sessions is the number of members, including those that have just lost their connection.
+	Sessions int `json:"sessions"`
+	// Users is the number of distinct users. Each anonymous session counts as one user.
+	Users int `json:"users"`
+}
+
 // ChannelState describes the keys of one state channel.
 type ChannelState struct {
 	// Stream is the name of the JetStream stream.
 	Stream string `json:"stream"`
 	// Keys is the number of keys.
 	Keys int `json:"keys"`
+	// Streaming is the number of keys that hold an answer that has not ended.
+	Streaming int `json:"streaming"`
 	// Bytes is the size of the state, and MaxBytes is its limit.
 	Bytes    int `json:"bytes"`
 	MaxBytes int `json:"max_bytes"`

@@ -15,8 +15,8 @@ type NATS struct {
 	// Servers lists the NATS servers that count toward the JetStream quorum, sorted by
 	// node.
 	Servers []NATSServer `json:"servers"`
-	// Streams lists the JetStream streams that store channel history and the session
-	// journal.
+	// Streams lists the JetStream streams that store channel history, state channels and
+	// the session journal.
 	Streams []NATSStream `json:"streams"`
 }
 

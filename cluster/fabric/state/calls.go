@@ -206,8 +206,8 @@ func (s *Store) Read(ctx context.Context, tenant, name string, keys []string) ([
 // Description summarizes a channel for operators.
 type Description struct {
 	Stream          string // name of the JetStream stream
-	Keys            int
-	Bytes, MaxBytes int // the size of the state and its limit
+	Keys, Streaming int    // the number of keys, and how many of them are streaming
+	Bytes, MaxBytes int    // the size of the state and its limit
 	Position        *clientv1.Position
 	Written         time.Time // when the last record was stored; zero if there is none
 }
@@ -215,8 +215,8 @@ type Description struct {
 // Describe summarizes the current state of a channel.
 func (s *Store) Describe(ctx context.Context, tenant, name string) (Description, error) {
 	return readCopy(ctx, s, tenant, name, func(c *channel) Description {
-		return Description{Stream: c.group.stream.Name, Keys: c.log.keys.Len(), Bytes: c.log.keys.Bytes(), MaxBytes: s.maxStateBytes(),
-			Position: c.position(), Written: c.log.written}
+		return Description{Stream: c.group.stream.Name, Keys: c.log.keys.Len(), Streaming: c.log.keys.Streaming(),
+			Bytes: c.log.keys.Bytes(), MaxBytes: s.maxStateBytes(), Position: c.position(), Written: c.log.written}
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"hawser/cluster/admin"
 	"hawser/cluster/admin/api"
 	"hawser/cluster/fabric/status"
+	clientv1 "hawser/proto/client/v1"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/names"
 )
@@ -86,7 +87,28 @@ func (r *Registry) Channel(ctx context.Context, tenant, channel string) (*api.Ch
 		c.State, lost = r.readStateInfo(ctx, tenant, channel)
 	}
 	c.Notes = append(c.Notes, channelNotes(c, answers, lost, r.Fabric.Forwards(channel))...)
+	if c.Rule != nil && c.Rule.Presence {
+		var err error
+		if c.Presence, err = r.countMembers(ctx, tenant, channel); err != nil {
+			c.Notes = append(c.Notes, fmt.Sprintf("presence cannot be read at the moment: %v", err))
+		}
+	}
 	return c, nil
+}
+
+// countMembers returns the number of sessions and users that are present in a channel.
+func (r *Registry) countMembers(ctx context.Context, tenant, channel string) (*api.ChannelPresence, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	return await(ctx, func(done func(*api.ChannelPresence, error)) {
+		r.Presence.Members(tenant, channel, func(_ []*clientv1.Member, total, users int, err error) {
+			if err != nil {
+				done(nil, err)
+				return
+			}
+			done(&api.ChannelPresence{Sessions: total, Users: users}, nil)
+		})
+	})
 }
 
 // readHistoryInfo returns a summary of the history that is stored for a channel.
@@ -112,7 +134,7 @@ func (r *Registry) readStateInfo(ctx context.Context, tenant, channel string) (*
 	if err != nil {
 		return nil, err
 	}
-	s := &api.ChannelState{Stream: d.Stream, Keys: d.Keys, Bytes: d.Bytes, MaxBytes: d.MaxBytes, Incarnation: d.Position.Incarnation, Seq: d.Position.Seq}
+	s := &api.ChannelState{Stream: d.Stream, Keys: d.Keys, Streaming: d.Streaming, Bytes: d.Bytes, MaxBytes: d.MaxBytes, Incarnation: d.Position.Incarnation, Seq: d.Position.Seq}
 	if !d.Written.IsZero() {
 		s.LastTime = &d.Written
 	}

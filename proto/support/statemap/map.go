@@ -59,6 +59,16 @@ func (m *Map) Version() uint64 { return m.version }
 // Len returns the number of keys.
 func (m *Map) Len() int { return len(m.entries) }
 
+// Streaming returns the number of keys that are streaming. It visits every key.
+func (m *Map) Streaming() (n int) {
+	for _, e := range m.entries {
+		if e.status == streaming {
+			n++
+		}
+	}
+	return n
+}
+
 // Bytes returns the size of the state, as it counts toward the size limit.
 func (m *Map) Bytes() int { return m.bytes }
 

@@ -1,32 +1,46 @@
 // One channel: its rule, subscribers and publications, and a form to publish.
 import { change, get } from "./api.js";
-import { $, bytes, element, notice, number, put, reconcile, reveal } from "./dom.js";
+import { $, bytes, count, element, notice, number, put, reconcile, reveal } from "./dom.js";
 import { addLine, line, toggle } from "./live.js";
 import { address, paced } from "./pages.js";
+import { initPurge } from "./purge.js";
+import { clearKeys, refreshKeys } from "./state.js";
 
 let path = ""; // of the open channel in the API; "" for none
+let details = null; // the open channel as it was last read
 
-const access = { allow: "all clients", token: "clients with a token grant", app: "clients approved by the backend", refuse: "no clients" };
+const access = { allow: "all clients", token: "clients with a token grant", user: "the user that the channel names", app: "clients approved by the backend", refuse: "no clients" };
 
-/** Rows of a definition list. Without a value there is no row. */
+/** Rows of a definition list. Without a value there is no row. An array of { name, href } is shown as links. */
 export function facts(target, rows) {
-  const shown = Object.entries(rows).filter(([, value]) => value !== undefined && value !== "").map(([name, value]) => ({ name, value: String(value) }));
-  reconcile(target, shown, (f) => f.name, (f) => element("div", {}, element("dt", { text: f.name }), element("dd")), (row, f) => {
-    row.classList.toggle("long", f.value.length > 18);
-    put(row.lastChild, f.value, true);
+  const shown = Object.entries(rows).filter(([, value]) => value !== undefined && value !== "").map(([name, value]) => ({ name, value: Array.isArray(value) ? value : String(value) }));
+  reconcile(target, shown, (f) => `${f.name} ${typeof f.value}`, (f) => element("div", {}, element("dt", { text: f.name }), element("dd")), (row, f) => {
+    const isList = Array.isArray(f.value);
+    row.classList.toggle("long", isList || f.value.length > 18);
+    if (isList) reconcile(row.lastChild, f.value, (link) => link.href, (link) => Object.assign(element("a", { name: link.name }), { href: link.href }), () => {});
+    else put(row.lastChild, f.value, true);
   });
 }
 
 function show(c) {
   const kept = c.history;
+  const isState = c.rule?.class === "state";
+  details = c;
+  $("channel-messages").hidden = isState;
+  $("channel-keys").hidden = !isState;
+  $("purge").hidden = !isState && c.rule?.class !== "history";
+  Object.assign($("state-size"), { hidden: !c.state, max: c.state?.max_bytes ?? 1, value: c.state?.bytes ?? 0 });
   facts($("channel-facts"), {
     Subscribers: number(c.subscribers),
+    Presence: c.presence && `${count(c.presence.sessions, "session")}, ${count(c.presence.users, "user")}`,
     "NATS subject": c.subject || undefined,
     "Who can subscribe": c.rule ? access[c.rule.subscribe] ?? c.rule.subscribe : undefined,
-    "Who can publish": c.rule ? access[c.rule.publish] ?? c.rule.publish : undefined,
-    History: kept ? `${number(kept.messages)} publications${kept.messages ? `, sequence ${kept.first_seq} to ${kept.last_seq}` : ""}` : c.rule && c.rule.class !== "state" ? "none (at-most-once delivery)" : undefined,
-    State: c.state ? `${number(c.state.keys)} keys, ${bytes(c.state.bytes)} of ${bytes(c.state.max_bytes)}, sequence ${c.state.seq}` : undefined,
+    [isState ? "Who can update" : "Who can publish"]: c.rule ? access[c.rule.publish] ?? c.rule.publish : undefined,
+    History: kept ? `${count(kept.messages, "publication")}${kept.messages ? `, sequence ${kept.first_seq} to ${kept.last_seq}` : ""}` : c.rule?.class === "fire" ? "none (at-most-once delivery)" : undefined,
+    Keys: c.state && `${number(c.state.keys)}${c.state.streaming ? `, ${number(c.state.streaming)} streaming` : ""}`,
+    Position: c.state && `sequence ${c.state.seq} in epoch ${c.state.incarnation}`,
     Rule: c.rule ? c.rule.pattern : "none",
+    Size: c.state && `${bytes(c.state.bytes)} of ${bytes(c.state.max_bytes)}`,
   });
   reconcile($("channel-notes"), c.notes, (n) => n, (n) => element("li", { text: n }), () => {});
   reconcile($("channel-nodes"), c.nodes, (n) => n.node, (n) => element("tr", {}, element("th", { class: "mono", text: n.node }), element("td", { class: "number" }), element("td", { class: "number" })), (row, n) => {
@@ -37,7 +51,7 @@ function show(c) {
 
 const message = (m) => line(m.time, ...(m.omitted ? [element("small", { text: `${m.omitted} skipped because they arrived too fast. ` })] : []),
   ...(m.seq ? [element("b", { text: `#${m.seq} ` })] : []), ...(m.sender ? [element("b", { text: `${m.sender}: ` })] : []),
-  ...(m.event ? [element("small", { text: `${m.event} ` })] : []),
+  ...(m.event ? [element("small", { class: "event", text: m.event }), " "] : []),
   element("code", { text: m.text ?? (m.bytes ? `${bytes(m.bytes)} of binary data` : "") }));
 
 /** Reads the open channel, and shows it. Null: another one was opened meanwhile. */
@@ -46,7 +60,8 @@ async function readChannel() {
   const c = await get(asked);
   if (path !== asked) return null;
   show(c);
-  return c;
+  if (c.rule?.class === "state") await refreshKeys(asked);
+  return path === asked ? c : null;
 }
 
 /** What is kept comes first, and then what happens. False: another channel was opened meanwhile. */
@@ -82,6 +97,17 @@ export const refreshChannel = async () => (path ? readChannel() : refreshBusiest
 /** Wires the page. */
 export function initChannels() {
   const live = toggle("watch", () => `${path}/watch`, (m) => addLine($("messages"), message(m)));
+  const showContents = async () => {
+    try {
+      const opened = await readChannel();
+      if (opened && opened.rule?.class !== "state" && (await readMessages(opened.history))) live.begin();
+    } catch (error) {
+      notice(error.message, true);
+    }
+  };
+  const confirmPurge = initPurge(() => path && showContents());
+  $("purge").addEventListener("click", () => confirmPurge(path, details));
+  $("keys-prefix").addEventListener("input", () => refreshKeys(path));
   $("channel-form").addEventListener("submit", (event) => {
     event.preventDefault();
     location.hash = address("channels", $("channel-tenant").value.trim(), $("channel-name").value.trim());
@@ -94,7 +120,7 @@ export function initChannels() {
       data = JSON.parse(text);
     } catch {}
     try {
-      await change("POST", `${path}/messages`, { data });
+      await change("POST", `${path}/messages`, { data, event: $("publish-event").value.trim() });
       notice("Published.");
       $("publish-data").value = "";
     } catch (error) {
@@ -105,7 +131,10 @@ export function initChannels() {
     live.end();
     const segment = [".", "..", "/"].includes(channel) ? `*${channel}` : channel; // these names cannot be path segments
     path = tenant && channel ? `/v1/channels/${encodeURIComponent(tenant)}/${encodeURIComponent(segment)}` : "";
-    for (const id of ["channel", "channel-messages"]) $(id).hidden = !path;
+    $("channel").hidden = !path;
+    for (const id of ["channel-messages", "channel-keys", "purge", "state-size"]) $(id).hidden = true; // until the channel's class is known
+    for (const id of ["channel-facts", "channel-notes", "channel-nodes"]) $(id).replaceChildren();
+    clearKeys();
     $("busiest-text").hidden = Boolean(path);
     $("busiest-table").hidden = true; // until they are read
     if (!path) {
@@ -116,11 +145,6 @@ export function initChannels() {
     $("channel-name").value = channel;
     put($("channel-title"), `${tenant} / ${channel}`, true);
     reveal($("channel"));
-    try {
-      const opened = await readChannel();
-      if (opened && (await readMessages(opened.history))) live.begin();
-    } catch (error) {
-      notice(error.message, true);
-    }
+    await showContents();
   };
 }

@@ -4,6 +4,7 @@ import { change, get, token } from "./api.js";
 import { initChannels, refreshChannel } from "./channels.js";
 import { $, clock, count, element, notice, number, percent, put, reconcile } from "./dom.js";
 import { initExplain } from "./explain.js";
+import { showStreams } from "./jetstream.js";
 import { initLost, refreshLost } from "./lost.js";
 import { initNodes, showNodes } from "./nodes.js";
 import { addPage, initPages, refreshPage } from "./pages.js";
@@ -45,6 +46,7 @@ async function readCluster() {
   const draining = list.nodes.filter((n) => n.state === "draining");
   await Promise.all(draining.map(async (n) => (n.progress = await get(`/v1/nodes/${encodeURIComponent(n.id)}/drain`))));
   showCluster(cluster);
+  showStreams(cluster.nats?.streams ?? []);
   showShare(list.nodes);
   showNodes(list.nodes);
   showRebalance(rebalance.rebalance);

@@ -4,8 +4,14 @@ import { listen, onSeen } from "./stream.js";
 
 const KEPT = 200; // lines
 
+/** The time of day, preceded by the date unless that is today. */
+function timeText(time) {
+  if (time.toDateString() === new Date().toDateString()) return clock(time);
+  return `${time.toLocaleDateString("en", { month: "short", day: "numeric" })} ${clock(time)}`;
+}
+
 /** A line of such a list: the time, and words of which none is HTML. */
-export const line = (time, ...words) => element("li", {}, element("time", { text: time ? clock(time) : "history" }), element("span", {}, ...words));
+export const line = (time, ...words) => element("li", {}, element("time", { text: time ? timeText(new Date(time)) : "history" }), element("span", {}, ...words));
 
 /** Adds a line at the end, and keeps the end in sight for a reader who is there. */
 export function addLine(list, item) {

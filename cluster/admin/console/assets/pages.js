@@ -44,8 +44,17 @@ export const refreshPage = () => pages.get(current)?.refresh();
 /** The address of something on a page. */
 export const address = (page, ...path) => `#${[page, ...path.map(encodeURIComponent)].join("/")}`;
 
+/** An address that was typed by hand can contain a "%" that does not start an escape. */
+function decode(part) {
+  try {
+    return decodeURIComponent(part);
+  } catch {
+    return part;
+  }
+}
+
 function show(changed) {
-  const [id, ...path] = location.hash.slice(1).split("/").map(decodeURIComponent);
+  const [id, ...path] = location.hash.slice(1).split("/").map(decode);
   current = pages.has(id) ? id : "overview";
   for (const page of document.querySelectorAll("[data-page]")) page.hidden = page.id !== current;
   for (const tab of $("tabs").children) {

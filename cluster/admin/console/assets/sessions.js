@@ -13,6 +13,7 @@ let open = null; // { tenant, id }
 let listed = false;
 
 const path = (rest = "") => `/v1/sessions/${encodeURIComponent(open.tenant)}/${encodeURIComponent(open.id)}${rest}`;
+const channelLinks = (names) => names.map((name) => ({ name, href: address("channels", open.tenant, name) }));
 const day = (text) => normalizeTime(new Date(text).toLocaleString([], { hour12: false, dateStyle: "medium", timeStyle: "medium" }));
 
 async function search() {
@@ -57,8 +58,8 @@ export async function refreshSession() {
       User: s.user || "anonymous",
       Node: s.node,
       "Connected since": day(s.opened),
-      Channels: s.state?.channels.join(", ") || "none",
-      "Catching up": s.state?.catching_up?.join(", "),
+      Channels: s.state?.channels.length ? channelLinks(s.state.channels) : "none",
+      "Catching up": s.state?.catching_up && channelLinks(s.state.catching_up),
       "Send queue": s.state ? bytes(s.state.outbox_bytes) : undefined,
       "Dropped": s.state ? `${number(s.state.dropped)} publications` : undefined,
     });

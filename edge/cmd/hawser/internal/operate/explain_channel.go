@@ -43,8 +43,11 @@ func channelTable(w io.Writer, c *api.Channel) {
 		command.Row(w, "history", keptText(h))
 	}
 	if s := c.State; s != nil {
-		command.Row(w, "state", fmt.Sprintf("%d keys in stream %s, %d of %d bytes", s.Keys, s.Stream, s.Bytes, s.MaxBytes))
+		command.Row(w, "state", fmt.Sprintf("%d keys (%d streaming) in stream %s, %d of %d bytes", s.Keys, s.Streaming, s.Stream, s.Bytes, s.MaxBytes))
 		command.Row(w, "position", fmt.Sprintf("incarnation %s, seq %d", s.Incarnation, s.Seq))
+	}
+	if p := c.Presence; p != nil {
+		command.Row(w, "presence", fmt.Sprintf("%d sessions, %d users", p.Sessions, p.Users))
 	}
 	command.Row(w, "subscribers", fmt.Sprint(c.Subscribers))
 	fmt.Fprintln(w, "\nNODE\tSUBSCRIBERS\tLAST SEQ READ")
