@@ -362,7 +362,7 @@ func Default() Config {
 
 // Dev returns the configuration of `hawser dev`. It differs from Default by enabling the
 // demo page, text logs, anonymous clients and client publications. All channels have
-// history, except those whose name starts with "fire." or "state.". The configuration is safe only on
+// history, except those whose name starts with "fire." or "state:". The configuration is safe only on
 // loopback; see CheckDev.
 //
 // Pages served from this machine may connect, regardless of their port. A page opened from

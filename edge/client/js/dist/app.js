@@ -42,10 +42,12 @@ async function streamAnswer(send, key, source, { cancellable, ttlMs }) {
   try {
     for (; ; ) {
       const { text, ended } = reader.take();
-      const ops = [{ op: "append", key, text, offset, cancellable, ttlMs }];
+      const ops = ended && !text && offset > 0 ? [] : [{ op: "append", key, text, offset, cancellable, ttlMs }];
       if (ended) ops.push({ op: "end", key, status: reader.failure ? "cancelled" : "done" });
       const joined = delay(ended ? 0 : JOIN_MS);
-      await sendWithRetries(send, ops);
+      await sendWithRetries(send, ops).catch((error) => {
+        if (text || error.code !== ENDED || isCancellation(error)) throw error;
+      });
       stored += text;
       offset += byteLength(text);
       if (ended) break;
@@ -53,8 +55,8 @@ async function streamAnswer(send, key, source, { cancellable, ttlMs }) {
       await reader.waitForText(RENEW_MS);
     }
   } catch (error) {
-    const { code, temporary, message } = error;
-    if (code === ENDED && /cancelled/.test(message) && !reader.failure) return { status: "cancelled", text: stored };
+    const { code, temporary } = error;
+    if (isCancellation(error) && !reader.failure) return { status: "cancelled", text: stored };
     if (!temporary && code !== ENDED && code !== 409 && stored) await send([{ op: "end", key, status: "cancelled" }]).catch(() => {
     });
     throw reader.failure ? reader.failure.cause : error;
@@ -63,6 +65,9 @@ async function streamAnswer(send, key, source, { cancellable, ttlMs }) {
   }
   if (reader.failure) throw reader.failure.cause;
   return { status: "done", text: stored };
+}
+function isCancellation({ code, message }) {
+  return code === ENDED && message.endsWith("cancelled");
 }
 async function sendWithRetries(send, ops) {
   const deadline = Date.now() + RETRY_MS;

@@ -48,10 +48,14 @@ export async function streamAnswer(send: Send, key: string, source: AnswerSource
   try {
     for (;;) {
       const { text, ended } = reader.take();
-      const ops: Operation[] = [{ op: "append", key, text, offset, cancellable, ttlMs }];
+      // An empty append fails on a key that is done, so it would make a retry of the last request fail.
+      const ops: Operation[] = ended && !text && offset > 0 ? [] : [{ op: "append", key, text, offset, cancellable, ttlMs }];
       if (ended) ops.push({ op: "end", key, status: reader.failure ? "cancelled" : "done" });
       const joined = delay(ended ? 0 : JOIN_MS);
-      await sendWithRetries(send, ops);
+      await sendWithRetries(send, ops).catch((error: HawserError) => {
+        // The key is already done if the whole answer is being repeated. Different text still fails.
+        if (text || error.code !== ENDED || isCancellation(error)) throw error;
+      });
       stored += text;
       offset += byteLength(text);
       if (ended) break;
@@ -59,8 +63,8 @@ export async function streamAnswer(send: Send, key: string, source: AnswerSource
       await reader.waitForText(RENEW_MS);
     }
   } catch (error) {
-    const { code, temporary, message } = error as HawserError;
-    if (code === ENDED && /cancelled/.test(message) && !reader.failure) return { status: "cancelled", text: stored };
+    const { code, temporary } = error as HawserError;
+    if (isCancellation(error as HawserError) && !reader.failure) return { status: "cancelled", text: stored };
     // Readers should not have to wait for the lease. A conflict means that the key belongs to another writer.
     if (!temporary && code !== ENDED && code !== 409 && stored) await send([{ op: "end", key, status: "cancelled" }]).catch(() => {});
     throw reader.failure ? reader.failure.cause : error;
@@ -69,6 +73,10 @@ export async function streamAnswer(send: Send, key: string, source: AnswerSource
   }
   if (reader.failure) throw reader.failure.cause;
   return { status: "done", text: stored };
+}
+
+function isCancellation({ code, message }: HawserError): boolean {
+  return code === ENDED && message.endsWith("cancelled");
 }
 
 async function sendWithRetries(send: Send, ops: readonly Operation[]): Promise<void> {

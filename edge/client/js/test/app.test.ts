@@ -17,6 +17,7 @@ async function serve(t: TestContext) {
     for (const { op, text, offset, status } of ((await json(request)) as any).ops) {
       if (op === "end") key.status = status;
       else if (key.status === "cancelled") return reply(410, { message: "the key was cancelled" });
+      else if (key.status === "done" && (!text || offset + Buffer.byteLength(text) > key.text.length)) return reply(410, { message: 'key "cancelled" has ended and is done' });
       else if (offset > key.text.length) return reply(409, { message: "wrong offset" });
       else key.text = Buffer.concat([key.text, Buffer.from(text).subarray(key.text.length - offset)]);
     }
@@ -43,6 +44,12 @@ test("append stores the text once, although responses are lost and characters ar
   }
   assert.deepEqual(await app.append("c", "k", source()), { status: "done", text: "a😀€z" });
   assert.deepEqual([key.text.toString(), key.status], ["a😀€z", "done"]);
+});
+
+test("repeating a finished answer succeeds, but extending it fails", async (t) => {
+  const { app, key } = await serve(t);
+  for (let i = 0; i < 2; i++) assert.deepEqual(await app.append("c", "cancelled", ["a", "b"]), { status: "done", text: "ab" });
+  assert.deepEqual([(await failure(app.append("c", "cancelled", ["abc"]))).code, key.text.toString()], [410, "ab"]);
 });
 
 test("append notices a cancellation while the source is silent, and aborts the source", async (t) => {

@@ -48,8 +48,8 @@ class Node(unittest.IsolatedAsyncioTestCase):
         return client.session.id
 
     async def test_operations(self) -> None:
-        board = self.ann.watch("state.ops")
-        async with self.bob.watch("state.ops") as other:
+        board = self.ann.watch("state:ops")
+        async with self.bob.watch("state:ops") as other:
             stale = await other.update([ops.Set("card", {"a": 1, "b": 2}), ops.Set("null", None), ops.Append("t", "é", offset=0), ops.End("t")])
             await other.patch("card", {"a": None, "c": 3}, if_position=stale)
             with self.assertRaisesRegex(hawser.HawserError, "409"):
@@ -62,17 +62,17 @@ class Node(unittest.IsolatedAsyncioTestCase):
                 await board.delete("cursor")
         await board.wait_for(lambda: "cursor" not in board)
         self.assertEqual(board.entries, {"card": Entry({"b": 2, "c": 3}), "null": Entry(None), "t": Entry("é", "done")})
-        snapshot = self.app.state("state.ops")
+        snapshot = self.app.state("state:ops")
         self.assertEqual(snapshot.entries, board.entries)
-        self.assertEqual([list(self.app.state("state.ops", keys).entries) for keys in (["t", "missing"], "card", [])], [["t"], ["card"], []])
-        self.app.update("state.ops", ops.Delete("t"), if_position=snapshot.position)
-        self.app.purge("state.ops")
+        self.assertEqual([list(self.app.state("state:ops", keys).entries) for keys in (["t", "missing"], "card", [])], [["t"], ["card"], []])
+        self.app.update("state:ops", ops.Delete("t"), if_position=snapshot.position)
+        self.app.purge("state:ops")
         await board.wait_for(lambda: not board)
 
     async def test_five_thousand_keys(self) -> None:
         values = {f"key-{n}": {"n": n} for n in range(5000)}
-        position = self.app.update("state.large", (ops.Set(key, value) for key, value in values.items()))
-        async with self.ann.watch("state.large") as board:
+        position = self.app.update("state:large", (ops.Set(key, value) for key, value in values.items()))
+        async with self.ann.watch("state:large") as board:
             self.assertEqual((dict(board), board.position), (values, position))
 
     async def test_the_wrong_class_of_channel(self) -> None:
@@ -80,20 +80,20 @@ class Node(unittest.IsolatedAsyncioTestCase):
             await self.ann.watch("stored.class").ready()
         with self.assertRaisesRegex(hawser.HawserError, "state channel"):
             await self.ann.update("stored.class", ops.Delete("k"))
-        plain, last, board = self.ann.subscribe("state.class"), self.bob.subscribe("state.class", history=1), self.ann.watch("state.class")
-        for attempt in (plain.ready(), last.ready(), self.ann.publish("state.class", 1)):
+        plain, last, board = self.ann.subscribe("state:class"), self.bob.subscribe("state:class", history=1), self.ann.watch("state:class")
+        for attempt in (plain.ready(), last.ready(), self.ann.publish("state:class", 1)):
             with self.assertRaisesRegex(hawser.HawserError, "state channel"):
                 await attempt
         await board.ready()
 
     async def test_the_backend_subscribes_clients_to_state(self) -> None:
-        self.app.update("state.given", ops.Set("a", 1))
+        self.app.update("state:given", ops.Set("a", 1))
         for client in (self.ann, self.bob):
-            self.app.subscribe(["state.given"], session=self.session(client))
+            self.app.subscribe(["state:given"], session=self.session(client))
         await self.bob.ping()  # bob ignores the subscription, and then asks for it himself
-        boards = [await self.given.get(), self.bob.watch("state.given")]
+        boards = [await self.given.get(), self.bob.watch("state:given")]
         await asyncio.gather(*(board.ready() for board in boards))
-        self.app.subscribe(["state.given"], session=self.session(self.bob))
+        self.app.subscribe(["state:given"], session=self.session(self.bob))
         await boards[0].set("b", 2)
         for board in boards:
             while "b" not in board:
@@ -159,10 +159,10 @@ class Node(unittest.IsolatedAsyncioTestCase):
         async with self.ann.subscribe(name, recover=gaps.append) as own:
             positions = [await self.ann.publish(name, 0, event="e0", exclude_self=True), self.app.publish(name, 1, event="e1", exclude_session=ann)]
             positions.append(self.app.broadcast([name, "fire.events"], 2, event="e2", exclude_session=ann).positions[name])
-            commands: list[api.Command] = [api.Publish(name, 3, event="e3", exclude_session=ann), api.Update("state.batch", ops.Set("k", 1))]
+            commands: list[api.Command] = [api.Publish(name, 3, event="e3", exclude_session=ann), api.Update("state:batch", ops.Set("k", 1))]
             batch = self.app.batch([*commands, api.Update(name, ops.Delete("k"))])
             self.assertEqual([error and error.code for error in batch], [None, None, 400])
-            self.assertEqual(batch.positions[1:], [self.app.state("state.batch").position, None])
+            self.assertEqual(batch.positions[1:], [self.app.state("state:batch").position, None])
             positions += [batch.positions[0], await self.ann.publish(name, 4, event="e4")]
             self.assertEqual(((await anext(own)).data, own.position, gaps), (4, positions[-1], []))
         self.assertIsNone(await self.ann.publish("fire.events", 1))
@@ -178,10 +178,10 @@ class Node(unittest.IsolatedAsyncioTestCase):
     async def test_member_data_and_users(self) -> None:
         heard: asyncio.Queue[tuple[str, Any]] = asyncio.Queue()
         async with hawser.connect(URL, token=sign()) as phone, hawser.connect(URL, token=sign()) as laptop:
-            first = phone.watch("state.members", member={"status": "active"})
+            first = phone.watch("state:members", member={"status": "active"})
             await first.ready()
             second = laptop.watch(
-                "state.members", join=lambda m: heard.put_nowait(("join", m.data)), change=lambda m: heard.put_nowait(("change", m.data))
+                "state:members", join=lambda m: heard.put_nowait(("join", m.data)), change=lambda m: heard.put_nowait(("change", m.data))
             )
             self.assertCountEqual([await heard.get(), await heard.get()], [("join", {"status": "active"}), ("join", None)])
             for data in ("away", None):

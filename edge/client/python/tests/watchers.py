@@ -7,7 +7,7 @@ import asyncio
 import hawser
 from hawser import ops
 
-CHANNEL = "state.cluster"
+CHANNEL = "state:cluster"
 WINDOW = 5
 
 
