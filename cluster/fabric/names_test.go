@@ -132,12 +132,13 @@ func checkOwnRetention(t *testing.T, cfg Config) {
 }
 
 // TestCatchAllKeepsHistory verifies that the stream of a catch-all class keeps its messages
-// and its epoch when classes with their own streams are added and removed.
+// when classes with their own streams are added and removed. It keeps its epoch too, until
+// channels return to it.
 func TestCatchAllKeepsHistory(t *testing.T) {
 	url := natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() }).ClientURL()
 	all, prefix := historyClass(">"), historyClass("chat:*")
 	var epoch string
-	for i, classes := range []history.Classes{{all}, {historyClass("ans.*"), prefix, all}, {all}} {
+	for i, classes := range []history.Classes{{all}, {historyClass("ans.*"), prefix, all}, {all}, {all}} {
 		cfg := testConfig()
 		cfg.URL, cfg.Classes = url, classes
 		f := openFabric(t, cfg, newRecorder())
@@ -147,14 +148,57 @@ func TestCatchAllKeepsHistory(t *testing.T) {
 			t.Errorf("%v: got %+v, want %d publications", classes, page, i+1)
 		}
 		now := f.Streams()[len(classes)-1].Epoch
-		if i > 0 && now != epoch {
-			t.Errorf("%v: the epoch changed from %s to %s", classes, epoch, now)
+		if returned := i == 2; i > 0 && (now != epoch) != returned {
+			t.Errorf("%v: got epoch %s after %s, want a change: %v", classes, now, epoch, returned)
 		}
 		epoch = now
 		_ = f.Close(t.Context())
 	}
 	if c := natstest.StreamOf(t, natstest.Connect(t, url), prefix.StreamName("hw")).CachedInfo().Config; c.RePublish != nil {
 		t.Errorf("the stream of the removed class was not retired: %+v", c)
+	}
+}
+
+// TestReturningChannelReportsGap verifies that a position is not recovered if another class
+// has handled the channel in the meantime.
+func TestReturningChannelReportsGap(t *testing.T) {
+	state := history.Class{Pattern: "h.*", State: true, MaxAge: time.Hour, MaxBytes: 8 << 20, Lease: time.Second}
+	for name, front := range map[string]history.Class{"own stream": historyClass("h.*"), "no history": {Pattern: "h.*"}, "state": state} {
+		t.Run(name, func(t *testing.T) {
+			url := storedServer(t, -1, t.TempDir()).ClientURL()
+			start := func(classes ...history.Class) *Fabric {
+				cfg := externalConfig(url)
+				cfg.Classes = append(classes, historyClass(">"))
+				f := openFabric(t, cfg, newRecorder())
+				eventuallyStored(t, f)
+				return f
+			}
+			f := start()
+			before := publishAt(t, f, "", roomPublication("1"))
+			closeFabric(t, f)
+
+			f = start(front)
+			if epoch := f.Streams()[len(f.Streams())-1].Epoch; epoch != before.Incarnation {
+				t.Errorf("adding the class changed the epoch from %s to %s", before.Incarnation, epoch)
+			}
+			if !front.State {
+				say(t, f, "h.room", "missed")
+			}
+			closeFabric(t, f)
+
+			f = start()
+			after := publishAt(t, f, "", roomPublication("2"))
+			if got := recoverFrom(t, f, before); got != "gap" {
+				t.Errorf("from before both changes: got %q, want a gap", got)
+			}
+			closeFabric(t, f)
+
+			f = start()
+			say(t, f, "h.room", "3")
+			if got := recoverFrom(t, f, after); got != "3" {
+				t.Errorf("after a restart with the same classes: got %q, want 3", got)
+			}
+		})
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"hawser/actors/ports"
+	"hawser/tests/testkit"
 )
 
 // TestSubscriptionToken verifies what a subscription token is bound to, and that it cannot
@@ -76,4 +77,47 @@ func TestSubscriptionToken(t *testing.T) {
 	if in := v.Inspect(t.Context(), "", text); err != nil || !in.Accepted || in.Channel != "doc.1" {
 		t.Errorf("minted token: got %+v, %v, want an accepted token for doc.1", in, err)
 	}
+}
+
+// TestSubscriptionTokenFromKeySet verifies that a subscription token keeps its scope while it
+// waits for the key set, and that an outage of the key set is a temporary error.
+func TestSubscriptionTokenFromKeySet(t *testing.T) {
+	cached := newPair(t, ES256)
+	server, clock := newKeyServer(t, cached), newTestClock()
+	v := openVerifier(t, server.config(), Options{Clock: clock})
+	token := func(pair KeyPair) string {
+		return sign(t, pair.Algorithm, pair.Private, fields{"kid": pair.ID}, goodClaims().with(fields{"hw": fields{"channel": "doc:1"}}))
+	}
+	// rotate publishes a key that the verifier has to fetch.
+	rotate := func() KeyPair {
+		pair := newPair(t, ES256)
+		server.publish(cached, pair)
+		clock.Advance(DefaultJWKSMinInterval)
+		return pair
+	}
+	expect := func(name string, pair KeyPair, user, channel string, want uint32) {
+		t.Helper()
+		result := make(chan error, 1)
+		v.VerifySubscription("demo", user, channel, token(pair), func(err error) { result <- err })
+		testkit.Eventually(t, "a result", func() bool { return len(result) > 0 })
+		err, code := <-result, uint32(0)
+		if status, ok := errors.AsType[ports.StatusError](err); ok {
+			code, _, _ = status.Status()
+		}
+		if code != want || (err == nil) != (want == 0) {
+			t.Errorf("%s: got %d (%v), want %d", name, code, err, want)
+		}
+	}
+	expect("cached key", cached, "ann", "doc:1", 0)
+	expect("new key", rotate(), "ann", "doc:1", 0)
+	expect("new key, other channel", rotate(), "ann", "doc:2", 403)
+	expect("new key, other user", rotate(), "bob", "doc:1", 403)
+	wantReason(t, verifySoon(t, v, token(rotate())), ReasonWrongScope, false)
+
+	clock.Advance(DefaultJWKSMinInterval)
+	expect("unknown key", newPair(t, ES256), "ann", "doc:1", 403)
+	unreachable := rotate()
+	server.fail()
+	expect("new key during an outage", unreachable, "ann", "doc:1", 503)
+	expect("cached key during an outage", cached, "ann", "doc:1", 0)
 }

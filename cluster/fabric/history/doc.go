@@ -6,9 +6,9 @@
 //
 //   - A class defines how publications are handled on the channels that match a pattern.
 //     Each class with history uses one stream.
-//   - An epoch is one lifetime of a stream. It ends when the stream is deleted or loses its
-//     latest messages. Every position includes the epoch, which the client protocol calls
-//     the incarnation.
+//   - An epoch is one lifetime of a stream. It ends when the stream is deleted, loses its
+//     latest messages, or has missed publications because of a change of classes. Every
+//     position includes the epoch, which the client protocol calls the incarnation.
 //   - A stream check reads a stream's state from its leader. On hawser's leader node, it also
 //     creates or updates the stream.
 //   - A fetch reads all publications after a position. It is used to resume a client's

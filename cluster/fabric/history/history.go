@@ -61,7 +61,7 @@ func New(cfg Config, f Node) *History {
 	h.streams = make([]*Stream, len(h.classes))
 	for i, class := range h.classes {
 		if class.HasStream() {
-			h.streams[i] = newStream(class, h.classes.IsIndirect(i), cfg.Prefix, f.Log)
+			h.streams[i] = newStream(h.classes, i, cfg.Prefix, f.Log)
 		}
 	}
 	if len(h.All()) == 0 {

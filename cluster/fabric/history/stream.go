@@ -18,7 +18,8 @@ import (
 )
 
 // metadataEpoch is the stream metadata key whose value is changed to start a new epoch.
-// This happens when a stream has reused sequence numbers or is retired.
+// This happens when a stream has reused sequence numbers, is retired, or regains channels
+// from an earlier class.
 const metadataEpoch = "hawser.epoch"
 
 // A Stream is this node's view of the JetStream stream for one channel class. It runs one
@@ -74,11 +75,15 @@ type CheckResult struct {
 	maxMessages int64 // maximum number of messages retained per channel
 }
 
-func newStream(class Class, indirect bool, prefix string, log *conditions.Log) *Stream {
+// newStream returns the stream of class i.
+func newStream(classes Classes, i int, prefix string, log *conditions.Log) *Stream {
+	class, indirect, excluded := classes[i], classes.IsIndirect(i), classes.excludedFrom(i)
 	s := &Stream{Class: class, Name: class.StreamName(prefix), Indirect: indirect, prefix: prefix, log: log,
 		kick: make(chan struct{}, 1), retry: streams.RetryFirst}
 	s.keeper = streams.Keeper{Name: s.Name, Description: descriptionPrefix + class.Pattern, ReplicaCount: class.Replicas, IsUsable: isUsable, Log: log,
-		Want: func(have jetstream.StreamConfig) jetstream.StreamConfig { return class.applyTo(have, prefix, indirect) }}
+		Want: func(have jetstream.StreamConfig) jetstream.StreamConfig {
+			return withExcluded(class.applyTo(have, prefix, indirect), excluded)
+		}}
 	if class.State {
 		s.keeper.Want = s.applyState
 	}

@@ -39,7 +39,7 @@ func (s looked) CachedInfo() *jetstream.StreamInfo { return s.info }
 // newLookedAt returns a Stream whose checks call the look function. That function receives
 // the info of a healthy stream, which it may return.
 func newLookedAt(look func(context.Context, *jetstream.StreamInfo) (*jetstream.StreamInfo, error)) *Stream {
-	s := newStream(Class{Pattern: "h.>", History: true, MaxMessages: 100, MaxBytes: 1 << 20}, false, "hw", conditions.NewLog(slog.New(slog.DiscardHandler)))
+	s := newStream(Classes{{Pattern: "h.>", History: true, MaxMessages: 100, MaxBytes: 1 << 20}}, 0, "hw", conditions.NewLog(slog.New(slog.DiscardHandler)))
 	s.keeper.IsLeader, s.keeper.Replicas.Number = func() bool { return false }, func() int { return 3 }
 	s.onChange, s.now = func(*Stream) {}, time.Now
 	s.keeper.API = func() jetstream.JetStream {

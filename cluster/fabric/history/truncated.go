@@ -68,28 +68,29 @@ func (p *page) checkTruncated(done func(truncated bool)) {
 }
 
 // checkRetention determines whether the stream's age limit or byte limit may have removed
-// the beginning of the channel. It requests the stream's size only if the messages since the
-// last check could have filled the stream.
+// the beginning of the channel. It requests the stream's state only if the messages since the
+// last check could change the result.
 func (p *page) checkRetention(done func(truncated bool)) {
 	s := p.stream
-	if p.seemsExpired() {
+	full, known := s.isFullAt(p.end.UpTo)
+	switch {
+	case p.seemsExpired() || full && p.seemsDisplaced():
 		done(true)
 		return
-	}
-	if full, known := s.isFullAt(p.end.UpTo); known {
-		done(full)
+	case !full && known:
+		done(false)
 		return
 	}
 	finished := false
-	finish := func() {
+	finish := func(checked bool) {
 		if !finished {
 			finished = true
 			full, _ := s.isFullAt(p.end.UpTo)
-			done(full)
+			done(full && (!checked || p.seemsDisplaced()))
 		}
 	}
-	p.reader.After(sizeCheckWait, finish)
-	s.AfterCheck(func(CheckResult, *status.Error) { p.reader.Do(finish) })
+	p.reader.After(sizeCheckWait, func() { finish(false) })
+	s.AfterCheck(func(_ CheckResult, err *status.Error) { p.reader.Do(func() { finish(err == nil) }) })
 }
 
 // seemsExpired estimates whether the age limit has removed the beginning of the channel.
@@ -102,8 +103,22 @@ func (p *page) seemsExpired() bool {
 	if _, created := p.stream.Current(); created.After(horizon) {
 		return false // no message is old enough to have expired
 	}
+	return p.startsNear(horizon, maxAge)
+}
+
+// seemsDisplaced estimates whether the byte limit of a full stream has removed the beginning
+// of the channel. Such a stream behaves as if its age limit were the age of its oldest
+// message. An empty channel provides no evidence, so it counts as displaced.
+func (p *page) seemsDisplaced() bool {
+	first, last := p.stream.storedPeriod()
+	return p.beginning.count == 0 || first.IsZero() || p.startsNear(first, last.Sub(first))
+}
+
+// startsNear reports whether the channel plausibly had a publication before the horizon,
+// which is the start of the period that the stream retains.
+func (p *page) startsNear(horizon time.Time, period time.Duration) bool {
 	oldest := storedAt(p.beginning.time)
-	return oldest.Sub(horizon) < max(maxAge/100, usualPause(storedAt(p.end.Time).Sub(oldest), p.beginning.count, p.messages))
+	return oldest.Sub(horizon) <= max(period/100, usualPause(storedAt(p.end.Time).Sub(oldest), p.beginning.count, p.messages))
 }
 
 // usualPause returns the longest pause that is plausible between two publications of a
@@ -149,4 +164,12 @@ func (s *Stream) isFullAt(upTo uint64) (full, known bool) {
 	}
 	added := max(upTo, s.info.LastSeq) - s.info.LastSeq
 	return false, added == 0 || s.info.Bytes+added*assumedMessageBytes < s.fullBytes()
+}
+
+// storedPeriod returns the timestamps of the stream's oldest and newest messages, as of the
+// last check.
+func (s *Stream) storedPeriod() (first, last time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.info.FirstTime, s.info.LastTime
 }

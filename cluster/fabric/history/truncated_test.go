@@ -7,7 +7,8 @@ import (
 	"hawser/cluster/fabric/streams"
 )
 
-// TestSeemsExpired tests the estimate for a stream that retains messages for 24 hours.
+// TestSeemsExpired tests the estimate for a stream that retains messages for 24 hours, either
+// because of its age limit or because it is full.
 func TestSeemsExpired(t *testing.T) {
 	const day = 24 * time.Hour
 	every := func(from, to, pause time.Duration) (ages []time.Duration) {
@@ -40,6 +41,10 @@ func TestSeemsExpired(t *testing.T) {
 		p.beginning = beginningOf(streams.Response{Messages: p.messages})
 		if got := p.seemsExpired(); got != c.want {
 			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
+		}
+		p.stream.info.FirstTime, p.stream.info.LastTime = now.Add(-day), now
+		if got := p.seemsDisplaced(); c.streamAge > day && got != c.want {
+			t.Errorf("%s, in a full stream: got %v, want %v", c.name, got, c.want)
 		}
 	}
 }

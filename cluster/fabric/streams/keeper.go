@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"strings"
 	"sync"
@@ -134,11 +135,18 @@ func (k *Keeper) desiredConfig(have jetstream.StreamConfig) jetstream.StreamConf
 	return want
 }
 
-// isSame reports whether two configurations are equal. It ignores the metadata, because
-// NATS adds its own entries there.
+// isSame reports whether two configurations are equal. It ignores the metadata entries that
+// NATS adds.
 func isSame(a, b jetstream.StreamConfig) bool {
+	sameMetadata := maps.Equal(withoutServerKeys(a.Metadata), withoutServerKeys(b.Metadata))
 	a.Metadata, b.Metadata = nil, nil
-	return reflect.DeepEqual(a, b)
+	return sameMetadata && reflect.DeepEqual(a, b)
+}
+
+func withoutServerKeys(metadata map[string]string) map[string]string {
+	metadata = maps.Clone(metadata)
+	maps.DeleteFunc(metadata, func(key, _ string) bool { return strings.HasPrefix(key, "_nats") })
+	return metadata
 }
 
 // createOrUpdateStream creates or updates the stream by calling the send function. If

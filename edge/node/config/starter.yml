@@ -19,8 +19,7 @@ channels:
   - {pattern: "public.>", subscribe: allow, publish: allow, publish_to: channel, class: history, presence: true, sender: true}
   # Each user's own channel, such as user:ann@example.org. Only that user may subscribe, and no grant is needed.
   - {pattern: "user:{user}", subscribe: user, class: history}
-  # All other channels are private: the client's token must grant access. Channels under "fire." have no history.
+  # Other channels need a grant in the token. "fire." channels have no history, and "state:" channels are maps of keys.
   - {pattern: "fire.>", subscribe: token, publish: token, publish_to: channel, presence: true}
-  # Channels that start with "state:" are maps of keys, for shared state and streamed answers.
   - {pattern: "state:*", subscribe: token, publish: token, class: state, presence: true}
   - {pattern: ">", subscribe: token, publish: token, publish_to: channel, class: history, presence: true, sender: true}

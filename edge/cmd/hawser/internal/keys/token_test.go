@@ -73,16 +73,18 @@ func gen(t *testing.T, args ...string) string {
 	return strings.TrimSpace(r.Stdout)
 }
 
-// TestTokenExample verifies that the example in the help works unchanged, given a
+// TestTokenExample verifies that the examples in the help work unchanged, given a
 // hawser.yml like the one that the README creates.
 func TestTokenExample(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if err := os.WriteFile("hawser.yml", []byte("auth: {hmac_secret: 0123456789abcdef0123456789abcdef}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	example := strings.Fields(strings.ReplaceAll(newTokenGen(command.Process{}).Example, "'", ""))
-	if r := run(example[1:]...); r.Code != command.ExitOK {
-		t.Errorf("%v: %+v", example, r)
+	for line := range strings.Lines(newTokenGen(command.Process{}).Example) {
+		example := strings.Fields(strings.ReplaceAll(line, "'", ""))
+		if r := run(example[1:]...); r.Code != command.ExitOK {
+			t.Errorf("%v: %+v", example, r)
+		}
 	}
 }
 
