@@ -39,7 +39,7 @@ func TestChannelCommands(t *testing.T) {
 		{[]string{"pub", "demo", channel, "new", url}, command.ExitOK, ``},
 		{[]string{"sub", "demo", channel, "--history=3", "--count=1", url}, command.ExitOK, `^new\n`},
 		{[]string{"sub", "demo", "chat:other", "--history=3", "--count=1", url}, command.ExitOK, `^kept\n`},
-		{[]string{"channel", "purge", "demo", "state.board", "--yes", admin}, command.ExitOK, `^purged channel state\.board`},
+		{[]string{"channel", "purge", "demo", "state:board", "--yes", admin}, command.ExitOK, `^purged channel state:board`},
 		{[]string{"channel", "purge", "demo", "fire.x", "--yes", admin}, command.ExitFailed, `history`},
 		{[]string{"channel", "purge", "demo", "chat:*", "--yes", admin}, command.ExitUsage, `wildcard`},
 	} {
