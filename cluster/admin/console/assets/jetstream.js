@@ -7,11 +7,11 @@ function makeRow(stream) {
   return element("tr", {}, name, element("td", { class: "text" }), element("td", { class: "text" }));
 }
 
-/** @param {{ name: string, replicas: number, missing: number, leader?: string, reason?: string }[]} streams */
+/** @param {{ name: string, replicas: number, missing: number, copies: object[], leader?: string, reason?: string }[]} streams */
 export function showStreams(streams) {
   $("streams-card").hidden = streams.length === 0;
   reconcile($("streams"), streams, (s) => s.name, makeRow, (row, s) => {
-    put(row.children[1], s.reason ? `unavailable: ${s.reason}` : `${s.replicas - s.missing} of ${s.replicas}`);
+    put(row.children[1], s.reason ? `unavailable: ${s.reason}` : `${Math.max(s.replicas, s.copies.length) - s.missing} of ${s.replicas}`);
     row.children[1].classList.toggle("bad", Boolean(s.reason) || s.missing > 0);
     put(row.children[2], s.leader || "–");
   });
