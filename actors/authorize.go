@@ -30,7 +30,7 @@ func (c *Conn) requestDecision(e session.RequestDecision) {
 
 // verifySubscription decides on a subscribe command by its subscription token.
 func (c *Conn) verifySubscription(e session.RequestDecision) {
-	done := func(err error) { c.send(session.Decided{Ticket: e.Ticket, Err: err}) }
+	done := func(err error) { c.send(session.Decided{Ticket: e.Ticket, Err: err, ByToken: true}) }
 	verifier, supported := c.system.authenticator.(ports.SubscriptionVerifier)
 	if !supported {
 		done(errNoSubscriptionTokens)

@@ -76,3 +76,21 @@ func TestFailingHookIsNotCountedAsOverload(t *testing.T) {
 		t.Errorf("got %s, and %d closes for auth_unavailable", c.got(), w.recorder.closedBy(cause.AuthUnavailable))
 	}
 }
+
+// TestUnverifiedTokenDoesNotSkipRenewal verifies that the hook still decides on a subscription
+// that a grant has restored, even if the command also contained a token.
+func TestUnverifiedTokenDoesNotSkipRenewal(t *testing.T) {
+	w := newWorld(t, func(c *Config) { c.ConnectByApp, c.Rules = true, []Rule{{Pattern: ">", Subscribe: ByApp}} })
+	w.system.decider = &cookieApp{clock: w.clock, identity: ports.Identity{User: "ann"}, channel: errFake401}
+	w.system.grants = fakeGrants{}
+	c := w.dial("")
+	m := grantedMessage(7, "doc", fakeGrants{}.Grant(ports.GrantScope{Tenant: "acme", User: "ann", Session: c.connected().Session, Channel: "doc"}))
+	m.GetSubscribe().Token = "not a token"
+	c.say(m)
+	w.settle()
+	w.tick(8 * time.Second)
+	w.tick(9 * time.Second)
+	if !strings.Contains(c.got(), `{"id":7,"subscribed"`) || w.recorder.closedBy(cause.TokenExpired) != 1 {
+		t.Errorf("got %s, want a subscription and then an expired login", c.got())
+	}
+}

@@ -105,6 +105,9 @@ func (s *Session) applyDecision(q pendingDecision, out []Effect) []Effect {
 	if reply, rejected := s.rejectSubscribe(q.id, q.channel, rule); rejected {
 		return append(out, reply)
 	}
+	if !q.decision.ByToken {
+		q.subscribe.Token = "" // a grant has authorized the command, so the token was not verified
+	}
 	return s.startSubscription(q.id, q.subscribe, q.selection, rule, out)
 }
 

@@ -52,6 +52,8 @@ type (
 		Ticket uint32
 		Data   []byte // if not nil, replaces the data that the client published
 		Err    error  // set if the backend denied the command or did not respond
+		// ByToken is true if the decision is the result of verifying a subscription token.
+		ByToken bool
 	}
 	// Acquired is the result of Acquire.
 	Acquired struct {
