@@ -58,7 +58,7 @@ func (s *Stream) applyState(have jetstream.StreamConfig) jetstream.StreamConfig 
 	want.Retention, want.Discard = jetstream.LimitsPolicy, jetstream.DiscardNew
 	want.MaxMsgs, want.MaxMsgsPerSubject, want.MaxAge = -1, -1, 0
 	s.mu.Lock()
-	fits := s.verified && !s.exceedsSoftLimit()
+	fits := s.verified && s.bytesUsed() <= 1
 	s.mu.Unlock()
 	if fits || have.MaxBytes == 0 || have.MaxBytes > 0 && have.MaxBytes < s.Class.MaxBytes {
 		want.MaxBytes = s.Class.MaxBytes // NATS would enforce a lower limit by removing the oldest messages
@@ -144,27 +144,28 @@ func (s *Stream) endedWrites() int64 {
 	return s.writes.ended
 }
 
-// IsFull reports whether a state stream may have room only for deletions and snapshots.
-func (s *Stream) IsFull() bool {
+// BytesUsed returns the share of its bytes that a state stream may have used, including this
+// node's writes since the last check. Above 1, there is room only for deletions and snapshots.
+func (s *Stream) BytesUsed() float64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.exceedsSoftLimit()
+	return s.bytesUsed()
 }
 
-// exceedsSoftLimit implements IsFull. The caller must hold mu.
-func (s *Stream) exceedsSoftLimit() bool {
-	return int64(s.info.Bytes)+s.writes.begun-s.writes.checked > s.Class.softLimit()
+// bytesUsed implements BytesUsed. The caller must hold mu.
+func (s *Stream) bytesUsed() float64 {
+	return float64(int64(s.info.Bytes)+s.writes.begun-s.writes.checked) / float64(s.Class.softLimit())
 }
 
 func (c Class) softLimit() int64        { return c.MaxBytes / 4 * 3 }
 func (c Class) maxStateChannels() int64 { return c.MaxBytes / stateChannelBytes }
 
-// HasTooManyChannels reports whether a state stream had no room for another channel at the
-// last check.
-func (s *Stream) HasTooManyChannels() bool {
+// ChannelsUsed returns the share of its channels that a state stream had used at the last
+// check. At 1, there is no room for another channel.
+func (s *Stream) ChannelsUsed() float64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return int64(s.info.NumSubjects) >= s.Class.maxStateChannels()
+	return float64(s.info.NumSubjects) / float64(s.Class.maxStateChannels())
 }
 
 // StateUsage returns the share of its bytes or its channels, whichever is higher, that a

@@ -27,12 +27,22 @@ type request struct {
 	kind   requestKind
 	update *clientv1.Update
 	writer statemap.Writer
+	// subscribes is true for a read that serves a client's subscription.
+	subscribes bool
 	// done is called on the worker. If err is nil, it may read the copy of c.
 	done func(c *channel, p *clientv1.Position, err error)
 
 	arrived  time.Time
 	bytes    int
 	verified bool
+}
+
+// share returns the part of the limits that the request may use.
+func (r *request) share() float64 {
+	if r.subscribes || r.kind == kindUpdate && r.writer.Session != "" {
+		return clientShare
+	}
+	return backendShare
 }
 
 // submit passes a request to the worker of a channel, or fails it.
@@ -58,11 +68,11 @@ func (s *Store) enqueue(tenant, name string, r *request) error {
 	case r.kind == kindUpdate && session != "" && s.bySession[session]+r.bytes > maxSessionBytes:
 		s.count.refusedWaiting.Add(1)
 		return errSessionFull
-	case !s.waiting.hasRoom(tenant, r.bytes):
+	case !s.waiting.hasRoom(tenant, r.bytes, r.share()):
 		s.count.refusedWaiting.Add(1)
 		return errWaitingFull
 	}
-	c, err := s.findOrAdd(tenant, name)
+	c, err := s.findOrAdd(tenant, name, r.share())
 	if err != nil {
 		return err
 	}
@@ -104,7 +114,7 @@ func (s *Store) Watch(tenant, name string, ready func(error)) {
 		ready(nil)
 		return
 	}
-	s.submit(tenant, name, &request{done: func(_ *channel, _ *clientv1.Position, err error) {
+	s.submit(tenant, name, &request{subscribes: true, done: func(_ *channel, _ *clientv1.Position, err error) {
 		if err == nil {
 			s.visit(tenant, name, func(c *channel) { c.watchers++ })
 		}
@@ -138,7 +148,7 @@ func (s *Store) ChangesSince(tenant, name string, since *clientv1.Position) *cli
 
 // Sync implements ports.States.
 func (s *Store) Sync(tenant, name string, done func(error)) {
-	s.submit(tenant, name, &request{done: func(_ *channel, _ *clientv1.Position, err error) { done(err) }})
+	s.submit(tenant, name, &request{subscribes: true, done: func(_ *channel, _ *clientv1.Position, err error) { done(err) }})
 }
 
 // Update implements ports.States. The update must not be modified before done is called.

@@ -180,7 +180,7 @@ func (c *channel) finish(r *request, p *clientv1.Position, err error) {
 	switch {
 	case err == nil && r.kind == kindUpdate:
 		s.count.updates.Add(1)
-	case errors.Is(err, errStorageFull):
+	case errors.Is(err, errStorageFull) || errors.Is(err, errClientsFull):
 		s.count.refusedStorage.Add(1)
 	case errors.Is(err, errMemoryFull):
 		s.count.refusedMemory.Add(1)

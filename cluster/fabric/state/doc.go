@@ -30,7 +30,8 @@
 //   - workLoop (at most maxWorkers per stream, and none while idle) does one step for one
 //     channel at a time. The worker of a channel owns its copy and does all of its I/O, and it
 //     calls the callbacks and Config.OnChange without holding a lock.
-//   - sweepLoop (one per stream) reclaims abandoned channels if this node is the leader.
+//   - sweepLoop (one per stream) reclaims abandoned channels if this node is the leader, and
+//     logs the largest tenants and channels of a stream that is nearly full.
 //
 // # Limits
 //
@@ -44,4 +45,7 @@
 //	                  of it per tenant;
 //	                  maxSessionBytes per session
 //	live messages     maxReceived, maxInboxBytes      dropped and read from the stream; Stats.Dropped
+//
+// Clients are refused at clientShare of the limits for the stream, the memory and the waiting
+// requests.
 package state

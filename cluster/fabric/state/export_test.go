@@ -16,6 +16,13 @@ func (s *Store) CheckEvery(d time.Duration) {
 	s.checkEvery = d
 }
 
+// Survey logs the largest tenants and channels.
+func (s *Store) Survey() {
+	for _, g := range s.groups {
+		s.logSurvey(g)
+	}
+}
+
 // Sweep reclaims the channels that were last written before the given time.
 func (s *Store) Sweep(before time.Time) error {
 	for _, g := range s.groups {

@@ -9,6 +9,10 @@ const (
 	maxSessionBytes = 4 << 20 // waiting updates of one session
 )
 
+// backendShare and clientShare are the parts of a limit up to which backends and clients can use
+// storage and memory. Clients therefore cannot use up what backends need.
+const backendShare, clientShare = 1, 0.75
+
 // Limits bounds the memory of a Store. One tenant can use half of each limit.
 type Limits struct {
 	// MemoryBytes limits the estimated memory of all copies. The default is 512 MiB. Copies
@@ -29,8 +33,10 @@ type quota struct {
 
 func newQuota(limit int) quota { return quota{limit: limit, byTenant: map[string]int{}} }
 
-func (q *quota) hasRoom(tenant string, n int) bool {
-	return q.total+n <= q.limit && q.byTenant[tenant]+n <= q.limit/2
+// hasRoom reports whether n more bytes fit into the given share of the limits.
+func (q *quota) hasRoom(tenant string, n int, share float64) bool {
+	limit := int(float64(q.limit) * share)
+	return q.total+n <= limit && q.byTenant[tenant]+n <= limit/2
 }
 
 func (q *quota) add(tenant string, n int) {

@@ -59,6 +59,7 @@ type channelLog struct {
 	purged              bool
 
 	bytes         int // size of the records since the last base, including the base
+	baseBytes     int // size of the last base
 	receipts      map[uint64]*statev1.Receipt
 	receiptsAfter uint64
 }
@@ -106,9 +107,14 @@ func (l *channelLog) isContradictedBy(last *record) bool {
 
 // apply applies the changes of the next record and returns the operations for clients.
 func (l *channelLog) apply(r *record) []*clientv1.Operation {
+	if l.keys.Version() == 0 {
+		// The channel may have had an earlier log, which was purged. Its positions are in the same
+		// epoch, and a client that has one of them must receive a snapshot.
+		l.keys.ForgetBefore(r.seq)
+	}
 	ops, patched := l.keys.Apply(r.seq, r.Changes)
 	if r.Snapshot != nil {
-		l.bytes = 0
+		l.bytes, l.baseBytes = 0, r.bytes
 	}
 	l.bytes += r.bytes + patched/patchWeight
 	l.seq, l.writer, l.number, l.written, l.purged = r.seq, r.Writer, r.Number, r.time, r.Purge
@@ -131,6 +137,9 @@ func (l *channelLog) sortedReceipts() []*statev1.Receipt {
 func (l *channelLog) isLong(slack int) bool {
 	return l.bytes > 2*(l.keys.Bytes()+len(l.receipts)*receiptBytes+recordBytes)+slack
 }
+
+// exceedsBase reports whether the records after the base take more than an eighth of its space.
+func (l *channelLog) exceedsBase() bool { return l.bytes > l.baseBytes+l.baseBytes/8 }
 
 // next returns a record that follows the log. It is a base if the caller asks for one or
 // the log has no lasting base.

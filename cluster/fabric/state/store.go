@@ -195,9 +195,9 @@ func (s *Store) receive(m *nats.Msg) {
 	s.schedule(c)
 }
 
-// findOrAdd returns a channel, which it creates if necessary. The caller must hold mu and
-// must schedule the channel.
-func (s *Store) findOrAdd(tenant, name string) (*channel, error) {
+// findOrAdd returns a channel, which it creates if the given share of the memory has room. The
+// caller must hold mu and must schedule the channel.
+func (s *Store) findOrAdd(tenant, name string, share float64) (*channel, error) {
 	if s.closed {
 		return nil, status.ErrStopping
 	}
@@ -213,7 +213,7 @@ func (s *Store) findOrAdd(tenant, name string) (*channel, error) {
 	if bad != nil {
 		return nil, bad
 	}
-	if !s.memory.hasRoom(tenant, channelBytes) {
+	if !s.memory.hasRoom(tenant, channelBytes, share) {
 		s.count.refusedMemory.Add(1)
 		return nil, errMemoryFull
 	}
@@ -268,6 +268,7 @@ var (
 	errMemoryFull  = status.Unavailable("this node has reached its memory limit for state channels")
 	errWaitingFull = status.Unavailable("too many requests for state channels are waiting on this node")
 	errStorageFull = status.Unavailable("the storage for state channels is full; delete keys or increase state_bytes in the channel rule")
+	errClientsFull = status.Unavailable("the storage that clients can use for state channels is full; clients can only delete keys and end streaming keys")
 	errSessionFull = &status.Error{Code: 429, Message: "too many updates of this session are waiting to be stored", Temporary: true}
 )
 

@@ -23,6 +23,7 @@ func (s *Store) sweepLoop(g *group) {
 	ticker := time.NewTicker(sweepEvery)
 	defer ticker.Stop()
 	var w sweeper
+	var surveyFrom time.Time
 	for {
 		select {
 		case <-s.ctx.Done():
@@ -35,6 +36,10 @@ func (s *Store) sweepLoop(g *group) {
 		if err := s.sweep(g, &w, time.Now().Add(-g.stream.Class.MaxAge)); err != nil {
 			s.count.failures.Add(1)
 			s.cfg.Log.Debug("abandoned state channels will be reclaimed later", "stream", g.stream.Name, "err", err)
+		}
+		if began := time.Now(); g.stream.StateUsage() > surveyUsage && !began.Before(surveyFrom) {
+			s.logSurvey(g)
+			surveyFrom = began.Add(max(surveyEvery, surveyPause*time.Since(began)))
 		}
 	}
 }

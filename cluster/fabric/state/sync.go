@@ -2,6 +2,7 @@ package state
 
 import (
 	"errors"
+	"slices"
 
 	"hawser/cluster/fabric/streams"
 )
@@ -14,7 +15,7 @@ var (
 // sync brings the copy up to the channel's last record, according to the stream's leader.
 func (c *channel) sync() error {
 	s, stream := c.store, c.group.stream
-	if c.log == nil && !c.hasMemory() {
+	if c.log == nil && !c.hasMemory(c.largestShare()) {
 		return errMemoryFull
 	}
 	if err := c.subscribe(); err != nil {
@@ -50,10 +51,18 @@ func (c *channel) subscribe() (err error) {
 	return err
 }
 
-func (c *channel) hasMemory() bool {
+// largestShare returns the largest part of the limits that any waiting request may use.
+func (c *channel) largestShare() (share float64) {
+	for _, r := range slices.Concat(c.reads, c.writes) {
+		share = max(share, r.share())
+	}
+	return share
+}
+
+func (c *channel) hasMemory(share float64) bool {
 	c.store.mu.Lock()
 	defer c.store.mu.Unlock()
-	return c.store.memory.hasRoom(c.tenant, 0)
+	return c.store.memory.hasRoom(c.tenant, 0, share)
 }
 
 // load replaces the copy with the log up to last, which is nil if the log is empty.

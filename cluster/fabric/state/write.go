@@ -65,11 +65,11 @@ func (c *channel) write(now time.Time) error {
 // needsCompaction reports whether the next record must be a base. A watched channel is also
 // rewritten before its retention ends.
 func (c *channel) needsCompaction(now time.Time) bool {
-	slack := slackBytes
-	if c.group.stream.IsFull() {
-		slack = 0
+	long := c.log.isLong(slackBytes)
+	if c.group.stream.BytesUsed() > clientShare { // otherwise the logs of clients could grow into the share of the backends
+		long = c.log.isLong(0) || c.log.exceedsBase()
 	}
-	return !now.Before(c.compactFrom) && (c.log.isLong(slack) || c.isAging(now))
+	return !now.Before(c.compactFrom) && (long || c.isAging(now))
 }
 
 // wantsCompaction reports whether this node compacts the log although it has nothing else to
@@ -86,7 +86,8 @@ func (c *channel) isAging(now time.Time) bool {
 // own.
 func (c *channel) plan(now time.Time, owners []string) (*statemap.Plan, *attempt) {
 	lease := c.group.stream.Class.Lease
-	plan := c.log.keys.Plan(statemap.Options{NowMs: now.UnixMilli(), LeaseMs: lease.Milliseconds(), MaxBytes: c.store.maxStateBytes(), NoGrowth: c.growthError()})
+	plan := c.log.keys.Plan(statemap.Options{NowMs: now.UnixMilli(), LeaseMs: lease.Milliseconds(), MaxBytes: c.store.maxStateBytes(),
+		NoGrowth: c.checkRoom(backendShare, errStorageFull), NoClientData: c.checkRoom(clientShare, errClientsFull)})
 	a := &attempt{epoch: c.epoch}
 	if len(c.writes) > 0 && c.writes[0].update.GetIfPosition() != nil && len(owners) == 0 && !c.hasDeadlineBy(c.writes[0].arrived) {
 		r, version := c.writes[0], c.log.keys.Version()
@@ -120,14 +121,15 @@ func (c *channel) plan(now time.Time, owners []string) (*statemap.Plan, *attempt
 	return plan, a
 }
 
-// growthError returns the error for updates that add data, or nil if there is room.
-func (c *channel) growthError() error {
+// checkRoom returns nil if the given share of the storage and of the memory has room for more
+// data. It returns full if the storage has none.
+func (c *channel) checkRoom(share float64, full error) error {
 	stream := c.group.stream
 	switch {
-	case stream.IsFull() || c.log.seq == 0 && stream.HasTooManyChannels():
+	case stream.BytesUsed() > share || c.log.seq == 0 && stream.ChannelsUsed() >= share:
 		stream.ScheduleCheck()
-		return errStorageFull
-	case !c.hasMemory():
+		return full
+	case !c.hasMemory(share):
 		return errMemoryFull
 	}
 	return nil

@@ -56,6 +56,9 @@ func (m *Map) Snapshot() *statev1.Snapshot {
 // Version returns the sequence number of the last changes that were visible to clients.
 func (m *Map) Version() uint64 { return m.version }
 
+// ForgetBefore makes ChangesSince reject the versions before the given one.
+func (m *Map) ForgetBefore(version uint64) { m.floor = max(m.floor, version) }
+
 // Len returns the number of keys.
 func (m *Map) Len() int { return len(m.entries) }
 

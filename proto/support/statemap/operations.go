@@ -41,6 +41,7 @@ func (p *Plan) addSet(op *clientv1.Operation, w Writer) error {
 			return failf(status.BadRequest, "only a client can set an ephemeral key; use ttl_ms instead")
 		}
 		d.session, d.user, d.deadlines[lease] = w.Session, w.User, p.options.NowMs+p.options.LeaseMs
+		p.ephemeral[w.Session] = append(p.ephemeral[w.Session], op.Key)
 	}
 	p.setExpiry(&d, op)
 	p.put(op.Key, d, statev1.Change_KIND_SET, op.Data)

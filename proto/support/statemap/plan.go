@@ -28,8 +28,11 @@ type Options struct {
 	NowMs, LeaseMs int64
 	MaxBytes       int // limit for the state and for the changes of the Plan
 	// NoGrowth, if it is not nil, is the error for each update that would increase the size
-	// of the state.
+	// of the state, or that would be its first change.
 	NoGrowth error
+	// NoClientData, if it is not nil, is the error for each update of a client that does more
+	// than delete keys and end streaming keys.
+	NoClientData error
 }
 
 // A Plan collects the changes for one record. It does not modify its Map, and becomes
@@ -40,6 +43,9 @@ type Plan struct {
 	drafts  map[string]draft // the keys that the Plan has changed
 	changes []*statev1.Change
 	totals
+
+	ephemeral   map[string][]string // the ephemeral keys that each session has tried to set in the Plan
+	wastedBytes int                 // the part of maxPatchedBytes that rejected updates have used
 }
 
 type totals struct {
@@ -62,7 +68,7 @@ func (d *draft) size(key string) int {
 
 // Plan returns an empty Plan.
 func (m *Map) Plan(o Options) *Plan {
-	return &Plan{base: m, options: o, drafts: map[string]draft{}, totals: totals{stateBytes: m.bytes}}
+	return &Plan{base: m, options: o, drafts: map[string]draft{}, ephemeral: map[string][]string{}, totals: totals{stateBytes: m.bytes}}
 }
 
 // IsEmpty reports whether the Plan has no changes.
@@ -87,6 +93,9 @@ func (p *Plan) Changes() []*statev1.Change {
 // Add adds all operations of an update that has passed Validate. If it returns an error, the
 // Plan is unchanged. The caller must check the update's condition.
 func (p *Plan) Add(u *clientv1.Update, w Writer) error {
+	if p.wastedBytes > maxPatchedBytes {
+		return ErrPlanFull
+	}
 	before, count := p.totals, len(p.changes)
 	saved := make(map[string]draft, len(u.Ops))
 	var err error
@@ -99,16 +108,18 @@ func (p *Plan) Add(u *clientv1.Update, w Writer) error {
 		}
 	}
 	if err == nil {
-		err = p.checkLimits(before)
+		err = p.checkLimits(before, p.changes[count:], w)
 	}
 	if err != nil {
+		p.wastedBytes += p.patchedBytes - before.patchedBytes
 		p.totals, p.changes = before, p.changes[:count]
 		maps.Copy(p.drafts, saved)
 	}
 	return err
 }
 
-func (p *Plan) checkLimits(before totals) error {
+// checkLimits checks the changes that one update has added.
+func (p *Plan) checkLimits(before totals, added []*statev1.Change, w Writer) error {
 	limit, grows := p.options.MaxBytes, p.stateBytes > before.stateBytes
 	switch {
 	case (p.patchedBytes > maxPatchedBytes || p.changeBytes > limit) && before.changeBytes > 0:
@@ -119,10 +130,16 @@ func (p *Plan) checkLimits(before totals) error {
 		return failf(status.TooLarge, "the state of the channel would take %d bytes, but the limit is %d bytes; delete keys or use several channels", p.stateBytes, limit)
 	case p.changeBytes > limit:
 		return errUpdateTooLarge(p.changeBytes, limit)
-	case grows:
+	case w.Session != "" && p.options.NoClientData != nil && slices.ContainsFunc(added, storesData):
+		return p.options.NoClientData
+	case grows || p.base.version == 0 && len(added) > 0:
 		return p.options.NoGrowth
 	}
 	return nil
+}
+
+func storesData(c *statev1.Change) bool {
+	return c.Kind != statev1.Change_KIND_DELETE && c.Kind != statev1.Change_KIND_END
 }
 
 // Expire adds the changes for the deadlines that have passed. It leaves the leases alone
@@ -159,7 +176,7 @@ func (p *Plan) Renew(session string, beforeMs int64) {
 // Release deletes the ephemeral keys of a session. It returns ErrPlanFull if some of them
 // must wait for the next Plan.
 func (p *Plan) Release(session string) error {
-	keys := slices.AppendSeq(slices.Collect(maps.Keys(p.base.owned[session])), maps.Keys(p.drafts))
+	keys := append(slices.Collect(maps.Keys(p.base.owned[session])), p.ephemeral[session]...)
 	slices.Sort(keys)
 	for _, key := range keys {
 		if p.find(key).session != session {

@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/codec"
 	"hawser/proto/support/mergepatch"
 	"hawser/proto/support/status"
 )
@@ -125,6 +126,8 @@ func validateOp(op *clientv1.Operation) error {
 		return nil
 	case len(op.Data) == 0:
 		return fmt.Errorf("the operation %q requires data", kind)
+	case codec.IsTooDeep(op.Data): // JSON clients would receive the data as a string
+		return fmt.Errorf("data is nested more than %d levels deep", codec.MaxDataDepth)
 	}
 	if err := mergepatch.Check(op.Data); err != nil {
 		return fmt.Errorf("data is %w", err)

@@ -1,0 +1,109 @@
+package state_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/natstest"
+	clientv1 "hawser/proto/client/v1"
+)
+
+func updateIn(channel int, ops ...*op) *clientv1.Update {
+	return &clientv1.Update{Channel: channelNumber(channel), Ops: ops}
+}
+
+// TestClientsLeaveStorageForBackends has a client fill the storage with keys, and then with
+// records that do not add to the state.
+func TestClientsLeaveStorageForBackends(t *testing.T) {
+	a, _ := openPair(t, func(c *fabric.Config) { c.Classes[0].MaxBytes = 8 << 20 })
+	const size = 100 << 10
+	channels := 0
+	for ; ; channels++ {
+		if _, err := a.try("ann", updateIn(channels, set("a", filler(size)), set("b", "1"))); codeOf(err) == 503 {
+			break
+		} else if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for i := range channels {
+		if _, err := a.try("ann", updateIn(i, set("a", filler(size)))); err != nil && codeOf(err) != 503 {
+			t.Fatal(err)
+		}
+	}
+	a.write(set("a", filler(4*size)))
+	a.expectCode(0, updateIn(channels, add("answer", "text")))
+	if _, err := a.try("ann", updateIn(0, set("b", "2"))); codeOf(err) != 503 || !strings.Contains(err.Error(), "clients") {
+		t.Errorf("a client's set: got %v, want code 503", err)
+	}
+
+	compactions := a.Stats().Compactions
+	if _, err := a.try("ann", updateIn(channels, &op{Op: "end", Key: "answer", Status: "cancelled"})); err != nil {
+		t.Errorf("a client's cancellation: %v", err)
+	}
+	natstest.Eventually(t, "the log of the small channel is compacted", func() bool { return a.Stats().Compactions > compactions })
+	for i := range channels {
+		if _, err := a.try("ann", updateIn(i, del("a"))); err != nil {
+			t.Fatalf("a client's delete: %v", err)
+		}
+	}
+	natstest.Eventually(t, "clients can write again", func() bool { _, err := a.try("ann", updateIn(0, set("b", "2"))); return err == nil })
+}
+
+func TestClientsLeaveMemoryForBackends(t *testing.T) {
+	a, _ := openPair(t, func(c *fabric.Config) { c.StateLimits.MemoryBytes = 256 << 10 })
+	ready := make(chan error, 1)
+	for i := 0; ; i++ {
+		a.Watch(tenant, channelNumber(i), func(err error) { ready <- err })
+		if err := natstest.Take(t, "the result", ready); codeOf(err) == 503 {
+			break
+		} else if err != nil {
+			t.Fatal(err)
+		}
+	}
+	a.write(set("a", "1"))
+	if _, err := a.try("ann", updateOf(set("b", "1"))); codeOf(err) != 503 {
+		t.Errorf("a client's set: got %v, want code 503", err)
+	}
+}
+
+func TestSurveyNamesTheLargestChannels(t *testing.T) {
+	var log natstest.Log
+	a, _ := openPair(t, func(c *fabric.Config) { c.Logger = log.Logger() })
+	for i := range 3 { // more than one page
+		a.expectCode(0, updateIn(i, set("a", filler((i+5)*100<<10))))
+	}
+	a.wait(func(done func(error)) {
+		a.Update("other", &clientv1.Update{Channel: "s.50% off", Ops: []*op{set("a", "1")}}, "", "", false, func(_ *clientv1.Position, err error) { done(err) })
+	})
+	a.Survey()
+	for _, want := range []string{"acme (1801 KiB, channels: 3), other (1 KiB, channels: 1)", "acme/s.2 (701 KiB), acme/s.1 (601 KiB), acme/s.0 (501 KiB), other/s.50% off (1 KiB)"} {
+		if !strings.Contains(log.String(), want) {
+			t.Errorf("the log does not contain %q:\n%s", want, log.String())
+		}
+	}
+}
+
+// TestPositionFromBeforeAPurge verifies that a client that was away during a purge loses its
+// keys, even if NATS has removed the purge before the channel is used again.
+func TestPositionFromBeforeAPurge(t *testing.T) {
+	a, b := openPair(t, nil)
+	old := a.write(set("old", "1"))
+	a.wait(func(done func(error)) { a.Purge(tenant, board, done) })
+	// This has the same effect as the purge's TTL.
+	if err := natstest.StreamOf(t, natstest.Connect(t, a.fabric.URL()), stream).Purge(t.Context(), jetstream.WithPurgeSubject(subject)); err != nil {
+		t.Fatal(err)
+	}
+	first := b.write(set("new", "1"))
+	for _, n := range []*node{a, b} {
+		n.expectRead("new=1")
+		if m := n.watch().ChangesSince(tenant, board, old); !m.Snapshot {
+			t.Errorf("got %v, want a snapshot", m)
+		}
+		if m := n.ChangesSince(tenant, board, first); m.Snapshot {
+			t.Errorf("from the current position: got %v, want no snapshot", m)
+		}
+	}
+}

@@ -1,0 +1,75 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"hawser/cluster/fabric/streams"
+	"hawser/proto/names"
+)
+
+// NATS does not report the bytes of a subject. A survey reads a whole stream instead, so that an
+// operator can find out what has filled it.
+
+const (
+	surveyUsage = 0.7 // the Stream.StateUsage above which a stream is surveyed; see the alert HawserStateStorage
+	// The interval between two surveys is at least surveyEvery, and at least surveyPause times
+	// the duration of the first.
+	surveyEvery, surveyPause = 10 * time.Minute, 20
+	surveyNames              = 10 // number of tenants and of channels that a survey logs
+)
+
+// logSurvey logs the tenants and the channels that use the most storage.
+func (s *Store) logSurvey(g *group) {
+	bySubject := s.survey(g)
+	byTenant, channels := map[string]int{}, map[string]int{}
+	for subject, bytes := range bySubject {
+		tenant, _, _ := strings.Cut(subject, ".")
+		// Each channel counts as 1 KiB or more, so that a tenant that has used up the channels is listed.
+		byTenant[tenant] += max(bytes, 1<<10)
+		channels[tenant]++
+	}
+	tenants := listLargest(byTenant, func(tenant string, kib int) string {
+		return fmt.Sprintf("%s (%d KiB, channels: %d)", tenant, kib, channels[tenant])
+	})
+	largest := listLargest(bySubject, func(subject string, kib int) string {
+		tenant, tokens, _ := strings.Cut(subject, ".")
+		channel, _ := names.ParseSubject(tokens) // only hawser writes to the stream
+		return fmt.Sprintf("%s/%s (%d KiB)", tenant, channel, kib)
+	})
+	s.cfg.Log.Log(slog.LevelWarn, "state storage is nearly full; purge channels or increase state_bytes",
+		"stream", g.stream.Name, "largest_tenants", tenants, "largest_channels", largest)
+}
+
+// survey returns the stored bytes of each channel, by its subject without the stream's prefix.
+// The result is incomplete if a read fails.
+func (s *Store) survey(g *group) map[string]int {
+	bySubject := map[string]int{}
+	_, end, _ := s.checkStream(g.stream) // after a failure, the end is from an earlier check
+	for after := uint64(0); after < end; {
+		page := s.fetchPage(g.stream, streams.Query{Seq: after + 1, NextFor: g.stored + ">"})
+		if len(page) == 0 {
+			break
+		}
+		for _, m := range page {
+			bySubject[strings.TrimPrefix(m.Subject, g.stored)] += len(m.Data) + recordBytes
+			after = m.Seq
+		}
+	}
+	return bySubject
+}
+
+// listLargest describes the largest entries, in descending order.
+func listLargest(bytes map[string]int, describe func(name string, kib int) string) string {
+	all := slices.SortedFunc(maps.Keys(bytes), func(a, b string) int { return cmp.Or(cmp.Compare(bytes[b], bytes[a]), cmp.Compare(a, b)) })
+	all = all[:min(len(all), surveyNames)]
+	for i, name := range all {
+		all[i] = describe(name, (bytes[name]+1023)>>10)
+	}
+	return strings.Join(all, ", ")
+}
