@@ -19,6 +19,7 @@ type jsonOperation struct {
 	Cancellable bool    `json:"cancellable"`
 	Session     string  `json:"session"`
 	User        string  `json:"user"`
+	Fence       uint64  `json:"fence"`
 	payload
 }
 
@@ -32,7 +33,7 @@ func (all jsonOperations) proto() []*clientv1.Operation {
 	for i := range all {
 		o := &all[i]
 		ops[i] = &clientv1.Operation{Op: o.Op, Key: o.Key, Data: o.bytes(), Text: o.Text, Offset: o.Offset, Status: o.Status,
-			TtlMs: o.TTLMs, Ephemeral: o.Ephemeral, Cancellable: o.Cancellable, Session: o.Session, User: o.User}
+			TtlMs: o.TTLMs, Ephemeral: o.Ephemeral, Cancellable: o.Cancellable, Session: o.Session, User: o.User, Fence: o.Fence}
 	}
 	return ops
 }
@@ -105,5 +106,6 @@ func appendOperation(b []byte, op *clientv1.Operation) []byte {
 	o.writeFlag("cancellable", op.GetCancellable())
 	o.writeText("session", op.GetSession())
 	o.writeText("user", op.GetUser())
+	o.writeNumber("fence", op.GetFence())
 	return append(o.b, '}')
 }

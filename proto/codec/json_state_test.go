@@ -9,10 +9,10 @@ import (
 func TestGoldenState(t *testing.T) {
 	position := &clientv1.Position{Incarnation: "i", Seq: 3}
 	checkGolden(t, `{"id":2,"update":{"channel":"a","ops":[{"op":"set","key":"k","data":null,"ttl_ms":5,"ephemeral":true},`+
-		`{"op":"append","key":"t","text":"hi","offset":0,"cancellable":true},{"op":"append","key":"t"}],"if_position":{"incarnation":"i","seq":3}}}`,
+		`{"op":"append","key":"t","text":"hi","offset":0,"cancellable":true,"fence":2},{"op":"append","key":"t"}],"if_position":{"incarnation":"i","seq":3}}}`,
 		&clientv1.ClientMessage{Id: 2, Body: &clientv1.ClientMessage_Update{Update: &clientv1.Update{Channel: "a", IfPosition: position, Ops: []*clientv1.Operation{
 			{Op: "set", Key: "k", Data: []byte("null"), TtlMs: 5, Ephemeral: true},
-			{Op: "append", Key: "t", Text: "hi", Offset: new(uint64), Cancellable: true},
+			{Op: "append", Key: "t", Text: "hi", Offset: new(uint64), Cancellable: true, Fence: 2},
 			{Op: "append", Key: "t"}}}}}, AppendClient, DecodeClient)
 
 	for text, m := range map[string]*clientv1.ServerMessage{

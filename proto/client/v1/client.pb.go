@@ -3051,8 +3051,8 @@ type Operation struct {
 	Text string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
 	// For "append", the position in the value at which the text belongs, in bytes
 	// of UTF-8. Text that the value already contains is skipped, so a retry is
-	// harmless. If the offset is absent, the text is added at the end. The server
-	// omits this field.
+	// harmless. If the offset is absent, the text is added at the end. For "end",
+	// the length that the value must have. The server omits this field.
 	Offset *uint64 `protobuf:"varint,5,opt,name=offset,proto3,oneof" json:"offset,omitempty"`
 	// For "end", the final status: "done" (the default) or "cancelled". The server
 	// also sets this field in a "set" operation for a key that was created by
@@ -3060,11 +3060,13 @@ type Operation struct {
 	Status string `protobuf:"bytes,6,opt,name=status,proto3" json:"status,omitempty"`
 	// For "set", "patch" and "append", the number of milliseconds after which the
 	// key is deleted. If it is 0, "set" removes any earlier expiry and the other
-	// operations keep it. The server omits this field.
+	// operations keep it. For "append", the time starts when the key ends. The
+	// server omits this field.
 	TtlMs uint64 `protobuf:"varint,7,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
 	// For "set" by a client, makes the key belong to the client's session. Other
 	// clients cannot change the key, and it is deleted when the session leaves the
-	// channel. The server omits this field.
+	// channel. The key must be absent or belong to the session already. The server
+	// omits this field.
 	Ephemeral bool `protobuf:"varint,8,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`
 	// For the "append" that creates a key, allows every subscriber to end the key
 	// with the status "cancelled". The server omits this field.
@@ -3073,7 +3075,11 @@ type Operation struct {
 	// "set" operation for an ephemeral key.
 	Session string `protobuf:"bytes,10,opt,name=session,proto3" json:"session,omitempty"`
 	// The user of that session. Empty for an anonymous client.
-	User          string `protobuf:"bytes,11,opt,name=user,proto3" json:"user,omitempty"`
+	User string `protobuf:"bytes,11,opt,name=user,proto3" json:"user,omitempty"`
+	// For "append" and "end", the seq of the position that the writer's first
+	// append returned. If it is not 0, the operation fails with error 410 if the
+	// key has been deleted or replaced since then. The server omits this field.
+	Fence         uint64 `protobuf:"varint,12,opt,name=fence,proto3" json:"fence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3183,6 +3189,13 @@ func (x *Operation) GetUser() string {
 		return x.User
 	}
 	return ""
+}
+
+func (x *Operation) GetFence() uint64 {
+	if x != nil {
+		return x.Fence
+	}
+	return 0
 }
 
 // Update applies operations to a state channel, either all of them or none.
@@ -3609,7 +3622,7 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"\ttruncated\x18\a \x01(\bR\ttruncated\"2\n" +
 	"\bDegraded\x12\x0e\n" +
 	"\x02on\x18\x01 \x01(\bR\x02on\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x9a\x02\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xb0\x02\n" +
 	"\tOperation\x12\x0e\n" +
 	"\x02op\x18\x01 \x01(\tR\x02op\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x12\n" +
@@ -3622,7 +3635,8 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"\vcancellable\x18\t \x01(\bR\vcancellable\x12\x18\n" +
 	"\asession\x18\n" +
 	" \x01(\tR\asession\x12\x12\n" +
-	"\x04user\x18\v \x01(\tR\x04userB\t\n" +
+	"\x04user\x18\v \x01(\tR\x04user\x12\x14\n" +
+	"\x05fence\x18\f \x01(\x04R\x05fenceB\t\n" +
 	"\a_offset\"\x8e\x01\n" +
 	"\x06Update\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12-\n" +

@@ -157,7 +157,13 @@ type Change struct {
 	ExpiresMs int64 `protobuf:"varint,8,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
 	// When an ephemeral key is deleted or a streaming key is cancelled unless it
 	// is renewed, in Unix milliseconds. It is 0 for other keys.
-	LeaseMs       int64 `protobuf:"varint,9,opt,name=lease_ms,json=leaseMs,proto3" json:"lease_ms,omitempty"`
+	LeaseMs int64 `protobuf:"varint,9,opt,name=lease_ms,json=leaseMs,proto3" json:"lease_ms,omitempty"`
+	// How long a streaming key is kept after it has ended, or 0 for no limit. A
+	// streaming key has no expires_ms.
+	TtlMs int64 `protobuf:"varint,10,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
+	// The sequence number of the record that created a key that has a status. Only
+	// the entries of a snapshot have this field.
+	CreatedSeq    uint64 `protobuf:"varint,11,opt,name=created_seq,json=createdSeq,proto3" json:"created_seq,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -251,6 +257,20 @@ func (x *Change) GetExpiresMs() int64 {
 func (x *Change) GetLeaseMs() int64 {
 	if x != nil {
 		return x.LeaseMs
+	}
+	return 0
+}
+
+func (x *Change) GetTtlMs() int64 {
+	if x != nil {
+		return x.TtlMs
+	}
+	return 0
+}
+
+func (x *Change) GetCreatedSeq() uint64 {
+	if x != nil {
+		return x.CreatedSeq
 	}
 	return 0
 }
@@ -511,7 +531,7 @@ var File_support_statemap_v1_log_proto protoreflect.FileDescriptor
 
 const file_support_statemap_v1_log_proto_rawDesc = "" +
 	"\n" +
-	"\x1dsupport/statemap/v1/log.proto\x12\x0fhawser.state.v1\"\xfd\x03\n" +
+	"\x1dsupport/statemap/v1/log.proto\x12\x0fhawser.state.v1\"\xb5\x04\n" +
 	"\x06Change\x120\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1c.hawser.state.v1.Change.KindR\x04kind\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x12\n" +
@@ -522,7 +542,11 @@ const file_support_statemap_v1_log_proto_rawDesc = "" +
 	"\vcancellable\x18\a \x01(\bR\vcancellable\x12\x1d\n" +
 	"\n" +
 	"expires_ms\x18\b \x01(\x03R\texpiresMs\x12\x19\n" +
-	"\blease_ms\x18\t \x01(\x03R\aleaseMs\"z\n" +
+	"\blease_ms\x18\t \x01(\x03R\aleaseMs\x12\x15\n" +
+	"\x06ttl_ms\x18\n" +
+	" \x01(\x03R\x05ttlMs\x12\x1f\n" +
+	"\vcreated_seq\x18\v \x01(\x04R\n" +
+	"createdSeq\"z\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\f\n" +
 	"\bKIND_SET\x10\x01\x12\x0e\n" +
