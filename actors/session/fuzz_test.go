@@ -15,13 +15,15 @@ import (
 // FuzzSession sends a session an arbitrary sequence of events. These include commands,
 // results in any order, unsolicited results, disconnects and a socket close at any time.
 // The session must not panic. It must emit Ended exactly once as its final effect, emit
-// Close at most once, and release exactly the channels that it acquired.
+// Close at most once, and release exactly the channels that it acquired. A client without
+// permission to publish must only be able to cancel keys.
 func FuzzSession(f *testing.F) {
 	f.Add([]byte{0, 20, 21, 2, 22, 10, 6, 22, 30})
 	f.Add([]byte{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 20, 20, 20, 20})
 	f.Add([]byte{0, 20, 20, 2, 3, 18, 2, 18, 20, 20, 20, 20, 30, 2})
 	f.Add([]byte{0, 20, 20, 2, 2, 2, 19, 25, 18, 24, 20, 31, 0, 20, 24})
 	f.Add([]byte{0, 20, 20, 4, 36, 20, 32, 20, 33, 34, 3, 10, 34, 33, 6, 31})
+	f.Add([]byte{0, 20, 20, 39, 20, 40, 42, 20, 41, 43, 20, 20, 44, 31}) // updates and member data
 	f.Fuzz(func(t *testing.T, script []byte) {
 		newSessionFuzz(t).run(script)
 	})
@@ -48,6 +50,8 @@ type sessionFuzz struct {
 	answers []Event        // results not yet delivered to the session, in request order
 	holding map[string]int // number of unreleased acquisitions, by channel
 	joined  map[string]bool
+	asked   map[uint32]*clientv1.Operation // the operation that the publish hook has received, by ticket
+	denied  map[*clientv1.Operation]bool   // the operations that the publish hook has denied
 	opened  int
 	ended   int
 	closed  int
@@ -56,16 +60,19 @@ type sessionFuzz struct {
 
 func newSessionFuzz(t *testing.T) *sessionFuzz {
 	s := &sessionFuzz{story: story{t: t, config: DefaultConfig(), now: time.Unix(1_800_000_000, 0)},
-		holding: make(map[string]int), joined: make(map[string]bool)}
+		holding: make(map[string]int), joined: make(map[string]bool),
+		asked: make(map[uint32]*clientv1.Operation), denied: make(map[*clientv1.Operation]bool)}
 	s.config.Node, s.config.MaxChannels, s.config.MaxRPCInFlight, s.config.RateMessages, s.config.RateBurst = "n1", 3, 2, 50, 20
-	s.rules = []Rule{{Pattern: "c0", Subscribe: ByToken}, {Pattern: "c4", Subscribe: ByApp, Publish: ByApp}, {Pattern: ">", Subscribe: Allow, Publish: Allow}}
+	s.rules = []Rule{{Pattern: "c0", Subscribe: ByToken}, {Pattern: "c4", Subscribe: ByApp, Publish: ByApp, Presence: true},
+		{Pattern: "s0", State: true, Subscribe: ByApp, Publish: ByApp, Presence: true}, {Pattern: "s1", State: true, Subscribe: Allow, Presence: true},
+		{Pattern: "s2", State: true, Subscribe: Allow, Publish: Allow}, {Pattern: ">", Subscribe: Allow, Publish: Allow}}
 	s.begin()
 	return s
 }
 
 func (s *sessionFuzz) run(script []byte) {
 	for _, b := range script {
-		if e := s.event(b%39, int(b/39)); e != nil {
+		if e := s.event(b%45, int(b/45)); e != nil {
 			s.step(e)
 		}
 	}
@@ -160,8 +167,33 @@ func (s *sessionFuzz) event(kind byte, arg int) Event {
 	case 38:
 		s.wanted++
 		return ServerRefresh{Ticket: 3, Claims: []byte(`{"a":1}`), Now: s.now}
+	case 39, 40, 41, 42, 43:
+		return Received{Now: s.now, Bytes: 10, Messages: []*clientv1.ClientMessage{stateCommand(kind-39, arg)}}
+	case 44:
+		return Updated{ID: uint32(arg)}
 	}
 	return nil
+}
+
+// stateCommand returns a command that involves a state channel or member data.
+func stateCommand(kind byte, arg int) *clientv1.ClientMessage {
+	m, channel := &clientv1.ClientMessage{Id: uint32(arg)}, []string{"s0", "s1", "s2", "s0", "s1", "c4"}[arg]
+	update := func(op *clientv1.Operation) {
+		m.Body = &clientv1.ClientMessage_Update{Update: &clientv1.Update{Channel: channel, Ops: []*clientv1.Operation{op}}}
+	}
+	switch kind {
+	case 0:
+		m.Id, m.Body = 14, &clientv1.ClientMessage_Subscribe{Subscribe: &clientv1.Subscribe{Channel: channel, Data: []byte("1")}}
+	case 1:
+		update(&clientv1.Operation{Op: "set", Key: "k", Data: []byte("1"), Ephemeral: arg > 2})
+	case 2:
+		update(&clientv1.Operation{Op: "end", Key: "k", Status: "cancelled"})
+	case 3:
+		m.Body = &clientv1.ClientMessage_Member{Member: &clientv1.SetMember{Channel: channel, Data: []byte([]string{"2", "null"}[arg%2])}}
+	case 4:
+		m.Id, m.Body = 15, &clientv1.ClientMessage_Unsubscribe{Unsubscribe: &clientv1.Unsubscribe{Channel: channel}}
+	}
+	return m
 }
 
 // refusal may return a JoinFailed event if the session has joined the channel. Otherwise it
@@ -184,7 +216,7 @@ func (s *sessionFuzz) owed(i int, fail bool) Event {
 	}
 	switch e := e.(type) {
 	case Decided:
-		e.Err = statusError(403)
+		e.Err, s.denied[s.asked[e.Ticket]] = statusError(403), true
 		return e
 	case Acquired:
 		e.Err = statusError(503)
@@ -196,6 +228,9 @@ func (s *sessionFuzz) owed(i int, fail bool) Event {
 		e.Err = statusError(503)
 		return e
 	case Responded:
+		e.Err = statusError(503)
+		return e
+	case Updated:
 		e.Err = statusError(503)
 		return e
 	}
@@ -215,6 +250,9 @@ func (s *sessionFuzz) step(e Event) {
 		if publish, ok := effect.(Publish); ok && superseded {
 			s.t.Errorf("%v by a session that has moved", publish)
 		}
+		if update, ok := effect.(Update); ok {
+			s.checkUpdate(update, e, superseded)
+		}
 		if _, over := effect.(Ended); before == phaseClosing && !over {
 			s.t.Errorf("%T after the close frame", effect)
 		}
@@ -222,6 +260,27 @@ func (s *sessionFuzz) step(e Event) {
 	}
 	if s.session.phase < before {
 		s.t.Errorf("phase went back from %d to %d", before, s.session.phase)
+	}
+	if t := s.session.transient; t != nil && s.session.phase == phaseOpen {
+		for channel := range t.memberData {
+			if i := s.session.findSubscription(channel); i < 0 || s.session.subs[i].joined {
+				s.t.Errorf("member data of %s is kept without a subscription that is starting", channel)
+			}
+		}
+	}
+}
+
+// checkUpdate checks the authorization of an update that results from the given event.
+func (s *sessionFuzz) checkUpdate(e Update, from Event, superseded bool) {
+	rule, _ := s.session.config.rule(e.Update.Channel)
+	_, unasked := from.(Received)
+	switch {
+	case superseded || !rule.State:
+		s.t.Errorf("%v by a session that has moved, or on a channel without state", e)
+	case rule.Publish == ByApp && unasked:
+		s.t.Errorf("%v without a decision of the backend", e)
+	case e.CancelOnly && e.Update.Ops[0].Status != "cancelled", !e.CancelOnly && (rule.Publish == Refuse || s.denied[e.Update.Ops[0]]):
+		s.t.Errorf("%v without permission to publish", e)
 	}
 }
 
@@ -244,7 +303,16 @@ func (s *sessionFuzz) note(effect Effect) {
 		}
 		s.answers = append(s.answers, Opened{ID: e.ID, Session: "s"})
 	case RequestDecision:
+		if len(e.Ops) > 0 {
+			s.asked[e.Ticket] = e.Ops[0]
+		}
 		s.answers = append(s.answers, Decided{Ticket: e.Ticket})
+	case Update:
+		s.answers = append(s.answers, Updated{ID: e.ID})
+	case EnterPresence:
+		if !s.joined[e.Channel] {
+			s.t.Errorf("member of %s without a subscription", e.Channel)
+		}
 	case Acquire:
 		if s.holding[e.Channel]++; s.holding[e.Channel] > 1 {
 			s.t.Errorf("%s acquired twice", e.Channel)
