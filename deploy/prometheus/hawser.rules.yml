@@ -181,11 +181,11 @@ groups:
           runbook: RUNBOOK.md#messages-were-lost
       - alert: HawserStateStorage
         expr: >-
-          hawser_fabric_state_storage_used_ratio > 0.9
+          hawser_fabric_state_storage_used_ratio > 0.7
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "A state rule has used {{ $value | humanizePercentage }} of its storage; updates that add data fail when it is full"
+          summary: "A state rule has used {{ $value | humanizePercentage }} of its storage; updates from clients fail at 75%, and updates from backends at 100%"
           runbook: RUNBOOK.md#state-channels-are-full
       - alert: HawserSlowReaders
         expr: >-

@@ -39,7 +39,7 @@ func NewRetirer(cfg Config, log *conditions.Log) *Retirer {
 func (r *Retirer) Loop(ctx context.Context, connection *nats.Conn) {
 	api, err := streams.NewJetStream(connection, r.domain)
 	if err != nil {
-		r.log.Error("cannot check for history streams that belong to removed channel rules", "err", err)
+		r.log.Error("cannot check for history and state streams that belong to removed channel rules", "err", err)
 		return
 	}
 	ticker := time.NewTicker(streams.CheckEvery)
@@ -94,11 +94,12 @@ func (r *Retirer) retireOne(ctx context.Context, api jetstream.JetStream, name s
 	if !strings.HasPrefix(config.Description, descriptionPrefix) {
 		return nil // not created by hawser
 	}
+	class := Class{State: len(config.Subjects) > 0 && strings.HasPrefix(config.Subjects[0], stateRoot(r.prefix))}
 	config.Subjects, config.RePublish, config.SubjectTransform = []string{"_" + r.prefix + ".retired." + name}, nil, nil
 	if _, err := api.UpdateStream(ctx, withNewEpoch(config)); err != nil {
 		return fmt.Errorf("stream %s: %w", name, err)
 	}
-	r.log.Warn("history stream retired because it is no longer used by any channel rule; the stream can be deleted", "stream", name)
+	r.log.Warn(class.contents()+" stream retired because it is no longer used by any channel rule; the stream can be deleted", "stream", name)
 	return nil
 }
 

@@ -39,6 +39,14 @@ func (c Class) validateState() error {
 	return nil
 }
 
+// contents returns the word with which log messages describe the stream of a class.
+func (c Class) contents() string {
+	if c.State {
+		return "state"
+	}
+	return "history"
+}
+
 func stateRoot(prefix string) string { return "_" + prefix + ".state." }
 
 // StateSubjects returns the prefixes of the subjects on which a state stream stores and

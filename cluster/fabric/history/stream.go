@@ -87,7 +87,7 @@ func newStream(classes Classes, i int, prefix string, log *conditions.Log) *Stre
 	if class.State {
 		s.keeper.Want = s.applyState
 	}
-	s.broken = log.New(conditions.Kind{Began: "history stream unavailable", Over: "history stream available again",
+	s.broken = log.New(conditions.Kind{Began: class.contents() + " stream unavailable", Over: class.contents() + " stream available again",
 		Grace: conditions.DefaultGrace}, "stream", s.Name)
 	return s
 }
@@ -350,7 +350,7 @@ func (s *Stream) recordSuccess(v CheckResult) {
 		s.wake()
 	}
 	if before != "" && before != v.epoch {
-		s.log.Warn("history lost because the stream was recreated or reset; notifying clients", "stream", s.Name)
+		s.log.Warn(s.Class.contents()+" lost because the stream was recreated or reset; notifying clients", "stream", s.Name)
 		s.onChange(s)
 	}
 }
@@ -424,7 +424,7 @@ func (s *Stream) renewEpoch(ctx context.Context, info *jetstream.StreamInfo) (*j
 			return nil, err
 		}
 		info = changed
-		s.log.Error("history stream lost its latest messages and reused sequence numbers; a NATS server may have lost power", "stream", s.Name)
+		s.log.Error(s.Class.contents()+" stream lost its latest messages and reused sequence numbers; a NATS server may have lost power", "stream", s.Name)
 	}
 	s.mu.Lock()
 	s.rewound = false

@@ -21,7 +21,7 @@ func RegisterStateStore(r prometheus.Registerer, read func() state.Stats) {
 	gauge("channels", "Number of state channels of which this node has a copy in memory.", func(s state.Stats) float64 { return float64(s.Channels) })
 	gauge("memory_bytes", "Estimated memory of this node's copies of state channels, in bytes.", func(s state.Stats) float64 { return float64(s.MemoryBytes) })
 	gauge("waiting_bytes", "Estimated memory of the requests for state channels that are waiting for NATS, in bytes.", func(s state.Stats) float64 { return float64(s.WaitingBytes) })
-	gauge("storage_used_ratio", "Used share of the storage or the channel count of the fullest state rule. At 1, updates that add data or channels are rejected.", func(s state.Stats) float64 { return s.StorageUsed })
+	gauge("storage_used_ratio", "Used share of the storage or the channel count of the fullest state rule. Updates that add data or channels are rejected at 0.75 for clients, and at 1 for backends.", func(s state.Stats) float64 { return s.StorageUsed })
 	counter("updates_total", "Number of successful updates of state channels.", nil, func(s state.Stats) uint64 { return s.Updates })
 	counter("writes_total", "Number of messages with changes to state channels that this node stored. One message can contain many updates.", nil, func(s state.Stats) uint64 { return s.Writes })
 	counter("conflicts_total", "Number of writes to state channels that were repeated because another node had written first.", nil, func(s state.Stats) uint64 { return s.Conflicts })
