@@ -1,15 +1,23 @@
 package browser
 
 import (
+	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"hawser/edge/node/config"
 )
 
 // TestDemoBoard verifies that notes and cursors appear in a second tab, that notes survive a
-// reload, and that a cursor disappears with its session.
+// reload, and that a cursor disappears when its page is reloaded.
 func TestDemoBoard(t *testing.T) {
 	t.Parallel()
-	b, n := newBrowser(t), startNode(t)
+	b := newBrowser(t)
+	n := startNode(t, func(c *config.Config) {
+		i := slices.IndexFunc(c.Channels, func(r config.ChannelRule) bool { return r.Class == config.State })
+		c.Channels[i].StateLease = 10 * time.Minute // the cursor must not disappear because it expires
+	})
 	one, two := openDemo(b, n, "one"), openDemo(b, n, "two")
 	one.Wait(`#board[data-state="active"]`, "")
 	one.Fill("#name", "Ann")
@@ -21,7 +29,7 @@ func TestDemoBoard(t *testing.T) {
 
 	one.evaluate(`document.querySelector("#board").dispatchEvent(new PointerEvent("pointermove", { clientX: 1, clientY: 1 }))`, nil)
 	two.Wait("#board .cursor", "Ann")
-	one.evaluate(`document.querySelector("#toggle").click()`, nil)
+	b.do(command{Do: "reload", Tab: "one"}, nil)
 	two.Wait("#board:not(:has(.cursor))", "")
 	two.Click("#board .sticky button")
 	two.Wait("#board:not(:has(.sticky))", "")

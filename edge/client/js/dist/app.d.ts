@@ -1,5 +1,5 @@
 import { type AnswerOptions, type AnswerResult, type AnswerSource } from "./appender.js";
-import { type Entry, type Operation, type Position } from "./hawser.js";
+import { type Entry, type Operation, type Position, type Sender } from "./hawser.js";
 export type { AnswerOptions, AnswerResult, AnswerSource };
 /** Options of `App`. */
 export interface AppOptions {
@@ -20,6 +20,8 @@ export interface AppPublishOptions {
     excludeSession?: string | undefined;
     /** Makes a retry safe on a channel with history. */
     idempotencyKey?: string | undefined;
+    /** The client on whose behalf the backend publishes. Subscribers see it if the channel's rule enables `sender`. */
+    sender?: Sender | undefined;
     tags?: Readonly<Record<string, string | number | boolean>> | undefined;
 }
 /**
@@ -37,7 +39,7 @@ export declare class App {
     /** Calls any method of the API, such as `disconnect`, with the JSON request that the API reference describes. It does not retry. */
     call<T = unknown>(method: string, request?: object): Promise<T>;
     /** Publishes to a channel. It resolves with the publication's position if the channel has history. */
-    publish(channel: string, data: unknown, { event, excludeSession, idempotencyKey, tags }?: AppPublishOptions): Promise<Position | undefined>;
+    publish(channel: string, data: unknown, options?: AppPublishOptions): Promise<Position | undefined>;
     /** Applies operations to a state channel, either all of them or none. With `ifPosition`, it fails with code 409 if the state has changed since then. */
     update(channel: string, ops: readonly Operation[], options?: {
         ifPosition?: Position | undefined;

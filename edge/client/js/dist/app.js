@@ -1,3 +1,23 @@
+// src/appender.ts
+import { HawserError as HawserError2 } from "./hawser.js";
+
+// src/errors.ts
+var HawserError = class extends Error {
+  constructor(kind, code, message, temporary, options) {
+    super(message, options);
+    this.kind = kind;
+    this.code = code;
+    this.temporary = temporary;
+  }
+  kind;
+  code;
+  temporary;
+  name = "HawserError";
+};
+function usageError(message, cause) {
+  return new HawserError("usage", 400, message, false, cause === void 0 ? void 0 : { cause });
+}
+
 // src/wire.ts
 function byteLength(text) {
   let bytes = text.length;
@@ -26,6 +46,67 @@ function toBase64(bytes) {
   }
   const missing = (3 - bytes.length % 3) % 3;
   return text.slice(0, text.length - missing) + "==".slice(0, missing);
+}
+
+// src/values.ts
+var MAX_INCARNATION_BYTES = 64;
+var MAX_DATA_DEPTH = 58;
+var OPAQUE_TYPES = /^((Async)?(Generator)?Function|Symbol|Map|Set|Promise|Blob|File)$/;
+function typeOf(value) {
+  return Object.prototype.toString.call(value).slice(8, -1);
+}
+function describe(value) {
+  if (typeof value === "string") return JSON.stringify(value.slice(0, 64));
+  if (value instanceof Error || Object(value) !== value) return String(value);
+  return `a value of type ${typeOf(value)}`;
+}
+function invalidValue(name, rule, value) {
+  return usageError(`${name} must be ${rule}, got ${describe(value)}`);
+}
+function isWellFormed(text) {
+  try {
+    encodeURIComponent(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+function checkName(call, kind, value) {
+  if (typeof value !== "string" || value === "") throw invalidValue(`${call}: the ${kind} name`, "a non-empty string", value);
+}
+function readPosition(name, value) {
+  if (!value) return void 0;
+  const { incarnation, seq = 0 } = value;
+  const valid = typeof incarnation === "string" && byteLength(incarnation) <= MAX_INCARNATION_BYTES && Number.isSafeInteger(seq) && seq >= 0;
+  if (!valid) throw invalidValue(name, "a position {incarnation: string, seq: integer}", value);
+  return { incarnation, seq };
+}
+function checkData(data) {
+  if (OPAQUE_TYPES.test(typeOf(data)) && !data.toJSON) throw invalidValue("data", "a JSON value or bytes", data);
+}
+function encodeCommand(command) {
+  let text;
+  try {
+    text = JSON.stringify(command);
+  } catch (cause) {
+    throw usageError(`the data cannot be encoded as JSON: ${describe(cause)}`, cause);
+  }
+  if (nestsDeeperThan(text, MAX_DATA_DEPTH + 2)) throw usageError(`the data is nested more than ${MAX_DATA_DEPTH} levels deep`);
+  return text;
+}
+function nestsDeeperThan(json, limit) {
+  if (json.length <= 2 * limit) return false;
+  let depth = 0;
+  let inString = false;
+  for (let i = 0; i < json.length && depth <= limit; i++) {
+    const char = json[i];
+    if (char === '"') inString = !inString;
+    else if (char === "\\") i++;
+    else if (inString) continue;
+    else if (char === "[" || char === "{") depth++;
+    else if (char === "]" || char === "}") depth--;
+  }
+  return depth > limit;
 }
 
 // src/appender.ts
@@ -123,6 +204,7 @@ var Reader = class {
   async #read(source, signal) {
     const decoder = new TextDecoder();
     for await (const chunk of typeof source === "function" ? await source(signal) : source) {
+      if (typeof chunk !== "string" && !ArrayBuffer.isView(chunk)) throw new HawserError2("usage", 400, `append: the source must yield strings or bytes, got ${describe(chunk)}`, false);
       this.#pending += typeof chunk === "string" ? chunk : decoder.decode(chunk, { stream: true });
       this.#wakeWriter();
       while (this.#pending.length >= MAX_PENDING && !signal.aborted) await new Promise((resolve) => this.#wakeReader = resolve);
@@ -133,95 +215,26 @@ var Reader = class {
 };
 
 // src/app.ts
-import { HawserError as HawserError2 } from "./hawser.js";
-
-// src/errors.ts
-var HawserError = class extends Error {
-  constructor(kind, code, message, temporary, options) {
-    super(message, options);
-    this.kind = kind;
-    this.code = code;
-    this.temporary = temporary;
-  }
-  kind;
-  code;
-  temporary;
-  name = "HawserError";
-};
-function usageError(message, cause) {
-  return new HawserError("usage", 400, message, false, cause === void 0 ? void 0 : { cause });
-}
-
-// src/values.ts
-var MAX_INCARNATION_BYTES = 64;
-var MAX_DATA_DEPTH = 58;
-var OPAQUE_TYPES = /^((Async)?(Generator)?Function|Symbol|Map|Set|Promise|Blob|File)$/;
-function typeOf(value) {
-  return Object.prototype.toString.call(value).slice(8, -1);
-}
-function describe(value) {
-  if (typeof value === "string") return JSON.stringify(value.slice(0, 64));
-  if (value instanceof Error || Object(value) !== value) return String(value);
-  return `a value of type ${typeOf(value)}`;
-}
-function invalidValue(name, rule, value) {
-  return usageError(`${name} must be ${rule}, got ${describe(value)}`);
-}
-function isWellFormed(text) {
-  try {
-    encodeURIComponent(text);
-    return true;
-  } catch {
-    return false;
-  }
-}
-function checkName(call, kind, value) {
-  if (typeof value !== "string" || value === "") throw invalidValue(`${call}: the ${kind} name`, "a non-empty string", value);
-}
-function readPosition(name, value) {
-  if (!value) return void 0;
-  const { incarnation, seq = 0 } = value;
-  const valid = typeof incarnation === "string" && byteLength(incarnation) <= MAX_INCARNATION_BYTES && Number.isSafeInteger(seq) && seq >= 0;
-  if (!valid) throw invalidValue(name, "a position {incarnation: string, seq: integer}", value);
-  return { incarnation, seq };
-}
-function checkData(data) {
-  if (OPAQUE_TYPES.test(typeOf(data)) && !data.toJSON) throw invalidValue("data", "a JSON value or bytes", data);
-}
-function encodeCommand(command) {
-  let text;
-  try {
-    text = JSON.stringify(command);
-  } catch (cause) {
-    throw usageError(`the data cannot be encoded as JSON: ${describe(cause)}`, cause);
-  }
-  if (nestsDeeperThan(text, MAX_DATA_DEPTH + 2)) throw usageError(`the data is nested more than ${MAX_DATA_DEPTH} levels deep`);
-  return text;
-}
-function nestsDeeperThan(json, limit) {
-  if (json.length <= 2 * limit) return false;
-  let depth = 0;
-  let inString = false;
-  for (let i = 0; i < json.length && depth <= limit; i++) {
-    const char = json[i];
-    if (char === '"') inString = !inString;
-    else if (char === "\\") i++;
-    else if (inString) continue;
-    else if (char === "[" || char === "{") depth++;
-    else if (char === "]" || char === "}") depth--;
-  }
-  return depth > limit;
-}
+import { HawserError as HawserError3 } from "./hawser.js";
 
 // src/operation.ts
-function toUpdate(channel, ops, ifPosition) {
+var MEMBERS = ["op", "key", "data", "text", "offset", "status", "ttlMs", "ephemeral", "cancellable"];
+var OPTIONS = ["ifPosition", "timeoutMs", "traceparent", "tracestate", "ttlMs", "ephemeral"];
+function checkMembers(name, value, known) {
+  const unknown = Object.keys(value ?? {}).find((member) => !known.includes(member));
+  if (unknown !== void 0) throw usageError(`${name}: unknown member ${JSON.stringify(unknown)}; the members are ${known.join(", ")}`);
+}
+function toUpdate(channel, ops, options) {
   checkName("update", "channel", channel);
   if (!Array.isArray(ops)) throw invalidValue("update: the operations", "an array", ops);
-  const position = readPosition("ifPosition", ifPosition);
+  checkMembers("update: the options", options, OPTIONS);
+  const position = readPosition("ifPosition", options?.ifPosition);
+  if (!position && options && "ifPosition" in options) throw usageError("ifPosition is not a position yet: wait until the state is ready, or omit the option");
   return { channel, ops: Array.from(ops, toWireOperation), ...position && { if_position: position } };
 }
 function toWireOperation(operation) {
   if (typeOf(operation) !== "Object") throw invalidValue("update: an operation", "an object", operation);
+  checkMembers("update: an operation", operation, MEMBERS);
   const { op, key, data, text, offset, status, ttlMs, ephemeral, cancellable } = operation;
   checkData(data);
   if (data instanceof ArrayBuffer || ArrayBuffer.isView(data)) throw invalidValue("data", "a JSON value", data);
@@ -281,22 +294,24 @@ var App = class {
       });
       const text = await response.text();
       if (response.ok) return JSON.parse(text);
-      error = new HawserError2("server", response.status, messageOf(text) ?? `HTTP status ${response.status}`, TEMPORARY.includes(response.status));
+      error = new HawserError3("server", response.status, messageOf(text) ?? `HTTP status ${response.status}`, TEMPORARY.includes(response.status));
     } catch (cause) {
-      error = cause.name === "TimeoutError" ? new HawserError2("timeout", 504, `no response within ${timeoutMs} ms`, true, { cause }) : new HawserError2("disconnected", 1006, `cannot call ${this.#urls[used]}: ${describe(cause.cause ?? cause)}`, true, { cause });
+      error = cause.name === "TimeoutError" ? new HawserError3("timeout", 504, `no response within ${timeoutMs} ms`, true, { cause }) : new HawserError3("disconnected", 1006, `cannot call ${this.#urls[used]}: ${describe(cause.cause ?? cause)}`, true, { cause });
     }
     if (error.temporary) this.#current = (used + 1) % this.#urls.length;
     throw error;
   }
   /** Publishes to a channel. It resolves with the publication's position if the channel has history. */
-  async publish(channel, data, { event, excludeSession, idempotencyKey, tags } = {}) {
+  async publish(channel, data, options = {}) {
     checked(() => checkData(data));
-    const request = { channel, ...toPayload(data), event, exclude_session: excludeSession, idempotency_key: idempotencyKey, tags };
+    checked(() => checkMembers("publish: the options", options, ["event", "excludeSession", "idempotencyKey", "sender", "tags"]));
+    const { event, excludeSession, idempotencyKey, sender, tags } = options;
+    const request = { channel, ...toPayload(data), event, exclude_session: excludeSession, idempotency_key: idempotencyKey, sender, tags };
     return toPosition((await this.call("publish", request)).position);
   }
   /** Applies operations to a state channel, either all of them or none. With `ifPosition`, it fails with code 409 if the state has changed since then. */
   async update(channel, ops, options) {
-    const request = checked(() => toUpdate(channel, ops, options?.ifPosition));
+    const request = checked(() => toUpdate(channel, ops, options));
     return toPosition((await this.call("update", request)).position ?? {});
   }
   /** Reads the given keys of a state channel, or all of its keys. */
@@ -310,7 +325,8 @@ var App = class {
    * closed and the result has the status `cancelled`. If the source throws, the answer is cancelled
    * and the call rejects with the source's error.
    */
-  append(channel, key, source, options = {}) {
+  async append(channel, key, source, options = {}) {
+    checked(() => checkMembers("append: the options", options, ["cancellable", "ttlMs"]));
     return streamAnswer((ops) => this.update(channel, ops), key, source, options);
   }
 };
@@ -323,7 +339,7 @@ function messageOf(body) {
   }
 }
 function usageError2(message) {
-  return new HawserError2("usage", 400, message, false);
+  return new HawserError3("usage", 400, message, false);
 }
 function checked(check) {
   try {

@@ -3532,6 +3532,13 @@ var realEnvironment = {
     return () => clearTimeout(timer);
   },
   onWake,
+  onUnload(callback) {
+    if (typeof document === "undefined" || typeof window === "undefined") return () => {
+    };
+    const listener = (event) => event.persisted || callback();
+    window.addEventListener("pagehide", listener);
+    return () => window.removeEventListener("pagehide", listener);
+  },
   hidden: () => typeof document !== "undefined" && document.visibilityState === "hidden",
   async post(url, body, timeoutMs) {
     const controller = new AbortController();
@@ -3565,14 +3572,23 @@ function onWake(callback) {
 }
 
 // src/operation.ts
-function toUpdate(channel, ops, ifPosition) {
+var MEMBERS = ["op", "key", "data", "text", "offset", "status", "ttlMs", "ephemeral", "cancellable"];
+var OPTIONS = ["ifPosition", "timeoutMs", "traceparent", "tracestate", "ttlMs", "ephemeral"];
+function checkMembers(name, value, known) {
+  const unknown = Object.keys(value ?? {}).find((member) => !known.includes(member));
+  if (unknown !== void 0) throw usageError(`${name}: unknown member ${JSON.stringify(unknown)}; the members are ${known.join(", ")}`);
+}
+function toUpdate(channel, ops, options) {
   checkName("update", "channel", channel);
   if (!Array.isArray(ops)) throw invalidValue("update: the operations", "an array", ops);
-  const position = readPosition("ifPosition", ifPosition);
+  checkMembers("update: the options", options, OPTIONS);
+  const position = readPosition("ifPosition", options?.ifPosition);
+  if (!position && options && "ifPosition" in options) throw usageError("ifPosition is not a position yet: wait until the state is ready, or omit the option");
   return { channel, ops: Array.from(ops, toWireOperation), ...position && { if_position: position } };
 }
 function toWireOperation(operation) {
   if (typeOf(operation) !== "Object") throw invalidValue("update: an operation", "an object", operation);
+  checkMembers("update: an operation", operation, MEMBERS);
   const { op, key, data, text, offset, status, ttlMs, ephemeral, cancellable } = operation;
   checkData(data);
   if (data instanceof ArrayBuffer || ArrayBuffer.isView(data)) throw invalidValue("data", "a JSON value", data);
@@ -3754,6 +3770,8 @@ var Hawser = class {
   #calls;
   #channels;
   #connection;
+  #stopUnload;
+  // set once the session has ephemeral keys
   /**
    * Does nothing yet but check its options. `environment` is for tests.
    *
@@ -3796,6 +3814,8 @@ var Hawser = class {
    * has closed, or after 5 s.
    */
   close() {
+    this.#stopUnload?.();
+    this.#stopUnload = void 0;
     return this.#connection.close();
   }
   /**
@@ -3835,7 +3855,9 @@ var Hawser = class {
    * or that an operation does not fit the key's value, and code 413 means that the state is full.
    */
   async update(channel, ops, options) {
-    const { updated } = await this.#call({ update: toUpdate(channel, ops, options?.ifPosition) }, options);
+    const update = toUpdate(channel, ops, options);
+    if (update.ops.some((op) => op.ephemeral)) this.#stopUnload ??= this.#env.onUnload?.(() => void this.close());
+    const { updated } = await this.#call({ update }, options);
     return toPosition(updated?.position ?? {});
   }
   /**

@@ -1,8 +1,8 @@
 // The API for backends, as an entry of its own: hawser/app. The build keeps the import of
 // ./hawser.js, so that HawserError is the same class in both entries.
 import { streamAnswer, type AnswerOptions, type AnswerResult, type AnswerSource } from "./appender.js";
-import { HawserError, type Entry, type Operation, type Position, type Status } from "./hawser.js";
-import { toUpdate } from "./operation.js";
+import { HawserError, type Entry, type Operation, type Position, type Sender, type Status } from "./hawser.js";
+import { checkMembers, toUpdate } from "./operation.js";
 import { checkData, describe, encodeCommand } from "./values.js";
 import { toPayload, toPosition, type WirePosition } from "./wire.js";
 
@@ -28,6 +28,8 @@ export interface AppPublishOptions {
   excludeSession?: string | undefined;
   /** Makes a retry safe on a channel with history. */
   idempotencyKey?: string | undefined;
+  /** The client on whose behalf the backend publishes. Subscribers see it if the channel's rule enables `sender`. */
+  sender?: Sender | undefined;
   tags?: Readonly<Record<string, string | number | boolean>> | undefined;
 }
 
@@ -89,15 +91,17 @@ export class App {
   }
 
   /** Publishes to a channel. It resolves with the publication's position if the channel has history. */
-  async publish(channel: string, data: unknown, { event, excludeSession, idempotencyKey, tags }: AppPublishOptions = {}): Promise<Position | undefined> {
+  async publish(channel: string, data: unknown, options: AppPublishOptions = {}): Promise<Position | undefined> {
     checked(() => checkData(data));
-    const request = { channel, ...toPayload(data), event, exclude_session: excludeSession, idempotency_key: idempotencyKey, tags };
+    checked(() => checkMembers("publish: the options", options, ["event", "excludeSession", "idempotencyKey", "sender", "tags"]));
+    const { event, excludeSession, idempotencyKey, sender, tags } = options;
+    const request = { channel, ...toPayload(data), event, exclude_session: excludeSession, idempotency_key: idempotencyKey, sender, tags };
     return toPosition((await this.call<{ position?: WirePosition }>("publish", request)).position);
   }
 
   /** Applies operations to a state channel, either all of them or none. With `ifPosition`, it fails with code 409 if the state has changed since then. */
   async update(channel: string, ops: readonly Operation[], options?: { ifPosition?: Position | undefined }): Promise<Position> {
-    const request = checked(() => toUpdate(channel, ops, options?.ifPosition));
+    const request = checked(() => toUpdate(channel, ops, options));
     return toPosition((await this.call<{ position?: WirePosition }>("update", request)).position ?? {})!;
   }
 
@@ -113,7 +117,8 @@ export class App {
    * closed and the result has the status `cancelled`. If the source throws, the answer is cancelled
    * and the call rejects with the source's error.
    */
-  append(channel: string, key: string, source: AnswerSource, options: AnswerOptions = {}): Promise<AnswerResult> {
+  async append(channel: string, key: string, source: AnswerSource, options: AnswerOptions = {}): Promise<AnswerResult> {
+    checked(() => checkMembers("append: the options", options, ["cancellable", "ttlMs"]));
     return streamAnswer((ops) => this.update(channel, ops), key, source, options);
   }
 }

@@ -1,4 +1,5 @@
-import type { HawserError, Operation } from "./hawser.js";
+import { HawserError, type Operation } from "./hawser.js";
+import { describe } from "./values.js";
 import { byteLength } from "./wire.js";
 
 /** Pieces of text. Bytes are decoded as UTF-8, and a character may be split between two pieces. */
@@ -140,6 +141,7 @@ class Reader {
   async #read(source: AnswerSource, signal: AbortSignal): Promise<void> {
     const decoder = new TextDecoder();
     for await (const chunk of typeof source === "function" ? await source(signal) : source) {
+      if (typeof chunk !== "string" && !ArrayBuffer.isView(chunk)) throw new HawserError("usage", 400, `append: the source must yield strings or bytes, got ${describe(chunk)}`, false);
       this.#pending += typeof chunk === "string" ? chunk : decoder.decode(chunk, { stream: true });
       this.#wakeWriter();
       while (this.#pending.length >= MAX_PENDING && !signal.aborted) await new Promise<void>((resolve) => (this.#wakeReader = resolve));

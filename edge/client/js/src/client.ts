@@ -35,6 +35,7 @@ export class Hawser {
   readonly #calls: Calls;
   readonly #channels: Channels;
   readonly #connection: Connection;
+  #stopUnload: Stop | undefined; // set once the session has ephemeral keys
 
   /**
    * Does nothing yet but check its options. `environment` is for tests.
@@ -84,6 +85,8 @@ export class Hawser {
    * has closed, or after 5 s.
    */
   close(): Promise<void> {
+    this.#stopUnload?.();
+    this.#stopUnload = undefined;
     return this.#connection.close();
   }
 
@@ -126,7 +129,10 @@ export class Hawser {
    * or that an operation does not fit the key's value, and code 413 means that the state is full.
    */
   async update(channel: string, ops: readonly Operation[], options?: UpdateOptions): Promise<Position> {
-    const { updated } = await this.#call({ update: toUpdate(channel, ops, options?.ifPosition) }, options);
+    const update = toUpdate(channel, ops, options);
+    // The browser's own close frame does not end the session, so the keys would stay for their lease.
+    if (update.ops.some((op) => op.ephemeral)) this.#stopUnload ??= this.#env.onUnload?.(() => void this.close());
+    const { updated } = await this.#call({ update }, options);
     return toPosition(updated?.position ?? {})!;
   }
 

@@ -14,6 +14,8 @@ export interface Environment {
   random(): number;
   /** Calls `callback` whenever a retry or a probe is worth it at once; the result stops that. */
   onWake(callback: () => void): Stop;
+  /** Calls `callback` when the page is closed or reloaded, and returns a function that removes it. */
+  onUnload?(callback: () => void): Stop;
   /** Whether there is a page, and it is hidden. */
   hidden(): boolean;
   /** Posts JSON and resolves with the JSON of a 200; rejects on anything else, and after `timeoutMs`. */
@@ -39,6 +41,13 @@ export const realEnvironment: Environment = {
     return () => clearTimeout(timer);
   },
   onWake,
+  onUnload(callback) {
+    if (typeof document === "undefined" || typeof window === "undefined") return () => {};
+    // A persisted page is in the back/forward cache, and may come back with its session.
+    const listener = (event: PageTransitionEvent) => event.persisted || callback();
+    window.addEventListener("pagehide", listener);
+    return () => window.removeEventListener("pagehide", listener);
+  },
   hidden: () => typeof document !== "undefined" && document.visibilityState === "hidden",
   async post(url, body, timeoutMs) {
     const controller = new AbortController(); // React Native has no AbortSignal.timeout

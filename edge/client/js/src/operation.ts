@@ -1,3 +1,4 @@
+import { usageError } from "./errors.js";
 import { checkData, checkName, invalidValue, isWellFormed, readPosition, typeOf } from "./values.js";
 import type { Position, Update, WireOperation } from "./wire.js";
 
@@ -17,21 +18,35 @@ export type Operation<T = unknown> =
   | { op: "end"; key: string; status?: "done" | "cancelled" | undefined }
   | { op: "delete"; key: string };
 
+const MEMBERS = ["op", "key", "data", "text", "offset", "status", "ttlMs", "ephemeral", "cancellable"];
+
+/** `SharedState.set` passes its options on, so they include those of a key. */
+const OPTIONS = ["ifPosition", "timeoutMs", "traceparent", "tracestate", "ttlMs", "ephemeral"];
+
+/** @internal Rejects unknown members, because a misspelled condition or expiry must not be ignored. */
+export function checkMembers(name: string, value: object | undefined, known: readonly string[]): void {
+  const unknown = Object.keys(value ?? {}).find((member) => !known.includes(member));
+  if (unknown !== undefined) throw usageError(`${name}: unknown member ${JSON.stringify(unknown)}; the members are ${known.join(", ")}`);
+}
+
 /**
  * @internal Returns the body of an update. The types are checked here, because a node closes the
  * connection if a member has the wrong type. The node checks everything else.
  *
  * @throws HawserError `usage` for an invalid argument.
  */
-export function toUpdate(channel: string, ops: readonly Operation[], ifPosition: Position | undefined): Update {
+export function toUpdate(channel: string, ops: readonly Operation[], options: { ifPosition?: Position | undefined } | undefined): Update {
   checkName("update", "channel", channel);
   if (!Array.isArray(ops)) throw invalidValue("update: the operations", "an array", ops);
-  const position = readPosition("ifPosition", ifPosition);
+  checkMembers("update: the options", options, OPTIONS);
+  const position = readPosition("ifPosition", options?.ifPosition);
+  if (!position && options && "ifPosition" in options) throw usageError("ifPosition is not a position yet: wait until the state is ready, or omit the option");
   return { channel, ops: Array.from(ops, toWireOperation), ...(position && { if_position: position }) };
 }
 
 function toWireOperation(operation: unknown): WireOperation {
   if (typeOf(operation) !== "Object") throw invalidValue("update: an operation", "an object", operation);
+  checkMembers("update: an operation", operation as object, MEMBERS);
   const { op, key, data, text, offset, status, ttlMs, ephemeral, cancellable } = operation as Record<string, unknown>;
   checkData(data);
   if (data instanceof ArrayBuffer || ArrayBuffer.isView(data)) throw invalidValue("data", "a JSON value", data);

@@ -11,7 +11,7 @@ export type WatchOptions = Pick<SubscribeOptions, "token" | "member" | "join" | 
 
 /** Options of `Hawser.update`. */
 export interface UpdateOptions extends CallOptions {
-  /** Makes the update fail with code 409 if the state has changed since this position. */
+  /** Makes the update fail with code 409 if the state has changed since this position. If the option is present but undefined, the update fails with code 400. */
   ifPosition?: Position | undefined;
 }
 

@@ -149,6 +149,10 @@ test("an invalid operation fails its call and sends nothing", async () => {
   const { client, socket } = await connectedBench();
   const invalid = [null, [null], [{ op: "set", key: 1, data: 1 }], [{ op: "set", key: "k", data: new Map() }], [{ op: "set", key: "k", data: 1, ttlMs: 0.5 }], [{ op: "append", key: "k", text: "\ud83d" }]];
   for (const ops of invalid) assert.equal((await failure(client.update("c", ops as any))).kind, "usage", JSON.stringify(ops));
+  const misspelled = [{ ...set("k", 1), ttl_ms: 5 }] as any;
+  assert.match((await failure(client.update("c", misspelled))).message, /unknown member "ttl_ms"/);
+  const early = client.watch("c");
+  for (const options of [{ ifPosition: early.position }, { if_position: { incarnation: "e1", seq: 1 } } as any]) assert.equal((await failure(early.set("k", 1, options))).kind, "usage");
   assert.equal(count(socket(), "update"), 0);
 });
 
