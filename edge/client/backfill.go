@@ -2,12 +2,16 @@ package client
 
 import (
 	"errors"
+	"math"
 	"net/http"
 	"slices"
 	"time"
 
 	clientv1 "hawser/proto/client/v1"
 )
+
+// AllHistory is the value of SubscriptionConfig.History that selects all retained publications.
+const AllHistory = math.MaxInt
 
 // HistoryResult describes the publications that SubscriptionConfig.History loaded.
 type HistoryResult struct {
@@ -19,6 +23,9 @@ type HistoryResult struct {
 	// Exhausted is true if Delivered is less than Requested because the channel's history
 	// does not contain any more matching publications.
 	Exhausted bool
+	// Truncated is true if the history is exhausted and its beginning is missing, because older
+	// publications have expired or were deleted.
+	Truncated bool
 }
 
 // History reports how many past publications were loaded for SubscriptionConfig.History.
@@ -27,7 +34,7 @@ type HistoryResult struct {
 func (s *Subscription) History() HistoryResult {
 	s.client.mu.Lock()
 	defer s.client.mu.Unlock()
-	return HistoryResult{Requested: s.history, Delivered: s.found, Exhausted: s.found < s.history}
+	return HistoryResult{Requested: s.history, Delivered: s.found, Exhausted: s.found < s.history, Truncated: s.truncated}
 }
 
 // backfill collects the past publications for a subscription that sets History. It is
@@ -49,6 +56,7 @@ type backfill struct {
 	head       *Position       // end of the channel's history; nil before the first page
 	before     *Position       // cursor for the next page; nil before the first page
 	complete   bool
+	truncated  bool // older publications were wanted but have been removed
 	forbidden  bool // the server rejected a history request with error 403
 	subscribed bool // true while a temporary subscription exists to allow reading the history
 }
@@ -97,7 +105,7 @@ func (b *backfill) add(page Page, want int) {
 	if b.before = page.Earlier; b.count == want {
 		b.before = nil
 	}
-	b.complete = b.before == nil
+	b.complete, b.truncated = b.before == nil, page.Truncated && b.count < want
 }
 
 // requestPage returns the command that reads the next page. The caller must hold c.mu.
@@ -132,7 +140,7 @@ func (c *Client) requestPage(on *socket, sub *Subscription) request {
 func (c *Client) requestToggle(on *socket, sub *Subscription) request {
 	b := sub.past
 	m := &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Subscribe{Subscribe: &clientv1.Subscribe{
-		Channel: sub.channel, Filter: sub.filter, Grant: sub.grant}}}
+		Channel: sub.channel, Filter: sub.filter, Grant: sub.grant, Token: sub.permit.token, Data: []byte(sub.memberData)}}}
 	if b.subscribed {
 		m.Body = &clientv1.ClientMessage_Unsubscribe{Unsubscribe: &clientv1.Unsubscribe{Channel: sub.channel}}
 	}
@@ -173,7 +181,7 @@ func (c *Client) advanceBackfill(sub *Subscription, b *backfill, err error, appl
 // function passed as "next", which may be nil. The caller must hold client.mu.
 func (s *Subscription) deliverBackfill(next func()) func() {
 	b := s.past
-	s.past = nil
+	s.past, s.truncated = nil, s.truncated || b != nil && b.truncated
 	if b == nil || b.count == 0 {
 		return next
 	}

@@ -303,6 +303,9 @@ func (c *Client) call(ctx context.Context, m *clientv1.ClientMessage) (*clientv1
 	defer cancel()
 	for {
 		s, err := c.waitForSocket(ctx)
+		if err == nil && m.GetUpdate() != nil {
+			err = c.awaitWatch(ctx, m.GetUpdate().Channel)
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -93,6 +93,11 @@ type Config struct {
 	// lasts as long as the session. If Accept is nil, publications on such channels are
 	// discarded.
 	Accept func(ctx context.Context, s *Subscription) Handler
+	// AcceptState is like Accept, but for state channels. It is called once the keys have
+	// arrived, and returns false to unsubscribe. It blocks other callbacks, so start a
+	// goroutine to loop over SharedState.Changes. If AcceptState is nil, the messages of such
+	// channels are discarded.
+	AcceptState func(ctx context.Context, s *SharedState) bool
 	// OnResubscribed is called when a subscription is restored after an interruption. It
 	// runs after the publications received before the interruption have been delivered, and
 	// before any later publication. A move to another node is not considered an

@@ -17,7 +17,7 @@
 //	}
 //	err = c.Publish(ctx, "news", []byte(`{"text":"hello"}`))
 //
-// The package examples cover tokens, history, presence, RPC and private channels.
+// The package examples cover tokens, history, presence, RPC, private channels and state channels.
 //
 // # Connection states
 //
@@ -44,17 +44,49 @@
 // [Client.SubscribeWith] accepts these options, among others:
 //
 //   - History delivers the most recent publications first, even if they span several pages. Older
-//     nodes cannot page backward, so they provide at most one page.
+//     nodes cannot page backward, so they provide at most one page. [AllHistory] selects the
+//     whole history, and [Subscription.History] reports whether its beginning is gone.
 //   - Since resumes from a stored [Position].
 //   - Latest skips to the newest publication after an interruption.
 //   - Filter makes the server send only publications with matching tags.
+//   - Token or TokenFunc supplies a subscription token, which grants this one subscription.
+//   - OnJoin, OnLeave and OnMemberChange report the channel's members. MemberData and
+//     [Subscription.SetMemberData] set the data that the other members see.
 //
+// [Client.PublishWith] sets an event name or excludes the sender, and returns the position.
 // [Client.History] and [Client.Pages] read a channel's history in either direction.
 // [Config.Accept] receives the subscriptions that the backend creates for the client.
 //
+// # State channels
+//
+// A state channel is a map from keys to JSON values. [Client.Watch] returns a [SharedState], which
+// the client keeps current across reconnects and moves:
+//
+//	board, err := c.Watch(ctx, "state.board.1")
+//	if err != nil {
+//		return err
+//	}
+//	if _, err := board.Update(ctx, client.Set("card-7", []byte(`{"done":false}`))); err != nil {
+//		return err
+//	}
+//	for change, err := range board.Changes(ctx) {
+//		if err != nil {
+//			return err
+//		}
+//		render(change.Entries, change.Deleted)
+//	}
+//
+// A state never has a gap. A loop over [SharedState.Changes] runs on the caller's goroutine, and a
+// slow loop gets merged changes without delaying the client. [Client.Update] applies several
+// operations atomically, and [Client.UpdateIf] does so only if the state has not changed.
+// [Config.AcceptState] receives the state channels to which the backend subscribes the client.
+//
+// A backend streams an answer into a key with package hawser/edge/client/app. Clients read the text
+// with [Entry.Text], and stop the backend with [SharedState.Cancel].
+//
 // # Delivery
 //
-// Except for Token, Login.Data and Dial, all callbacks run on a single goroutine. They run one at
+// Except for Token, TokenFunc, Login.Data and Dial, all callbacks run on a single goroutine. They run one at
 // a time, in the same order as the server's messages.
 //
 // On a channel with history, each publication is delivered once and in order, even across

@@ -20,12 +20,16 @@ var (
 	// ErrSubscribed is returned by Subscribe if the client is already subscribed to the
 	// channel. Share the existing Subscription, or unsubscribe first.
 	ErrSubscribed = errors.New("client: already subscribed to the channel")
+	// ErrStateChannel is wrapped by the error that Subscribe returns for a state channel.
+	ErrStateChannel = errors.New("client: a state channel has no publications, so it requires Watch")
+	// ErrNotStateChannel is wrapped by the error that Watch returns for any other channel.
+	ErrNotStateChannel = errors.New(`client: Watch requires a channel whose rule has the class "state"`)
 	// ErrNoAnswer is returned if a call without a deadline does not receive a response
 	// within Config.CommandTimeout. The command may or may not have been executed.
 	ErrNoAnswer = errors.New("client: timed out waiting for a response from the server")
 	// ErrUnauthorized can be returned or wrapped by Config.Token to indicate that the user
 	// is not allowed to obtain a token. The client then enters the Failed state instead of
-	// retrying.
+	// retrying. From SubscriptionConfig.TokenFunc, it ends only that subscription.
 	ErrUnauthorized = errors.New("client: user is not authorized")
 
 	// errUnsent is returned for a command on a socket that has closed or been replaced. The
@@ -35,7 +39,7 @@ var (
 
 // Error is the error response to a single command. The connection stays open.
 type Error struct {
-	// Code is modeled on HTTP status codes: 400, 401, 403, 404, 409, 413, 429, 500, 503 or
+	// Code is modeled on HTTP status codes: 400, 401, 403, 404, 409, 410, 413, 429, 500, 503 or
 	// 504. Backends should use 1000 and above for their own RPC errors.
 	Code uint32
 	// Message is a human-readable description.

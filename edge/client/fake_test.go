@@ -39,8 +39,9 @@ type fake struct {
 	addrs   []string // address of each dial
 	refused int      // number of dials to refuse
 	conns   map[*gws.Conn]*fakeConn
-	history []*clientv1.ClientMessage // all commands, in order
-	when    []time.Time               // time of each dial
+	history []*clientv1.ClientMessage        // all commands, in order
+	ops     map[string][]*clientv1.Operation // all operations, by state channel
+	when    []time.Time                      // time of each dial
 
 	// These hooks run on the connection's goroutine. A nil hook selects the default
 	// behavior.
@@ -178,6 +179,9 @@ func (f *fake) OnMessage(ws *gws.Conn, frame *gws.Message) {
 		}
 		if !conn.within(f.rate, time.Now()) {
 			f.refuse(conn, m.Id)
+			continue
+		}
+		if f.answerState(conn, m) {
 			continue
 		}
 		if answer := f.answer(conn, m); answer != nil {

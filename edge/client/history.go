@@ -54,6 +54,9 @@ type Page struct {
 	// publications may exist. Use it as HistoryQuery.Before to read the previous page. This
 	// field can be set even if a filter left the page empty.
 	Earlier *Position
+	// Truncated is true if the page starts with the oldest retained publication and older
+	// publications have been removed.
+	Truncated bool
 }
 
 // History reads one page of a channel's history. The client must be allowed to subscribe to
@@ -117,7 +120,7 @@ func (c *Client) Pages(ctx context.Context, channel string, q HistoryQuery) iter
 }
 
 func pageOf(h *clientv1.History) Page {
-	page := Page{More: h.GetMore(), Gap: h.GetGap(), Earlier: positionOf(h.GetEarlier())}
+	page := Page{More: h.GetMore(), Gap: h.GetGap(), Earlier: positionOf(h.GetEarlier()), Truncated: h.GetTruncated()}
 	if p := positionOf(h.GetPosition()); p != nil {
 		page.Position = *p
 	}

@@ -19,7 +19,7 @@ const (
 	// maxOwnRequests is the number of commands that fit in one frame.
 	maxOwnRequests = codec.MaxMessagesPerFrame
 	// maxLookups is the maximum number of internal history requests in flight. The same
-	// limit applies separately to presence requests. It is half of the default
+	// limit applies separately to presence requests, member data and token fetches. It is half of the default
 	// edge.max_rpc_in_flight, which leaves the other half for the application.
 	maxLookups = 8
 )
@@ -88,9 +88,13 @@ func (c *Client) learnLimits(s *socket, err *DisconnectError) *DisconnectError {
 	s.mu.Lock()
 	told, refused := s.limitsReported, s.refusedBytes
 	s.mu.Unlock()
+	oversized := err.Cause.Code == cause.TooBig && !s.tooLong
+	if oversized {
+		c.dropOversizedStates(s)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err.Cause.Code == cause.TooBig && !s.tooLong {
+	if oversized {
 		c.skipOversized()
 	}
 	if err.Cause.Code == cause.TokenExpired && c.cfg.Token == nil {

@@ -203,7 +203,7 @@ func isExplained(cfg SubscriptionConfig, result HistoryResult, got, past, live [
 		count = len(past)
 	}
 	first := past[max(0, len(past)-count):]
-	if cfg.History > 0 && result != (HistoryResult{count, len(first), len(first) < count}) {
+	if cfg.History > 0 && result != (HistoryResult{Requested: count, Delivered: len(first), Exhausted: len(first) < count}) {
 		return false
 	}
 	want := slices.Concat(first, live)
@@ -232,7 +232,7 @@ func TestHistoryAboveOnePage(t *testing.T) {
 		}
 		ch.publishNext()
 		pass(time.Second)
-		if got, want := sub.History(), (HistoryResult{2500, 2500, false}); got != want || next != 2602 {
+		if got, want := sub.History(), (HistoryResult{Requested: 2500, Delivered: 2500, Exhausted: false}); got != want || next != 2602 {
 			t.Errorf("got %+v and publications up to %d, want %+v and 2601", got, next-1, want)
 		}
 	})

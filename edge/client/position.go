@@ -116,6 +116,10 @@ func (c *Client) handleSkip(s *socket, m *clientv1.Subscribed) func() {
 	if sub == nil || sub.source != s {
 		return nil
 	}
+	if sub.state != nil {
+		sub.state.feed.DiscardParts()
+		return nil
+	}
 	from := positionOf(m.Position)
 	return c.applyPosition(sub, m, m.Recovered || sub.hasRead(from, from), true, true) // another node may already have delivered the skipped publications
 }
@@ -128,7 +132,7 @@ func (c *Client) prepareDelivery(s *socket, p *clientv1.Publication) func() {
 	defer c.mu.Unlock()
 	c.stats.Received++
 	sub := c.subs[p.Channel]
-	if sub == nil || sub.source != s {
+	if sub == nil || sub.source != s || sub.state != nil {
 		return nil
 	}
 	if p.Seq != 0 && sub.read != nil {

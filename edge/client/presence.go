@@ -15,14 +15,16 @@ import (
 // Member is a session that is subscribed to a channel.
 type Member struct {
 	Session string
-	User    string // user ID; empty for an anonymous client
-	Claims  Claims // public claims from the member's token, if any
+	User    string     // user ID; empty for an anonymous client
+	Claims  Claims     // public claims from the member's token, if any
+	Data    MemberData // data that the member has set for the channel, if any
 }
 
 // Presence lists the members of a channel.
 type Presence struct {
 	Members []Member // the first 1000 members, sorted by session ID
 	Total   int      // number of members, including those not listed
+	Users   int      // number of distinct users, with each anonymous session counted as one; 0 from older nodes
 }
 
 // Presence returns the members of a channel. The client must be allowed to subscribe to the
@@ -39,7 +41,7 @@ func (c *Client) Presence(ctx context.Context, channel string) (Presence, error)
 	if err != nil {
 		return Presence{}, err
 	}
-	p := Presence{Total: int(m.GetPresence().GetTotal())}
+	p := Presence{Total: int(m.GetPresence().GetTotal()), Users: int(m.GetPresence().GetUsers())}
 	for _, member := range m.GetPresence().GetMembers() {
 		p.Members = append(p.Members, memberOf(member))
 	}
@@ -51,11 +53,13 @@ func presenceOf(channel string) *clientv1.ClientMessage {
 }
 
 func memberOf(m *clientv1.Member) Member {
-	return Member{m.GetSession(), m.GetUser(), Claims(m.GetClaims())}
+	return Member{m.GetSession(), m.GetUser(), Claims(m.GetClaims()), MemberData(m.GetData())}
 }
 
-// wantsPresence reports whether the subscription has an OnJoin or OnLeave callback.
-func (s *Subscription) wantsPresence() bool { return s.onJoin != nil || s.onLeave != nil }
+// wantsPresence reports whether the subscription has a callback for its members.
+func (s *Subscription) wantsPresence() bool {
+	return s.onJoin != nil || s.onLeave != nil || s.onChange != nil
+}
 
 // handleMemberList handles the response to an internal presence request. It runs on
 // readLoop. The server preserves the order of this response relative to join and leave
@@ -93,11 +97,13 @@ func (c *Client) diffMembers(s *socket, sub *Subscription, p *clientv1.Presence)
 	}
 	s.presencePhases[sub] = live
 	there := make(map[string]bool, len(p.GetMembers()))
-	var joined, left []Member
+	var joined, left, changed []Member
 	for _, m := range p.GetMembers() {
 		there[m.GetSession()] = true
-		if _, told := sub.members[m.GetSession()]; !told {
+		if old, told := sub.members[m.GetSession()]; !told {
 			joined = append(joined, memberOf(m))
+		} else if string(old.Data) != string(m.GetData()) {
+			changed = append(changed, memberOf(m))
 		}
 	}
 	for session, member := range sub.members {
@@ -106,7 +112,7 @@ func (c *Client) diffMembers(s *socket, sub *Subscription, p *clientv1.Presence)
 		}
 	}
 	slices.SortFunc(left, func(a, b Member) int { return cmp.Compare(a.Session, b.Session) })
-	return sub.updateMembers(left, joined)
+	return sub.updateMembers(left, joined, changed)
 }
 
 // handleJoinLeave handles a join or leave event. Events that arrive before the member list
@@ -122,19 +128,19 @@ func (c *Client) handleJoinLeave(s *socket, channel string, m *clientv1.Member, 
 	case told == joined:
 		return nil
 	case joined:
-		return sub.updateMembers(nil, []Member{memberOf(m)})
+		return sub.updateMembers(nil, []Member{memberOf(m)}, nil)
 	default:
-		return sub.updateMembers([]Member{member}, nil)
+		return sub.updateMembers([]Member{member}, nil, nil)
 	}
 }
 
 // updateMembers applies changes to the subscription's member set and returns a callback
 // that reports them. The caller must hold client.mu.
-func (s *Subscription) updateMembers(left, joined []Member) func() {
+func (s *Subscription) updateMembers(left, joined, changed []Member) func() {
 	for _, m := range left {
 		delete(s.members, m.Session)
 	}
-	for _, m := range joined {
+	for _, m := range slices.Concat(joined, changed) {
 		if s.members == nil {
 			s.members = make(map[string]Member)
 		}
@@ -149,6 +155,11 @@ func (s *Subscription) updateMembers(left, joined []Member) func() {
 		for _, m := range joined {
 			if s.onJoin != nil {
 				s.onJoin(s.client.life, m)
+			}
+		}
+		for _, m := range changed {
+			if s.onChange != nil {
+				s.onChange(s.client.life, m)
 			}
 		}
 	}

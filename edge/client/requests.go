@@ -8,6 +8,8 @@ import (
 	"time"
 
 	clientv1 "hawser/proto/client/v1"
+
+	"hawser/edge/client/replica"
 )
 
 // ownKind classifies internal commands, which the client sends automatically.
@@ -17,6 +19,8 @@ const (
 	ownChannel  ownKind = iota // subscribe and unsubscribe
 	ownHistory                 // requests for pages of past publications
 	ownPresence                // requests for the member lists that OnJoin and OnLeave need
+	ownMember                  // changes to member data
+	ownToken                   // calls to SubscriptionConfig.TokenFunc
 	ownKinds    = iota
 )
 
@@ -25,6 +29,7 @@ const (
 type request struct {
 	command *clientv1.ClientMessage
 	done    answer
+	start   func(context.Context) // if not nil, starts background work instead of sending a command
 }
 
 // syncSubscriptions sends as many pending subscription changes on s as the server's rate
@@ -36,6 +41,10 @@ type request struct {
 func (c *Client) syncSubscriptions(ctx context.Context, s *socket, wake bool) (pause time.Duration, resting bool, err error) {
 	due, pause, resting := c.nextRequests(s, wake, time.Now())
 	for _, r := range due {
+		if r.start != nil {
+			r.start(ctx)
+			continue
+		}
 		if err == nil {
 			_, err = s.send(ctx, r.command, r.done)
 		}
@@ -92,8 +101,13 @@ func (c *Client) pendingSubscriptions(s *socket, wake bool) (subs []*Subscriptio
 		if wake && s.presencePhases[sub] == rests {
 			delete(s.presencePhases, sub)
 		}
+		if sent := sub.sentMember; sent != nil && sent.socket == s && sent.phase == rests {
+			if resting = resting || !wake; wake {
+				sent.phase = idle
+			}
+		}
 		resting = resting || s.phases[sub] == rests || s.presencePhases[sub] == rests
-		if s.phases[sub] == idle || s.phases[sub] == live && sub.wantsPresence() && s.presencePhases[sub] == idle {
+		if s.phases[sub] == idle || s.phases[sub] == live && (sub.needsMemberCommand(s) || sub.wantsPresence() && s.presencePhases[sub] == idle) {
 			subs = append(subs, sub)
 		}
 	}
@@ -117,8 +131,12 @@ func compareBools(a, b bool) int {
 // nextKind returns the kind of command that sub needs next. The caller must hold Client.mu.
 func (s *socket) nextKind(sub *Subscription) ownKind {
 	switch {
-	case s.phases[sub] == live:
+	case s.phases[sub] == live && sub.wantsPresence() && s.presencePhases[sub] == idle:
 		return ownPresence
+	case s.phases[sub] == live:
+		return ownMember
+	case sub.permit.needsFetch():
+		return ownToken
 	case sub.backfillOn(s).needsPage():
 		return ownHistory
 	}
@@ -135,6 +153,10 @@ func (c *Client) buildRequest(s *socket, sub *Subscription, kind ownKind) reques
 			func(m *clientv1.ServerMessage, err error) { c.handleMemberList(s, sub, m.GetPresence(), err) })
 	case ownHistory:
 		return c.requestPage(s, sub)
+	case ownMember:
+		return c.requestMember(s, sub)
+	case ownToken:
+		return c.requestToken(s, sub)
 	}
 	if sub.past.needsToggle() {
 		return c.requestToggle(s, sub)
@@ -144,12 +166,20 @@ func (c *Client) buildRequest(s *socket, sub *Subscription, kind ownKind) reques
 	if sub.skip {
 		since = nil
 	}
-	subscribe := &clientv1.Subscribe{Channel: sub.channel, Since: since.proto(), Presence: sub.wantsPresence(), Filter: sub.filter, Grant: sub.grant}
+	subscribe := &clientv1.Subscribe{Channel: sub.channel, Since: since.proto(), Presence: sub.wantsPresence(), Filter: sub.filter, Grant: sub.grant,
+		Token: sub.permit.token, Data: []byte(sub.memberData)}
+	sub.sentMember = &sentMember{socket: s, data: sub.memberData}
+	var feed *replica.Feed
+	if sub.state != nil {
+		feed, subscribe.Since = sub.state.replica.Subscribe()
+	}
 	if sub.latest {
 		subscribe.Recover = "latest"
 	}
 	m := &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Subscribe{Subscribe: subscribe}}
-	return c.trackRequest(s, kind, m, func(m *clientv1.ServerMessage, err error) { c.handleSubscribed(s, sub, since, m.GetSubscribed(), err) })
+	return c.trackRequest(s, kind, m, func(m *clientv1.ServerMessage, err error) {
+		c.handleSubscribed(s, sub, since, feed, m.GetSubscribed(), err)
+	})
 }
 
 // unsubscribeRequest returns the unsubscribe command for sub. The caller must hold c.mu.
@@ -162,7 +192,7 @@ func (c *Client) unsubscribeRequest(s *socket, sub *Subscription) request {
 // arrives. The caller must hold c.mu.
 func (c *Client) trackRequest(s *socket, kind ownKind, m *clientv1.ClientMessage, done answer) request {
 	s.own[kind]++
-	return request{m, func(m *clientv1.ServerMessage, err error) {
+	return request{command: m, done: func(m *clientv1.ServerMessage, err error) {
 		c.mu.Lock()
 		s.own[kind]--
 		c.mu.Unlock()

@@ -131,6 +131,8 @@ func (c *Client) handlePush(s *socket, m *clientv1.ServerMessage) {
 	switch body := m.Body.(type) {
 	case *clientv1.ServerMessage_Publication:
 		c.queue.push(func() func() { return c.prepareDelivery(s, body.Publication) }, s.quit)
+	case *clientv1.ServerMessage_State:
+		c.handleState(s, body.State)
 	case *clientv1.ServerMessage_Direct:
 		c.queue.push(func() func() { return c.prepareDirectDelivery(body.Direct) }, s.quit)
 	case *clientv1.ServerMessage_Subscribed:
@@ -143,6 +145,8 @@ func (c *Client) handlePush(s *socket, m *clientv1.ServerMessage) {
 		c.queue.push(func() func() { return c.handleJoinLeave(s, body.Join.GetChannel(), body.Join.GetMember(), true) }, s.quit)
 	case *clientv1.ServerMessage_Leave:
 		c.queue.push(func() func() { return c.handleJoinLeave(s, body.Leave.GetChannel(), body.Leave.GetMember(), false) }, s.quit)
+	case *clientv1.ServerMessage_Member:
+		c.queue.push(func() func() { return c.handleMemberChanged(s, body.Member) }, s.quit)
 	case *clientv1.ServerMessage_Unsubscribed:
 		c.handleUnsubscribed(s, body.Unsubscribed)
 	case *clientv1.ServerMessage_Move:

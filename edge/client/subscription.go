@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/codec"
 	"hawser/proto/names"
 )
 
@@ -51,21 +53,27 @@ type Handler func(ctx context.Context, p Publication)
 // Unsubscribe is called, the server ends it or the client is closed.
 type Subscription struct {
 	// These fields do not change after Subscribe returns.
-	client  *Client
-	channel string
-	handler Handler                                  // accessed only by the dispatch goroutine if it comes from Config.Accept
-	recover func(ctx context.Context, gap Gap) error // may be nil
-	onJoin  func(ctx context.Context, m Member)      // onJoin and onLeave may be nil
-	onLeave func(ctx context.Context, m Member)
-	history int                   // value of SubscriptionConfig.History
-	latest  bool                  // value of SubscriptionConfig.Latest
-	filter  []*clientv1.Condition // compiled from SubscriptionConfig.Filter
-	ready   chan struct{}         // closed when the server first accepts the subscription
-	done    chan struct{}         // closed when the subscription ends
-	left    chan struct{}         // closed once the subscription no longer exists on the server
+	client   *Client
+	channel  string
+	handler  Handler                                  // accessed only by the dispatch goroutine if it comes from Config.Accept
+	recover  func(ctx context.Context, gap Gap) error // may be nil
+	onJoin   func(ctx context.Context, m Member)      // onJoin, onLeave and onChange may be nil
+	onLeave  func(ctx context.Context, m Member)
+	onChange func(ctx context.Context, m Member)
+	state    *SharedState          // nil unless the subscription is for a state channel
+	history  int                   // value of SubscriptionConfig.History
+	latest   bool                  // value of SubscriptionConfig.Latest
+	filter   []*clientv1.Condition // compiled from SubscriptionConfig.Filter
+	ready    chan struct{}         // closed when the server first accepts the subscription
+	done     chan struct{}         // closed when the subscription ends
+	left     chan struct{}         // closed once the subscription no longer exists on the server
 
 	// Guarded by client.mu.
 	grant            string            // the server's authorization (grant) for a subscription that the backend created; otherwise empty
+	permit           permit            // the subscription token, if any
+	memberData       string            // the latest member data that the application has set
+	sentMember       *sentMember       // member data sent since the last subscribe command; may be nil
+	truncated        bool              // value of HistoryResult.Truncated
 	source           *socket           // socket that delivers the publications, or nil
 	broken           bool              // delivery was interrupted, so publications may be missing
 	read             *Position         // position of the last queued publication; nil for a channel without history
@@ -89,7 +97,7 @@ type phase uint8
 
 const (
 	idle   phase = iota // not requested yet
-	paging              // waiting for a page of past publications
+	paging              // waiting for a page of past publications or for a subscription token
 	asked               // waiting for the response to the subscribe command
 	live                // accepted by the server
 	rests               // rejected temporarily; will be retried after a backoff
@@ -102,9 +110,10 @@ func (p phase) isPending() bool { return p == paging || p == asked }
 // on the client's dispatch goroutine.
 //
 // If the server rejects the request, Subscribe returns an *Error. If the client is already
-// subscribed to the channel, it returns ErrSubscribed. No subscription is created if
-// Subscribe fails or ctx ends first. Any number of calls may run concurrently, and the
-// client paces them to stay within the server's rate limit.
+// subscribed to the channel, it returns ErrSubscribed. For a state channel, it returns
+// ErrStateChannel. No subscription is created if Subscribe fails or ctx ends first. Any
+// number of calls may run concurrently, and the client paces them to stay within the
+// server's rate limit.
 //
 // Once established, the subscription is restored automatically after reconnects and
 // temporary errors. Use [Subscription.Done] to detect when it ends.
@@ -122,7 +131,8 @@ type SubscriptionConfig struct {
 	// History is the number of past publications to deliver first. These are the newest
 	// publications that match Filter, and live publications follow them without gaps or
 	// duplicates. The client reads as many pages as necessary and holds them in memory.
-	// Subscription.History reports how many publications were found.
+	// Subscription.History reports how many publications were found. AllHistory selects all
+	// retained publications.
 	//
 	// History cannot be combined with Since. If the channel has no history, SubscribeWith
 	// returns an *Error with code 404.
@@ -147,8 +157,26 @@ type SubscriptionConfig struct {
 	//
 	// The initial list is limited to 1000 members, but members that join later are still
 	// reported. The callbacks are never called if the channel rule disables presence. If
-	// both callbacks are nil, the client does not request presence.
+	// they and OnMemberChange are nil, the client does not request presence.
 	OnJoin, OnLeave func(ctx context.Context, m Member)
+	// OnMemberChange is called when the data of a reported member has changed, including this
+	// client's own data. It runs on the dispatch goroutine.
+	OnMemberChange func(ctx context.Context, m Member)
+	// MemberData is the data with which the client joins the channel's members. See
+	// Subscription.SetMemberData.
+	MemberData []byte
+	// Token is a subscription token, which is a JWT that grants this one subscription. The
+	// server checks it again after every reconnect and move, and the subscription ends with
+	// error 401 if the token has expired by then. Use TokenFunc to avoid that.
+	Token string
+	// TokenFunc returns a subscription token. It cannot be combined with Token. The client
+	// calls it before it first subscribes, and again if the server rejects the token as
+	// expired, subject to Config.MaxRejections. Calls for different subscriptions may be
+	// concurrent. The context is canceled when the connection ends or after 30s.
+	//
+	// If TokenFunc fails, SubscribeWith returns its error. Once the subscription exists, the
+	// client retries with backoff instead, unless the error is ErrUnauthorized.
+	TokenFunc func(ctx context.Context, channel string) (string, error)
 }
 
 // SubscribeWith is like Subscribe but accepts additional options.
@@ -169,16 +197,42 @@ func (c *Client) SubscribeWith(ctx context.Context, cfg SubscriptionConfig) (*Su
 	if err != nil {
 		return nil, fmt.Errorf("client: subscribe: %w", err)
 	}
-	sub := c.newSubscription(cfg)
-	sub.filter = filter
-	if err := c.register(sub); err != nil {
+	sub, err := c.checkedSubscription(cfg)
+	if err != nil {
 		return nil, err
 	}
-	if err := sub.await(ctx); err != nil {
-		c.endSubscription(sub, err)
+	sub.filter = filter
+	if err := sub.start(ctx); err != nil {
 		return nil, err
 	}
 	return sub, nil
+}
+
+// checkedSubscription is like newSubscription, but also validates and applies the options that
+// SubscribeWith and WatchWith share.
+func (c *Client) checkedSubscription(cfg SubscriptionConfig) (*Subscription, error) {
+	if cfg.Token != "" && cfg.TokenFunc != nil {
+		return nil, errors.New("client: subscribe: Token and TokenFunc cannot both be set")
+	}
+	data, err := codec.CompactMemberData(cfg.MemberData)
+	if err != nil {
+		return nil, badRequest(err)
+	}
+	sub := c.newSubscription(cfg)
+	sub.memberData, sub.permit = string(data), permit{token: strings.TrimSpace(cfg.Token), fetch: cfg.TokenFunc}
+	return sub, nil
+}
+
+// start registers the subscription and waits until it is established.
+func (s *Subscription) start(ctx context.Context) error {
+	if err := s.client.register(s); err != nil {
+		return err
+	}
+	err := s.await(ctx)
+	if err != nil {
+		s.client.endSubscription(s, err)
+	}
+	return err
 }
 
 func (c *Client) newSubscription(cfg SubscriptionConfig) *Subscription {
@@ -186,7 +240,7 @@ func (c *Client) newSubscription(cfg SubscriptionConfig) *Subscription {
 		cfg.Recover = c.cfg.OnGap
 	}
 	return &Subscription{client: c, channel: cfg.Channel, handler: cfg.Handler, recover: cfg.Recover,
-		onJoin: cfg.OnJoin, onLeave: cfg.OnLeave, history: cfg.History, latest: cfg.Latest,
+		onJoin: cfg.OnJoin, onLeave: cfg.OnLeave, onChange: cfg.OnMemberChange, history: cfg.History, latest: cfg.Latest,
 		read: cfg.Since.clone(), handled: cfg.Since.clone(),
 		ready: make(chan struct{}), done: make(chan struct{}), left: make(chan struct{})}
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	clientv1 "hawser/proto/client/v1"
+
+	"hawser/edge/client/replica"
 )
 
 // subscriptionSocket returns the socket to use for subscribe and unsubscribe commands.
@@ -51,6 +53,15 @@ func (c *Client) endSubscription(s *Subscription, err error) {
 	c.removeSubscription(s, err)
 }
 
+// failSubscription ends a subscription because of an error that the client has detected.
+func (c *Client) failSubscription(s *Subscription, err error) {
+	if s.hasEnded() {
+		return
+	}
+	c.endSubscription(s, err)
+	c.reportEnd(s, err)
+}
+
 // removeSubscription marks a subscription as ended and removes it from the client. The
 // caller must hold c.mu.
 func (c *Client) removeSubscription(s *Subscription, err error) {
@@ -75,15 +86,20 @@ func (c *Client) endAll(err error) {
 	}
 }
 
-// handleSubscribed handles the response to a subscribe command. It runs on readLoop.
-func (c *Client) handleSubscribed(s *socket, sub *Subscription, since *Position, m *clientv1.Subscribed, err error) {
+// handleSubscribed handles the response to a subscribe command. It runs on readLoop. The
+// feed is nil unless the subscription is for a state channel.
+func (c *Client) handleSubscribed(s *socket, sub *Subscription, since *Position, feed *replica.Feed, m *clientv1.Subscribed, err error) {
 	var refused *Error
 	switch {
 	case err == nil:
+		if err := sub.checkClass(m); err != nil {
+			c.failSubscription(sub, err)
+			return
+		}
 		if sub.latest && !m.GetRecoverable() {
 			c.cfg.Logger.Warn("client ignored SubscriptionConfig.Latest because the channel has no history", "channel", sub.channel)
 		}
-		c.queue.push(func() func() { return c.activateSubscription(s, sub, since, m) }, s.quit)
+		c.queue.push(func() func() { return c.activateSubscription(s, sub, since, feed, m) }, s.quit)
 	case errors.As(err, &refused):
 		c.refuseAnswer(s, sub, refused)
 	}
@@ -93,7 +109,7 @@ func (c *Client) handleSubscribed(s *socket, sub *Subscription, since *Position,
 
 // activateSubscription activates a subscription on s. It returns a callback for the
 // application, or nil.
-func (c *Client) activateSubscription(s *socket, sub *Subscription, since *Position, m *clientv1.Subscribed) func() {
+func (c *Client) activateSubscription(s *socket, sub *Subscription, since *Position, feed *replica.Feed, m *clientv1.Subscribed) func() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s.phases[sub] != asked || sub.past != nil && sub.past.socket != s {
@@ -101,6 +117,17 @@ func (c *Client) activateSubscription(s *socket, sub *Subscription, since *Posit
 	}
 	broken := sub.broken
 	s.phases[sub], sub.source, sub.broken, sub.skip = live, s, false, false
+	sub.permit.accepted, sub.permit.rejections = true, 0
+	if state := sub.state; state != nil { // handleState completes the subscription when the keys arrive
+		state.feed, state.behind = feed, state.behind || broken
+		if broken {
+			c.wakeWaiters() // see awaitWatch
+		}
+		if !broken || !state.loaded {
+			return nil
+		}
+		return func() { c.cfg.OnResubscribed(c.life, Resubscribed{sub.channel, true}) }
+	}
 	recovered := m.GetRecovered() || sub.hasRead(since, positionOf(m.GetPosition()))
 	again := Resubscribed{sub.channel, recovered}
 	tell := sub.deliverBackfill(c.applyPosition(sub, m, recovered, since != nil || broken, false))
@@ -121,24 +148,32 @@ func (c *Client) activateSubscription(s *socket, sub *Subscription, since *Posit
 
 // acceptSubscription registers a subscription that the backend created. It returns a
 // callback that obtains the handler from Config.Accept before the first publication is
-// delivered.
+// delivered. For a state channel, handleState calls Config.AcceptState instead.
 func (c *Client) acceptSubscription(s *socket, m *clientv1.Subscribed) func() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if sub := c.subs[m.Channel]; sub != nil {
 		sub.grant = m.Grant // the application has already subscribed to this channel
+		if sub.state != nil && sub.source == s {
+			sub.state.feed.DiscardParts()
+		}
 		return nil
 	}
-	if c.cfg.Accept == nil {
+	if m.State && c.cfg.AcceptState == nil || !m.State && c.cfg.Accept == nil {
 		return nil
 	}
 	at := positionOf(m.Position)
 	sub := c.newSubscription(SubscriptionConfig{Channel: m.Channel, Since: at})
-	sub.grant, sub.source, sub.granted = m.Grant, s, true
+	sub.grant, sub.source, sub.granted, sub.sentMember = m.Grant, s, true, &sentMember{socket: s}
 	close(sub.ready)
 	s.phases[sub] = live
 	c.subs[m.Channel] = sub
 	c.wakeSession() // if the client is moving to another node, subscribe on the new socket too
+	if m.State {
+		sub.state = &SharedState{sub: sub, unoffered: true}
+		sub.state.feed, _ = sub.state.replica.Subscribe()
+		return nil
+	}
 	return func() {
 		if sub.handler = c.cfg.Accept(c.life, sub); sub.handler == nil {
 			c.endSubscription(sub, nil)
@@ -155,6 +190,9 @@ func (c *Client) refuseAnswer(s *socket, sub *Subscription, err *Error) {
 	case sub.ended || !s.phases[sub].isPending():
 	case err.Code == http.StatusConflict && s != c.subscriptionSocket():
 		delete(s.phases, sub)
+	case sub.permit.discard(err, c.cfg.MaxRejections):
+		delete(s.phases, sub)
+		sub.refusal = err
 	default:
 		ended = c.handleSubscribeError(s, sub, err)
 	}
