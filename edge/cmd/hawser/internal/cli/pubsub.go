@@ -145,14 +145,17 @@ func newSub(p command.Process) *cobra.Command {
 	count, history, details := 0, 0, false
 	cmd := &cobra.Command{
 		Use:   "sub TENANT CHANNEL",
-		Short: "Subscribe to a channel as a client and print its publications",
+		Short: "Subscribe to a channel as a client and print its publications or state",
 		Long: "Print the publications of a channel, one per line, until you press Ctrl-C. The command receives\n" +
 			"the same publications and errors as any other client with the same token. It reconnects\n" +
-			"automatically. Control characters are printed as JSON escapes such as \\u001b.",
-		Example: "  hawser sub demo chat\n  hawser sub demo chat --history 20",
+			"automatically. Control characters are printed as JSON escapes such as \\u001b.\n\n" +
+			"For a state channel, print a \"set\" line for each key, and then a \"set\", \"append\", \"end\" or\n" +
+			"\"delete\" line for each key that changes. The columns are separated by tabs. With --count 1,\n" +
+			"print the current keys and exit.",
+		Example: "  hawser sub demo chat\n  hawser sub demo chat --history 20\n  hawser sub demo state.board.1 --count 1",
 		Args:    cobra.ExactArgs(2),
 	}
-	cmd.Flags().IntVar(&count, "count", 0, "exit after this many publications (0 means no limit)")
+	cmd.Flags().IntVar(&count, "count", 0, "exit after this many publications or state changes (0 means no limit)")
 	cmd.Flags().IntVar(&history, "history", 0, "number of recent publications to print from the channel's history before new publications")
 	cmd.Flags().BoolVar(&details, "details", false, "print the time, sequence number and event name before the data, separated by tabs")
 	v := newCLIClient(p, cmd)
@@ -178,10 +181,18 @@ func newSub(p command.Process) *cobra.Command {
 			}
 		}
 		s, err := c.SubscribeWith(ctx, client.SubscriptionConfig{Channel: args[1], Handler: print, History: history})
+		var state *client.SharedState
+		if errors.Is(err, client.ErrStateChannel) {
+			state, err = c.Watch(ctx, args[1])
+		}
 		if err != nil {
 			return subExitError(cmp.Or(context.Cause(ctx), err))
 		}
 		v.printStatus("subscribed to channel %s in tenant %s", args[1], args[0])
+		if state != nil {
+			printer := statePrinter{out: cmd.OutOrStdout(), details: details}
+			return command.Error(printer.follow(ctx, state, count))
+		}
 		select {
 		case <-s.Done():
 			return command.Error(s.Err())

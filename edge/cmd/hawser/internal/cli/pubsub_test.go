@@ -61,6 +61,7 @@ func TestPubAndSub(t *testing.T) {
 	if r := run("sub", "demo", "chat", "--history=1", "--count=1", "--details", url); !regexp.MustCompile(`^20\S+Z\t[1-9]\d*\ttyped\t1\n$`).MatchString(r.Stdout) {
 		t.Errorf("got %+v, want the time, sequence number, event name and data", r)
 	}
+	testSubState(t, urls[0])
 	node.Signals <- syscall.SIGTERM
 	if code := node.Wait(); code != command.ExitOK {
 		t.Errorf("exit %d, want 0", code)
