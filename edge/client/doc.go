@@ -62,7 +62,7 @@
 // A state channel is a map from keys to JSON values. [Client.Watch] returns a [SharedState], which
 // the client keeps current across reconnects and moves:
 //
-//	board, err := c.Watch(ctx, "state.board.1")
+//	board, err := c.Watch(ctx, "state:board.1")
 //	if err != nil {
 //		return err
 //	}

@@ -27,13 +27,13 @@ func ExampleClient_Watch() {
 	defer cancel()
 	c := connectExample(ctx)
 	defer c.Close(ctx)
-	_, err := c.Update(ctx, "state.board.1",
+	_, err := c.Update(ctx, "state:board.1",
 		client.Set("card-7", []byte(`{"title":"Ship it","done":false}`)).TTL(time.Hour),
 		client.Patch("card-7", []byte(`{"done":true}`)))
 	if err != nil {
 		log.Fatal(err)
 	}
-	board, err := c.Watch(ctx, "state.board.1")
+	board, err := c.Watch(ctx, "state:board.1")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func ExampleSharedState_Changes() {
 	defer cancel()
 	c := connectExample(ctx)
 	defer c.Close(ctx)
-	state, err := c.Watch(ctx, "state.answer.42")
+	state, err := c.Watch(ctx, "state:answer.42")
 	if err != nil {
 		log.Fatal(err)
 	}

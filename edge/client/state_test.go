@@ -40,8 +40,8 @@ func TestSlowChangeReader(t *testing.T) {
 		f := newFake(t)
 		c := start(t, f, func(cfg *Config) { cfg.Protocol, cfg.QueueLen = p, 1 })
 		connect(t, c)
-		f.pushState("state.a", Set("old", []byte("1")).proto(), Set("same", []byte("1")).proto())
-		state := watch(t, c, "state.a")
+		f.pushState("state:a", Set("old", []byte("1")).proto(), Set("same", []byte("1")).proto())
+		state := watch(t, c, "state:a")
 		var seen recorder
 		first := true
 		for change, err := range state.Changes(t.Context()) {
@@ -50,9 +50,9 @@ func TestSlowChangeReader(t *testing.T) {
 				continue
 			}
 			first = false
-			f.pushState("state.a", Delete("old").proto())
+			f.pushState("state:a", Delete("old").proto())
 			for i := range 500 {
-				f.pushState("state.a", Set(fmt.Sprint(i), []byte("1")).proto(), Delete(fmt.Sprint(i-1)).proto())
+				f.pushState("state:a", Set(fmt.Sprint(i), []byte("1")).proto(), Delete(fmt.Sprint(i-1)).proto())
 			}
 			pass(time.Second)
 			if n := len(state.readers[0].existed); n != 2 || c.Stats().Stalls != 0 {
@@ -81,7 +81,7 @@ func TestUpdateWaitsForResubscription(t *testing.T) {
 		}
 		c := start(t, f, quiet(p))
 		connect(t, c)
-		state := watch(t, c, "state.a")
+		state := watch(t, c, "state:a")
 		refuse.Store(true)
 		f.kill()
 		pass(time.Second)
@@ -96,14 +96,21 @@ func TestUpdateWaitsForResubscription(t *testing.T) {
 	})
 }
 
+func TestUpdateIfRequiresAPosition(t *testing.T) {
+	c := start(t, newFake(t), nil)
+	if _, err := c.UpdateIf(t.Context(), "state:a", Position{}, Delete("k")); !hasCode(err, 400) {
+		t.Errorf("got %v, want code 400", err)
+	}
+}
+
 func TestUnusableStateEndsOnlyItsSubscription(t *testing.T) {
 	bubble(t, func(t *testing.T, p Protocol) {
 		f := newFake(t)
 		c := start(t, f, func(cfg *Config) { quiet(p)(cfg); cfg.MaxMessageBytes = 1024 })
 		connect(t, c)
-		good, broken, large := watch(t, c, "state.a"), watch(t, c, "state.b"), watch(t, c, "state.c")
-		f.pushState("state.b", &clientv1.Operation{Op: "set", Key: "k", Data: []byte("1"), Status: "streaming"})
-		f.pushState("state.c", Append("k", strings.Repeat("x", 2000)).proto())
+		good, broken, large := watch(t, c, "state:a"), watch(t, c, "state:b"), watch(t, c, "state:c")
+		f.pushState("state:b", &clientv1.Operation{Op: "set", Key: "k", Data: []byte("1"), Status: "streaming"})
+		f.pushState("state:c", Append("k", strings.Repeat("x", 2000)).proto())
 		pass(5 * time.Minute)
 		if !good.Current() || broken.Err() == nil || !hasCode(large.Err(), 413) {
 			t.Errorf("got Current %v and the errors %v and %v", good.Current(), broken.Err(), large.Err())

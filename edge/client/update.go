@@ -121,8 +121,11 @@ func (c *Client) Update(ctx context.Context, channel string, ops ...Operation) (
 }
 
 // UpdateIf is like Update, but fails with code 409 if any key of the channel has changed since
-// the given position.
+// the given position. The zero Position fails with code 400.
 func (c *Client) UpdateIf(ctx context.Context, channel string, at Position, ops ...Operation) (Position, error) {
+	if at.Incarnation == "" {
+		return Position{}, badRequest(errors.New("a conditional update requires a position, such as the one from SharedState.Snapshot"))
+	}
 	return c.update(ctx, channel, &at, ops)
 }
 

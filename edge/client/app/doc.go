@@ -5,7 +5,7 @@
 //	if err != nil {
 //		return err
 //	}
-//	answer := app.Answer{Channel: "state.answer.42", Key: "text", Cancellable: true, TTL: time.Hour}
+//	answer := app.Answer{Channel: "state:answer.42", Key: "text", Cancellable: true, TTL: time.Hour}
 //	err = api.Stream(ctx, answer, func(ctx context.Context, w io.Writer) error {
 //		return model.Generate(ctx, prompt, w)
 //	})

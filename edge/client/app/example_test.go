@@ -19,7 +19,7 @@ func ExampleClient_Stream() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	answer := app.Answer{Channel: "state.answer.42", Key: "text", Cancellable: true, TTL: time.Hour}
+	answer := app.Answer{Channel: "state:answer.42", Key: "text", Cancellable: true, TTL: time.Hour}
 	err = api.Stream(context.Background(), answer, func(ctx context.Context, w io.Writer) error {
 		// Pass ctx to the model's API, so that a cancellation stops the model too.
 		_, err := io.Copy(w, strings.NewReader("A hawser is a thick rope."))

@@ -45,7 +45,7 @@ func TestPubAndSub(t *testing.T) {
 	if code := <-exit; code != command.ExitOK {
 		t.Errorf("exit %d, want 0 after two publications", code)
 	}
-	if r := run("sub", "demo", "chat..x", url); r.Code != command.ExitFailed || !strings.Contains(r.Stderr, "chat..x") {
+	if r := run("sub", "demo", "chat*x", url); r.Code != command.ExitFailed || !strings.Contains(r.Stderr, "chat*x") {
 		t.Errorf("got %+v, want the node's error", r)
 	}
 	if r := run("pub", "demo", "chat", "{\n \"text\": \"\u009b\u202e\"}", url); r.Code != command.ExitOK {

@@ -23,7 +23,7 @@ func testSubState(t *testing.T, url string) {
 		t.Fatal(err)
 	}
 	update := func(ops ...client.Operation) {
-		if _, err := c.Update(ctx, "state.board", ops...); err != nil {
+		if _, err := c.Update(ctx, "state:board", ops...); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -33,7 +33,7 @@ func testSubState(t *testing.T, url string) {
 	exit := make(chan int, 1)
 	go func() { // the test waits for this goroutine below
 		defer stdout.Close()
-		exit <- Main(command.Process{Args: []string{"sub", "demo", "state.board", "--count=2", "--url=" + url}, Stdin: strings.NewReader(""), Stdout: stdout, Stderr: stderr})
+		exit <- Main(command.Process{Args: []string{"sub", "demo", "state:board", "--count=2", "--url=" + url}, Stdin: strings.NewReader(""), Stdout: stdout, Stderr: stderr})
 	}()
 	lines := bufio.NewScanner(out)
 	expect := func(all ...string) {
