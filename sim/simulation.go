@@ -2,12 +2,14 @@ package sim
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"time"
 
 	"hawser/edge/node"
 	"hawser/edge/node/config"
 	"hawser/sim/check"
+	"hawser/sim/clients"
 	"hawser/sim/event"
 	"hawser/sim/fault"
 	"hawser/sim/report"
@@ -47,7 +49,7 @@ func (r *Simulation) Do(ctx context.Context) Outcome {
 	var last time.Duration // guarded by the log's mutex, like the state of every event sink
 	var began []event.Event
 	judges := check.Of(s, timesOf(r.Config))
-	collector := report.NewCollector(s, s.Tiers[0], r.Seed)
+	collector := report.NewCollector(withSupportedProofs(s), s.Tiers[0], r.Seed)
 	collector.Around(judges.Broken)
 	log := event.NewLog(func() time.Duration { return last }, judges.Observe, collector.Observe, func(e *event.Event) {
 		last = max(last, e.At)
@@ -97,8 +99,21 @@ func withConfiguredVoters(s *scenario.Scenario, c config.Config) *scenario.Scena
 	return &with
 }
 
+// withSupportedProofs returns s without the required invariants that its tier cannot
+// evaluate. Tier S0 has no state channels.
+func withSupportedProofs(s *scenario.Scenario) *scenario.Scenario {
+	if s.Tiers[0] != scenario.S0 {
+		return s
+	}
+	with := *s
+	with.Proves = slices.DeleteFunc(slices.Clone(s.Proves), func(id string) bool {
+		return slices.ContainsFunc(check.Invariants, func(i check.Invariant) bool { return i.ID == id && i.Promise == "P14" })
+	})
+	return &with
+}
+
 // timesOf extracts the timeouts that the checkers need from the node configuration.
 func timesOf(c config.Config) check.Times {
 	return check.Times{Ping: c.Edge.PingInterval, Pong: c.Edge.PongTimeout, Close: c.Edge.CloseTimeout, Drain: c.Node.DrainTimeout,
-		Leader: c.Cluster.LeaderTimeout, MoveWithin: c.Cluster.MoveWithin}
+		Leader: c.Cluster.LeaderTimeout, MoveWithin: c.Cluster.MoveWithin, Lease: clients.StateLease(c.Channels)}
 }

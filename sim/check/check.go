@@ -47,6 +47,7 @@ type runState struct {
 	step     uint64 // position of the current event in the event log
 	ledger   *ledger
 	journal  *journal
+	copies   *copies
 	hostile  map[string]bool // names of the hostile clients
 	times    Times
 
@@ -99,7 +100,7 @@ func Of(s *scenario.Scenario, t Times) *Set {
 // groups.
 func newRunState(s *scenario.Scenario, t Times) *runState {
 	st := &runState{State: event.NewState(), scenario: s, hostile: make(map[string]bool), times: t}
-	st.ledger, st.journal = newLedger(st), newJournal(st)
+	st.ledger, st.journal, st.copies = newLedger(st), newJournal(st), newCopies()
 	n := 0
 	for _, crowd := range s.Clients {
 		kind := scenario.KindNamed(crowd.Kind)
@@ -126,6 +127,7 @@ func (s *Set) Observe(e *event.Event) {
 	s.runState.audited = s.runState.audited || e.Kind == event.Accounts && e.Node == "journal" && e.Size == 0
 	s.runState.ledger.observe(e)
 	s.runState.journal.observe(e)
+	s.runState.copies.observe(e)
 	for _, c := range s.checkers {
 		c.Observe(e)
 	}

@@ -21,11 +21,14 @@
 //
 //	I5   cluster.move_within + 5 s
 //	I14  edge.ping_interval + edge.pong_timeout + 25 s, at least 1 minute
+//	I21  the L2 deadline + state_lease + 10 s
 //	L1   10 × cluster.leader_timeout, at least 5 s
 //	L2   edge.ping_interval + edge.pong_timeout + 10 s, at least 30 s
 //	L4   edge.ping_interval + edge.pong_timeout + edge.close_timeout + 2 s
 //	L5   25 s + the L1 deadline
 //	L6   node.drain_timeout + edge.close_timeout + the L1 deadline
+//	L7   the same as I21
+//	L8   the same as I21
 //
 // # Delivery checks
 //
@@ -36,11 +39,18 @@
 // is evaluated on each later delivery and at the end of the settle period. It is also
 // evaluated if a client exits while no fault is active.
 //
+// # State checks
+//
+// A view is the map of a state channel at one position, as a client or the stream has it.
+// Invariant I18 compares the views of each position with each other. The other safety
+// invariants examine only the first view of a position. See package event for the keys from
+// which they determine which updates a view includes.
+//
 // # Exclusions
 //
 // The following are not checked:
 //
-//   - liveness conditions, if the run ends before the L1, L2 or L5 deadline
+//   - liveness conditions, if the run ends before the L1, L2, L5, L7 or L8 deadline
 //   - undelivered publications, if less time than the L2 deadline has passed since a fault
 //   - publications acknowledged in the last 5 s
 //   - ordering while a client changes connections, if the channel has no history
@@ -54,7 +64,8 @@
 // # Limits
 //
 // A [Set] retains the last 4096 publications of each channel and the last 65536
-// publications of the run. Older publications are checked only for order.
+// publications of the run. Older publications are checked only for order. It also retains
+// a hash of at least the last 4096 views of each state channel.
 //
 // The package does not start any goroutines. A Set must receive its events from a single
 // [event.Log].

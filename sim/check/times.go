@@ -12,12 +12,13 @@ type Times struct {
 	Drain             time.Duration // node.drain_timeout
 	Leader            time.Duration // cluster.leader_timeout
 	MoveWithin        time.Duration // cluster.move_within
+	Lease             time.Duration // state_lease of the simulated state channels
 }
 
 // DefaultTimes returns the default settings from deploy/hawser.yml.
 func DefaultTimes() Times {
 	return Times{Ping: 25 * time.Second, Pong: 10 * time.Second, Close: 5 * time.Second, Drain: 30 * time.Second,
-		Leader: 500 * time.Millisecond, MoveWithin: 10 * time.Second}
+		Leader: 500 * time.Millisecond, MoveWithin: 10 * time.Second, Lease: 20 * time.Second}
 }
 
 // withSettings returns a copy of t with the scenario's "set" statements applied.
@@ -40,6 +41,10 @@ func (t Times) electionLimit() time.Duration { return max(5*time.Second, 10*t.Le
 func (t Times) reconnectLimit() time.Duration {
 	return max(reconnectWithin, t.detectionLimit()+10*time.Second)
 }
+
+// stateLimit returns the time allowed for state channels to become quiet after a fault. A
+// session may need the reconnect limit to end, and its keys then last for one more lease.
+func (t Times) stateLimit() time.Duration { return t.reconnectLimit() + t.Lease + 10*time.Second }
 
 // detectionLimit returns the longest time that a dead connection can go undetected.
 func (t Times) detectionLimit() time.Duration { return t.Ping + t.Pong }

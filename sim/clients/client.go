@@ -21,11 +21,12 @@ import (
 // sdkClient runs the production SDK and records the events that an application would see.
 type sdkClient struct {
 	// Immutable after connect.
-	cfg   *Config
-	name  string // for example, "c17"
-	crowd *scenario.ClientGroup
-	sdk   *client.Client
-	stop  context.CancelFunc // stops the publish goroutine; nil if the client does not publish
+	cfg     *Config
+	name    string // for example, "c17"
+	crowd   *scenario.ClientGroup
+	sdk     *client.Client
+	stop    context.CancelFunc // stops the publish goroutine; nil if the client does not publish
+	watcher watcher
 
 	publishing sync.WaitGroup // tracks the publish goroutine
 	up         atomic.Bool    // whether the application sees the client as connected
@@ -74,6 +75,9 @@ func (c *Config) connect(ctx context.Context, p *slot) (*sdkClient, error) {
 		if err := v.subscribe(ctx, channels[i]); err != nil {
 			return v, fmt.Errorf("%s: subscribe %s: %w", v.name, channels[i], err)
 		}
+	}
+	if err := v.watch(ctx, p.updater); err != nil {
+		return v, err
 	}
 	if crowd.Publish > 0 {
 		var publishing context.Context
@@ -188,8 +192,12 @@ func (v *sdkClient) handleMoved(_ context.Context, now client.Session) {
 func (v *sdkClient) recordResubscribed(_ context.Context, r client.Resubscribed) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	s := v.channels[r.Channel]
+	if s == nil {
+		return // a state channel
+	}
 	e := event.Event{Kind: event.Subscribed, Channel: v.fullName(r.Channel), OK: r.Recovered}
-	if s := v.channels[r.Channel]; s.sub != nil {
+	if s.sub != nil {
 		at, _ := s.sub.Position()
 		e.Epoch, e.Seq = at.Incarnation, at.Seq
 	}
@@ -281,6 +289,7 @@ func (v *sdkClient) close(ctx context.Context) error {
 		v.stop()
 	}
 	v.publishing.Wait()
+	v.watcher.close()
 	v.recordEvent(event.Event{Kind: event.ClientEnded})
 	v.mu.Lock()
 	for channel, s := range v.channels {

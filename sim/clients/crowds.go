@@ -1,8 +1,10 @@
 package clients
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"hawser/edge/node/config"
 	"hawser/sim/scenario"
@@ -88,7 +90,37 @@ func Rules(s *scenario.Scenario, own []config.ChannelRule, replicas int) []confi
 			rules = append(rules, few)
 		}
 	}
+	if len(stateTargets(s)) > 0 {
+		rules = append(rules, config.ChannelRule{Pattern: statePrefix + ">", Class: config.State, Replicas: replicas, StateLease: StateLease(own),
+			Subscribe: config.Allow, Publish: config.Allow})
+	}
 	return rules
+}
+
+// statePrefix starts the names of state channels. The groups of one tenant share them.
+const statePrefix = "sim.state."
+
+func stateChannel(number int) string { return fmt.Sprint(statePrefix, number) }
+
+// stateTargets returns the state channels that the clients of s watch.
+func stateTargets(s *scenario.Scenario) (all []Target) {
+	for k := range s.Clients {
+		for i := range s.Clients[k].State {
+			if t := (Target{Tenant: Tenant(s, &s.Clients[k]), Channel: stateChannel(i)}); !slices.Contains(all, t) {
+				all = append(all, t)
+			}
+		}
+	}
+	return all
+}
+
+// StateLease returns the lease of the simulated state channels. It is the lease of the first
+// user-defined state rule, or the default.
+func StateLease(own []config.ChannelRule) time.Duration {
+	if i := slices.IndexFunc(own, func(r config.ChannelRule) bool { return r.Class == config.State }); i >= 0 {
+		return cmp.Or(own[i].StateLease, config.DefaultStateLease)
+	}
+	return config.DefaultStateLease
 }
 
 // ruleForGroup returns a copy of r that matches a client group's channels and allows

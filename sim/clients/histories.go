@@ -8,7 +8,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// Histories returns the JetStream streams that store channel history.
+// Histories returns the JetStream streams that store channel history, followed by the streams
+// that store state channels.
 func Histories(ctx context.Context, nc *nats.Conn) ([]jetstream.Stream, error) {
 	js, err := jetstream.New(nc)
 	if err != nil {
@@ -16,15 +17,18 @@ func Histories(ctx context.Context, nc *nats.Conn) ([]jetstream.Stream, error) {
 	}
 	var streams []jetstream.Stream
 	var errs []error
-	names := js.StreamNames(ctx, jetstream.WithStreamListSubject("hw.pub.>"))
-	for name := range names.Name() {
-		stream, err := js.Stream(ctx, name)
-		streams, errs = append(streams, stream), append(errs, err)
+	for _, subject := range []string{"hw.pub.>", stateSubjects} {
+		names := js.StreamNames(ctx, jetstream.WithStreamListSubject(subject))
+		for name := range names.Name() {
+			stream, err := js.Stream(ctx, name)
+			streams, errs = append(streams, stream), append(errs, err)
+		}
+		errs = append(errs, names.Err())
 	}
-	return streams, errors.Join(append(errs, names.Err())...)
+	return streams, errors.Join(errs...)
 }
 
-// DeleteHistory deletes the JetStream streams that store channel history. A backend would
+// DeleteHistory deletes the JetStream streams that Histories returns. A backend would
 // clear the history in the same way. The leader recreates the streams.
 func DeleteHistory(ctx context.Context, nc *nats.Conn) error {
 	streams, err := Histories(ctx, nc)

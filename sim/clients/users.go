@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -32,6 +33,8 @@ type Config struct {
 	// NATS opens a NATS connection for the named backend. The connection must survive
 	// restarts of the NATS server.
 	NATS func(name string) (*nats.Conn, error)
+
+	updatesStopped atomic.Bool // set by Users.StopUpdates
 }
 
 // These constants select independent sequences of random numbers, so that adding a client
@@ -41,6 +44,8 @@ const (
 	backoffRandStream
 	appRandStream
 	sessionRandStream
+	updateRandStream
+	answerRandStream
 )
 
 func (c *Config) newRand(purpose, number int) *rand.Rand {
@@ -50,30 +55,36 @@ func (c *Config) newRand(purpose, number int) *rand.Rand {
 // Users holds the clients and backends of a simulation. Its methods must be called from a
 // single goroutine.
 type Users struct {
-	cfg     *Config
-	slots   []*slot
-	apps    []*app
-	stop    context.CancelFunc // stops replaceClients and the hostile clients; nil until they start
-	running sync.WaitGroup     // tracks replaceClients and hostile clients
+	cfg       *Config
+	slots     []*slot
+	apps      []*app
+	answerers []*answerer
+	stop      context.CancelFunc // stops replaceClients and the hostile clients; nil until they start
+	running   sync.WaitGroup     // tracks replaceClients and hostile clients
 }
 
 // slot holds the client that currently has a given client number. If sessions have a
 // limited lifetime, successive clients occupy the same slot.
 type slot struct {
-	number int
-	crowd  *scenario.ClientGroup
-	now    *sdkClient // current client, or nil if it is hostile; used by Connect, replaceClients and Close, in that order
+	number  int
+	crowd   *scenario.ClientGroup
+	updater *updater   // nil unless the slot's clients update state channels
+	now     *sdkClient // current client, or nil if it is hostile; used by Connect, replaceClients and Close, in that order
 }
 
 func (p *slot) name() string { return fmt.Sprintf("c%d", p.number) }
 
 // New returns a Users in which every client of the scenario has a number but is not yet
 // connected.
-func New(cfg Config) *Users {
-	u := &Users{cfg: &cfg}
+func New(cfg *Config) *Users {
+	u := &Users{cfg: cfg}
 	for k := range cfg.Scenario.Clients {
-		for range cfg.Scenario.Clients[k].Count {
-			u.slots = append(u.slots, &slot{number: len(u.slots), crowd: &cfg.Scenario.Clients[k]})
+		for i := range cfg.Scenario.Clients[k].Count {
+			p := &slot{number: len(u.slots), crowd: &cfg.Scenario.Clients[k]}
+			if p.crowd.Update > 0 && i < scenario.StateWriters {
+				p.updater = &updater{random: cfg.newRand(updateRandStream, p.number), trails: make([]trail, p.crowd.State)}
+			}
+			u.slots = append(u.slots, p)
 		}
 	}
 	return u
@@ -150,20 +161,36 @@ func (u *Users) Publish() error {
 		if started != nil {
 			u.apps = append(u.apps, started)
 		}
+		if a.Answers > 0 {
+			answering, err := u.cfg.startAnswerer(i, a.Answers)
+			if err != nil {
+				return err
+			}
+			u.answerers = append(u.answerers, answering)
+		}
 	}
 	return nil
 }
 
+// StopUpdates prevents clients and backends from starting further updates of state channels.
+// It does not block, and it may be called from any goroutine.
+func (u *Users) StopUpdates() { u.cfg.updatesStopped.Store(true) }
+
 // Close stops the backends and then the clients, so that the clients can receive the final
-// publications. ctx limits the time spent closing clients.
+// publications. Before it closes the clients, it records the final keys of the state
+// channels. ctx limits the time spent closing clients.
 func (u *Users) Close(ctx context.Context) error {
 	for _, a := range u.apps {
+		a.close()
+	}
+	for _, a := range u.answerers {
 		a.close()
 	}
 	if u.stop != nil {
 		u.stop()
 	}
 	u.running.Wait()
+	u.recordFinalKeys(ctx)
 	errs := make([]error, len(u.slots))
 	var group sync.WaitGroup
 	for i, p := range u.slots {

@@ -110,7 +110,7 @@ func New(ctx context.Context, cfg Config) *Driver {
 		random: rand.New(rand.NewPCG(cfg.Seed, balancerRandStream))}
 	d.ctx, d.stop = context.WithCancel(ctx)
 	d.verbs = d.allVerbs(cfg.Verbs)
-	d.users = clients.New(clients.Config{Scenario: cfg.Scenario, Seed: cfg.Seed, RecordEvent: d.RecordEvent, Dial: d.dial, NATS: cfg.Tier.NATS})
+	d.users = clients.New(&clients.Config{Scenario: cfg.Scenario, Seed: cfg.Seed, RecordEvent: d.RecordEvent, Dial: d.dial, NATS: cfg.Tier.NATS})
 	return d
 }
 
@@ -174,8 +174,14 @@ func (d *Driver) RecordEvent(e event.Event) {
 	d.cfg.Log.Add(e)
 }
 
-// Add implements event.Sink for package fault.
-func (d *Driver) Add(e event.Event) { d.RecordEvent(e) }
+// Add implements event.Sink for package fault. Updates of state channels stop when the last
+// fault ends, so that later updates cannot repair a copy that has fallen behind.
+func (d *Driver) Add(e event.Event) {
+	d.RecordEvent(e)
+	if e.Kind == event.HealedAll {
+		d.users.StopUpdates()
+	}
+}
 
 // Number allocates the next node number, starting at 1.
 func (d *Driver) Number() int {

@@ -210,8 +210,8 @@ func (d *Driver) leave(ctx context.Context, f *fault.Fault) error {
 // purgeWithin is the timeout for deleting the history streams.
 const purgeWithin = 20 * time.Second
 
-// purgeStream deletes the JetStream streams that store channel history. The cluster's
-// leader then recreates them.
+// purgeStream deletes the JetStream streams that store channel history or state. The
+// cluster's leader then recreates them.
 func (d *Driver) purgeStream(ctx context.Context, _ *fault.Fault) error {
 	ctx, cancel := context.WithTimeout(ctx, purgeWithin)
 	defer cancel()

@@ -78,6 +78,13 @@ const (
 	// and N is the increase since the start of the run.
 	Left
 
+	// Events of state channels. The Client field identifies the client or backend application.
+	KeysSeen        // the client's map of Channel is at Epoch and Seq; Text holds the [Keys] that changed, or all of them if OK is true
+	KeysStored      // the stream holds the [Keys] in Text at Epoch and Seq; if OK is false, Text is the reason why it could not be read
+	UpdateSent      // the update with this ID was sent to Channel; Text holds an [Update]
+	UpdateConfirmed // the state at Epoch and Seq includes the update
+	UpdateFailed    // Code and Text give the reason; OK is true if the update was certainly not stored
+
 	// Note is an informational message.
 	Note
 )

@@ -42,6 +42,11 @@ var kinds = [...]struct{ name, means string }{
 	AdminInvoked:     {"ask", "an admin request was sent"},
 	AdminAnswered:    {"answer", "an admin response was received"},
 	Left:             {"left", "the increase in a resource count since the start of the run"},
+	KeysSeen:         {"keys", "a client's copy of a state channel changed"},
+	KeysStored:       {"map", "the keys of a state channel were read from its stream"},
+	UpdateSent:       {"update", "an update of a state channel was sent"},
+	UpdateConfirmed:  {"updated", "an update was confirmed"},
+	UpdateFailed:     {"failed", "an update was rejected, or its outcome is unknown"},
 	Note:             {"note", "an informational message"},
 }
 

@@ -26,11 +26,14 @@ var (
 		{Name: "keep", Kind: Count, Min: 1, Max: 100000, Doc: "sets how many publications each channel keeps in its history. If you omit `keep`, the `history_messages` setting applies"},
 		{Name: "publish", Kind: Rate, Min: 0, Max: 1000, Default: "0/s", Doc: "sets how often each client publishes"},
 		{Name: "session", Kind: Duration, Max: maxTime.Seconds(), Default: "0s", Doc: "sets the mean time until a new client replaces an existing one. With `session=0s`, clients are never replaced"},
+		{Name: "state", Kind: Count, Min: 1, Max: 100, Doc: "sets the number of state channels that each client also watches. Tier S0 ignores it"},
+		{Name: "update", Kind: Rate, Min: 0, Max: 50, Default: "0/s", Doc: "sets how often each of the group's first " + strconv.Itoa(StateWriters) + " clients updates a state channel"},
 	}
 	appArgs = []Arg{
 		{Name: "rate", Kind: Rate, Min: 0, Max: 100000, Default: "10/s", Doc: "sets the total publication rate across all channels"},
 		{Name: "size", Kind: Bytes, Min: 16, Max: 1 << 20, Default: "100", Doc: "sets the size of each publication in bytes"},
 		{Name: "channels", Kind: Word, Words: []string{"all", "history", "fire"}, Default: "all", Doc: "selects whether the backend publishes to all channels, to channels with history, or to channels without history"},
+		{Name: "answers", Kind: Rate, Min: 0, Max: 100, Default: "0/s", Doc: "sets how often the backend streams an answer into a state channel. Each channel receives one answer at a time"},
 	}
 	linkArgs = []Arg{
 		{Name: "latency", Kind: Duration, Max: 60, Default: "0s", Doc: "sets the one-way delay"},
@@ -197,12 +200,18 @@ func (p *parser) parseClients() {
 	crowd.Keep = int(found.number(clientsArgs, "keep"))
 	crowd.Publish = found.number(clientsArgs, "publish")
 	crowd.Session = found.duration(clientsArgs, "session")
+	crowd.State = int(found.number(clientsArgs, "state"))
+	crowd.Update = found.number(clientsArgs, "update")
 	switch {
 	case len(p.errors) > before: // skip the checks that involve several arguments if any argument is invalid
 	case crowd.Each > crowd.Channels:
 		p.fail(word{line: begin}, "each=%d exceeds the number of channels (%d)", crowd.Each, crowd.Channels)
 	case crowd.Keep > 0 && !crowd.History:
 		p.fail(word{line: begin}, "keep=%d requires the \"history\" argument", crowd.Keep)
+	case crowd.Update > 0 && crowd.State == 0:
+		p.fail(word{line: begin}, "update=%s requires the \"state\" argument", formatRate(crowd.Update))
+	case crowd.State > 0 && KindNamed(crowd.Kind).Hostile:
+		p.fail(word{line: begin}, "clients of kind %q cannot watch state channels", crowd.Kind)
 	}
 	p.s.Clients = append(p.s.Clients, crowd)
 	p.atEnd = append(p.atEnd, func() {
@@ -218,6 +227,7 @@ func (p *parser) parseClients() {
 func (p *parser) parseApp() {
 	found := p.parseArgs(appArgs)
 	app := App{Rate: found.number(appArgs, "rate"), Size: int(found.number(appArgs, "size")), Channels: found.get(appArgs, "channels")}
+	app.Answers = found.number(appArgs, "answers")
 	if app.Channels == "all" {
 		app.Channels = ""
 	}

@@ -40,7 +40,7 @@ func (s *Scenario) String() string {
 		put("clients", c.statementWords()...)
 	}
 	for _, a := range s.Apps {
-		put("app", "rate="+formatRate(a.Rate), "size="+formatBytes(a.Size), formatArg("channels", a.Channels))
+		put("app", "rate="+formatRate(a.Rate), "size="+formatBytes(a.Size), formatArg("channels", a.Channels), formatArg("answers", rateOrEmpty(a.Answers)))
 	}
 	for _, l := range s.Links {
 		put("link", l.statementWords()...)
@@ -88,6 +88,13 @@ func nonZero(n int) string {
 	return fmt.Sprint(n)
 }
 
+func rateOrEmpty(rate float64) string {
+	if rate == 0 {
+		return ""
+	}
+	return formatRate(rate)
+}
+
 func durationOrEmpty(d time.Duration) string {
 	if d == 0 {
 		return ""
@@ -103,10 +110,8 @@ func (c ClientGroup) statementWords() []string {
 	if c.Keep > 0 {
 		words = append(words, fmt.Sprint("keep=", c.Keep))
 	}
-	if c.Publish > 0 {
-		words = append(words, "publish="+formatRate(c.Publish))
-	}
-	return append(words, formatArg("session", durationOrEmpty(c.Session)))
+	return append(words, formatArg("publish", rateOrEmpty(c.Publish)), formatArg("session", durationOrEmpty(c.Session)),
+		formatArg("state", nonZero(c.State)), formatArg("update", rateOrEmpty(c.Update)))
 }
 
 func (l Link) statementWords() []string {

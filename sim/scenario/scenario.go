@@ -54,13 +54,20 @@ type ClientGroup struct {
 	Keep     int           // publications retained per channel; if 0, the value in hawser.yml is used
 	Publish  float64       // publications per second per client
 	Session  time.Duration // mean time until a client is replaced by a new one; 0 means never
+	State    int           // number of state channels that each client watches
+	Update   float64       // updates of state channels per second per writing client
 }
+
+// StateWriters is the number of clients in a group that update state channels. It is
+// limited because each writer adds keys to the channels, which every client receives.
+const StateWriters = 8
 
 // App is a backend application that publishes directly to NATS.
 type App struct {
 	Rate     float64 // publications per second across all channels that clients use
 	Size     int     // bytes per publication
 	Channels string  // "history", "fire" (no history), or "" for both
+	Answers  float64 // streamed answers per second across all state channels
 }
 
 // Link configures the network between two groups of hosts. If several Links match a pair of

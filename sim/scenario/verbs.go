@@ -124,7 +124,7 @@ var Verbs = []Verb{
 		Args: []Arg{{Name: "loss", Kind: Share, Min: 0, Max: 1, Default: "1%", Doc: "sets the percentage of each node's messages that are dropped"}},
 		Doc:  "Silently drops some of the live messages that NATS delivers to a node."},
 	{Name: "purge-stream", Code: "F55", Tiers: allTiers,
-		Doc: "Deletes the channel history while clients still hold positions in that history."},
+		Doc: "Deletes the history of all channels and the keys of all state channels while clients still hold positions in them."},
 
 	{Name: "drain", Code: "F82", Scope: Nodes, Tiers: allTiers, Lasts: true, Planned: true,
 		Doc: "Moves a node's sessions to other nodes. The node does not accept new sessions until the step ends."},

@@ -124,10 +124,10 @@ func payloadLen(line []byte) int {
 }
 
 // isLive reports whether a NATS protocol line starts a message that carries a publication
-// for a channel's subscribers.
+// or a change of state for a channel's subscribers.
 func isLive(line []byte) bool {
 	_, subject, _ := bytes.Cut(line, []byte(" "))
-	return bytes.HasPrefix(subject, []byte("hw.live.")) || bytes.HasPrefix(subject, []byte("hw.fire."))
+	return bytes.HasPrefix(subject, []byte("hw.live.")) || bytes.HasPrefix(subject, []byte("hw.fire.")) || bytes.HasPrefix(subject, []byte("_hw.changed."))
 }
 
 // beginLoss starts dropping publications to the affected nodes.

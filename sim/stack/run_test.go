@@ -52,8 +52,8 @@ func playHere(name string) error {
 const brief = `scenario brief
 tier S1
 nodes 3
-clients 10 channels=3 each=2 history publish=4/m
-app rate=1/s channels=history
+clients 10 channels=3 each=2 history publish=4/m state=1 update=6/m
+app rate=1/s channels=history answers=4/m
 at 5s cut leader <-> others nats for 10s
 at 20s deploy n2
 length 35s
