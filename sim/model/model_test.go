@@ -57,6 +57,18 @@ clients 6 channels=2
 app rate=5/s
 `
 
+// TestStateChannelsAreIgnored runs a scenario and a configuration that both have state
+// channels, which the model lacks.
+func TestStateChannelsAreIgnored(t *testing.T) {
+	cfg := config.Default()
+	cfg.Channels = append(cfg.Channels, config.ChannelRule{Pattern: "boards.>", Class: config.State})
+	s := parse(t, "proves I1 I18 L7\nclients 3 history state=1 update=1/s\napp answers=1/s\nlength 5s\nsettle 10s\n")
+	r := (&sim.Simulation{Run: Run, Scenario: s, Seed: 1, Config: cfg}).Do(t.Context()).Result
+	if r.Exit() != report.ExitOK {
+		t.Errorf("got exit code %d (%q, %+v), want a successful run", r.Exit(), r.Void, r.Budgets)
+	}
+}
+
 // TestSameSeed verifies that runs are deterministic, which replay and shrinking depend on.
 func TestSameSeed(t *testing.T) {
 	testkit.SkipIfShort(t)

@@ -118,6 +118,7 @@ func nodeConfig(s *scenario.Scenario, c config.Config) (config.Config, error) {
 		}
 	}
 	c.Channels = append(clients.Rules(s, c.Channels, 1), c.Channels...)
+	c.Channels = slices.DeleteFunc(c.Channels, func(r config.ChannelRule) bool { return r.Class == config.State }) // the model has no state streams
 	c.Node.ID = "n0"
 	if c.Edge.Shards == 0 {
 		c.Edge.Shards = 2
