@@ -138,9 +138,10 @@ func (c *Conn) leaveState(t *topic, forGood bool) {
 }
 
 // endsForGood reports whether the session's ephemeral keys are deleted when the connection ends
-// with the given cause.
+// with the given cause. That is the case if the client does not reconnect, unless the session
+// continues on another connection.
 func (c *Conn) endsForGood(code cause.Code) bool {
-	return isFinalCause(code) && (code != cause.ClientClosed || !c.session.WasInvited())
+	return (isFinalCause(code) || !cause.Of(code).Reconnect() && code != cause.Replaced) && (code != cause.ClientClosed || !c.session.WasInvited())
 }
 
 // updateState stores a client's update.

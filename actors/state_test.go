@@ -109,6 +109,9 @@ func TestStateEnterAndLeave(t *testing.T) {
 		"unsubscribe": {func(c *client) { c.say(unsubscribeMessage(2, "state.a")) }, true},
 		"close":       {func(c *client) { c.conn.SocketClosed(cause.ClientClosed) }, true},
 		"kick":        {func(c *client) { c.conn.Kick(cause.Kicked, 0) }, true},
+		"block":       {func(c *client) { c.conn.Kick(cause.Forbidden, 0) }, true},
+		"evicted":     {func(c *client) { c.conn.Kick(cause.SessionLimit, 0) }, true},
+		"replaced":    {func(c *client) { c.conn.Kick(cause.Replaced, 0) }, false},
 		"lost":        {func(c *client) { c.conn.SocketClosed(cause.PeerLost) }, false},
 		"shutdown":    {func(c *client) { c.conn.Kick(cause.Shutdown, 0) }, false},
 		"move": {func(c *client) {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -70,13 +71,14 @@ type appender struct {
 
 	confirmed uint64             // offset up to which the store has confirmed the text
 	position  *clientv1.Position // from the last confirmation; nil before the first one
+	fence     uint64             // seq of the first confirmation, which ties later operations to the same key
 	buffer    []byte             // the text after the confirmed offset
 	complete  int                // length of the buffer without a trailing partial character
 	sent      int                // length of the part of the buffer that is in flight
 	inFlight  []pendingAppend    // oldest first
 	watch     chan error         // receives the result of States.WaitEnded; nil unless that call is in progress
 	probe     bool               // an append is due even if there is no text
-	ended     bool               // the key was already done, so the request can only repeat stored text
+	ended     bool               // the key has ended, so the request can only repeat stored text
 	finished  bool               // the "end" operation has been confirmed
 
 	bodyErr               error // why the body is no longer read; nil while it is
@@ -133,9 +135,7 @@ func (a *appender) run(ctx context.Context) error {
 			}
 		case err := <-a.watch:
 			if a.watch = nil; isEnded(err) && a.bodyErr == nil {
-				if _, err := a.checkEnded(ctx, err); isEnded(err) { // after any other error, the next append finds out
-					return err
-				}
+				a.ended, a.probe = true, true // the append fails unless the key is done
 			}
 		case <-closing:
 			closing = nil
@@ -208,7 +208,8 @@ func (a *appender) sendDue(now time.Time) time.Duration {
 		return wait
 	}
 	interval := min(appendInterval, a.renewInterval)
-	for len(a.inFlight) < maxAppendsInFlight {
+	// The first append is sent alone, because the later ones need its position as their fence.
+	for len(a.inFlight) == 0 || len(a.inFlight) < maxAppendsInFlight && a.position != nil {
 		unsent, sinceSent := a.complete-a.sent, now.Sub(a.lastSent)
 		switch {
 		case a.probe || unsent >= appendBytes || unsent > 0 && (a.bodyErr != nil || sinceSent >= interval || a.confirmed+uint64(a.sent) == a.offset):
@@ -218,7 +219,7 @@ func (a *appender) sendDue(now time.Time) time.Duration {
 		case len(a.inFlight) > 0:
 			return drainPoll
 		case a.bodyErr == errBodyComplete && a.end: // only after all text is confirmed, because an earlier append may still fail
-			a.send(pendingAppend{end: true}, &clientv1.Update{Channel: a.channel, Ops: []*clientv1.Operation{{Op: statemap.OpEnd, Key: a.key}}})
+			a.send(pendingAppend{end: true}, &clientv1.Update{Channel: a.channel, Ops: []*clientv1.Operation{{Op: statemap.OpEnd, Key: a.key, Offset: new(a.confirmed)}}})
 		case a.bodyErr != nil || a.ended:
 			return drainPoll
 		case sinceSent >= a.renewInterval:
@@ -242,6 +243,7 @@ func (a *appender) sendText(now time.Time) {
 
 func (a *appender) send(p pendingAppend, u *clientv1.Update) {
 	p.done = make(chan result[*clientv1.Position], 1)
+	u.Ops[0].Fence = a.fence
 	a.inFlight = append(a.inFlight, p)
 	a.server.states.Update(a.tenant, u, "", "", false, func(at *clientv1.Position, err error) { p.done <- result[*clientv1.Position]{at, err} })
 }
@@ -251,13 +253,11 @@ func (a *appender) send(p pendingAppend, u *clientv1.Update) {
 func (a *appender) confirm(ctx context.Context, at *clientv1.Position, err error) error {
 	p := a.inFlight[0]
 	a.inFlight = a.inFlight[1:]
-	if isEnded(err) && p.bytes == 0 && !p.end {
-		at, err = a.checkEnded(ctx, err)
-	}
 	if err == nil {
 		a.buffer, a.complete, a.sent = a.buffer[p.bytes:], a.complete-p.bytes, a.sent-p.bytes
 		a.confirmed += uint64(p.bytes)
 		a.position, a.finished, a.failingSince = at, p.end, time.Time{}
+		a.fence = cmp.Or(a.fence, at.GetSeq())
 		a.watchKey(ctx)
 		return nil
 	}
@@ -285,38 +285,16 @@ func (a *appender) watchKey(ctx context.Context) {
 
 func isEnded(err error) bool { return statusOf(err).GetCode() == statemap.CodeEnded }
 
-// checkEnded returns the given error 410 unless the key is done. A key that is done does not
-// fail the request yet, because the request may repeat one whose response was lost.
-func (a *appender) checkEnded(ctx context.Context, ended error) (*clientv1.Position, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	stored, err := a.readKey(ctx)
-	switch {
-	case err != nil:
-		return nil, err
-	case stored.status != statemap.Done || a.confirmed > stored.length:
-		return nil, ended
-	}
-	a.ended = true
-	return stored.position, nil
-}
-
-// storedKey describes the key of an append request. The status and the length are zero if the
-// key does not exist or was not created by an append.
-type storedKey struct {
-	status   string
-	length   uint64
-	position *clientv1.Position
-}
-
-func (a *appender) readKey(ctx context.Context) (storedKey, error) {
-	ops, position, err := a.server.states.Read(ctx, a.tenant, a.channel, []string{a.key})
+// readLength returns the length of the key's text. It is 0 if the key does not exist or was not
+// created by an append.
+func (a *appender) readLength(ctx context.Context) (uint64, error) {
+	ops, _, err := a.server.states.Read(ctx, a.tenant, a.channel, []string{a.key})
 	if err != nil || len(ops) == 0 || ops[0].Status == "" {
-		return storedKey{position: position}, err
+		return 0, err
 	}
 	var text string
 	err = json.Unmarshal(ops[0].Data, &text)
-	return storedKey{ops[0].Status, uint64(len(text)), position}, err
+	return uint64(len(text)), err
 }
 
 func (s *Server) isEvacuating() bool { return s.evacuating != nil && s.evacuating() }

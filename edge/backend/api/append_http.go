@@ -208,11 +208,11 @@ func (s *Server) respondToAppend(x *exchange, r *http.Request, response appendRe
 // given error. It returns nil if the length is unknown. If the store cannot be read, the result
 // is the length that it has confirmed, from which a retry is equally safe.
 func (a *appender) storedLength(ctx context.Context, err error) *uint64 {
-	if err != nil || a.ended {
+	if err != nil || !a.end {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
-		if stored, err := a.readKey(ctx); err == nil {
-			return &stored.length
+		if length, err := a.readLength(ctx); err == nil {
+			return &length
 		}
 	}
 	if a.position == nil {

@@ -156,6 +156,7 @@ func TestAppendStreams(t *testing.T) {
 		s.post(toKeyA, "café 🙂", 200, `"length":10`)
 		s.post(toKeyA+"&offset=6", "🙂", 200, `"length":10`)
 		s.post(toKeyA, "café 🙂!", 410, `"length":10`)
+		s.post(toKeyA, "café", 410, `"length":10`)
 		s.holds("café 🙂", "done")
 	})
 }
@@ -183,9 +184,14 @@ func TestAppendJoinsSmallChunks(t *testing.T) {
 func TestAppendDoesNotWaitForConfirmations(t *testing.T) {
 	s := serveAppends(t, Config{}, false)
 	held := make(chan func(), 100)
+	var created atomic.Bool // the first append is sent alone
 	s.states.setIntercept(func(store func() error, done func(error)) {
 		err := store()
-		held <- func() { done(err) }
+		if created.Swap(true) {
+			held <- func() { done(err) }
+		} else {
+			done(err)
+		}
 	})
 	text := strings.Repeat("x", 20*appendBytes)
 	u := &upload{t: t, result: s.send(toKeyA, strings.NewReader(text))}
@@ -213,6 +219,20 @@ func TestAppendIsCancelledWhileSilent(t *testing.T) {
 	})
 }
 
+func TestAppendLeavesItsReplacementAlone(t *testing.T) {
+	forBothProtocols(t, Config{}, func(t *testing.T, s *appendServer) {
+		u := s.start(toKeyA)
+		u.write("Sure")
+		s.holds("Sure", "streaming")
+		if err := s.states.store(&clientv1.Update{Ops: []*clientv1.Operation{{Op: "delete", Key: "a"}, {Op: "append", Key: "a", Text: "Sure"}}}); err != nil {
+			t.Fatal(err)
+		}
+		go io.WriteString(u, ", the old answer") // fails if the request has already ended
+		u.wants(410, "was deleted or replaced")
+		s.holds("Sure", "streaming")
+	})
+}
+
 func TestAppendRenewsLease(t *testing.T) {
 	forBothProtocols(t, Config{}, func(t *testing.T, s *appendServer) {
 		u := s.start("channel=hasty&key=a")
@@ -234,6 +254,8 @@ func TestBrokenAppendCanBeRepeated(t *testing.T) {
 
 		s.post(toKeyA+"&offset=9", "x", 409, `"length":7`)
 		s.post(toKeyA, "one 2", 409, `"length":7`)
+		s.post(toKeyA, "one", 409, `"length":7`)
+		s.post(toKeyA+"&end=false", "one", 200, `"length":7`)
 		s.post(toKeyA, "one two \xff", 400, `UTF-8","length":8`)
 		s.post(toKeyA, "one two \xc3", 400, `UTF-8","length":8`)
 		s.post(toKeyA+"&offset=4", "two three", 200, `"length":13`)

@@ -24,13 +24,13 @@ func describeAppend() object {
 			parameter("key", text, "The key, which is created if it does not exist."),
 			parameter("offset", count, "The position in the key's text at which the body starts, in bytes. The default is 0. Text that is already stored is skipped."),
 			parameter("cancellable", object{"type": "boolean"}, "If true, every subscriber may cancel the key. The default is false."),
-			parameter("ttl_ms", count, "The number of milliseconds between the last append and the deletion of the key. By default, the key is kept."),
+			parameter("ttl_ms", count, "The number of milliseconds between the end of the text and the deletion of the key. By default, the key is kept."),
 			parameter("end", object{"type": "boolean"}, "If false, the key stays open after the end of the body. The default is true."),
 		},
 		"requestBody": object{"description": "UTF-8 text, which is stored as it arrives.", "content": object{"text/plain": object{"schema": text}}},
 		"responses": object{
 			"200": response("The whole body is stored.", object{"length": count, "position": reference("Position")}, "length", "position"),
-			"default": response("The request failed, possibly before the end of the body. Status 410 means that the key was cancelled or has ended. The length of the stored text is included if it is known.",
+			"default": response("The request failed, possibly before the end of the body. Status 410 means that the key has ended, or was cancelled, deleted or replaced. The length of the stored text is included if it is known.",
 				object{"code": text, "message": text, "length": count}, "code", "message"),
 		},
 	}}

@@ -34,6 +34,8 @@ type value struct {
 	cancellable   bool
 	session, user string
 	deadlines     [2]int64 // 0 if there is none
+	ttlMs         int64    // of a streaming key, whose expiry is set when it ends
+	created       uint64   // sequence number of the record that created a key that has a status
 }
 
 func (v *value) size(key string) int {
@@ -50,7 +52,7 @@ func (v *value) overhead() int {
 // change returns a change that gives a key the status and the deadlines of v.
 func (v *value) change(kind statev1.Change_Kind, key string, data []byte) *statev1.Change {
 	c := &statev1.Change{Kind: kind, Key: key, Data: data, Status: v.status, Cancellable: v.cancellable,
-		ExpiresMs: v.deadlines[expiry], LeaseMs: v.deadlines[lease]}
+		ExpiresMs: v.deadlines[expiry], LeaseMs: v.deadlines[lease], TtlMs: v.ttlMs}
 	if kind == statev1.Change_KIND_SET {
 		c.Session, c.User = v.session, v.user
 	}

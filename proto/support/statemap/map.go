@@ -2,6 +2,7 @@ package statemap
 
 import (
 	"bytes"
+	"cmp"
 	"container/list"
 	"maps"
 	"slices"
@@ -48,7 +49,9 @@ func (m *Map) Snapshot() *statev1.Snapshot {
 	s := &statev1.Snapshot{Version: m.version, Entries: make([]*statev1.Change, 0, len(m.entries))}
 	for at := m.live.Front(); at != nil; at = at.Next() {
 		e := at.Value.(*entry)
-		s.Entries = append(s.Entries, e.change(statev1.Change_KIND_SET, e.key, e.data))
+		c := e.change(statev1.Change_KIND_SET, e.key, e.data)
+		c.CreatedSeq = e.created
+		s.Entries = append(s.Entries, c)
 	}
 	return s
 }
@@ -97,7 +100,7 @@ func (m *Map) HasOwner(session string) bool { return m.owned[session] != nil }
 func (m *Map) CheckStreaming(key string) error {
 	switch e := m.entries[key]; {
 	case e == nil || e.status == notStream:
-		return failf(CodeEnded, "key %q was deleted or replaced", key)
+		return errReplaced(key)
 	case e.status != streaming:
 		return errEnded(key, e.status)
 	}
@@ -139,7 +142,10 @@ func (m *Map) operationOf(c *statev1.Change) *clientv1.Operation {
 // does not fit the state, which only a damaged log can contain.
 func (m *Map) applyChange(seq uint64, c *statev1.Change) (visible bool) {
 	e := m.entries[c.Key]
-	v := value{data: c.Data, status: c.Status, cancellable: c.Cancellable, session: c.Session, user: c.User}
+	v := value{data: c.Data, status: c.Status, cancellable: c.Cancellable, session: c.Session, user: c.User, ttlMs: c.TtlMs}
+	if c.Status != notStream {
+		v.created = cmp.Or(c.CreatedSeq, seq)
+	}
 	switch {
 	case c.Kind == statev1.Change_KIND_SET:
 	case c.Kind == statev1.Change_KIND_APPEND && e == nil:
@@ -150,6 +156,7 @@ func (m *Map) applyChange(seq uint64, c *statev1.Change) (visible bool) {
 		m.remove(e, seq)
 		return true
 	case c.Kind == statev1.Change_KIND_RENEW:
+		e.ttlMs = c.TtlMs
 		m.setDeadlines(e, c.ExpiresMs, c.LeaseMs)
 		return false
 	case c.Kind == statev1.Change_KIND_PATCH && e.status == notStream:
@@ -160,7 +167,7 @@ func (m *Map) applyChange(seq uint64, c *statev1.Change) (visible bool) {
 		v = e.value
 		v.data = data
 	case (c.Kind == statev1.Change_KIND_APPEND || c.Kind == statev1.Change_KIND_END) && e.status == streaming:
-		v.data = append(e.data, c.Data...)
+		v.data, v.created = append(e.data, c.Data...), e.created
 	default:
 		return false
 	}

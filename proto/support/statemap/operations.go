@@ -1,22 +1,38 @@
 package statemap
 
 import (
+	"math"
+
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/mergepatch"
 	statev1 "hawser/proto/support/statemap/v1"
 	"hawser/proto/support/status"
 )
 
+// createdInPlan is the creation sequence number of a key whose record is not stored yet. It is
+// later than every fence.
+const createdInPlan = math.MaxUint64
+
 // addOperation checks one operation against the drafts and records its changes.
 func (p *Plan) addOperation(op *clientv1.Operation, w Writer) error {
 	d := p.find(op.Key)
 	switch {
+	case op.Fence != 0 && (d.status == notStream || d.created > op.Fence):
+		return errReplaced(op.Key)
+	case w.CancelOnly && !d.exists && op.Op == OpEnd:
+		return failf(status.Conflict, "cannot cancel key %q because it does not exist", op.Key)
 	case w.CancelOnly && (op.Op != OpEnd || op.Status != Cancelled || !d.cancellable):
 		return failf(status.Forbidden, "permission denied: this client may only cancel keys that were created as cancellable")
 	case w.Session != "" && d.session != "" && d.session != w.Session:
 		return failf(status.Forbidden, "key %q belongs to another session", op.Key)
 	case d.exists && d.status == notStream && (op.Op == OpAppend || op.Op == OpEnd):
 		return failf(status.Conflict, "cannot %s key %q because it was not created by an append", op.Op, op.Key)
+	case d.exists && op.Ephemeral && w.Session != d.session:
+		return failf(status.Conflict, "cannot make key %q ephemeral because it already exists as a shared key", op.Key)
+	case !d.exists && p.streamed[op.Key] && (op.Op == OpAppend || op.Op == OpEnd):
+		// The updates of a record share one position, so the fence of the key's previous writer
+		// would admit that writer to the new key.
+		return ErrPlanFull
 	}
 	switch op.Op {
 	case OpSet:
@@ -67,7 +83,7 @@ func (p *Plan) addPatch(op *clientv1.Operation, d draft) (err error) {
 func (p *Plan) addAppend(op *clientv1.Operation, d draft) error {
 	text, fits := d.newText(op)
 	switch ended := d.exists && d.status != streaming; {
-	case ended && fits && text == "" && op.Text != "":
+	case ended && fits && text == "" && (op.Text != "" || op.Offset != nil && d.status == done):
 		return nil // a retry
 	case ended:
 		return errEnded(op.Key, d.status)
@@ -78,12 +94,14 @@ func (p *Plan) addAppend(op *clientv1.Operation, d draft) error {
 	}
 	kind := statev1.Change_KIND_APPEND
 	if !d.exists {
-		d.exists, d.status, d.cancellable = true, streaming, op.Cancellable
+		d.exists, d.status, d.cancellable, d.created = true, streaming, op.Cancellable, createdInPlan
 	} else if text == "" {
 		kind = statev1.Change_KIND_RENEW
 	}
 	d.added, d.deadlines[lease] = append(d.added, text...), p.options.NowMs+p.options.LeaseMs
-	p.setExpiry(&d, op)
+	if op.TtlMs != 0 {
+		d.ttlMs = int64(op.TtlMs)
+	}
 	p.put(op.Key, d, kind, []byte(text))
 	return nil
 }
@@ -117,9 +135,13 @@ func (p *Plan) addEnd(op *clientv1.Operation, d draft) error {
 	if op.Status == Cancelled {
 		final = cancelled
 	}
-	switch {
+	switch differs := op.Offset != nil && *op.Offset != uint64(d.length()); {
+	case differs && d.exists && d.status != streaming:
+		return errEnded(op.Key, d.status)
+	case differs:
+		return failf(status.Conflict, "cannot end key %q at offset %d because its length is %d bytes", op.Key, *op.Offset, d.length())
 	case !d.exists:
-		p.put(op.Key, draft{exists: true, value: value{status: final}}, statev1.Change_KIND_SET, nil)
+		p.put(op.Key, draft{exists: true, value: value{status: final, created: createdInPlan}}, statev1.Change_KIND_SET, nil)
 	case d.status == streaming:
 		p.end(op.Key, d, final)
 	case d.status == cancelled && final == done:
@@ -130,6 +152,9 @@ func (p *Plan) addEnd(op *clientv1.Operation, d draft) error {
 
 func (p *Plan) end(key string, d draft, final statev1.Change_Status) {
 	d.status, d.deadlines[lease] = final, 0
+	if d.ttlMs != 0 {
+		d.deadlines[expiry], d.ttlMs = p.options.NowMs+d.ttlMs, 0
+	}
 	p.put(key, d, statev1.Change_KIND_END, nil)
 }
 
@@ -140,6 +165,8 @@ func (p *Plan) setExpiry(d *draft, op *clientv1.Operation) {
 		d.deadlines[expiry] = p.options.NowMs + int64(op.TtlMs)
 	}
 }
+
+func errReplaced(key string) error { return failf(CodeEnded, "key %q was deleted or replaced", key) }
 
 func errEnded(key string, final statev1.Change_Status) error {
 	if final == cancelled {

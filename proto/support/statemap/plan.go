@@ -45,6 +45,7 @@ type Plan struct {
 	totals
 
 	ephemeral   map[string][]string // the ephemeral keys that each session has tried to set in the Plan
+	streamed    map[string]bool     // the keys of the appends that the Plan has accepted
 	wastedBytes int                 // the part of maxPatchedBytes that rejected updates have used
 }
 
@@ -68,7 +69,8 @@ func (d *draft) size(key string) int {
 
 // Plan returns an empty Plan.
 func (m *Map) Plan(o Options) *Plan {
-	return &Plan{base: m, options: o, drafts: map[string]draft{}, ephemeral: map[string][]string{}, totals: totals{stateBytes: m.bytes}}
+	return &Plan{base: m, options: o, drafts: map[string]draft{}, ephemeral: map[string][]string{}, streamed: map[string]bool{},
+		totals: totals{stateBytes: m.bytes}}
 }
 
 // IsEmpty reports whether the Plan has no changes.
@@ -82,7 +84,7 @@ func (p *Plan) Changes() []*statev1.Change {
 	for _, c := range p.changes {
 		before := latest[c.Key]
 		if before.GetKind() == statev1.Change_KIND_APPEND && (c.Kind == statev1.Change_KIND_APPEND || c.Kind == statev1.Change_KIND_RENEW) {
-			before.Data, before.ExpiresMs, before.LeaseMs = append(before.Data, c.Data...), c.ExpiresMs, c.LeaseMs
+			before.Data, before.TtlMs, before.LeaseMs = append(before.Data, c.Data...), c.TtlMs, c.LeaseMs
 			continue
 		}
 		joined, latest[c.Key] = append(joined, c), c
@@ -114,8 +116,14 @@ func (p *Plan) Add(u *clientv1.Update, w Writer) error {
 		p.wastedBytes += p.patchedBytes - before.patchedBytes
 		p.totals, p.changes = before, p.changes[:count]
 		maps.Copy(p.drafts, saved)
+		return err
 	}
-	return err
+	for _, op := range u.Ops {
+		if op.Op == OpAppend {
+			p.streamed[op.Key] = true
+		}
+	}
+	return nil
 }
 
 // checkLimits checks the changes that one update has added.

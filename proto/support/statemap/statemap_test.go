@@ -92,6 +92,9 @@ func TestOperations(t *testing.T) {
 		{ops: []*op{set("a", `{"x":1}`), patch("a", `{"y":2}`), del("none")}, want: `a={"x":1,"y":2}`},
 		{ops: []*op{appendAt("a", 0, "x")}, code: 409},
 		{ops: []*op{end("a", "")}, code: 409},
+		{by: ann, ops: []*op{{Op: OpSet, Key: "a", Data: []byte("1"), Ephemeral: true}}, code: 409},
+		{ops: []*op{del("a"), set("b", "1")}, want: "b=1"},
+		{by: ann, ops: []*op{del("b"), {Op: OpSet, Key: "a", Data: []byte("2"), Ephemeral: true}}, want: "a=2ann"},
 		{by: ann, ops: []*op{{Op: OpSet, Key: "a", Data: []byte("1"), Ephemeral: true}}, want: "a=1ann"},
 		{by: bob, ops: []*op{del("a")}, code: 403},
 		{ops: []*op{del("a"), appendAt("t", 0, "hé"), appendAt("t", 1, "él")}, want: `t="hél"streaming`},
@@ -100,14 +103,19 @@ func TestOperations(t *testing.T) {
 		{ops: []*op{appendAt("t", 1<<63, "x")}, code: 409},
 		{ops: []*op{appendAt("t", 2, "xyz")}, code: 409},
 		{by: viewer, ops: []*op{end("t", Cancelled)}, code: 403},
-		{by: viewer, ops: []*op{end("none", Cancelled)}, code: 403},
+		{by: viewer, ops: []*op{end("none", Cancelled)}, code: 409},
+		{ops: []*op{{Op: OpEnd, Key: "t", Offset: new(uint64(3))}}, code: 409},
+		{ops: []*op{{Op: OpEnd, Key: "none", Offset: new(uint64(3))}}, code: 409},
 		{ops: []*op{appendAt("t", 3, "lo"), appendAt("t", 3, "lo!"), end("t", "")}, want: `t="hélo!"done`},
 		{ops: []*op{appendAt("t", 3, "lo!"), end("t", Done), end("t", Cancelled)}},
-		{ops: []*op{appendAt("t", 6, "")}, code: 410},
+		{ops: []*op{appendAt("t", 0, ""), {Op: OpEnd, Key: "t", Offset: new(uint64(6))}}},
+		{ops: []*op{{Op: OpEnd, Key: "t", Offset: new(uint64(3))}}, code: 410},
+		{ops: []*op{{Op: OpAppend, Key: "t"}}, code: 410},
 		{ops: []*op{del("t"), {Op: OpAppend, Key: "t", Cancellable: true}}, want: `t=""streaming`},
 		{by: viewer, ops: []*op{end("t", Done)}, code: 403},
 		{by: viewer, ops: []*op{end("t", Cancelled)}, want: `t=""cancelled`},
 		{ops: []*op{appendAt("t", 0, "x")}, code: 410},
+		{ops: []*op{appendAt("t", 0, "")}, code: 410},
 		{ops: []*op{end("t", Done)}, code: 410},
 		{ops: []*op{del("t"), end("u", "")}, want: `u=""done`},
 	} {
@@ -222,7 +230,7 @@ func TestClientsAgree(t *testing.T) {
 			for range 1 + random.IntN(2) {
 				key := fmt.Sprint(random.IntN(6))
 				u.Ops = append(u.Ops, []*op{set(key, `{"a":1}`), patch(key, `{"a":null,"b":2}`), del(key), del(key), end(key, Cancelled),
-					{Op: OpSet, Key: key, Data: []byte("{}"), Ephemeral: true, TtlMs: 30}, {Op: OpAppend, Key: key, Text: "ab"}, appendAt(key, 1, "bc")}[random.IntN(8)])
+					{Op: OpSet, Key: key, Data: []byte("{}"), Ephemeral: true, TtlMs: 30}, {Op: OpAppend, Key: key, Text: "ab", TtlMs: 20}, appendAt(key, 1, "bc")}[random.IntN(8)])
 			}
 			_ = p.Add(u, Writer{Session: fmt.Sprint(random.IntN(2))}) // many updates are expected to fail
 		}

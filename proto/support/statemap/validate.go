@@ -103,7 +103,8 @@ func validateOp(op *clientv1.Operation) error {
 	}{
 		{"data", len(op.Data) > 0, hasData},
 		{"text", op.Text != "", kind == OpAppend},
-		{"offset", op.Offset != nil, kind == OpAppend},
+		{"offset", op.Offset != nil, kind == OpAppend || kind == OpEnd},
+		{"fence", op.Fence != 0, kind == OpAppend || kind == OpEnd},
 		{"cancellable", op.Cancellable, kind == OpAppend},
 		{"status", op.Status != "", kind == OpEnd},
 		{"ttl_ms", op.TtlMs != 0, hasData || kind == OpAppend},
