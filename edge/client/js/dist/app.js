@@ -120,17 +120,18 @@ async function streamAnswer(send, key, source, { cancellable, ttlMs }) {
   const reader = new Reader(source, stop.signal);
   let stored = "";
   let offset = 0;
+  let fence;
   try {
     for (; ; ) {
       const { text, ended } = reader.take();
-      const ops = ended && !text && offset > 0 ? [] : [{ op: "append", key, text, offset, cancellable, ttlMs }];
-      if (ended) ops.push({ op: "end", key, status: reader.failure ? "cancelled" : "done" });
+      const length = offset + byteLength(text);
+      const ops = [{ op: "append", key, text, offset, fence, cancellable, ttlMs }];
+      if (ended) ops.push(reader.failure ? { op: "end", key, status: "cancelled", fence } : { op: "end", key, status: "done", offset: length, fence });
       const joined = delay(ended ? 0 : JOIN_MS);
-      await sendWithRetries(send, ops).catch((error) => {
-        if (text || error.code !== ENDED || isCancellation(error)) throw error;
-      });
+      const { seq } = await sendWithRetries(send, ops);
+      fence ??= seq;
       stored += text;
-      offset += byteLength(text);
+      offset = length;
       if (ended) break;
       await joined;
       await reader.waitForText(RENEW_MS);
@@ -138,7 +139,7 @@ async function streamAnswer(send, key, source, { cancellable, ttlMs }) {
   } catch (error) {
     const { code, temporary } = error;
     if (isCancellation(error) && !reader.failure) return { status: "cancelled", text: stored };
-    if (!temporary && code !== ENDED && code !== 409 && stored) await send([{ op: "end", key, status: "cancelled" }]).catch(() => {
+    if (!temporary && code !== ENDED && code !== 409 && fence) await send([{ op: "end", key, status: "cancelled", fence }]).catch(() => {
     });
     throw reader.failure ? reader.failure.cause : error;
   } finally {
@@ -148,14 +149,13 @@ async function streamAnswer(send, key, source, { cancellable, ttlMs }) {
   return { status: "done", text: stored };
 }
 function isCancellation({ code, message }) {
-  return code === ENDED && message.endsWith("cancelled");
+  return code === ENDED && /(cancelled|replaced)$/.test(message);
 }
 async function sendWithRetries(send, ops) {
   const deadline = Date.now() + RETRY_MS;
   for (let pauseMs = 50; ; pauseMs = Math.min(2 * pauseMs, 1e3)) {
     try {
-      await send(ops);
-      return;
+      return await send(ops);
     } catch (error) {
       if (!error.temporary || Date.now() >= deadline) throw error;
     }
@@ -218,7 +218,7 @@ var Reader = class {
 import { HawserError as HawserError3 } from "./hawser.js";
 
 // src/operation.ts
-var MEMBERS = ["op", "key", "data", "text", "offset", "status", "ttlMs", "ephemeral", "cancellable"];
+var MEMBERS = ["op", "key", "data", "text", "offset", "fence", "status", "ttlMs", "ephemeral", "cancellable"];
 var OPTIONS = ["ifPosition", "timeoutMs", "traceparent", "tracestate", "ttlMs", "ephemeral"];
 function checkMembers(name, value, known) {
   const unknown = Object.keys(value ?? {}).find((member) => !known.includes(member));
@@ -235,7 +235,7 @@ function toUpdate(channel, ops, options) {
 function toWireOperation(operation) {
   if (typeOf(operation) !== "Object") throw invalidValue("update: an operation", "an object", operation);
   checkMembers("update: an operation", operation, MEMBERS);
-  const { op, key, data, text, offset, status, ttlMs, ephemeral, cancellable } = operation;
+  const { op, key, data, text, offset, fence, status, ttlMs, ephemeral, cancellable } = operation;
   checkData(data);
   if (data instanceof ArrayBuffer || ArrayBuffer.isView(data)) throw invalidValue("data", "a JSON value", data);
   return {
@@ -244,6 +244,7 @@ function toWireOperation(operation) {
     ...data !== void 0 && { data },
     ...isPresent(text) && { text: readString("text", text) },
     ...isPresent(offset) && { offset: readCount("offset", offset) },
+    ...isPresent(fence) && { fence: readCount("fence", fence) },
     ...isPresent(status) && { status: readString("status", status) },
     ...isPresent(ttlMs) && { ttl_ms: readCount("ttlMs", ttlMs) },
     ...!!ephemeral && { ephemeral: true },
@@ -321,9 +322,9 @@ var App = class {
   }
   /**
    * Streams text into a key of a state channel, and ends the key when the source ends. Temporary
-   * failures are retried without duplicating text. If a client cancels the answer, the source is
-   * closed and the result has the status `cancelled`. If the source throws, the answer is cancelled
-   * and the call rejects with the source's error.
+   * failures are retried without duplicating text. If a client cancels the answer, or if the key is
+   * deleted or replaced, the source is closed and the result has the status `cancelled`. If the
+   * source throws, the answer is cancelled and the call rejects with the source's error.
    */
   async append(channel, key, source, options = {}) {
     checked(() => checkMembers("append: the options", options, ["cancellable", "ttlMs"]));

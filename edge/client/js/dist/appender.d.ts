@@ -6,7 +6,7 @@ export type AnswerSource = AnswerChunks | ((signal: AbortSignal) => AnswerChunks
 export interface AnswerOptions {
     /** Allows every subscriber of the channel to cancel the answer. */
     cancellable?: boolean | undefined;
-    /** Deletes the key this many milliseconds after the last append. */
+    /** Deletes the key this many milliseconds after the answer has ended. */
     ttlMs?: number | undefined;
 }
 /** The outcome of `App.append`. */

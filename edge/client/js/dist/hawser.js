@@ -3572,7 +3572,7 @@ function onWake(callback) {
 }
 
 // src/operation.ts
-var MEMBERS = ["op", "key", "data", "text", "offset", "status", "ttlMs", "ephemeral", "cancellable"];
+var MEMBERS = ["op", "key", "data", "text", "offset", "fence", "status", "ttlMs", "ephemeral", "cancellable"];
 var OPTIONS = ["ifPosition", "timeoutMs", "traceparent", "tracestate", "ttlMs", "ephemeral"];
 function checkMembers(name, value, known) {
   const unknown = Object.keys(value ?? {}).find((member) => !known.includes(member));
@@ -3589,7 +3589,7 @@ function toUpdate(channel, ops, options) {
 function toWireOperation(operation) {
   if (typeOf(operation) !== "Object") throw invalidValue("update: an operation", "an object", operation);
   checkMembers("update: an operation", operation, MEMBERS);
-  const { op, key, data, text, offset, status, ttlMs, ephemeral, cancellable } = operation;
+  const { op, key, data, text, offset, fence, status, ttlMs, ephemeral, cancellable } = operation;
   checkData(data);
   if (data instanceof ArrayBuffer || ArrayBuffer.isView(data)) throw invalidValue("data", "a JSON value", data);
   return {
@@ -3598,6 +3598,7 @@ function toWireOperation(operation) {
     ...data !== void 0 && { data },
     ...isPresent(text) && { text: readString("text", text) },
     ...isPresent(offset) && { offset: readCount("offset", offset) },
+    ...isPresent(fence) && { fence: readCount("fence", fence) },
     ...isPresent(status) && { status: readString("status", status) },
     ...isPresent(ttlMs) && { ttl_ms: readCount("ttlMs", ttlMs) },
     ...!!ephemeral && { ephemeral: true },

@@ -2,7 +2,7 @@
 export interface KeyOptions {
     /** Deletes the key after this many milliseconds. */
     ttlMs?: number | undefined;
-    /** With `set`, makes the key belong to this session. Other clients cannot change the key, and it is deleted when the session leaves the channel. */
+    /** With `set`, makes the key belong to this session. The key must not exist as a shared key. Other clients cannot change the key, and it is deleted when the session leaves the channel. */
     ephemeral?: boolean | undefined;
 }
 /** A change to one key of a state channel. */
@@ -20,12 +20,15 @@ export type Operation<T = unknown> = ({
     key: string;
     text: string;
     offset?: number | undefined;
+    fence?: number | undefined;
     cancellable?: boolean | undefined;
     ttlMs?: number | undefined;
 } | {
     op: "end";
     key: string;
     status?: "done" | "cancelled" | undefined;
+    offset?: number | undefined;
+    fence?: number | undefined;
 } | {
     op: "delete";
     key: string;

@@ -105,6 +105,7 @@ export interface WireOperation {
     ttl_ms?: number;
     ephemeral?: boolean;
     cancellable?: boolean;
+    fence?: number;
     session?: string;
     user?: string;
 }

@@ -113,9 +113,9 @@ export class App {
 
   /**
    * Streams text into a key of a state channel, and ends the key when the source ends. Temporary
-   * failures are retried without duplicating text. If a client cancels the answer, the source is
-   * closed and the result has the status `cancelled`. If the source throws, the answer is cancelled
-   * and the call rejects with the source's error.
+   * failures are retried without duplicating text. If a client cancels the answer, or if the key is
+   * deleted or replaced, the source is closed and the result has the status `cancelled`. If the
+   * source throws, the answer is cancelled and the call rejects with the source's error.
    */
   async append(channel: string, key: string, source: AnswerSource, options: AnswerOptions = {}): Promise<AnswerResult> {
     checked(() => checkMembers("append: the options", options, ["cancellable", "ttlMs"]));

@@ -1,4 +1,4 @@
-import { HawserError, type Operation } from "./hawser.js";
+import { HawserError, type Operation, type Position } from "./hawser.js";
 import { describe } from "./values.js";
 import { byteLength } from "./wire.js";
 
@@ -12,7 +12,7 @@ export type AnswerSource = AnswerChunks | ((signal: AbortSignal) => AnswerChunks
 export interface AnswerOptions {
   /** Allows every subscriber of the channel to cancel the answer. */
   cancellable?: boolean | undefined;
-  /** Deletes the key this many milliseconds after the last append. */
+  /** Deletes the key this many milliseconds after the answer has ended. */
   ttlMs?: number | undefined;
 }
 
@@ -38,7 +38,7 @@ const MAX_PENDING = 65_536;
 /** The status for an append to a key that has ended. */
 const ENDED = 410;
 
-type Send = (ops: readonly Operation[]) => Promise<unknown>;
+type Send = (ops: readonly Operation[]) => Promise<Position>;
 
 /** @internal Implements `App.append`. Every append names its offset, so repeating a request is harmless. */
 export async function streamAnswer(send: Send, key: string, source: AnswerSource, { cancellable, ttlMs }: AnswerOptions): Promise<AnswerResult> {
@@ -46,19 +46,18 @@ export async function streamAnswer(send: Send, key: string, source: AnswerSource
   const reader = new Reader(source, stop.signal);
   let stored = "";
   let offset = 0;
+  let fence: number | undefined; // ties the later operations to the key that the first one wrote
   try {
     for (;;) {
       const { text, ended } = reader.take();
-      // An empty append fails on a key that is done, so it would make a retry of the last request fail.
-      const ops: Operation[] = ended && !text && offset > 0 ? [] : [{ op: "append", key, text, offset, cancellable, ttlMs }];
-      if (ended) ops.push({ op: "end", key, status: reader.failure ? "cancelled" : "done" });
+      const length = offset + byteLength(text);
+      const ops: Operation[] = [{ op: "append", key, text, offset, fence, cancellable, ttlMs }];
+      if (ended) ops.push(reader.failure ? { op: "end", key, status: "cancelled", fence } : { op: "end", key, status: "done", offset: length, fence });
       const joined = delay(ended ? 0 : JOIN_MS);
-      await sendWithRetries(send, ops).catch((error: HawserError) => {
-        // The key is already done if the whole answer is being repeated. Different text still fails.
-        if (text || error.code !== ENDED || isCancellation(error)) throw error;
-      });
+      const { seq } = await sendWithRetries(send, ops);
+      fence ??= seq;
       stored += text;
-      offset += byteLength(text);
+      offset = length;
       if (ended) break;
       await joined;
       await reader.waitForText(RENEW_MS);
@@ -67,7 +66,7 @@ export async function streamAnswer(send: Send, key: string, source: AnswerSource
     const { code, temporary } = error as HawserError;
     if (isCancellation(error as HawserError) && !reader.failure) return { status: "cancelled", text: stored };
     // Readers should not have to wait for the lease. A conflict means that the key belongs to another writer.
-    if (!temporary && code !== ENDED && code !== 409 && stored) await send([{ op: "end", key, status: "cancelled" }]).catch(() => {});
+    if (!temporary && code !== ENDED && code !== 409 && fence) await send([{ op: "end", key, status: "cancelled", fence }]).catch(() => {});
     throw reader.failure ? reader.failure.cause : error;
   } finally {
     stop.abort();
@@ -76,16 +75,16 @@ export async function streamAnswer(send: Send, key: string, source: AnswerSource
   return { status: "done", text: stored };
 }
 
+/** A deletion counts as a cancellation, because it can follow one before the writer has noticed. */
 function isCancellation({ code, message }: HawserError): boolean {
-  return code === ENDED && message.endsWith("cancelled");
+  return code === ENDED && /(cancelled|replaced)$/.test(message);
 }
 
-async function sendWithRetries(send: Send, ops: readonly Operation[]): Promise<void> {
+async function sendWithRetries(send: Send, ops: readonly Operation[]): Promise<Position> {
   const deadline = Date.now() + RETRY_MS;
   for (let pauseMs = 50; ; pauseMs = Math.min(2 * pauseMs, 1_000)) {
     try {
-      await send(ops);
-      return;
+      return await send(ops);
     } catch (error) {
       if (!(error as HawserError).temporary || Date.now() >= deadline) throw error;
     }

@@ -6,7 +6,7 @@ import type { Position, Update, WireOperation } from "./wire.js";
 export interface KeyOptions {
   /** Deletes the key after this many milliseconds. */
   ttlMs?: number | undefined;
-  /** With `set`, makes the key belong to this session. Other clients cannot change the key, and it is deleted when the session leaves the channel. */
+  /** With `set`, makes the key belong to this session. The key must not exist as a shared key. Other clients cannot change the key, and it is deleted when the session leaves the channel. */
   ephemeral?: boolean | undefined;
 }
 
@@ -14,11 +14,11 @@ export interface KeyOptions {
 export type Operation<T = unknown> =
   | ({ op: "set"; key: string; data: T } & KeyOptions)
   | { op: "patch"; key: string; data: object; ttlMs?: number | undefined }
-  | { op: "append"; key: string; text: string; offset?: number | undefined; cancellable?: boolean | undefined; ttlMs?: number | undefined }
-  | { op: "end"; key: string; status?: "done" | "cancelled" | undefined }
+  | { op: "append"; key: string; text: string; offset?: number | undefined; fence?: number | undefined; cancellable?: boolean | undefined; ttlMs?: number | undefined }
+  | { op: "end"; key: string; status?: "done" | "cancelled" | undefined; offset?: number | undefined; fence?: number | undefined }
   | { op: "delete"; key: string };
 
-const MEMBERS = ["op", "key", "data", "text", "offset", "status", "ttlMs", "ephemeral", "cancellable"];
+const MEMBERS = ["op", "key", "data", "text", "offset", "fence", "status", "ttlMs", "ephemeral", "cancellable"];
 
 /** `SharedState.set` passes its options on, so they include those of a key. */
 const OPTIONS = ["ifPosition", "timeoutMs", "traceparent", "tracestate", "ttlMs", "ephemeral"];
@@ -47,7 +47,7 @@ export function toUpdate(channel: string, ops: readonly Operation[], options: { 
 function toWireOperation(operation: unknown): WireOperation {
   if (typeOf(operation) !== "Object") throw invalidValue("update: an operation", "an object", operation);
   checkMembers("update: an operation", operation as object, MEMBERS);
-  const { op, key, data, text, offset, status, ttlMs, ephemeral, cancellable } = operation as Record<string, unknown>;
+  const { op, key, data, text, offset, fence, status, ttlMs, ephemeral, cancellable } = operation as Record<string, unknown>;
   checkData(data);
   if (data instanceof ArrayBuffer || ArrayBuffer.isView(data)) throw invalidValue("data", "a JSON value", data);
   return {
@@ -56,6 +56,7 @@ function toWireOperation(operation: unknown): WireOperation {
     ...(data !== undefined && { data }),
     ...(isPresent(text) && { text: readString("text", text) }),
     ...(isPresent(offset) && { offset: readCount("offset", offset) }),
+    ...(isPresent(fence) && { fence: readCount("fence", fence) }),
     ...(isPresent(status) && { status: readString("status", status) as "done" }),
     ...(isPresent(ttlMs) && { ttl_ms: readCount("ttlMs", ttlMs) }),
     ...(!!ephemeral && { ephemeral: true }),

@@ -91,6 +91,7 @@ export interface WireOperation {
   ttl_ms?: number;
   ephemeral?: boolean;
   cancellable?: boolean;
+  fence?: number;
   session?: string;
   user?: string;
 }

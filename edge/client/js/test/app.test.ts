@@ -10,14 +10,16 @@ import { HawserError } from "../src/hawser.js";
 import { failure } from "./world.js";
 
 async function serve(t: TestContext) {
-  const key = { text: Buffer.alloc(0), status: "", requests: 0, afterRequest: (): void => {}, loseResponses: 0 };
+  const key = { text: Buffer.alloc(0), status: "", created: 0, requests: 0, afterRequest: (): void => {}, loseResponses: 0 };
   const server = createServer(async (request, response) => {
     const reply = (status: number, body: object) => response.writeHead(status).end(JSON.stringify(body));
     if (request.headers.authorization !== "Bearer k") return reply(401, { message: "unknown key" });
-    for (const { op, text, offset, status } of ((await json(request)) as any).ops) {
-      if (op === "end") key.status = status;
+    for (const { op, text = "", offset, status, fence } of ((await json(request)) as any).ops) {
+      if (fence < key.created) return reply(410, { message: 'key "k" was deleted or replaced' });
+      else if (op === "end" && offset < key.text.length) return reply(409, { message: "wrong length" });
+      else if (op === "end") key.status = status;
       else if (key.status === "cancelled") return reply(410, { message: "the key was cancelled" });
-      else if (key.status === "done" && (!text || offset + Buffer.byteLength(text) > key.text.length)) return reply(410, { message: 'key "cancelled" has ended and is done' });
+      else if (key.status === "done" && offset + Buffer.byteLength(text) > key.text.length) return reply(410, { message: 'key "cancelled" has ended and is done' });
       else if (offset > key.text.length) return reply(409, { message: "wrong offset" });
       else key.text = Buffer.concat([key.text, Buffer.from(text).subarray(key.text.length - offset)]);
     }
@@ -50,6 +52,17 @@ test("repeating a finished answer succeeds, but extending it fails", async (t) =
   const { app, key } = await serve(t);
   for (let i = 0; i < 2; i++) assert.deepEqual(await app.append("c", "cancelled", ["a", "b"]), { status: "done", text: "ab" });
   assert.deepEqual([(await failure(app.append("c", "cancelled", ["abc"]))).code, key.text.toString()], [410, "ab"]);
+  assert.equal((await failure(app.append("c", "cancelled", ["a"]))).code, 409);
+});
+
+test("append does not write into the key that has replaced its own", async (t) => {
+  const { app, key, nextRequest } = await serve(t);
+  const result = await app.append("c", "k", async function* () {
+    await nextRequest();
+    key.created = key.requests + 1;
+    yield "old";
+  });
+  assert.deepEqual([result, key.text.toString(), key.status], [{ status: "cancelled", text: "" }, "", ""]);
 });
 
 test("append notices a cancellation while the source is silent, and aborts the source", async (t) => {

@@ -19,6 +19,7 @@ from typing import Final, Literal
 from . import ops
 from ._arguments import invalid_argument
 from ._errors import HawserError
+from ._types import Position
 
 Chunk = str | bytes | None
 """A piece of an answer. Bytes are decoded as UTF-8, and may split a character. None is skipped."""
@@ -51,7 +52,7 @@ class Answer:
 class Writer:
     """Owns the thread that sends one answer."""
 
-    def __init__(self, first: ops.Append, send: Callable[[list[ops.Operation]], object], close: Callable[[], None]) -> None:
+    def __init__(self, first: ops.Append, send: Callable[[list[ops.Operation]], Position], close: Callable[[], None]) -> None:
         """``first`` is the empty append that creates the key. The thread calls ``close`` when it has finished."""
         self.stopped = False
         """The thread has sent its last request."""
@@ -63,6 +64,7 @@ class Writer:
         self._pending = ""
         self._ending: Literal["done", "cancelled"] | None = None  # set when the source has ended
         self._stored: list[str] = []
+        self._fence = 0  # ties the later operations to the key that the first one wrote
         self._status: Literal["done", "cancelled"] = "cancelled"
         self._error: Exception | None = None
         self.thread = threading.Thread(target=self._run, name="hawser-append", daemon=True)
@@ -109,7 +111,7 @@ class Writer:
             # Readers should not have to wait for the lease. After a conflict, the key belongs to another writer.
             if self._stored and not error.temporary and error.code not in (CONFLICT, ENDED):
                 with contextlib.suppress(HawserError):
-                    self._send([ops.End(self._first.key, "cancelled")])
+                    self._send([ops.End(self._first.key, "cancelled", fence=self._fence)])
         except Exception as error:
             self._error = error
         finally:
@@ -123,17 +125,13 @@ class Writer:
         text, ending, offset = "", None, 0
         while True:
             started = time.monotonic()
-            operations: list[ops.Operation] = [replace(self._first, text=text, offset=offset)] if text or not ending else []
-            if ending:
-                operations.append(ops.End(self._first.key, ending))
-            try:
-                self._send_with_retries(operations)
-            except HawserError as error:
-                # An answer that is already done rejects renewals, but accepts a repetition of its text.
-                if text or ending or error.code != ENDED or is_cancellation(error):
-                    raise
-            self._stored.append(text)
+            operations: list[ops.Operation] = [replace(self._first, text=text, offset=offset, fence=self._fence)] if text or not ending else []
             offset += len(text.encode())
+            if ending:
+                operations.append(ops.End(self._first.key, ending, offset=offset if ending == "done" else None, fence=self._fence))
+            position = self._send_with_retries(operations)
+            self._fence = self._fence or position.seq
+            self._stored.append(text)
             if ending:
                 self._status = ending
                 return
@@ -158,12 +156,11 @@ class Writer:
         is_last = self._ending and count == len(self._pending)
         return count - 1 if not is_last and "\ud800" <= self._pending[count - 1 : count] <= "\udbff" else count
 
-    def _send_with_retries(self, operations: list[ops.Operation]) -> None:
+    def _send_with_retries(self, operations: list[ops.Operation]) -> Position:
         deadline, pause = time.monotonic() + RETRY, 0.05
         while True:
             try:
-                self._send(operations)
-                return
+                return self._send(operations)
             except HawserError as error:
                 # If the source has failed, the caller should not wait. The lease cancels the answer instead.
                 if not error.temporary or time.monotonic() >= deadline or self._ending == "cancelled":
@@ -173,8 +170,11 @@ class Writer:
 
 
 def is_cancellation(error: HawserError) -> bool:
-    """The message also contains the key, so only its end is examined."""
-    return error.code == ENDED and error.message.endswith("cancelled")
+    """A deletion counts as a cancellation, because it can follow one before the writer has noticed.
+
+    The message also contains the key, so only its end is examined.
+    """
+    return error.code == ENDED and error.message.endswith(("cancelled", "replaced"))
 
 
 def stream_answer(writer: Writer, source: Iterable[Chunk]) -> Answer:

@@ -24,7 +24,7 @@ from ._shared import SharedState, Watcher
 from ._subscription import ALL, Feed, Subscription
 from ._tags import compile_filter
 from ._types import Degraded, Filter, Page, Position, Presence, Session, State, StateChange, TagValues
-from ._update import build_update, read_position
+from ._update import Condition, build_update, read_position
 from ._wire import NOTHING, Message, data_of, page_of, payload, position_of, presence_of
 from .ops import Operation
 
@@ -170,7 +170,7 @@ class Client:
         return SharedState(watcher, self.update)
 
     async def update(
-        self, channel: str, operations: Operation | Iterable[Operation], *, if_position: Position | None = None, timeout: float | None = None
+        self, channel: str, operations: Operation | Iterable[Operation], *, if_position: Condition = ..., timeout: float | None = None
     ) -> Position:
         """Applies operations from ``hawser.ops`` to a state channel, either all of them or none.
 

@@ -14,6 +14,7 @@ from ._presence import Ears
 from ._replica import Entry, Replica, Touched
 from ._subscription import Feed
 from ._types import Position
+from ._update import Condition
 
 T = TypeVar("T")
 
@@ -22,7 +23,7 @@ class SendUpdate(Protocol):
     """The signature of ``Client.update``."""
 
     def __call__(
-        self, channel: str, operations: ops.Operation | Iterable[ops.Operation], *, if_position: Position | None, timeout: float | None
+        self, channel: str, operations: ops.Operation | Iterable[ops.Operation], *, if_position: Condition, timeout: float | None
     ) -> Awaitable[Position]: ...
 
 
@@ -141,7 +142,7 @@ class SharedState(Mapping[str, Any]):
 
     @property
     def position(self) -> Position | None:
-        """The position of the mapping, for use as ``if_position``. None until the state has arrived."""
+        """The position of the mapping, for use as ``if_position``. None until the state has arrived, which ``if_position`` rejects."""
         return self._watcher.replica.position
 
     async def ready(self) -> None:
@@ -156,22 +157,22 @@ class SharedState(Mapping[str, Any]):
         return await self._watcher.wait_for(predicate)
 
     async def update(
-        self, operations: ops.Operation | Iterable[ops.Operation], *, if_position: Position | None = None, timeout: float | None = None
+        self, operations: ops.Operation | Iterable[ops.Operation], *, if_position: Condition = ..., timeout: float | None = None
     ) -> Position:
         """Applies either all of the operations or none. See ``Client.update``."""
         return await self._send(self.channel, operations, if_position=if_position, timeout=timeout)
 
     async def set(
-        self, key: str, value: Any, *, ttl: float | timedelta | None = None, ephemeral: bool = False, if_position: Position | None = None
+        self, key: str, value: Any, *, ttl: float | timedelta | None = None, ephemeral: bool = False, if_position: Condition = ...
     ) -> Position:
         """Sets the value of a key. See ``hawser.ops.Set``."""
         return await self.update(ops.Set(key, value, ttl=ttl, ephemeral=ephemeral), if_position=if_position)
 
-    async def patch(self, key: str, patch: Any, *, ttl: float | timedelta | None = None, if_position: Position | None = None) -> Position:
+    async def patch(self, key: str, patch: Any, *, ttl: float | timedelta | None = None, if_position: Condition = ...) -> Position:
         """Merges an object into the value of a key. A member that is ``None`` is removed."""
         return await self.update(ops.Patch(key, patch, ttl=ttl), if_position=if_position)
 
-    async def delete(self, key: str, *, if_position: Position | None = None) -> Position:
+    async def delete(self, key: str, *, if_position: Condition = ...) -> Position:
         """Deletes a key."""
         return await self.update(ops.Delete(key), if_position=if_position)
 

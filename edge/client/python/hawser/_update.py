@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from types import EllipsisType
 from typing import Final
 
 from . import ops
@@ -14,8 +15,12 @@ from ._arguments import (
     invalid_argument,
     list_values,
 )
+from ._errors import usage_error
 from ._types import Position
 from ._wire import Message, position_of, wire_position
+
+Condition = Position | EllipsisType | None
+"""The type of ``if_position``. The default, ``...``, means no condition. None is rejected, because it is the position of a state that has not arrived."""
 
 MAX_TTL: Final = 100 * 365 * 86400
 """The longest TTL that is sent, in seconds. The server may have a lower limit."""
@@ -24,7 +29,10 @@ MAX_TTL: Final = 100 * 365 * 86400
 def build_update(channel: str, operations: object, if_position: object) -> Message:
     """Checks the types of the arguments. The server checks everything else."""
     request: Message = {"channel": channel, "ops": [build_operation(one) for one in list_values(operations)]}
-    if position := check_position("update: if_position", if_position):
+    if if_position is not ...:
+        position = check_position("update: if_position", if_position)
+        if position is None:
+            raise usage_error("update: if_position is not a position yet; wait until the state is ready, or omit the argument")
         request["if_position"] = wire_position(position)
     return request
 
@@ -39,8 +47,6 @@ def build_operation(operation: object) -> Message:
         wire = {"op": "patch", "data": operation.patch, **build_ttl(operation.ttl)}
     elif isinstance(operation, ops.Append):
         wire = {"op": "append", "text": check_text("update: text", operation.text), **build_ttl(operation.ttl)}
-        if operation.offset is not None:
-            wire["offset"] = check_integer("update: offset", operation.offset, 0, MAX_UINT64)
         if operation.cancellable:
             wire["cancellable"] = True
     elif isinstance(operation, ops.End):
@@ -49,6 +55,11 @@ def build_operation(operation: object) -> Message:
         wire = {"op": "delete"}
     else:
         raise invalid_argument("update", "operations such as hawser.ops.Set", operation)
+    if isinstance(operation, (ops.Append, ops.End)):
+        if operation.offset is not None:
+            wire["offset"] = check_integer("update: offset", operation.offset, 0, MAX_UINT64)
+        if operation.fence:
+            wire["fence"] = check_integer("update: fence", operation.fence, 0, MAX_UINT64)
     return {"key": check_text("update: key", operation.key), **wire}
 
 

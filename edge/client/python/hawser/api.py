@@ -34,7 +34,7 @@ from ._replica import read_entry
 from ._results import BatchResult, BroadcastResult, Snapshot
 from ._settings import VERSION, check_ssl
 from ._types import Filter, Page, Position, Presence, Sender, TagValues
-from ._update import build_update, read_position
+from ._update import Condition, build_update, read_position
 from ._wire import Message, encode, page_of, payload, position_of, presence_of
 from .ops import Append, Operation
 
@@ -97,7 +97,7 @@ class Update:
 
     channel: str
     operations: Operation | Iterable[Operation]
-    if_position: Position | None = None
+    if_position: Condition = ...
     """The update fails with error 409 if the state has changed since this position."""
 
     def wire(self) -> Message:
@@ -288,7 +288,7 @@ class App:
         """Deletes the history of a channel, or all keys of a state channel. The API key needs the scope ``purge``."""
         self._call("purge", {"channel": format_id("purge: channel", channel)})
 
-    def update(self, channel: str, operations: Operation | Iterable[Operation], *, if_position: Position | None = None) -> Position:
+    def update(self, channel: str, operations: Operation | Iterable[Operation], *, if_position: Condition = ...) -> Position:
         """Applies operations from ``hawser.ops`` to a state channel, as ``Client.update`` does."""
         return read_position(self._call("update", Update(channel, operations, if_position).wire()))
 
@@ -302,12 +302,12 @@ class App:
     def append(self, channel: str, key: str, source: Iterable[Chunk], *, cancellable: bool = False, ttl: float | timedelta | None = None) -> Answer:
         """Streams text into a key of a state channel, and ends the key when the source ends.
 
-        Temporary failures are retried without duplicating text. If a client cancels the answer, the source is
-        closed after its next piece, and the result has the status ``cancelled``. If the source raises an
-        exception, the answer is cancelled and the exception propagates.
+        Temporary failures are retried without duplicating text. If a client cancels the answer, or if the key is
+        deleted or replaced, the source is closed after its next piece, and the result has the status
+        ``cancelled``. If the source raises an exception, the answer is cancelled and the exception propagates.
 
         :param cancellable: Every subscriber of the channel may cancel the answer.
-        :param ttl: Deletes the key this many seconds after the last append.
+        :param ttl: Deletes the key this many seconds after the answer has ended.
         """
         return stream_answer(self._new_writer(channel, Append(key, "", cancellable=cancellable, ttl=ttl)), source)
 

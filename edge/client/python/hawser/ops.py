@@ -25,7 +25,7 @@ class Set:
     _: KW_ONLY
     ttl: float | timedelta | None = None
     ephemeral: bool = False
-    """The key belongs to this client's session, and is deleted when the session leaves the channel."""
+    """The key belongs to this client's session, and is deleted when the session leaves the channel. It must not exist as a shared key."""
 
 
 @dataclass(frozen=True)
@@ -47,9 +47,12 @@ class Append:
     _: KW_ONLY
     offset: int | None = None
     """The number of UTF-8 bytes that precede the text. With an offset, a retry is harmless."""
+    fence: int = 0
+    """The ``seq`` that the first append returned. The operation fails with error 410 if the key has been deleted or replaced since."""
     cancellable: bool = False
     """Every subscriber may cancel the key. Only the append that creates the key decides this."""
     ttl: float | timedelta | None = None
+    """The time starts when the key ends."""
 
 
 @dataclass(frozen=True)
@@ -58,6 +61,11 @@ class End:
 
     key: str
     status: Literal["done", "cancelled"] = "done"
+    _: KW_ONLY
+    offset: int | None = None
+    """The length that the text must have, in UTF-8 bytes."""
+    fence: int = 0
+    """See ``Append.fence``."""
 
 
 @dataclass(frozen=True)

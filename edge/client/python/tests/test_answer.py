@@ -51,7 +51,7 @@ class Answers(unittest.IsolatedAsyncioTestCase):
 
         with unittest.mock.patch.multiple(_answer, JOIN=PATIENCE, RENEW=PATIENCE):
             self.assertEqual(app.append("c", "k", tokens()), api.Answer("done", "éabc"))
-        last = [{"key": "k", "op": "append", "text": "abc", "offset": 2}, {"key": "k", "op": "end", "status": "done"}]
+        last = [{"key": "k", "op": "append", "text": "abc", "offset": 2}, {"key": "k", "op": "end", "status": "done", "offset": 5}]
         self.assertEqual(app.requests[2:], [last, last])
 
     def test_silence_renews_the_lease_and_characters_stay_whole(self) -> None:
@@ -85,7 +85,7 @@ class Answers(unittest.IsolatedAsyncioTestCase):
     def test_the_name_of_a_key_is_not_mistaken_for_a_cancellation(self) -> None:
         done = HawserError("server", 410, 'key "cancelled" has ended and is done')
         with self.assertRaisesRegex(HawserError, "is done"):
-            FakeApp({1: done, 2: done}).append("c", "cancelled", "more")
+            FakeApp({2: done}).append("c", "cancelled", "more")
 
     async def test_cancelling_the_task_cancels_the_answer(self) -> None:
         app, silent, closed = FakeApp(), asyncio.Event(), asyncio.Event()

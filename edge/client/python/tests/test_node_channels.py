@@ -108,6 +108,25 @@ class Node(unittest.IsolatedAsyncioTestCase):
         self.assertEqual(self.app.state("state:answer").entries, {"text": Entry("".join(tokens), "done"), "empty": Entry("", "done")})
         with self.assertRaisesRegex(hawser.HawserError, "409|410"):
             self.app.append("state:answer", "text", "another answer")
+        with self.assertRaisesRegex(hawser.HawserError, "410"):
+            self.app.append("state:answer", "text", tokens[:1])
+
+    async def test_an_answer_leaves_its_replacement_alone(self) -> None:
+        board = self.ann.watch("state:regenerate")
+
+        async def old() -> AsyncIterator[str]:
+            await board.wait_for(lambda: "text" in board)
+            await board.update([ops.End("text", "cancelled"), ops.Delete("text"), ops.Append("text", "")])
+            yield "old"
+
+        self.assertEqual(await self.app.append_async("state:regenerate", "text", old()), api.Answer("cancelled", ""))
+        self.assertEqual(self.app.append("state:regenerate", "text", "new"), api.Answer("done", "new"))
+
+    async def test_an_unknown_position_does_not_remove_the_condition(self) -> None:
+        board = self.ann.watch("state:lock")
+        with self.assertRaisesRegex(hawser.HawserError, "not a position yet"):
+            await board.set("lock", "taken", if_position=board.position)
+        self.assertEqual(self.app.state("state:lock").entries, {})
 
     async def test_a_client_cancels_answers(self) -> None:
         closed: list[str] = []
