@@ -23,6 +23,7 @@ type Operation struct {
 	data                   []byte
 	status                 Status
 	offset                 *int
+	fence                  uint64
 	ttl                    time.Duration
 	ephemeral, cancellable bool
 }
@@ -49,7 +50,8 @@ func Cancel(key string) Operation { return Operation{op: "end", key: key, status
 func Delete(key string) Operation { return Operation{op: "delete", key: key} }
 
 // TTL makes the server delete the key after d. It applies to Set, Patch and Append. A Set without
-// a TTL removes an earlier expiry, and the other operations keep it.
+// a TTL removes an earlier expiry, and the other operations keep it. For Append, the time starts
+// when the key ends.
 func (o Operation) TTL(d time.Duration) Operation {
 	o.ttl = d
 	return o
@@ -57,15 +59,24 @@ func (o Operation) TTL(d time.Duration) Operation {
 
 // Ephemeral makes the key of a Set belong to the client's session, which must be watching the
 // channel. Other clients cannot change the key, and it is deleted when the session leaves.
+// The key must not exist as a shared key.
 func (o Operation) Ephemeral() Operation {
 	o.ephemeral = true
 	return o
 }
 
 // At states the offset in bytes at which the text of an Append belongs. The server skips text
-// that it has already stored, so the update is safe to repeat.
+// that it has already stored, so the update is safe to repeat. For End, it states the length
+// that the text must have.
 func (o Operation) At(offset int) Operation {
 	o.offset = &offset
+	return o
+}
+
+// Fence makes an Append, an End or a Cancel fail with code 410 if the key has been deleted or
+// replaced. The argument is the position that the writer's first Append returned.
+func (o Operation) Fence(first Position) Operation {
+	o.fence = first.Seq
 	return o
 }
 
@@ -93,7 +104,7 @@ func (o Operation) check() error {
 
 func (o Operation) proto() *clientv1.Operation {
 	m := &clientv1.Operation{Op: o.op, Key: o.key, Data: bytes.TrimSpace(o.data), Text: o.text, Status: string(o.status),
-		TtlMs: uint64(o.ttl.Milliseconds()), Ephemeral: o.ephemeral, Cancellable: o.cancellable}
+		TtlMs: uint64(o.ttl.Milliseconds()), Ephemeral: o.ephemeral, Cancellable: o.cancellable, Fence: o.fence}
 	if o.ttl%time.Millisecond != 0 {
 		m.TtlMs++ // round up, because 0 means that the key does not expire
 	}
@@ -112,7 +123,7 @@ func (o Operation) proto() *clientv1.Operation {
 //	400  An operation is malformed, or the channel is not a state channel.
 //	403  The key belongs to another session, or is not cancellable.
 //	409  A patch or an append does not fit the key's value.
-//	410  The streamed key has ended.
+//	410  The streamed key has ended, or was deleted or replaced.
 //	413  The state would exceed its size limit.
 //
 // After a *DisconnectError, a timeout or error 503, the update may have been stored.

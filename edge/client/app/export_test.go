@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	appv1 "hawser/proto/app/v1"
+	clientv1 "hawser/proto/client/v1"
 )
 
 // FakeNode serves the "update" method for one streamed key, without a network. The tests in
@@ -22,6 +23,7 @@ type FakeNode struct {
 	mu           sync.Mutex
 	text, status string
 	requests     int
+	created      uint64 // seq at which the key was replaced
 }
 
 // Key returns the text and the status of the key.
@@ -42,6 +44,9 @@ func (f *FakeNode) RoundTrip(r *http.Request) (*http.Response, error) {
 	if code, message := f.update(&request); code != http.StatusOK {
 		w.WriteHeader(code)
 		fmt.Fprintf(w, `{"message":%q}`, message)
+	} else {
+		response, _ := proto.Marshal(&appv1.UpdateResponse{Position: &clientv1.Position{Seq: 1}})
+		w.Write(response)
 	}
 	if f.fail != nil {
 		if err := f.fail(r); err != nil {
@@ -57,6 +62,8 @@ func (f *FakeNode) update(request *appv1.UpdateRequest) (code int, message strin
 	f.requests++
 	for _, op := range request.Ops {
 		switch {
+		case op.Fence != 0 && op.Fence < f.created:
+			return http.StatusGone, "the key was deleted or replaced"
 		case f.status == "cancelled":
 			return http.StatusGone, "the key was cancelled"
 		case op.Op == "end":

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -26,7 +27,8 @@ const (
 )
 
 // ErrCancelled is returned by Stream if the key was cancelled, either by a client, by another
-// backend, or by the server because the key's lease expired during an outage.
+// backend, or by the server because the key's lease expired during an outage. It is also
+// returned if the key was deleted or replaced.
 var ErrCancelled = errors.New("app: the answer was cancelled")
 
 // Answer identifies the key that Stream writes, and holds its options.
@@ -34,7 +36,7 @@ type Answer struct {
 	Channel     string        // a state channel
 	Key         string        // 1 to 255 bytes of UTF-8
 	Cancellable bool          // allows every subscriber to cancel the answer
-	TTL         time.Duration // if positive, the key is deleted this long after the last append
+	TTL         time.Duration // if positive, the key is deleted this long after the answer has ended
 }
 
 // Stream calls generate and appends the text that it writes to a key of a state channel. When
@@ -83,6 +85,7 @@ type stream struct {
 	answer Answer
 	text   *buffer
 	offset uint64 // number of bytes that the server has confirmed
+	fence  uint64 // seq of the first confirmation, which ties later operations to the same key
 }
 
 // run sends the text until it ends. If it fails, it cancels the key so that subscribers do not have
@@ -112,22 +115,16 @@ func (s *stream) run(ctx context.Context) error {
 func (s *stream) sendAll(ctx context.Context) error {
 	for {
 		text, status := s.text.take()
-		var ops []*clientv1.Operation
-		if text != "" || status == "" {
-			ops = append(ops, s.appendOperation(text))
-		}
+		ops := []*clientv1.Operation{s.appendOperation(text)}
 		if status != "" {
-			ops = append(ops, s.endOperation(status))
-		}
-		if text == "" && status != "" && s.offset == 0 {
-			// Create the key with its options, which an "end" operation cannot carry.
-			if err := s.send(ctx, s.appendOperation("")); err != nil && !isDone(err) {
-				return err
+			end := s.endOperation(status)
+			if status == "done" { // a repeated call must not end a longer text
+				end.Offset = new(s.offset + uint64(len(text)))
 			}
+			ops = append(ops, end)
 		}
 		next := time.Now().Add(joinInterval)
-		// An empty append fails on a key that is done, although a repeated call may still match its text.
-		if err := s.send(ctx, ops...); err != nil && (text != "" || !isDone(err)) {
+		if err := s.send(ctx, ops...); err != nil {
 			return err
 		}
 		if s.offset += uint64(len(text)); status != "" {
@@ -140,7 +137,7 @@ func (s *stream) sendAll(ctx context.Context) error {
 }
 
 func (s *stream) appendOperation(text string) *clientv1.Operation {
-	op := &clientv1.Operation{Op: "append", Key: s.answer.Key, Text: text, Offset: new(s.offset), Cancellable: s.answer.Cancellable}
+	op := &clientv1.Operation{Op: "append", Key: s.answer.Key, Text: text, Offset: new(s.offset), Fence: s.fence, Cancellable: s.answer.Cancellable}
 	if s.answer.TTL > 0 {
 		op.TtlMs = uint64(max(s.answer.TTL.Milliseconds(), 1))
 	}
@@ -148,7 +145,7 @@ func (s *stream) appendOperation(text string) *clientv1.Operation {
 }
 
 func (s *stream) endOperation(status string) *clientv1.Operation {
-	return &clientv1.Operation{Op: "end", Key: s.answer.Key, Status: status}
+	return &clientv1.Operation{Op: "end", Key: s.answer.Key, Status: status, Fence: s.fence}
 }
 
 // send stores one update, and retries it after temporary failures.
@@ -157,8 +154,10 @@ func (s *stream) send(ctx context.Context, ops ...*clientv1.Operation) error {
 	deadline := time.Now().Add(retryTimeout)
 	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
 		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
-		err := s.client.Call(attempt, "update", request, nil)
+		var response appv1.UpdateResponse
+		err := s.client.Call(attempt, "update", request, &response)
 		cancel()
+		s.fence = cmp.Or(s.fence, response.GetPosition().GetSeq())
 		if err == nil || !isTemporary(err) || time.Now().After(deadline) {
 			return err
 		}

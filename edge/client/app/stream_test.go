@@ -94,6 +94,12 @@ func TestStreamFails(t *testing.T) {
 			f.status = "cancelled"
 			return nil
 		}, ErrCancelled, "cancelled"},
+		"the key is replaced": {func(f *FakeNode, _ context.CancelCauseFunc) error {
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			f.created = 2
+			return nil
+		}, ErrCancelled, "streaming"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			testkit.Bubble(t, func(t *testing.T) {
