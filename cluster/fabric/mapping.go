@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"hawser/cluster/fabric/history"
 	"hawser/proto/names"
 )
 
@@ -24,7 +25,7 @@ func (f *Fabric) straySubjects() (subjects []string) {
 		switch mixed := classes.Mixed(i); {
 		case mixed && !exact && embedded: // no mapping can separate the strays from regular traffic
 			subjects = append(subjects, pub, fire)
-		case mixed:
+		case mixed || embedded && f.shadowsHistory(i):
 			subjects = append(subjects, f.subjects.Stray+">")
 		case class.History:
 			subjects = append(subjects, fire)
@@ -37,6 +38,16 @@ func (f *Fabric) straySubjects() (subjects []string) {
 	}
 	slices.Sort(subjects)
 	return slices.Compact(subjects)
+}
+
+// shadowsHistory reports whether class i is a state class that overlaps a later class with
+// history. Without a mapping, the stream of the later class would acknowledge publications on
+// the state channels.
+func (f *Fabric) shadowsHistory(i int) bool {
+	classes := f.cfg.Classes
+	return classes[i].State && slices.ContainsFunc(classes[i+1:], func(later history.Class) bool {
+		return later.History && names.Overlap(classes[i].Pattern, later.Pattern)
+	})
 }
 
 // A mapping is a NATS subject mapping, which rewrites the subject of published messages.
@@ -70,7 +81,7 @@ func (f *Fabric) classMappings() (all []mapping) {
 			to, wrong := prefix, class.History != (prefix == f.subjects.Pub)
 			switch {
 			case !exact: // the filter matches other classes too, so the forwarding node must decide
-			case wrong && classes.Mixed(i):
+			case wrong && (classes.Mixed(i) || f.shadowsHistory(i)):
 				to = f.subjects.Stray + strings.TrimPrefix(prefix, f.cfg.Prefix+".")
 			case !wrong && classes.IsIndirect(i):
 				to = class.IndirectPrefix(f.cfg.Prefix)

@@ -140,6 +140,9 @@ const noStream = `{"error":{"code":400,"err_code":10060,"description":"the chann
 // noRule is the response to a publication on a channel that no class matches.
 const noRule = `{"error":{"code":404,"err_code":10059,"description":"no channel rule matches the channel"}}`
 
+// noPublications is the response to a publication on a state channel.
+const noPublications = `{"error":{"code":400,"err_code":10003,"description":"a state channel has no publications; use the API method update"}}`
+
 // forwardStray republishes a misdirected publication on the correct subject for its
 // channel. It also passes publications on to indirect streams. If the channel has history,
 // the stream sends the acknowledgement directly to the publisher.
@@ -152,6 +155,11 @@ func (f *Fabric) forwardStray(m *nats.Msg) {
 	k, tenant, channel := f.subjects.Parse(subject)
 	if k != bus.KindFire && k != bus.KindPub {
 		f.foreign.Add(1)
+		return
+	}
+	if i := f.cfg.Classes.Index(channel); i >= 0 && f.cfg.Classes[i].State {
+		f.limitedLog.Warn("publication dropped because its channel is a state channel; use the API method update", "tenant", tenant, "channel", channel)
+		f.respondToStray(m, noPublications)
 		return
 	}
 	stream := f.history.Find(channel)

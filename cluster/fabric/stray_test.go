@@ -128,6 +128,28 @@ func TestStrayAcks(t *testing.T) {
 	}
 }
 
+// TestStrayOnStateChannel verifies that a publication that nobody can receive is not acknowledged.
+func TestStrayOnStateChannel(t *testing.T) {
+	cfg := storedConfig(t)
+	state := func(pattern string) history.Class {
+		return history.Class{Pattern: pattern, State: true, MaxBytes: 8 << 20, MaxAge: time.Hour, Lease: time.Second, Replicas: 1}
+	}
+	cfg.Classes = history.Classes{state("alone.*"), state("h.board.*"), historyClass("h.>")}
+	f := openFabric(t, cfg, newHearer())
+	eventuallyStored(t, f)
+	nc := natstest.Connect(t, f.URL())
+	for _, channel := range []string{"alone.1", "h.board.1"} {
+		var answer *nats.Msg
+		natstest.Eventually(t, "the node responds", func() bool {
+			answer, _ = nc.Request("hw.pub.acme."+names.Subject(channel), []byte("1"), time.Second)
+			return answer != nil
+		})
+		if string(answer.Data) != noPublications {
+			t.Errorf("%s: got %s, want %s", channel, answer.Data, noPublications)
+		}
+	}
+}
+
 // TestStraysOfTwoNodes verifies that a second node can take over the forwarding of strays.
 func TestStraysOfTwoNodes(t *testing.T) {
 	url := natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() }).ClientURL()
