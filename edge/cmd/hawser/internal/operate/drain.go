@@ -46,7 +46,8 @@ func newNodeDrain(p command.Process) *cobra.Command {
 			"With --wait, the command shows progress and exits when the node is empty. Interrupting the\n" +
 			"command does not cancel the drain. Some clients may be relayed: they are connected to this node,\n" +
 			"but their sessions are on other nodes. Once only relayed clients remain, the command waits for at\n" +
-			"most 30 more seconds.",
+			"most 30 more seconds. The number of moved sessions includes clients that had to reconnect because\n" +
+			"they cannot move, such as a plain EventSource.",
 		Example: "  hawser node drain node-2 --wait",
 		Args:    cobra.ExactArgs(1),
 	}

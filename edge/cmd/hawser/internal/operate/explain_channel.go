@@ -79,14 +79,21 @@ func classText(r *api.ChannelRule) string {
 	if r.HistoryMessages == 0 {
 		return r.Class + ": delivered at most once, no history"
 	}
-	return fmt.Sprintf("%s: retains %d publications for %s", r.Class, r.HistoryMessages, command.Seconds(r.HistorySeconds))
+	return fmt.Sprintf("%s: retains %s for %s", r.Class, formatPublicationCount(uint64(r.HistoryMessages)), command.Seconds(r.HistorySeconds))
 }
 
 func keptText(h *api.ChannelHistory) string {
 	if h.Messages == 0 {
 		return "no publications yet in stream " + h.Stream
 	}
-	return fmt.Sprintf("%d publications in stream %s, sequence %d to %d, last published at %s", h.Messages, h.Stream, h.FirstSeq, h.LastSeq, h.LastTime.UTC().Format(time.RFC3339))
+	return fmt.Sprintf("%s in stream %s, sequence %d to %d, last published at %s", formatPublicationCount(uint64(h.Messages)), h.Stream, h.FirstSeq, h.LastSeq, h.LastTime.UTC().Format(time.RFC3339))
+}
+
+func formatPublicationCount(n uint64) string {
+	if n == 1 {
+		return "1 publication"
+	}
+	return fmt.Sprintf("%d publications", n)
 }
 
 // orDash formats n, or returns "-" if n is 0.
@@ -105,5 +112,5 @@ func stateRows(w io.Writer, s *api.SessionState) {
 	command.Row(w, "channels", command.Dash(strings.Join(s.Channels, ", ")))
 	command.Row(w, "recovering", strings.Join(s.CatchingUp, ", "))
 	command.Row(w, "send queue", fmt.Sprintf("%d bytes", s.OutboxBytes))
-	command.Row(w, "dropped", fmt.Sprintf("%d publications", s.Dropped))
+	command.Row(w, "dropped", formatPublicationCount(uint64(s.Dropped)))
 }

@@ -90,14 +90,18 @@ func clusterTitle(members []member) string {
 
 // writeMembers prints the addresses of each node.
 func writeMembers(w io.Writer, members []member) {
-	fmt.Fprintf(w, "\n  %-10s %-21s  %-21s  %s\n", "node", "clients", "admin", "NATS")
+	fmt.Fprintf(w, "\n  %-10s %-21s  %-21s  %-21s  %s\n", "node", "clients", "HTTP API", "admin", "NATS")
 	for _, m := range members {
-		fmt.Fprintf(w, "  %-10s %-21s  %-21s  %s\n", m.cfg.Node.ID, m.at.Edge, m.at.Admin, natsURL(m.cfg, m.at))
+		fmt.Fprintf(w, "  %-10s %-21s  %-21s  %-21s  %s\n", m.cfg.Node.ID, m.at.Edge, m.at.App, m.at.Admin, natsURL(m.cfg, m.at))
 	}
 }
 
-// writePublish prints example commands that publish to the demo page's channel.
+// writePublish prints example commands that publish to the demo page's channel. It prints
+// nothing if the configured rules do not allow publications on that channel.
 func writePublish(w io.Writer, cfg config.Config, at node.Addrs) {
+	if rule, number := cfg.RuleOf(devChannel); number == 0 || rule.Class == config.State {
+		return
+	}
 	subject := cfg.Subject(devTenant, devChannel)
 	fmt.Fprintf(w, "\nPublish a message to the demo page's chat channel:\n\n")
 	if at.App != "" {

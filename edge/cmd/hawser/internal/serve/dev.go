@@ -38,10 +38,13 @@ func newDev(p command.Process, open opener) *cobra.Command {
 			"All nodes run in this process. They are named node-1, node-2 and so on, and each has its own\n" +
 			"subdirectory in node.data_dir. The first node uses the configured ports, and each further node\n" +
 			"adds one to every port number. By default, the client ports start at 8080, the admin API ports at\n" +
-			"8090, and the NATS ports at 4222. Press Ctrl-C once to drain and stop all nodes, or twice to stop\n" +
-			"immediately.\n\n" +
+			"8090, the application API ports at 8060, and the NATS ports at 4222. If an application API port is\n" +
+			"in use, the node takes a free one, which the startup message shows. Press Ctrl-C once to drain and\n" +
+			"stop all nodes, or twice to stop immediately.\n\n" +
 			"To run a second cluster on the same machine, give it different values for --node.data_dir,\n" +
-			"--edge.listen, --admin.listen, --nats.listen and --cluster.listen.",
+			"--edge.listen, --admin.listen, --nats.listen and --cluster.listen. To choose its application API\n" +
+			"ports, also set --applications.listen. The NATS servers connect to each other on ports that start\n" +
+			"at 6222, or on free ports if those are in use. To choose them, set --nats.cluster_listen.",
 		Example: "  hawser dev\n" +
 			"  hawser dev --nodes 1 --config hawser.yml",
 		Args: cobra.NoArgs,

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -70,7 +71,7 @@ func newPlan(cfg config.Config, nodes int) (*plan, error) {
 		*part.all = addresses
 	}
 	var err error
-	if p.apps, err = allocateAPIAddresses(&reserved, cfg.Applications.Listen, nodes); err != nil {
+	if p.apps, err = p.allocateAPIAddresses(&reserved, cfg.Applications.Listen, nodes); err != nil {
 		return nil, command.Usagef("applications.listen %s: %w", cfg.Applications.Listen, err)
 	}
 	return p, p.checkPorts()
@@ -217,17 +218,22 @@ func allocateAddresses(r *freeport.Reservation, first string, nodes int) ([]stri
 }
 
 // allocateAPIAddresses returns the backend API address of each node. The first node uses
-// the configured address. The other nodes use arbitrary free ports, because only load
-// balancers connect to those ports.
-func allocateAPIAddresses(r *freeport.Reservation, first string, nodes int) ([]string, error) {
+// the configured address. Each other node uses the next port, or an arbitrary free port if the
+// next port is in use or belongs to another listener of the plan.
+func (p *plan) allocateAPIAddresses(r *freeport.Reservation, first string, nodes int) ([]string, error) {
 	all, err := allocateAddresses(r, first, 1)
 	if err != nil || first == "" {
 		return make([]string, nodes), err
 	}
-	host, _, err := net.SplitHostPort(first)
+	host, number, err := net.SplitHostPort(first)
+	base, _ := strconv.Atoi(number) // allocateAddresses has checked the number
+	planned := slices.Concat(p.edge, p.balancer, p.admin, p.peers, p.nats, p.routes)
 	for len(all) < nodes && err == nil {
-		address := ""
-		address, err = r.Pick(host)
+		port := strconv.Itoa(base + len(all))
+		address := net.JoinHostPort(host, port)
+		if base == 0 || slices.ContainsFunc(planned, func(a string) bool { return strings.HasSuffix(a, ":"+port) }) || r.Take(address) != nil {
+			address, err = r.Pick(host)
+		}
 		all = append(all, address)
 	}
 	return all, err

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"hawser/edge/node/config"
+	"hawser/proto/support/freeport"
+	"hawser/tests/testkit"
 )
 
 // mustPlan returns a plan for the given number of nodes, and each node's configuration.
@@ -55,6 +57,27 @@ func TestPlan(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestPlanAPIPorts verifies that each further node serves the API on the next port, unless
+// another listener has that port.
+func TestPlanAPIPorts(t *testing.T) {
+	testkit.Eventually(t, "the second node to get the next port", func() bool { // another process may hold that port
+		var r freeport.Reservation
+		first, err := r.Pick("127.0.0.1")
+		if r.Release(); err != nil {
+			t.Fatal(err)
+		}
+		want, err := allocateAddresses(&r, first, 3)
+		if err != nil {
+			return false
+		}
+		apps, err := (&plan{admin: want[2:]}).allocateAPIAddresses(&r, first, 3)
+		if r.Release(); err != nil || apps[2] == want[2] {
+			t.Fatalf("got %v and %v, want the third node to avoid the admin port", apps, err)
+		}
+		return apps[1] == want[1]
+	})
 }
 
 // TestPlanPorts verifies that the first node uses the configured ports and the other nodes

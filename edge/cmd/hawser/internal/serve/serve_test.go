@@ -258,6 +258,16 @@ func TestBannerShowsOnlyAKeyThatWorks(t *testing.T) {
 	}
 }
 
+func TestBannerOmitsExamplesWithoutARule(t *testing.T) {
+	cfg := config.Dev()
+	cfg.Channels = []config.ChannelRule{{Pattern: "room.*"}}
+	var b strings.Builder
+	writeBanner(&b, []member{{cfg, node.Addrs{Edge: "127.0.0.1:1", App: "127.0.0.1:2"}}})
+	if text := b.String(); strings.Contains(text, devChannel) {
+		t.Errorf("got %s, want no example for a channel that has no rule", text)
+	}
+}
+
 func TestBannerHidesPasswords(t *testing.T) {
 	cfg := config.Dev()
 	cfg.NATS.URL = "nats://ann:sesame@a:4222, tls://b:4222"
