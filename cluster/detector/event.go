@@ -43,6 +43,7 @@ var levels = map[Kind]slog.Level{
 	Jitters:   slog.LevelWarn,
 	Down:      slog.LevelWarn,
 	Frozen:    slog.LevelError,
+	Thawed:    slog.LevelWarn, // resolves an error, so it must also be visible during startup
 	Evicted:   slog.LevelError,
 	Replaced:  slog.LevelError,
 }
