@@ -119,6 +119,9 @@ func (s *Session) hasAccess(a Access, rulePattern string, grants []string, chann
 // grants access.
 func (a Access) denialReply(id uint32, command, channel, claim string) Reply {
 	reason := "the channel's rule denies access to all clients"
+	if claim == "hw.pub" {
+		reason = "the channel's rule does not allow clients to publish"
+	}
 	switch a {
 	case ByToken:
 		reason = "the token does not grant access; check its permissions claim (" + claim + " by default)"
