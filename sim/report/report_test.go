@@ -77,8 +77,9 @@ func TestLength(t *testing.T) {
 		r.Figures[f.Name] = 1.5
 	}
 	text := written(t, r.WriteText)
-	if got := strings.Count(text, "\n"); got > 41 {
-		t.Errorf("got %d lines, want 41 at most:\n%s", got, text)
+	most := 29 + (len(r.Checks)+1)/2 // each row of the table has two invariants
+	if got := strings.Count(text, "\n"); got > most {
+		t.Errorf("got %d lines, want %d at most:\n%s", got, most, text)
 	}
 }
 

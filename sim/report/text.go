@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// WriteText writes a summary of at most 40 lines for display in a terminal.
+// WriteText writes a summary of at most 45 lines for display in a terminal.
 func (r *Result) WriteText(w io.Writer) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(t, "%s: %s, tier %s, seed %d%s\n", r.headline(), r.Scenario, r.Tier, r.Seed, withPrefix(", ", r.Version))
