@@ -1566,16 +1566,19 @@ var Replica = class {
   synced = false;
   #incarnation = "";
   // the epoch of the current subscription
+  #rewound = false;
+  // a snapshot from the previous connection is older than the subscription's start
   #parts = [];
   // the parts of an incomplete message
-  /** Starts to follow a new subscription. */
-  restart() {
+  /** Starts to follow a new subscription, which continues from `since`. */
+  restart(since) {
+    this.#rewound = !!since && !!this.position && this.position.seq < since.seq;
     this.synced = false;
     this.#parts = [];
   }
   /**
    * Applies a message and returns the keys that it changed. It returns undefined if more parts
-   * follow. It returns "stale" if the changes belong to another epoch than the entries, which can
+   * follow. It returns "stale" if the changes do not continue the entries, which can
    * happen during a move. The caller must then subscribe again.
    */
   receive(part) {
@@ -1586,7 +1589,8 @@ var Replica = class {
     const ops = this.#parts.flatMap(({ ops: ops2 = [] }) => ops2);
     this.#parts = [];
     this.#incarnation = incarnation;
-    if (!snapshot && incarnation !== this.position?.incarnation) return "stale";
+    if (!snapshot && (this.#rewound || incarnation !== this.position?.incarnation)) return "stale";
+    this.#rewound = false;
     this.synced = true;
     if (!snapshot && seq <= this.position.seq) return [];
     this.position = { incarnation, seq };
@@ -2013,7 +2017,7 @@ var Channels = class {
     channel.prelude = void 0;
     channel.attempt = 0;
     this.#cancelCatchUps(channel);
-    this.#startState(channel, answer);
+    this.#startState(channel, answer, since);
     this.#sendMember(channel);
     if (channel.hasState) {
       for (const s of channel.subscriptions) this.#admit(channel, s);
@@ -2041,11 +2045,11 @@ var Channels = class {
     if (source) this.#drained(source);
   }
   /** Records whether a new subscription on the wire carries state. */
-  #startState(channel, { state = false }) {
+  #startState(channel, { state = false }, since) {
     channel.hasState = state;
     if (!state) return;
     channel.position = void 0;
-    (channel.replica ??= new Replica()).restart();
+    (channel.replica ??= new Replica()).restart(since);
   }
   /** Starts a reader of a state channel. A watcher starts when the state has arrived, with all keys. */
   #admitToState({ replica }, reader) {

@@ -431,7 +431,7 @@ export class Channels {
     channel.prelude = undefined;
     channel.attempt = 0;
     this.#cancelCatchUps(channel);
-    this.#startState(channel, answer);
+    this.#startState(channel, answer, since);
     this.#sendMember(channel);
     if (channel.hasState) {
       for (const s of channel.subscriptions) this.#admit(channel, s);
@@ -462,11 +462,11 @@ export class Channels {
   }
 
   /** Records whether a new subscription on the wire carries state. */
-  #startState(channel: Channel, { state = false }: Subscribed): void {
+  #startState(channel: Channel, { state = false }: Subscribed, since?: Position): void {
     channel.hasState = state;
     if (!state) return;
     channel.position = undefined;
-    (channel.replica ??= new Replica()).restart();
+    (channel.replica ??= new Replica()).restart(since);
   }
 
   /** Starts a reader of a state channel. A watcher starts when the state has arrived, with all keys. */

@@ -22,17 +22,19 @@ export class Replica {
   /** True once the current subscription has delivered its first message. */
   synced = false;
   #incarnation = ""; // the epoch of the current subscription
+  #rewound = false; // a snapshot from the previous connection is older than the subscription's start
   #parts: StateMessage[] = []; // the parts of an incomplete message
 
-  /** Starts to follow a new subscription. */
-  restart(): void {
+  /** Starts to follow a new subscription, which continues from `since`. */
+  restart(since?: Position): void {
+    this.#rewound = !!since && !!this.position && this.position.seq < since.seq;
     this.synced = false;
     this.#parts = [];
   }
 
   /**
    * Applies a message and returns the keys that it changed. It returns undefined if more parts
-   * follow. It returns "stale" if the changes belong to another epoch than the entries, which can
+   * follow. It returns "stale" if the changes do not continue the entries, which can
    * happen during a move. The caller must then subscribe again.
    */
   receive(part: StateMessage): string[] | "stale" | undefined {
@@ -43,7 +45,8 @@ export class Replica {
     const ops = this.#parts.flatMap(({ ops = [] }) => ops);
     this.#parts = [];
     this.#incarnation = incarnation;
-    if (!snapshot && incarnation !== this.position?.incarnation) return "stale";
+    if (!snapshot && (this.#rewound || incarnation !== this.position?.incarnation)) return "stale";
+    this.#rewound = false;
     this.synced = true;
     if (!snapshot && seq <= this.position!.seq) return []; // the previous connection has delivered these changes
     this.position = { incarnation, seq };

@@ -98,16 +98,18 @@ for (const heirAt of [5, 6, 7, 8]) {
   });
 }
 
-test("changes from another epoch are not applied, and the client subscribes again", async () => {
-  const { shared, socket } = await watching(set("a", 1));
-  const old = socket();
-  await old.say({ move: { url: "ws://other", within_ms: 20_000 } });
-  await socket().welcome({ resumed: true });
-  await old.say(state(1, [set("new", 1)], { incarnation: "e2", snapshot: true }));
-  await accept(socket());
-  await socket().say(state(6, [set("a", 2)], { incarnation: "e1" }));
-  assert.deepEqual([[...shared.entries.keys()], socket().last("subscribe").subscribe.since], [["new"], { incarnation: "e2", seq: 1 }]);
-});
+for (const incarnation of ["e1", "e2"]) {
+  test(`the client subscribes again if the old connection has replaced the state with an earlier one of epoch ${incarnation}`, async () => {
+    const { shared, socket } = await watching(set("a", 1));
+    const old = socket();
+    await old.say({ move: { url: "ws://other", within_ms: 20_000 } });
+    await socket().welcome({ resumed: true });
+    await old.say(state(1, [set("new", 1)], { incarnation, snapshot: true }));
+    await accept(socket());
+    await socket().say(state(6, [set("a", 2)], { incarnation: "e1" }));
+    assert.deepEqual([[...shared.entries.keys()], socket().last("subscribe").subscribe.since], [["new"], { incarnation, seq: 1 }]);
+  });
+}
 
 test("a second watcher shares the subscription and starts with all keys", async () => {
   const { client, socket, shared } = await watching(set("a", 1));

@@ -465,6 +465,8 @@ class Channels:
                 subscribe["filter"] = asking.cover.filter.to_wire()
             if since := read or (channel.replica.position if channel.replica else None):
                 subscribe["since"] = wire_position(since)
+            if channel.replica:
+                channel.replica.requested = since
             permit = channel.permit if channel.permit and channel.permit.token is not None else None
             if permit and permit.token:
                 subscribe["token"] = permit.token

@@ -31,7 +31,7 @@ Touched = dict[str, bool]
 
 
 class EpochMismatch(Exception):
-    """The changes belong to another epoch than the entries, which can happen during a move."""
+    """The changes do not continue the entries, which can happen during a move."""
 
 
 class Replica:
@@ -42,6 +42,9 @@ class Replica:
         self.position: Position | None = None
         self.synced = False
         """The current subscription has delivered its first message."""
+        self.requested: Position | None = None
+        """The position that was sent in the latest subscribe command."""
+        self._rewound = False  # a snapshot from the previous connection is older than self.requested
         self._incarnation = ""  # the epoch of the current subscription
         self._parts: list[Message] = []
 
@@ -54,6 +57,8 @@ class Replica:
     def restart(self) -> None:
         """Starts to follow a new subscription."""
         self.synced = False
+        self._rewound = bool(self.requested and self.position and self.position.seq < self.requested.seq)
+        self.requested = None
         self.discard_parts()
 
     def discard_parts(self) -> None:
@@ -70,8 +75,8 @@ class Replica:
         position = Position(self._incarnation, part.get("seq", 0))
         operations = [operation for one in parts for operation in one.get("ops", ())]
         if parts[0].get("snapshot"):
-            touched = self._replace_entries(operations)
-        elif not self.position or self.position.incarnation != position.incarnation:
+            touched, self._rewound = self._replace_entries(operations), False
+        elif self._rewound or not self.position or self.position.incarnation != position.incarnation:
             raise EpochMismatch
         elif position.seq > self.position.seq:
             touched = apply_operations(self.entries, operations)

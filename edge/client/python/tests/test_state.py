@@ -108,6 +108,14 @@ class Watching(unittest.TestCase):
         self.assertEqual(bench.server.last("subscribe")["subscribe"]["since"], {"incarnation": "e2", "seq": 1})
 
     @connected()
+    async def test_an_older_snapshot_during_a_move_causes_a_new_subscription(self, bench: Bench) -> None:
+        board = await start(bench)
+        await self.move(bench, state(0, put("old", 1), snapshot=True, incarnation="e1"))
+        await bench.server.say(state(9, put("late", 1), incarnation="e1"))
+        self.assertEqual(dict(board), {"old": 1})
+        self.assertEqual(bench.server.last("subscribe")["subscribe"]["since"].get("seq", 0), 0)
+
+    @connected()
     async def test_watchers_share_a_subscription(self, bench: Bench) -> None:
         first = await start(bench, put("a", 1))
         async with bench.client.watch("board") as second:
