@@ -44,7 +44,7 @@ func newDev(p command.Process, open opener) *cobra.Command {
 			"To run a second cluster on the same machine, give it different values for --node.data_dir,\n" +
 			"--edge.listen, --admin.listen, --nats.listen and --cluster.listen. To choose its application API\n" +
 			"ports, also set --applications.listen. The NATS servers connect to each other on ports that start\n" +
-			"at 6222, or on free ports if those are in use. To choose them, set --nats.cluster_listen.",
+			"at 6222, or on free ports if those are in use.",
 		Example: "  hawser dev\n" +
 			"  hawser dev --nodes 1 --config hawser.yml",
 		Args: cobra.NoArgs,
