@@ -266,10 +266,11 @@ func isSafeToResend(err error) bool {
 // is unusable and is closed.
 func (c *Client) abandonSocket(s *socket) {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	if s == c.socket && !c.held {
-		c.held = true
-		s.closeNow()
+	unusable := s == c.socket && !c.held
+	c.held = c.held || unusable
+	c.mu.Unlock()
+	if unusable {
+		s.closeNow() // without the lock, because the connection's Close may block or call the client
 	}
 }
 
