@@ -14,9 +14,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
-	"unicode"
 
 	"github.com/mholt/acmez/v3"
 	protocol "github.com/mholt/acmez/v3/acme"
@@ -26,7 +24,6 @@ const (
 	requestTimeout   = 30 * time.Second
 	maxResponseBytes = 1 << 20
 	maxRetryAfter    = 7 * 24 * time.Hour // the longest rate limit period of Let's Encrypt
-	maxErrorRunes    = 400                // the error is sent in every heartbeat
 )
 
 // authority is a client of the CA for a single operation. It is not safe for concurrent use.
@@ -190,22 +187,11 @@ func (a *authority) renewalTime(ctx context.Context, c certificate) (renewAt tim
 	if renewAt.Before(info.SuggestedWindow.Start) || renewAt.After(info.SuggestedWindow.End) {
 		renewAt = info.SelectedTime
 	}
-	if latest := c.pair.Leaf.NotAfter.Add(-c.lifetime() / 6); renewAt.After(latest) {
-		renewAt = latest
+	if limit := c.pair.Leaf.NotAfter.Add(-c.lifetime() / 6); renewAt.After(limit) {
+		renewAt = limit
 	}
 	if info.RetryAfter != nil {
 		wait = min(max(time.Until(*info.RetryAfter), time.Minute), 24*time.Hour)
 	}
 	return renewAt, wait, nil
-}
-
-// describeFailure returns err as one line of limited length, because it contains text from the CA.
-func describeFailure(err error) string {
-	text := strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return ' '
-	}, strings.ReplaceAll(err.Error(), protocol.ProblemTypeNamespace, ""))
-	return fmt.Sprintf("%.*s", maxErrorRunes, text)
 }

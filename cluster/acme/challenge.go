@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/mholt/acmez/v3"
@@ -104,6 +105,14 @@ func (k *Keeper) ServeChallenges(ctx context.Context, l net.Listener) {
 	})
 	server := &http.Server{Handler: mux, ReadTimeout: httpTimeout, WriteTimeout: httpTimeout, MaxHeaderBytes: 8 << 10,
 		ErrorLog: slog.NewLogLogger(k.deps.Log.Slog().Handler(), slog.LevelDebug)}
+	var open atomic.Int64
+	server.ConnState = func(_ net.Conn, state http.ConnState) {
+		if state == http.StateClosed {
+			open.Add(-1)
+		} else if state == http.StateNew && open.Add(1) >= maxHTTPConns {
+			k.httpLimitReached.Add(1)
+		}
+	}
 	server.SetKeepAlivesEnabled(false)
 	defer context.AfterFunc(ctx, func() { server.Close() })()
 	if err := server.Serve(netutil.LimitListener(l, maxHTTPConns)); ctx.Err() == nil {

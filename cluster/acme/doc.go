@@ -28,7 +28,8 @@
 // The leader records an order in the state before it contacts the CA. No node starts another
 // order until that order has ended or orderTimeout has passed. The backoff after a failure
 // and the CA's Retry-After time are also part of the state, so restarts and leader changes do
-// not cause additional orders. The rules are in plan.go.
+// not cause additional orders. A reload ends the backoff, but a token bucket in the state keeps
+// the failed validations within the limit of Let's Encrypt. The rules are in plan.go.
 //
 // # Concurrency
 //

@@ -36,6 +36,8 @@ type message struct {
 type needs struct {
 	Names     []string `json:"names"`
 	Directory string   `json:"directory"`
+	// Retry is the start time of an order that the node wants repeated; see Keeper.SetConfig.
+	Retry time.Time `json:"retry"`
 }
 
 var errSecret = errors.New("cannot decrypt the ACME state of another node; set the same auth.resume_secret on all nodes")
@@ -67,8 +69,10 @@ func (k *Keeper) Exchange(request []byte) ([]byte, error) {
 }
 
 func (k *Keeper) sealMessage() ([]byte, error) {
-	c := k.currentConfig()
-	plain, err := json.Marshal(message{From: k.deps.Self, Needs: needs{c.Names, c.Directory}, State: *k.state.Load()})
+	k.mu.Lock()
+	own := needs{k.config.Names, k.config.Directory, k.retry}
+	k.mu.Unlock()
+	plain, err := json.Marshal(message{From: k.deps.Self, Needs: own, State: *k.state.Load()})
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +92,12 @@ func (k *Keeper) receiveMessage(sealed []byte) error {
 	k.peers[m.From] = m.Needs
 	k.mu.Unlock()
 	if own := k.state.Load(); m.State.Certificate.Version > own.Certificate.Version || m.State.Orders.Version > own.Orders.Version {
-		k.update(func(s *state) { err = s.merge(m.State) })
+		k.update(func(s *state) {
+			old := s.Certificate.ChainPEM
+			if err = s.merge(m.State); s.Certificate.ChainPEM != old {
+				k.logCertificate("received the ACME certificate from another node", s.Certificate)
+			}
+		})
 	}
 	return err
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -55,15 +56,18 @@ type Keeper struct {
 	sealing cipher.AEAD
 	now     func() time.Time
 	problem *conditions.Condition
+	expired *conditions.Condition
 
-	state          atomic.Pointer[state] // replaced while holding saving, never modified
-	started        atomic.Bool           // see Ready
-	issued, failed atomic.Uint64         // orders by this node
-	saving         sync.Mutex            // serializes changes of the state and its file
+	state            atomic.Pointer[state] // replaced while holding saving, never modified
+	started          atomic.Bool           // see Ready
+	issued, failed   atomic.Uint64         // orders by this node
+	httpLimitReached atomic.Uint64         // see Status
+	saving           sync.Mutex            // serializes changes of the state and its file
 
 	mu          sync.Mutex
 	config      Config           // guarded by mu
 	peers       map[string]needs // guarded by mu; the needs of other nodes, by node ID
+	retry       time.Time        // guarded by mu; start time of the last order before the last SetConfig
 	exchangeAt  time.Time        // guarded by mu; time of the next exchange with the leader
 	exchangeErr error            // guarded by mu; set if exchanges with the leader keep failing
 	saveErr     error            // guarded by mu; set if the state file is out of date
@@ -86,6 +90,7 @@ func New(c Config, d Deps) (*Keeper, error) {
 	}
 	k := &Keeper{deps: d, sealing: sealing, now: time.Now, config: c, peers: map[string]needs{},
 		problem: d.Log.New(conditions.Kind{Began: "the ACME certificate needs attention", Over: "the ACME certificate is up to date"}, "node", d.Self)}
+	k.expired = d.Log.New(conditions.Kind{Began: "the ACME certificate has expired, so clients cannot connect", Over: "the expired ACME certificate has been replaced", Level: slog.LevelError}, "node", d.Self)
 	s, err := loadState(d.File)
 	if err != nil {
 		d.Log.Warn("cannot read the stored ACME certificate; the node will fetch or order a certificate", "file", d.File, "err", err)
@@ -95,10 +100,12 @@ func New(c Config, d Deps) (*Keeper, error) {
 }
 
 // SetConfig replaces the configuration. It does not affect an order that has already started.
+// If the last order has failed, the leader retries without the backoff, because the operator may
+// have corrected a cause outside the configuration, such as a DNS record.
 func (k *Keeper) SetConfig(c Config) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.config, k.exchangeAt = c, time.Time{}
+	k.config, k.exchangeAt, k.retry = c, time.Time{}, k.state.Load().Orders.StartedAt
 }
 
 func (k *Keeper) currentConfig() Config {
@@ -123,8 +130,18 @@ func (k *Keeper) Ready() error {
 func (k *Keeper) Run(ctx context.Context) {
 	for range ticks.Each(ctx, stepInterval) {
 		if k.step(ctx); ctx.Err() == nil {
-			k.problem.Report(k.Status().Problem)
+			k.logProblems()
 		}
+	}
+}
+
+func (k *Keeper) logProblems() {
+	status := k.Status()
+	k.problem.Report(status.Problem)
+	if !status.Expires.IsZero() && k.now().After(status.Expires) {
+		k.expired.Report(errors.New(k.state.Load().Certificate.describeExpiry(k.now())))
+	} else {
+		k.expired.Report(nil)
 	}
 }
 
@@ -162,8 +179,7 @@ func (k *Keeper) step(ctx context.Context) {
 func (k *Keeper) update(change func(*state)) {
 	k.saving.Lock()
 	defer k.saving.Unlock()
-	old := k.state.Load()
-	next := *old
+	next := *k.state.Load()
 	next.Orders.Challenges = slices.Clone(next.Orders.Challenges)
 	change(&next)
 	err := saveState(k.deps.File, next)
@@ -171,9 +187,10 @@ func (k *Keeper) update(change func(*state)) {
 	k.mu.Lock()
 	k.saveErr = err
 	k.mu.Unlock()
-	if c := next.Certificate; c.ChainPEM != old.Certificate.ChainPEM {
-		k.deps.Log.Info("serving a new ACME certificate", "node", k.deps.Self, "names", c.pair.Leaf.DNSNames, "expires", c.pair.Leaf.NotAfter)
-	}
+}
+
+func (k *Keeper) logCertificate(message string, c certificate) {
+	k.deps.Log.Info(message, "node", k.deps.Self, "names", c.pair.Leaf.DNSNames, "expires", c.pair.Leaf.NotAfter)
 }
 
 // updateOrders changes the order state and gives it a new version.

@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net"
 	"net/http"
@@ -34,6 +35,9 @@ type world struct {
 	dir    string
 	config Config
 	offset atomic.Int64
+	log    bytes.Buffer // written only by the steps
+	dead   sync.Map     // the keys are the names that fail their validation
+	logs   *conditions.Log
 
 	mu      sync.Mutex
 	keepers map[string]*Keeper
@@ -45,6 +49,7 @@ func newWorld(t *testing.T, requireEAB bool, nodes ...string) *world {
 	testkit.SkipIfShort(t)
 	w := &world{t: t, ca: acmetest.Start(t, requireEAB), dir: t.TempDir(), keepers: map[string]*Keeper{}, leader: nodes[0]}
 	w.config = Config{Names: []string{"ws.example.test"}, Directory: w.ca.Directory, Roots: w.ca.ServerRoots}
+	w.logs = conditions.NewLog(slog.New(slog.NewTextHandler(&w.log, nil)))
 	for _, id := range nodes {
 		w.start(id, "shared secret")
 	}
@@ -65,7 +70,7 @@ func (w *world) keeper(id string) (k *Keeper) {
 
 // start starts or restarts a node.
 func (w *world) start(id, secret string) *Keeper {
-	k, err := New(w.config, Deps{Self: id, File: filepath.Join(w.dir, id), Secret: secret, Log: conditions.NewLog(nil), Ready: func() error { return nil },
+	k, err := New(w.config, Deps{Self: id, File: filepath.Join(w.dir, id), Secret: secret, Log: w.logs, Ready: func() error { return nil },
 		Leader: func() (leader string, ok bool) {
 			w.locked(func() { leader = w.leader })
 			return leader, leader != ""
@@ -99,7 +104,12 @@ func (w *world) start(id, secret string) *Keeper {
 // listen opens a node's client port and returns its address.
 func (w *world) listen(id string) string {
 	l, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{NextProtos: []string{"http/1.1", Protocol},
-		GetCertificate: func(h *tls.ClientHelloInfo) (*tls.Certificate, error) { return w.keeper(id).GetCertificate(h) }})
+		GetCertificate: func(h *tls.ClientHelloInfo) (*tls.Certificate, error) {
+			if _, dead := w.dead.Load(h.ServerName); dead {
+				return nil, errNoChallenge
+			}
+			return w.keeper(id).GetCertificate(h)
+		}})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -267,9 +277,15 @@ func TestRenewalInformation(t *testing.T) {
 	w.wantOrders(1)
 	w.advance(2*day, "a")
 	w.wantOrders(2)
-	if order, err := w.ca.Store.GetOrderByIssuedSerial(fmt.Sprintf("%x", first.SerialNumber.Bytes())); err != nil || !order.IsReplaced {
-		t.Errorf("the renewal did not name the certificate that it replaces: %v", err)
+	order, err := w.ca.Store.GetOrderByIssuedSerial(fmt.Sprintf("%x", first.SerialNumber.Bytes()))
+	if err != nil {
+		t.Fatal(err)
 	}
+	testkit.Eventually(t, "the renewal names the certificate that it replaces", func() bool {
+		order.RLock()
+		defer order.RUnlock()
+		return order.IsReplaced
+	})
 }
 
 func TestChangedNames(t *testing.T) {

@@ -2,6 +2,10 @@ package acme
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"log/slog"
+	"slices"
 	"time"
 )
 
@@ -19,6 +23,7 @@ func (k *Keeper) lead(ctx context.Context) {
 	k.mu.Lock()
 	k.exchangeErr, k.exchangeAt = nil, time.Time{}
 	k.mu.Unlock()
+	k.expediteAfterReload()
 	if _, due := k.dueNames(); !due && !k.isCheckDue() && k.started.Load() {
 		k.failingSince = time.Time{}
 		k.clearObsoleteError()
@@ -83,37 +88,82 @@ func (k *Keeper) order(ctx context.Context, names []string) {
 	}
 	limited, cancel := context.WithTimeout(ctx, orderTimeout-exchangeTimeout)
 	defer cancel()
+	ordered := before.namesToOrder(c.Directory, names, k.servedLeaf(), k.now())
+	omitted := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(ordered, name) })
 	k.updateOrders(func(o *orders) {
-		*o = orders{Version: o.Version, AccountKey: account.der, Directory: c.Directory, Request: c.digest(names),
-			StartedAt: k.now(), Pending: true, Attempts: o.Attempts + 1, Error: o.Error}
+		*o = orders{Version: o.Version, AccountKey: account.der, Directory: c.Directory, Request: c.digest(names), StartedAt: k.now(),
+			Pending: true, Attempts: o.Attempts + 1, Error: o.Error, Rejected: omitted, RefilledAt: o.takeToken(c.Directory, k.now())}
 	})
 	k.exchangeWithAll(limited)
 
-	names = before.namesToOrder(names, k.now())
-	k.deps.Log.Info("ordering an ACME certificate", "node", k.deps.Self, "names", names, "directory", c.Directory)
-	ca := newAuthority(c, k.now)
+	k.deps.Log.Info("ordering an ACME certificate", "node", k.deps.Self, "names", ordered, "omitted", omitted, "directory", c.Directory)
+	ca, challenges := newAuthority(c, k.now), &solver{keeper: k}
 	defer ca.close()
-	issued, err := ca.obtain(limited, account.signer, names, before.Certificate, &solver{keeper: k})
+	issued, err := ca.obtain(limited, account.signer, ordered, before.Certificate, challenges)
 	if err != nil && ctx.Err() != nil {
 		return // the node is stopping; the next leader retries when the order has timed out
 	}
-	k.recordOutcome(issued, err, ca.retryAfter)
+	k.update(func(s *state) {
+		o := &s.Orders
+		o.Version, o.Pending, o.Challenges, o.RetryAfter = nextVersion(o.Version, k.now()), false, nil, ca.retryAfter
+		if err == nil || !challenges.used {
+			o.RefilledAt = o.RefilledAt.Add(-failureInterval) // no validation has failed
+		}
+		if err != nil {
+			k.recordFailure(s, names, ordered, err)
+		} else {
+			k.recordSuccess(s, issued, len(omitted) == 0)
+		}
+	})
 	k.exchangeWithAll(ctx)
 }
 
-func (k *Keeper) recordOutcome(issued certificate, err error, retryAfter time.Time) {
-	k.update(func(s *state) {
-		o := &s.Orders
-		o.Version, o.Pending, o.Challenges, o.RetryAfter = nextVersion(o.Version, k.now()), false, nil, retryAfter
-		if err != nil {
-			k.failed.Add(1)
-			o.Error = describeFailure(err)
-			return
-		}
-		k.issued.Add(1)
-		issued.Version = nextVersion(s.Certificate.Version, k.now())
-		s.Certificate, o.Attempts, o.Error = issued, 0, ""
-	})
+// recordFailure records that an order for some or all of the cluster's names has failed.
+func (k *Keeper) recordFailure(s *state, names, ordered []string, err error) {
+	k.failed.Add(1)
+	o := &s.Orders
+	o.Error, o.Rejected = describeFailure(err), slices.Concat(o.Rejected, rejectedNames(err, ordered))
+	o.Expedited = o.Attempts <= maxExpedited && len(s.namesToOrder(o.Directory, names, k.servedLeaf(), k.now())) < len(ordered)
+	k.deps.Log.Log(slog.LevelWarn, "an ACME order failed", "node", k.deps.Self, "names", ordered, "err", o.Error,
+		"next_attempt", o.nextOrderAt(o.Directory, o.Request))
+}
+
+// recordSuccess installs a new certificate. If the order has omitted names, the error and the
+// backoff remain, because those names still need an order.
+func (k *Keeper) recordSuccess(s *state, issued certificate, complete bool) {
+	k.issued.Add(1)
+	issued.Version = nextVersion(s.Certificate.Version, k.now())
+	s.Certificate = issued
+	if complete {
+		s.Orders.Attempts, s.Orders.Error = 0, ""
+	}
+	k.logCertificate("serving a new ACME certificate", issued)
+}
+
+// servedLeaf returns the certificate that clients currently receive, or nil if there is none.
+func (k *Keeper) servedLeaf() *x509.Certificate {
+	if pair, err := k.GetCertificate(new(tls.ClientHelloInfo)); err == nil && pair != nil {
+		return pair.Leaf
+	}
+	return nil
+}
+
+// expediteAfterReload ends the backoff if a node has been reloaded since the last order started.
+// The next order contains all names again.
+func (k *Keeper) expediteAfterReload() {
+	o := k.state.Load().Orders
+	if o.Error == "" || o.Pending || o.Expedited && len(o.Rejected) == 0 {
+		return
+	}
+	k.mu.Lock()
+	reloaded := k.retry.Equal(o.StartedAt)
+	for _, n := range k.peers {
+		reloaded = reloaded || n.Retry.Equal(o.StartedAt)
+	}
+	k.mu.Unlock()
+	if reloaded {
+		k.updateOrders(func(o *orders) { o.Expedited, o.Rejected = true, nil })
+	}
 }
 
 // checkRenewal asks the CA when to renew the certificate (RFC 9773). The CA moves that time

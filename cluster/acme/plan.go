@@ -1,14 +1,16 @@
 package acme
 
-import "time"
+import (
+	"crypto/x509"
+	"slices"
+	"time"
+)
 
 const (
 	// orderTimeout limits the duration of an order. If a node fails during an order, the next
 	// order starts after this time.
 	orderTimeout = 3 * time.Minute
-	// firstBackoff is the minimum time between two orders. It doubles with each failure, which
-	// keeps a cluster below the Let's Encrypt limit on failed validations (a burst of five, and
-	// then five per hour).
+	// firstBackoff is the usual minimum time between two orders. It doubles with each failure.
 	firstBackoff = time.Minute
 	// maxBackoff limits the backoff for the first persistentFailures attempts, which take about
 	// a day. Later attempts use persistentBackoff, because a CA may suspend an account after many
@@ -18,12 +20,24 @@ const (
 	persistentBackoff  = 6 * time.Hour
 	// changedBackoff limits the backoff after the names or the settings have changed.
 	changedBackoff = 15 * time.Minute
+	// expeditedBackoff replaces the backoff after a reload, and before an order that omits a
+	// name that was just rejected. It lets one order cover the reloads of several nodes.
+	expeditedBackoff = 10 * time.Second
+	// maxExpedited is the number of consecutive failures after which only a reload expedites an
+	// order. The rest of failureBurst is left for the operator.
+	maxExpedited = 3
+	// Let's Encrypt limits failed validations with a token bucket that holds failureBurst tokens
+	// and gains one token per failureInterval. No order starts while the bucket is empty.
+	failureBurst    = 5
+	failureInterval = time.Hour / failureBurst
 )
 
 // nextOrderAt returns the earliest time for an order with the given directory and digest.
 func (o orders) nextOrderAt(directory, request string) time.Time {
 	wait := min(firstBackoff<<min(max(o.Attempts-1, 0), 10), maxBackoff)
 	switch {
+	case o.Expedited:
+		wait = expeditedBackoff
 	case directory != o.Directory:
 		wait = firstBackoff
 	case request != o.Request:
@@ -35,11 +49,21 @@ func (o orders) nextOrderAt(directory, request string) time.Time {
 		wait = max(wait, orderTimeout)
 	}
 	at := o.StartedAt.Add(wait)
-	if directory == o.Directory && o.RetryAfter.After(at) {
-		return o.RetryAfter
+	if directory != o.Directory {
+		return at
 	}
-	return at
+	return latest(at, o.RetryAfter, o.RefilledAt.Add(-(failureBurst-1)*failureInterval))
 }
+
+// takeToken returns the value of RefilledAt after an order has started at the given time.
+func (o orders) takeToken(directory string, now time.Time) time.Time {
+	if directory == o.Directory {
+		now = latest(now, o.RefilledAt)
+	}
+	return now.Add(failureInterval)
+}
+
+func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
 
 // isRunning reports whether a node may still be working on the last order.
 func (o orders) isRunning(now time.Time) bool {
@@ -60,12 +84,29 @@ func (s state) needsOrder(directory string, names []string, now time.Time) bool 
 	return len(missing) > 0 || s.Certificate.Directory != directory || s.Certificate.isDue(now)
 }
 
-// namesToOrder returns the names for the next order. While a renewal is due and orders are
-// failing, every second order omits the names that the current certificate lacks. A new name
-// that cannot be validated therefore cannot make the certificate expire.
-func (s state) namesToOrder(names []string, now time.Time) []string {
+// namesToOrder returns the names for the next order. It omits the names that the CA has
+// rejected if the other names need a certificate, so that one name cannot block the others.
+// It keeps the names that are in use in the served certificate, which may be nil.
+//
+// An error does not always identify a name. While a renewal is due and orders are failing,
+// every second order therefore omits the names that the current certificate lacks.
+func (s state) namesToOrder(directory string, names []string, served *x509.Certificate, now time.Time) []string {
+	rest := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		return slices.Contains(s.Orders.Rejected, name) && !isInUse(name, served, now)
+	})
+	if len(rest) > 0 && len(rest) < len(names) && s.needsOrder(directory, rest, now) {
+		return rest
+	}
 	if covered, _ := s.Certificate.splitNames(names); len(covered) > 0 && s.Certificate.isDue(now) && s.Orders.Attempts%2 == 1 {
 		return covered
 	}
 	return names
+}
+
+// isInUse reports whether a certificate without the name would lock out clients that the served
+// certificate still serves. Shortly before the expiry, it is more important to renew the other
+// names. That period is long enough for two attempts.
+func isInUse(name string, served *x509.Certificate, now time.Time) bool {
+	return served != nil && served.VerifyHostname(name) == nil &&
+		served.NotAfter.Sub(now) > min(2*persistentBackoff, served.NotAfter.Sub(served.NotBefore)/10)
 }

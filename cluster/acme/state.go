@@ -41,10 +41,14 @@ type orders struct {
 	Request    string      `json:"request"` // see Config.digest
 	StartedAt  time.Time   `json:"started_at"`
 	Pending    bool        `json:"pending"`  // true until the outcome is known
-	Attempts   int         `json:"attempts"` // number of orders since the last successful order
-	Error      string      `json:"error"`    // why the last finished order failed
+	Attempts   int         `json:"attempts"` // number of orders since the last successful order for all names
+	Error      string      `json:"error"`    // why the last failed order failed; empty once all names are issued
 	RetryAfter time.Time   `json:"retry_after"`
 	Challenges []challenge `json:"challenges"`
+
+	Rejected   []string  `json:"rejected"`    // names that the last order omitted, or that made it fail
+	Expedited  bool      `json:"expedited"`   // whether the next order skips the backoff
+	RefilledAt time.Time `json:"refilled_at"` // when the token bucket is full again; see failureBurst
 }
 
 // challenge holds the data that a node needs to respond to the CA.

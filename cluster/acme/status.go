@@ -13,6 +13,8 @@ type Status struct {
 	Expires time.Time
 	// Issued and Failed count the orders that this node has finished since it started.
 	Issued, Failed uint64
+	// HTTPLimitReached counts how often the HTTP-01 listener has reached its connection limit.
+	HTTPLimitReached uint64
 	// Problem is set if an operator should act. All nodes report a failed order.
 	Problem error
 }
@@ -23,7 +25,7 @@ func (k *Keeper) Status() Status {
 		return Status{}
 	}
 	s := k.state.Load()
-	status := Status{Issued: k.issued.Load(), Failed: k.failed.Load(), Problem: k.findProblem(s)}
+	status := Status{Issued: k.issued.Load(), Failed: k.failed.Load(), HTTPLimitReached: k.httpLimitReached.Load(), Problem: k.findProblem(s)}
 	if s.Certificate.pair != nil {
 		status.Expires = s.Certificate.pair.Leaf.NotAfter
 	}
@@ -45,7 +47,7 @@ func (k *Keeper) findProblem(s *state) error {
 	case exchangeErr != nil:
 		return exchangeErr
 	case o.Error != "":
-		return fmt.Errorf("the last order failed: %s; %s; the next attempt is at %s", o.Error, c.describeExpiry(k.now()),
+		return fmt.Errorf("an order failed: %s; %s; the next attempt is at %s", o.Error, c.describeExpiry(k.now()),
 			o.nextOrderAt(o.Directory, o.Request).UTC().Format(timeLayout))
 	case saveErr != nil:
 		return fmt.Errorf("cannot save the certificate: %w", saveErr)

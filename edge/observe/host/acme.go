@@ -13,6 +13,8 @@ var (
 		"1 if the ACME certificate cannot be obtained, renewed, shared or saved, and 0 otherwise.", nil, nil)
 	acmeOrders = prometheus.NewDesc("hawser_edge_acme_orders_total",
 		"Certificate orders that this node has sent to the ACME certificate authority. The state is issued or failed.", []string{"state"}, nil)
+	acmeHTTPLimit = prometheus.NewDesc("hawser_edge_acme_http_limit_reached_total",
+		"Number of times that the listener at acme.http_listen reached its limit of 256 connections. Further connections wait, so a validation may time out.", nil, nil)
 )
 
 // ACME exports the status that it returns as metrics.
@@ -25,6 +27,7 @@ func (ACME) Describe(ch chan<- *prometheus.Desc) {
 	ch <- acmeExpiry
 	ch <- acmeFailing
 	ch <- acmeOrders
+	ch <- acmeHTTPLimit
 }
 
 // Collect implements prometheus.Collector.
@@ -37,4 +40,5 @@ func (a ACME) Collect(ch chan<- prometheus.Metric) {
 	ch <- prometheus.MustNewConstMetric(acmeFailing, prometheus.GaugeValue, failing)
 	ch <- prometheus.MustNewConstMetric(acmeOrders, prometheus.CounterValue, float64(s.Issued), "issued")
 	ch <- prometheus.MustNewConstMetric(acmeOrders, prometheus.CounterValue, float64(s.Failed), "failed")
+	ch <- prometheus.MustNewConstMetric(acmeHTTPLimit, prometheus.CounterValue, float64(s.HTTPLimitReached))
 }
