@@ -36,6 +36,9 @@ const (
 	// frontPause is the delay before retrying a failed update of the load balancer's
 	// configuration.
 	frontPause = 2 * time.Second
+
+	frontTLSAdvice = "the nodes terminate TLS (acme.domains or edge.tls_cert_file is set); " +
+		"for a configuration in TCP mode, see deploy/manual/operate/tls.md#behind-a-tcp-load-balancer"
 )
 
 // balancerFile holds the state of one "hawser front" command.
@@ -98,6 +101,12 @@ func newFront(p command.Process) *cobra.Command {
 		}
 		if b.configured, err = b.sources.Load(); err != nil {
 			return err
+		}
+		if b.configured.ServesTLS() {
+			if b.check == "" {
+				return command.Usage(errors.New("cannot generate a configuration that connects to the nodes without TLS, because " + frontTLSAdvice))
+			}
+			fmt.Fprintln(b.stderr, "hawser: --check does not verify that the load balancer reaches the nodes with TLS, but "+frontTLSAdvice)
 		}
 		ctx, stop := p.Interruptible(cmd.Context())
 		defer stop()

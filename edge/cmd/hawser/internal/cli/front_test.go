@@ -46,6 +46,8 @@ func TestFront(t *testing.T) {
 
 func TestFrontRefuses(t *testing.T) {
 	config := writeFile(t, "hawser.yml", frontConfig)
+	withACME := writeFile(t, "hawser.yml", frontConfig+"acme: {domains: [ws.example.test], directory: 'https://127.0.0.1:1/dir'}\n")
+	withFiles := writeFile(t, "hawser.yml", "edge: {tls_cert_file: /nowhere/public.crt, tls_key_file: /nowhere/public.key}\n")
 	for _, tt := range []struct {
 		args []string
 		want string
@@ -56,6 +58,8 @@ func TestFrontRefuses(t *testing.T) {
 		{[]string{"haproxy", "--config", config, "--node", "n1"}, "must have the form ID=ADDRESS"},
 		{[]string{"haproxy", "--config", config, "--node", "n1=10.0.0.1", "--node", "n1=10.0.0.2"}, "a unique ID"},
 		{[]string{"haproxy", "--config", config, "--node", "n1=10.0.0.1;x"}, "must be an IP address or a host name"},
+		{[]string{"haproxy", "--config", withACME, "--node", "n1=10.0.0.1"}, "tls.md#behind-a-tcp-load-balancer"},
+		{[]string{"nginx", "--config", withFiles, "--node", "n1=10.0.0.1"}, "the nodes terminate TLS"},
 		{[]string{"nginx", "--follow"}, "require --out"},
 		{[]string{"nginx", "--check", "/nowhere/nginx.conf"}, "no such file"},
 	} {
