@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,6 +20,7 @@ import (
 	"hawser/edge/client"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/proto/names"
+	"hawser/proto/textfile"
 )
 
 const (
@@ -29,6 +32,7 @@ const (
 // permissions as any other client with the same token.
 type cliClient struct {
 	url, tokenFile string
+	caFile         string
 	stderr         io.Writer
 	connected      bool   // whether the client has ever connected; used only by the client's event handlers
 	lastReason     string // last reported disconnect reason; used only by the client's handlers
@@ -38,6 +42,7 @@ func newCLIClient(p command.Process, cmd *cobra.Command) *cliClient {
 	v := &cliClient{stderr: p.Stderr}
 	cmd.Flags().StringVar(&v.url, "url", defaultSocket, "WebSocket URL of a node, without a path")
 	cmd.Flags().StringVar(&v.tokenFile, "token-file", "", "`file` that contains a client token, such as one from \"hawser token gen\" (not required for \"hawser dev\")")
+	cmd.Flags().StringVar(&v.caFile, "ca-file", "", "PEM `file` with the root certificates for a wss:// URL; if empty, the system's roots are used")
 	return v
 }
 
@@ -68,6 +73,16 @@ func (v *cliClient) connect(ctx context.Context, tenant string, end context.Canc
 		}
 		cfg.Token = func(context.Context, client.TokenReason) (string, error) { return token, nil }
 	}
+	if v.caFile != "" {
+		text, err := textfile.Read(v.caFile)
+		if err != nil {
+			return nil, command.Usagef("--ca-file: %v", err)
+		}
+		cfg.TLS = &tls.Config{RootCAs: x509.NewCertPool()}
+		if !cfg.TLS.RootCAs.AppendCertsFromPEM([]byte(text)) {
+			return nil, command.Usagef("--ca-file %s: the file does not contain a certificate in PEM format", v.caFile)
+		}
+	}
 	c, err := client.New(cfg)
 	if err != nil {
 		return nil, command.Usage(err)
@@ -86,6 +101,7 @@ func (v *cliClient) connect(ctx context.Context, tenant string, end context.Canc
 // connect method.
 func (v *cliClient) handleStateChange(change client.StateChange, end context.CancelCauseFunc) {
 	var dial *net.OpError
+	var untrusted *tls.CertificateVerificationError
 	switch {
 	case change.To == client.Connected:
 		if v.lastReason != "" {
@@ -96,6 +112,8 @@ func (v *cliClient) handleStateChange(change client.StateChange, end context.Can
 		end(change.Err)
 	case change.To == client.Suspended && !v.connected && errors.As(change.Err, &dial) && dial.Op == "dial":
 		end(fmt.Errorf("%w; check that the node is running and that --url points to its client port", dial))
+	case change.To == client.Suspended && !v.connected && errors.As(change.Err, &untrusted):
+		end(fmt.Errorf("%w; check the host name in --url, and pass --ca-file if a private CA issued the certificate", untrusted))
 	case change.To == client.Suspended && v.connected && change.Err.Error() != v.lastReason: // report each reason once, because an outage may be long
 		v.lastReason = change.Err.Error()
 		v.printStatus("connection lost, reconnecting: %v", change.Err)
