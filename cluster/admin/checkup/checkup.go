@@ -19,6 +19,9 @@ const wholeCluster = "cluster"
 // jitter in client round-trip times.
 const ReleaseRunbook = "a-release-makes-clients-jitter"
 
+// acmeRunbook is the anchor of the runbook section about the certificate that all nodes share.
+const acmeRunbook = "an-acme-order-fails"
+
 // heartbeatLate is the maximum acceptable age of a heartbeat. A node with an older
 // heartbeat is reported, even if the failure detector has not flagged it.
 const heartbeatLate = 10 * time.Second
@@ -42,6 +45,7 @@ func (s State) Findings() []api.Finding {
 	for _, n := range s.Nodes.Nodes {
 		s.checkNode(n, all)
 	}
+	all.mergeShared(acmeRunbook)
 	Sort(*all)
 	return *all
 }
@@ -50,6 +54,23 @@ type findings []api.Finding
 
 func (f *findings) add(where, runbook, format string, args ...any) {
 	*f = append(*f, api.Finding{Where: where, What: fmt.Sprintf(format, args...), Runbook: runbook})
+}
+
+// mergeShared replaces identical findings of several nodes with one finding for the cluster.
+// It affects only findings for the given runbook section.
+func (f *findings) mergeShared(runbook string) {
+	first, merged := map[string]int{}, (*f)[:0]
+	for _, finding := range *f {
+		if finding.Runbook == runbook {
+			if i, seen := first[finding.What]; seen {
+				merged[i].Where = wholeCluster
+				continue
+			}
+			first[finding.What] = len(merged)
+		}
+		merged = append(merged, finding)
+	}
+	*f = merged
 }
 
 func (s State) checkCluster(all *findings) {

@@ -45,3 +45,19 @@ func TestInactiveNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedOrderIsReportedOnce(t *testing.T) {
+	node := func(id, what string) api.Node {
+		return api.Node{ID: id, State: "active", HealthPermille: 1000,
+			Status: &api.NodeStatus{Ready: true, Reports: true, Troubles: []api.Trouble{{What: what, Runbook: acmeRunbook}}}}
+	}
+	s := State{Cluster: &api.Cluster{Leader: "n1"}, Voters: new(api.RaftServers),
+		Nodes: &api.Nodes{Nodes: []api.Node{node("n1", "an order failed"), node("n2", "cannot save"), node("n3", "an order failed")}}}
+	got := map[string]string{}
+	for _, f := range s.Findings() {
+		got[f.What] += f.Where
+	}
+	if len(got) != 2 || got["an order failed"] != wholeCluster || got["cannot save"] != "n2" {
+		t.Errorf("got %v, want the order for the cluster and the file for n2", got)
+	}
+}
