@@ -146,6 +146,7 @@ func (r *runner) run(ctx context.Context, s scenario) error {
 		runs, err := s.run(ctx, t, r.options)
 		r.source = t.source
 		r.report.addNote(t.noteTLS())
+		r.report.addNote(noteFewConns(runs))
 		r.report.Runs = append(r.report.Runs, runs...)
 		if err != nil {
 			return fmt.Errorf("%s: %w", t.name, err)

@@ -88,6 +88,20 @@ func (r *Report) addNote(text string) {
 	}
 }
 
+// minMemoryConns is the number of connections below which the variation in a server's fixed
+// memory use can be as large as the memory of all connections.
+const minMemoryConns = 5000
+
+// noteFewConns returns a footnote if a run has too few connections for its memory figures.
+func noteFewConns(runs []Run) string {
+	for _, run := range runs {
+		if _, ok := run.value("rss_bytes_per_connection"); ok && run.Conns < minMemoryConns {
+			return fmt.Sprintf("memory per connection is unreliable with fewer than %d connections, and can even be negative; increase --conns", minMemoryConns)
+		}
+	}
+	return ""
+}
+
 func (r *Run) value(name string) (float64, bool) {
 	for _, v := range r.Values {
 		if v.Name == name {

@@ -88,3 +88,13 @@ func TestNumber(t *testing.T) {
 		}
 	}
 }
+
+func TestNoteFewConns(t *testing.T) {
+	memory := []Value{{"rss_bytes_per_connection", -2621}}
+	if noteFewConns([]Run{{Conns: 300, Values: memory}}) == "" {
+		t.Error("got no note for the memory of 300 connections")
+	}
+	if note := noteFewConns([]Run{{Conns: 300}, {Conns: minMemoryConns, Values: memory}}); note != "" {
+		t.Errorf("got %q, want no note for enough connections or a run without memory figures", note)
+	}
+}
