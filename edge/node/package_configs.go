@@ -109,7 +109,7 @@ func encoderOf(c config.Config) message.Encoder {
 func limitsOf(c config.Config) admission.Limits {
 	return admission.Limits{MaxConns: c.Edge.MaxConnections, MaxConnsPerIP: c.Edge.MaxConnectionsPerIP,
 		AcceptRate: c.Edge.AcceptRate, AcceptBurst: c.Edge.AcceptBurst, Origins: c.Edge.Origins,
-		Open: c.Auth.AllowAnonymous && config.IsLocal(c.Edge.Listen)}
+		Open: c.Auth.AllowAnonymous && config.IsLocal(c.Edge.Listen), Hosts: c.ACMENames()}
 }
 
 // fabricConfig converts c to the configuration of package fabric.

@@ -2,9 +2,11 @@ package transport
 
 import (
 	"crypto/tls"
+	"errors"
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"time"
 
 	"hawser/edge/transport/admission"
@@ -21,6 +23,14 @@ const acmeProtocol = "acme-tls/1"
 func (e *goroutineEngine) handshakeTLS(nc *tls.Conn, in admission.Entry) (taken, done bool) {
 	err := nc.Handshake()
 	tapOf(nc).handshakeEnded()
+	if record, ok := errors.AsType[tls.RecordHeaderError](err); ok && record.Conn != nil && isPlainHTTP(record.RecordHeader) {
+		raw := record.Conn
+		if tap := tapOf(nc); tap != nil {
+			raw = tap.NetConn()
+		}
+		e.refuse(raw, &in, nil, admission.RefusePlaintext)
+		return false, true
+	}
 	if err != nil {
 		return false, false // the caller gets the same error when it reads the request
 	}
@@ -37,6 +47,11 @@ func (e *goroutineEngine) handshakeTLS(nc *tls.Conn, in admission.Entry) (taken,
 	nc.SetDeadline(time.Time{})
 	e.http2.Serve(nc, e.admission.NewLink(in), e.conns.Done)
 	return true, true
+}
+
+// isPlainHTTP reports whether the first bytes of a connection are the start of an HTTP request.
+func isPlainHTTP(start [5]byte) bool {
+	return slices.Contains([]string{"GET /", "HEAD ", "POST ", "PUT /", "OPTIO"}, string(start[:]))
 }
 
 // ServeHTTP3 serves HTTP/3 on pc until Close is called, and then returns nil. Config.HTTP3

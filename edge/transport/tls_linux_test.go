@@ -445,3 +445,11 @@ func TestTLS_Memory(t *testing.T) {
 		t.Logf("%d bytes per connection", each)
 	}
 }
+
+func TestTLS_PlainRequest(t *testing.T) {
+	socket := newRig(t, overTLS, rigOptions{}).socket(t)
+	fmt.Fprint(socket, "GET /ws/demo HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	if got, err := io.ReadAll(socket); err != nil || !bytes.HasPrefix(got, []byte("HTTP/1.1 400 ")) || !bytes.Contains(got, []byte("use wss:// or https://")) {
+		t.Errorf("got %q, %v, want status 400 with advice to use TLS", got, err)
+	}
+}

@@ -46,16 +46,22 @@ func (a ACME) Enabled() bool { return len(a.Domains) > 0 }
 // ServesTLS reports whether the client port uses TLS.
 func (c Config) ServesTLS() bool { return c.Edge.TLSCertFile != "" || c.ACME.Enabled() }
 
+// ACMENames returns the names that this node needs in the ACME certificate, in lower case. It
+// returns nil if ACME is disabled.
+func (c Config) ACMENames() (names []string) {
+	for _, name := range c.ACME.Domains {
+		names = append(names, strings.ToLower(name))
+	}
+	if host := c.publicTLSHost(); c.ACME.Enabled() && acme.IsName(host) && !slices.Contains(names, host) {
+		names = append(names, host)
+	}
+	return names
+}
+
 // ACMEClient returns the configuration of package acme. It reads acme.ca_file.
 func (c Config) ACMEClient() (acme.Config, error) {
 	a := c.ACME
-	out := acme.Config{Directory: a.Directory, Email: a.Email, EABKeyID: a.EABKeyID, EABKey: a.unpaddedKey(), HTTPChallenge: a.HTTPListen != ""}
-	for _, name := range a.Domains {
-		out.Names = append(out.Names, strings.ToLower(name))
-	}
-	if host := c.publicTLSHost(); acme.IsName(host) && !slices.Contains(out.Names, host) {
-		out.Names = append(out.Names, host)
-	}
+	out := acme.Config{Names: c.ACMENames(), Directory: a.Directory, Email: a.Email, EABKeyID: a.EABKeyID, EABKey: a.unpaddedKey(), HTTPChallenge: a.HTTPListen != ""}
 	if a.CAFile != "" {
 		out.Roots = x509.NewCertPool()
 		if err := textfile.AddAuthorities(a.CAFile, out.Roots); err != nil {
@@ -86,7 +92,9 @@ func (k *checker) checkACME(c Config) {
 		return
 	}
 	for _, name := range a.Domains {
-		if !acme.IsName(strings.ToLower(name)) {
+		if strings.HasSuffix(name, ".") {
+			k.fail("acme.domains", name, "must not end with a dot")
+		} else if !acme.IsName(strings.ToLower(name)) {
 			k.fail("acme.domains", name, "must be a DNS name such as ws.example.org; wildcards and IP addresses are not supported, and international names must be in Punycode")
 		}
 	}

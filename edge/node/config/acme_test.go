@@ -28,6 +28,11 @@ func TestACMEValidation(t *testing.T) {
 		}
 	}
 	c := acmeConfig()
+	c.ACME.Domains = []string{"ws.example.test."}
+	if err := c.Validate(); err == nil || !strings.Contains(err.Error(), "must not end with a dot") {
+		t.Errorf("got %v, want an error about the trailing dot", err)
+	}
+	c = acmeConfig()
 	c.Edge.HTTP2, c.Edge.HTTP3 = "on", "on"
 	if err := c.Validate(); err != nil {
 		t.Errorf("HTTP/2 and HTTP/3 with ACME: %v", err)

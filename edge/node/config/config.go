@@ -139,7 +139,8 @@ type Cluster struct {
 	Advertise string `yaml:"advertise"`
 	// PublicURL is the URL that clients use to reach this node directly, such as
 	// wss://node-1.example.org. If this setting is empty, the URL is derived from
-	// edge.listen, which must then specify a host. The node does not give the derived URL to
+	// edge.listen, which must then specify a host. With ACME, no URL is derived. The node
+	// does not give the derived URL to
 	// clients that connected through a proxy. If the node has no usable URL, clients that are
 	// asked to move to it reconnect to their original URL instead.
 	PublicURL string `yaml:"public_url"`

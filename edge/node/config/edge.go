@@ -25,7 +25,10 @@ type Edge struct {
 	// allows Electron and Cordova apps. The entry "*" allows every site. The entry "null"
 	// also allows every site, because any site can embed a sandboxed frame. Both "*" and
 	// "null" are unsafe if users are identified by a cookie. Clients that do not send an
-	// Origin header, such as non-browser programs, are always allowed.
+	// Origin header, such as non-browser programs, are allowed, with one exception. If
+	// edge.listen is a loopback address, auth.allow_anonymous is set and this list contains no
+	// host name, the Host header of an event stream must be a local name or one of the node's
+	// ACME names. This prevents DNS rebinding.
 	Origins []string `yaml:"origins" reload:"live"`
 	// StreamSecret selects whether commands for an event stream (SSE) must include the
 	// stream's secret. Default optional. The SDKs fall back to event streams when WebSocket

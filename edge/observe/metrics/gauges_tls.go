@@ -27,7 +27,7 @@ func RegisterTLS(r prometheus.Registerer, read func() transport.TLSStats) {
 	counter("tls_handshakes_dropped_total", dropped, prometheus.Labels{"reason": "queue_full"}, func(s transport.TLSStats) uint64 { return s.QueueFull })
 	counter("tls_handshakes_dropped_total", dropped, prometheus.Labels{"reason": "timeout"}, func(s transport.TLSStats) uint64 { return s.TimedOut })
 	for _, path := range transport.TLSPaths {
-		counter("tls_websockets_total", "Number of WebSockets opened over TLS in the poll engine. Those labeled kind=\"poll\" need no goroutine. The others use a goroutine and more memory, because of TLS 1.2 (\"tls12\"), HTTP/2 or HTTP/3 (\"multiplexed\"), FIPS 140 mode (\"fips\") or a failed handover from Go's TLS library (\"failed\").",
+		counter("tls_websockets_total", "Number of WebSockets opened over TLS in the poll engine. Those labeled kind=\"poll\" need no goroutine. The others use a goroutine and more memory, because of TLS 1.2 (\"tls12\"), HTTP/2 or HTTP/3 (\"multiplexed\"), FIPS 140 mode (\"fips\") or a failed handover from Go's TLS library (\"failed\"), for example after an early key update. Such a connection still works.",
 			prometheus.Labels{"kind": string(path)}, func(s transport.TLSStats) uint64 { return s.Paths[path] })
 	}
 	for _, err := range tlsrecord.Errors {

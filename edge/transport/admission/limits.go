@@ -30,6 +30,8 @@ type Limits struct {
 	// without a token. To prevent DNS rebinding, the Host header must then refer to the
 	// local machine, unless a rule in Origins explicitly allows the page's host.
 	Open bool
+	// Hosts lists the operator's own host names, which Open accepts like a local name.
+	Hosts []string
 }
 
 // DefaultLimits returns Limits with all default values.

@@ -1,7 +1,9 @@
 package admission
 
 import (
+	"net/url"
 	"slices"
+	"strings"
 
 	"hawser/proto/origin"
 )
@@ -12,13 +14,14 @@ type originPolicy struct {
 	// Immutable after newOriginPolicy.
 	rules []origin.Rule
 	texts []string // the source text of each rule
+	hosts []string // Limits.Hosts
 	open  bool     // Limits.Open
 	named bool     // at least one rule specifies a host
 }
 
 // newOriginPolicy builds the policy from validated limits.
 func newOriginPolicy(l Limits) *originPolicy {
-	p := &originPolicy{open: l.Open, texts: l.Origins}
+	p := &originPolicy{open: l.Open, texts: l.Origins, hosts: l.Hosts}
 	for _, text := range l.Origins {
 		rule, _ := origin.ParseRule(text)
 		p.rules = append(p.rules, rule)
@@ -38,7 +41,7 @@ func (p *originPolicy) isAllowed(header, host string) bool {
 		return true
 	}
 	o, _ := origin.Parse(header)
-	here := !p.open || origin.LocalHost(host)
+	here := !p.open || p.isOwnHost(host)
 	if len(p.rules) == 0 {
 		return here && (o.SameHost(host) || o.SameName(host))
 	}
@@ -52,7 +55,13 @@ func (p *originPolicy) isAllowed(header, host string) bool {
 // checked even if Origin is missing.
 func (p *originPolicy) allowFetch(header, host string) bool {
 	if header == "" && p.open && !p.named {
-		return origin.LocalHost(host)
+		return p.isOwnHost(host)
 	}
 	return p.isAllowed(header, host)
+}
+
+// isOwnHost reports whether a Host header contains a name that an attacker cannot control.
+func (p *originPolicy) isOwnHost(header string) bool {
+	name := (&url.URL{Host: header}).Hostname()
+	return origin.LocalHost(header) || slices.ContainsFunc(p.hosts, func(own string) bool { return strings.EqualFold(own, name) })
 }

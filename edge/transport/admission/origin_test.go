@@ -13,6 +13,7 @@ import (
 // if their host name resolves to this machine.
 func TestPages(t *testing.T) {
 	dev := Limits{Open: true, Origins: []string{"loopback", "file://", "null"}}
+	certified := Limits{Open: true, Hosts: []string{"WS.example.org"}}
 	for _, tt := range []struct {
 		name         string
 		limits       Limits
@@ -36,6 +37,8 @@ func TestPages(t *testing.T) {
 
 		{"open: own page", Limits{Open: true}, "http://127.0.0.1:8080", "127.0.0.1:8080", true},
 		{"open: a name that leads here", Limits{Open: true}, "http://evil.example:8080", "evil.example:8080", false},
+		{"open: a name of the certificate", certified, "https://ws.example.org:8443", "ws.example.org:8443", true},
+		{"open: a foreign page and a name of the certificate", certified, "https://evil.example", "ws.example.org", false},
 		{"open, behind a proxy", Limits{Open: true, Origins: []string{"https://app.example.org"}}, "https://app.example.org", "app.example.org", true},
 		{"anything", Limits{Open: true, Origins: []string{"*"}}, "strange", "evil.example", true},
 	} {
@@ -48,6 +51,7 @@ func TestPages(t *testing.T) {
 		host   string
 		want   bool
 	}{
+		{certified, "ws.example.org:8443", true}, {certified, "ws.example.org.evil.example", false},
 		{dev, "localhost:8080", true}, {dev, "evil.example:8080", false}, {Limits{Open: true}, "evil.example:8080", false}, {Limits{}, "app.example.org", true},
 		{Limits{Open: true, Origins: []string{"https://app.example.org"}}, "app.example.org", true},
 	} {

@@ -69,6 +69,7 @@ var (
 	RefuseHeaderTimeout = NewRefusal(408, "header_timeout", "timed out waiting for the request headers", 0)
 	RefuseHeaderTooBig  = NewRefusal(431, "header_too_big", "the request headers are too large", 0)
 	RefuseBadRequest    = NewRefusal(400, "bad_request", "the request is not valid HTTP/1.1", 0)
+	RefusePlaintext     = NewRefusal(400, "tls_required", "this port requires TLS; use wss:// or https://", 0)
 	RefuseNotFound      = NewRefusal(404, "not_found", "not found: clients connect to /ws/{tenant} on this port; to call the backend API, use the address in applications.listen", 0)
 	RefuseMethod        = NewRefusal(405, "method", "method not allowed: use GET", 0)
 	RefuseNotWebSocket  = NewRefusal(426, "not_websocket", "this endpoint requires a WebSocket handshake with the headers Upgrade: websocket, Connection: Upgrade and Sec-WebSocket-Version: 13", 0)
@@ -85,7 +86,7 @@ var (
 
 // Refusals lists all handshake refusals.
 var Refusals = []*Refusal{RefuseFull, RefuseRate, RefusePerIP, RefuseDraining, RefuseHeaderTimeout, RefuseHeaderTooBig,
-	RefuseBadRequest, RefuseNotFound, RefuseMethod, RefuseNotWebSocket, RefuseKey, RefuseTenant, RefusePath, RefuseEarly, RefuseOrigin,
+	RefuseBadRequest, RefusePlaintext, RefuseNotFound, RefuseMethod, RefuseNotWebSocket, RefuseKey, RefuseTenant, RefusePath, RefuseEarly, RefuseOrigin,
 	RefuseSubprotocol, RefuseMoved, RefuseNotReady, RefuseSaturated}
 
 // Error implements error.
