@@ -75,7 +75,10 @@ edge:
   # Cordova apps. The entry "*" allows every site. The entry "null" also allows every
   # site, because any site can embed a sandboxed frame. Both "*" and "null" are unsafe
   # if users are identified by a cookie. Clients that do not send an Origin header, such
-  # as non-browser programs, are always allowed. (live)
+  # as non-browser programs, are allowed, with one exception. If edge.listen is a
+  # loopback address, auth.allow_anonymous is set and this list contains no host name,
+  # the Host header of an event stream must be a local name or one of the node's ACME
+  # names. This prevents DNS rebinding. (live)
   origins: []
   # Selects whether commands for an event stream (SSE) must include the stream's secret.
   # Default optional. The SDKs fall back to event streams when WebSocket is unavailable.
@@ -641,9 +644,10 @@ cluster:
   advertise: ""
   # The URL that clients use to reach this node directly, such as
   # wss://node-1.example.org. If this setting is empty, the URL is derived from
-  # edge.listen, which must then specify a host. The node does not give the derived URL
-  # to clients that connected through a proxy. If the node has no usable URL, clients
-  # that are asked to move to it reconnect to their original URL instead.
+  # edge.listen, which must then specify a host. With ACME, no URL is derived. The node
+  # does not give the derived URL to clients that connected through a proxy. If the node
+  # has no usable URL, clients that are asked to move to it reconnect to their original
+  # URL instead.
   public_url: ""
   # The URL that other nodes and the "hawser" command use to reach admin.listen, such as
   # https://10.0.0.1:8090. If this setting is empty, the URL is derived from
