@@ -59,6 +59,7 @@ type channel struct {
 
 	// Owned by the worker.
 	subscription *nats.Subscription
+	created      int64 // Record.StreamCreated of the stream that the copy was loaded from
 	reads        []*request
 	writes       []*request // in the order of their arrival
 	followers    []follower
@@ -332,7 +333,7 @@ func (c *channel) handleLive(m *nats.Msg) {
 		return
 	}
 	switch r, err := decodeMessage(&stored); {
-	case err != nil:
+	case err != nil || r.StreamCreated != c.created:
 		c.stale = true
 	case c.log.isFollowedBy(r) || r.Purge && r.seq > c.log.seq:
 		c.apply(r)

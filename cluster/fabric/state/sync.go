@@ -30,7 +30,7 @@ func (c *channel) sync() error {
 	case err != nil:
 	case c.log == nil || epoch != c.epoch:
 		err = c.load(epoch, last)
-	case c.log.isContradictedBy(last):
+	case c.log.isContradictedBy(last) || last != nil && last.seq > c.log.seq && last.StreamCreated != c.created:
 		err = c.handleContradiction()
 	default:
 		err = c.catchUp(last)
@@ -67,30 +67,43 @@ func (c *channel) hasMemory(share float64) bool {
 
 // load replaces the copy with the log up to last, which is nil if the log is empty.
 func (c *channel) load(epoch string, last *record) error {
-	l, err := c.readLog(last)
-	if err == nil {
-		c.store.count.loads.Add(1)
-		c.replace(l, epoch)
+	s, stream := c.store, c.group.stream
+	current, created := stream.Current()
+	l, foreign, err := c.readLog(last, created.UnixNano())
+	if err == nil && foreign { // the stream has been recreated, or restored from a backup
+		current, _, err = s.checkStream(stream)
 	}
-	return err
+	switch {
+	case err != nil:
+		return err
+	case current != epoch:
+		return errBehind
+	}
+	s.count.loads.Add(1)
+	c.created = created.UnixNano()
+	c.replace(l, epoch)
+	return nil
 }
 
-func (c *channel) readLog(last *record) (*channelLog, error) {
-	l := emptyLog()
+// readLog returns the log up to last. It also reports whether any record was written for a
+// stream with a different creation time.
+func (c *channel) readLog(last *record, created int64) (l *channelLog, foreign bool, err error) {
+	l = emptyLog()
 	if last == nil {
-		return l, nil
+		return l, false, nil
 	}
 	// The previous writer and number are ignored, so that all nodes can load a log to which a
 	// node has written before it noticed that the stream had lost records.
 	follows := func(r *record) bool { return r.Snapshot != nil || l.seq > 0 && r.PreviousSeq == l.seq }
-	err := c.readRecords(0, last, follows, func(r *record) {
+	err = c.readRecords(0, last, follows, func(r *record) {
+		foreign = foreign || r.StreamCreated != created
 		if r.Snapshot != nil {
 			l = newLog(r)
 		} else {
 			l.apply(r)
 		}
 	})
-	return l, err
+	return l, foreign, err
 }
 
 // catchUp applies the records that the copy lacks.
@@ -98,12 +111,15 @@ func (c *channel) catchUp(last *record) error {
 	if last == nil {
 		return nil
 	}
-	err := c.readRecords(c.log.seq, last, func(r *record) bool { return r.Snapshot != nil || c.log.isFollowedBy(r) }, c.apply)
+	follows := func(r *record) bool {
+		return r.StreamCreated == c.created && (r.Snapshot != nil || c.log.isFollowedBy(r))
+	}
+	err := c.readRecords(c.log.seq, last, follows, c.apply)
 	if !errors.Is(err, errDamaged) {
 		return err
 	}
 	// If the log is intact, the copy contains records that the stream has lost.
-	if _, err := c.readLog(last); err != nil {
+	if _, _, err := c.readLog(last, c.created); err != nil {
 		return err
 	}
 	c.group.stream.MarkRewound()
@@ -148,8 +164,9 @@ func (c *channel) readRecords(after uint64, last *record, follows func(*record) 
 	return nil
 }
 
-// handleContradiction finds out why the stream lacks the copy's last record. The stream may
-// have been recreated or may have lost records, or the channel was purged a while ago.
+// handleContradiction finds out why the stream lacks the copy's last record, or has a record
+// that was written for another stream. The stream may have been recreated or may have lost
+// records, or the channel was purged a while ago.
 func (c *channel) handleContradiction() error {
 	s, stream := c.store, c.group.stream
 	epoch, end, err := s.checkStream(stream)

@@ -93,7 +93,8 @@ func (s *Store) publish(stream *history.Stream, subject string, data []byte, r *
 }
 
 func (s *Store) publishPurge(stream *history.Stream, subject string, expected *uint64) error {
-	r := &statev1.Record{Writer: s.writer, Number: s.numbers.Add(1), Snapshot: new(statev1.Snapshot), Purge: true}
+	_, created := stream.Current()
+	r := &statev1.Record{Writer: s.writer, Number: s.numbers.Add(1), Snapshot: new(statev1.Snapshot), Purge: true, StreamCreated: created.UnixNano()}
 	data, err := proto.Marshal(r)
 	if err == nil {
 		_, err = s.publish(stream, subject, data, r, expected)

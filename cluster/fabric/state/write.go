@@ -138,6 +138,13 @@ func (c *channel) checkRoom(share float64, full error) error {
 // send sends a record that follows the copy, and handles the response.
 func (c *channel) send(a *attempt) error {
 	s := c.store
+	if a.record.PreviousSeq == 0 { // a recreated stream would accept this record too
+		if epoch, _, err := s.checkStream(c.group.stream); err != nil || epoch != a.epoch {
+			c.stale = true
+			return err
+		}
+	}
+	a.record.StreamCreated = c.created
 	data, err := proto.Marshal(a.record)
 	if err != nil { // a user ID or a session ID is not UTF-8
 		c.attempt = a
@@ -231,7 +238,7 @@ func (c *channel) failAttempt(err error) {
 // a repeated purge could delete later updates.
 func (c *channel) purge() error {
 	s := c.store
-	if _, err := s.fetchEpoch(c.group.stream); err != nil {
+	if _, _, err := s.checkStream(c.group.stream); err != nil { // a recreated stream would accept the purge too
 		return err
 	}
 	err := s.publishPurge(c.group.stream, c.subject, nil)
