@@ -2,6 +2,7 @@ package tests
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -35,10 +36,13 @@ channels: [{pattern: 'sensor.>', subscribe: allow, class: history, data: bytes}]
 		publications = append(publications, fmt.Sprintf(`{"channel":"sensor.a","seq":%d,"data_base64":%q}`, i+1, r.base64))
 		sent = append(sent, []byte(r.sent))
 	}
+	nextWithoutTimes := func(c *harness.RawClient) string {
+		return regexp.MustCompile(`,"time_ms":\d+`).ReplaceAllString(c.Next().Text, "")
+	}
 	want := func(c *harness.RawClient, how string) {
 		t.Helper()
 		for _, p := range publications {
-			if got := c.Next().Text; got != `{"publication":`+p+`}` {
+			if got := nextWithoutTimes(c); got != `{"publication":`+p+`}` {
 				t.Errorf("%s: got %s, want %s", how, got, p)
 			}
 		}
@@ -53,7 +57,7 @@ channels: [{pattern: 'sensor.>', subscribe: allow, class: history, data: bytes}]
 	}
 	want(back, "resumed")
 	back.Send(`{"id":3,"history":{"channel":"sensor.a"}}`)
-	if got, list := back.Next().Text, strings.Join(publications, ","); !strings.Contains(got, `"publications":[`+list+`]`) {
+	if got, list := nextWithoutTimes(back), strings.Join(publications, ","); !strings.Contains(got, `"publications":[`+list+`]`) {
 		t.Errorf("history: got %s, want %s", got, list)
 	}
 }

@@ -23,7 +23,7 @@ func TestCalmDev(t *testing.T) {
 			h := harness.Launch(t, harness.Setup{Command: "dev", DataDir: dir, Config: "node: {log_format: json}\n", Args: []string{fmt.Sprintf("--nodes=%d", nodes)}})
 			testkit.Eventually(t, "every node is ready", func() bool { return h.Gone() || h.Log.Count("ready") == nodes })
 			h.AwaitServing()
-			testkit.Eventually(t, "the streams are there", func() bool { return h.Metric("hawser_fabric_history_classes_usable") == 1 })
+			testkit.Eventually(t, "the history stream and the state stream exist", func() bool { return h.Metric("hawser_fabric_history_classes_usable") == 2 })
 			h.Signal(os.Interrupt)
 			if code := h.Exit(); code != 0 {
 				t.Errorf("exit %d after Ctrl-C, want 0", code)

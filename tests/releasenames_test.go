@@ -42,6 +42,7 @@ var releaseLists = map[string]func(*testing.T, version) names{
 var grown = map[string]string{
 	"auth.audience":         "a text is a list of one",
 	"auth.issuer":           "a text is a list of one",
+	"channels[].data":       "one word more is accepted",
 	"channels[].publish":    "one word more is accepted",
 	"channels[].publish_to": "one word more is accepted",
 	"channels[].subscribe":  "one word more is accepted",
@@ -217,7 +218,7 @@ func messageNames(t *testing.T, v version) names {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, message := range regexp.MustCompile(`(?ms)^(?:message|enum) (\w+) \{.*?^\}`).FindAllStringSubmatch(read(t, v, filepath.ToSlash(name)), -1) {
+		for _, message := range regexp.MustCompile(`(?ms)^(?:message|enum) (\w+) \{(?:\}|.*?^\})`).FindAllStringSubmatch(read(t, v, filepath.ToSlash(name)), -1) {
 			for field, is := range submatches(message[0], `(?m)^ +(?:[\w.<>, ]+ )?(\w+) = (\d+)`) {
 				all[filepath.Base(file)+" "+message[1]+"."+field] = is
 			}
