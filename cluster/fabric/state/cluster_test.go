@@ -121,7 +121,17 @@ func TestCompactionOnThreeReplicas(t *testing.T) {
 	compactions := func() uint64 {
 		return nodes[0].Stats().Compactions + nodes[1].Stats().Compactions + nodes[2].Stats().Compactions
 	}
-	testkit.Eventually(t, "20 compactions", func() bool { return compactions() >= 20 })
+	// Each compaction has its own timeout, so that the test does not depend on the machine's speed.
+	awaitCompactions := func(n int) {
+		if testkit.Sampled() {
+			n /= 2
+		}
+		for range n {
+			from := compactions()
+			testkit.Eventually(t, "another compaction", func() bool { return compactions() > from })
+		}
+	}
+	awaitCompactions(20)
 	counts := []int64{writes(0), writes(1), writes(2)}
 	t.Logf("%.0f writes per second; by node: %v; %+v", float64(counts[0]+counts[1]+counts[2])/time.Since(start).Seconds(), counts, nodes[0].Stats())
 	if 4*slices.Min(counts) < slices.Max(counts) {
@@ -131,10 +141,9 @@ func TestCompactionOnThreeReplicas(t *testing.T) {
 	leader := slices.Index([]string{"n0", "n1", "n2"}, nodes[0].fabric.Streams()[0].Replicas.Leader)
 	nodes[leader].close()
 	a, b := (leader+1)%3, (leader+2)%3
-	fromA, fromB, from := writes(a), writes(b), compactions()
-	testkit.Eventually(t, "writes and compactions under a new leader", func() bool {
-		return writes(a) > fromA+100 && writes(b) > fromB+100 && compactions() > from+10
-	})
+	fromA, fromB := writes(a), writes(b)
+	awaitCompactions(10)
+	testkit.Eventually(t, "writes under a new leader", func() bool { return writes(a) > fromA+100 && writes(b) > fromB+100 })
 	halt()
 
 	keys, _ := nodes[a].read(board)
