@@ -32,10 +32,14 @@ func FuzzSession(f *testing.F) {
 // TestSessionRandomWalk runs the fuzz target on random input as part of the regular tests.
 func TestSessionRandomWalk(t *testing.T) {
 	testkit.SkipIfShort(t)
+	// An unsubscribe command releases an approved update that was waiting behind the subscribe command.
+	newSessionFuzz(t).run([]byte{0, 119, 242, 184, 4, 57, 254, 112, 247, 69, 122, 41, 81, 185, 191, 87, 28, 151, 233, 218, 101, 58, 108, 148, 13, 68, 188, 16,
+		12, 214, 233, 75, 52, 249, 94, 247, 134, 191, 128, 47, 165, 117, 25, 204, 18, 48, 172, 215, 111, 170, 210, 168, 247, 169, 208})
+	random := rand.New(rand.NewPCG(1, 2))
 	for range 2000 {
-		script := make([]byte, 50+rand.IntN(200))
+		script := make([]byte, 50+random.IntN(200))
 		for i := range script {
-			script[i] = byte(rand.IntN(256))
+			script[i] = byte(random.IntN(256))
 		}
 		newSessionFuzz(t).run(script)
 		if t.Failed() {
@@ -52,6 +56,7 @@ type sessionFuzz struct {
 	joined  map[string]bool
 	asked   map[uint32]*clientv1.Operation // the operation that the publish hook has received, by ticket
 	denied  map[*clientv1.Operation]bool   // the operations that the publish hook has denied
+	decided map[*clientv1.Operation]bool   // the operations whose decision the session has received
 	opened  int
 	ended   int
 	closed  int
@@ -61,7 +66,7 @@ type sessionFuzz struct {
 func newSessionFuzz(t *testing.T) *sessionFuzz {
 	s := &sessionFuzz{story: story{t: t, config: DefaultConfig(), now: time.Unix(1_800_000_000, 0)},
 		holding: make(map[string]int), joined: make(map[string]bool),
-		asked: make(map[uint32]*clientv1.Operation), denied: make(map[*clientv1.Operation]bool)}
+		asked: make(map[uint32]*clientv1.Operation), denied: make(map[*clientv1.Operation]bool), decided: make(map[*clientv1.Operation]bool)}
 	s.config.Node, s.config.MaxChannels, s.config.MaxRPCInFlight, s.config.RateMessages, s.config.RateBurst = "n1", 3, 2, 50, 20
 	s.rules = []Rule{{Pattern: "c0", Subscribe: ByToken}, {Pattern: "c4", Subscribe: ByApp, Publish: ByApp, Presence: true},
 		{Pattern: "s0", State: true, Subscribe: ByApp, Publish: ByApp, Presence: true}, {Pattern: "s1", State: true, Subscribe: Allow, Presence: true},
@@ -239,6 +244,9 @@ func (s *sessionFuzz) owed(i int, fail bool) Event {
 
 func (s *sessionFuzz) step(e Event) {
 	before, superseded := s.session.phase, s.session.superseded
+	if decision, ok := e.(Decided); ok {
+		s.decided[s.asked[decision.Ticket]] = true
+	}
 	for _, effect := range s.session.Step(e, nil) {
 		if _, ok := effect.(ChangeDone); ok {
 			s.wanted--
@@ -251,7 +259,7 @@ func (s *sessionFuzz) step(e Event) {
 			s.t.Errorf("%v by a session that has moved", publish)
 		}
 		if update, ok := effect.(Update); ok {
-			s.checkUpdate(update, e, superseded)
+			s.checkUpdate(update, superseded)
 		}
 		if _, over := effect.(Ended); before == phaseClosing && !over {
 			s.t.Errorf("%T after the close frame", effect)
@@ -270,14 +278,13 @@ func (s *sessionFuzz) step(e Event) {
 	}
 }
 
-// checkUpdate checks the authorization of an update that results from the given event.
-func (s *sessionFuzz) checkUpdate(e Update, from Event, superseded bool) {
+// checkUpdate checks the authorization of an update.
+func (s *sessionFuzz) checkUpdate(e Update, superseded bool) {
 	rule, _ := s.session.config.rule(e.Update.Channel)
-	_, unasked := from.(Received)
 	switch {
 	case superseded || !rule.State:
 		s.t.Errorf("%v by a session that has moved, or on a channel without state", e)
-	case rule.Publish == ByApp && unasked:
+	case rule.Publish == ByApp && !s.decided[e.Update.Ops[0]]:
 		s.t.Errorf("%v without a decision of the backend", e)
 	case e.CancelOnly && e.Update.Ops[0].Status != "cancelled", !e.CancelOnly && (rule.Publish == Refuse || s.denied[e.Update.Ops[0]]):
 		s.t.Errorf("%v without permission to publish", e)
