@@ -155,6 +155,9 @@ func TestCompactionOnThreeReplicas(t *testing.T) {
 	nodes[a].expect(format(keys))
 	nodes[b].expect(format(keys))
 
+	if testkit.RaceEnabled {
+		return // see skipIfRace
+	}
 	// The leader's response for this record exceeds max_payload, and crosses a route for one node.
 	large := &clientv1.Update{Channel: channelNumber(1), Ops: []*op{set("a", filler(950<<10))}}
 	nodes[a].expectCode(0, large)

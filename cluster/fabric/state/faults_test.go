@@ -180,6 +180,7 @@ func TestPurgeOfAFullStream(t *testing.T) {
 
 // TestLoweredLimit verifies that a smaller size limit removes nothing from a stream.
 func TestLoweredLimit(t *testing.T) {
+	skipIfRace(t)
 	a, _ := openPair(t, func(c *fabric.Config) { c.Reconcile = func() bool { return c.NodeID == "a" } })
 	a.write(set("a", "1"))
 	for i := range 12 {

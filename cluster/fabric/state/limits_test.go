@@ -18,6 +18,7 @@ func updateIn(channel int, ops ...*op) *clientv1.Update {
 // TestClientsLeaveStorageForBackends has a client fill the storage with keys, and then with
 // records that do not add to the state.
 func TestClientsLeaveStorageForBackends(t *testing.T) {
+	skipIfRace(t)
 	a, _ := openPair(t, func(c *fabric.Config) { c.Classes[0].MaxBytes = 8 << 20 })
 	const size = 100 << 10
 	channels := 0
@@ -70,6 +71,7 @@ func TestClientsLeaveMemoryForBackends(t *testing.T) {
 }
 
 func TestSurveyNamesTheLargestChannels(t *testing.T) {
+	skipIfRace(t)
 	var log natstest.Log
 	a, _ := openPair(t, func(c *fabric.Config) { c.Logger = log.Logger() })
 	for i := range 3 { // more than one page

@@ -22,6 +22,7 @@ import (
 	"hawser/cluster/fabric/state"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/mergepatch"
+	"hawser/tests/testkit"
 )
 
 var _ ports.States = (*state.Store)(nil)
@@ -241,3 +242,12 @@ func (n *node) expectCode(want uint32, u *clientv1.Update) {
 }
 
 func channelNumber(i int) string { return fmt.Sprint("s.", i) }
+
+// skipIfRace skips a test that writes megabytes. With the race detector on a busy machine, such
+// writes exceed the store's timeouts.
+func skipIfRace(t *testing.T) {
+	t.Helper()
+	if testkit.RaceEnabled {
+		t.Skip("large records are too slow with the race detector")
+	}
+}

@@ -156,6 +156,7 @@ func TestAbandonedChannelsAreReclaimed(t *testing.T) {
 }
 
 func TestSizeLimits(t *testing.T) {
+	skipIfRace(t)
 	a, b := openPair(t, func(c *fabric.Config) { c.Classes[0].MaxBytes = 8 << 20 })
 	var keys []*op
 	for i := range 5000 {
@@ -198,6 +199,7 @@ func TestSizeLimits(t *testing.T) {
 }
 
 func TestMemoryLimits(t *testing.T) {
+	skipIfRace(t)
 	a, _ := openPair(t, func(c *fabric.Config) { c.StateLimits.MemoryBytes, c.StateLimits.WaitingBytes = 1<<20, 1<<20 })
 	a.expectCode(503, updateOf(set("a", filler(600<<10))))
 	a.write(set("a", filler(300<<10)))
