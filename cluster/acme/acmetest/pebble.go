@@ -22,7 +22,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// Endless is the function of the goroutine that Pebble never stops.
+// Endless names the function that runs in a goroutine that Pebble never stops. Tests exclude
+// that goroutine from their leak checks.
 const Endless = "github.com/letsencrypt/pebble/v2/va.VAImpl.processTasks"
 
 // The external account binding that a CA accepts.
