@@ -43,17 +43,21 @@ const echo = "\x20\x00\xad\x42\x20\x86\x20\x01\xad\x84"
 func TestRunaways(t *testing.T) {
 	for _, engine := range []Engine{BestEngine(), Interpreter} {
 		for name, source := range wasmtest.Runaways() {
-			cfg := config(engine)
+			cfg, want := config(engine), ErrTimeout
 			cfg.Time = 10 * time.Millisecond
+			if name == "recursion" {
+				// Filling the stack takes several milliseconds, so a short time limit could expire first.
+				cfg.Time, want = time.Minute, ErrStackOverflow
+			}
 			m := compile(t, source, cfg)
 			var collector sync.WaitGroup
 			collector.Go(runtime.GC)
 			_, err := call(m, "x")
 			collector.Wait()
-			if name == "recursion" && engine == Interpreter && err != nil {
+			if name == "recursion" && engine == Interpreter && err != nil && strings.Contains(err.Error(), "stack overflow") {
 				continue // the interpreter has a lower limit of its own
 			}
-			if want := map[bool]error{false: ErrTimeout, true: ErrStackOverflow}[name == "recursion"]; !errors.Is(err, want) {
+			if !errors.Is(err, want) {
 				t.Errorf("%s, %s: got %v, want %v", engine, name, err, want)
 			}
 		}
