@@ -56,6 +56,12 @@ func TestPools(t *testing.T) {
 	hawser("node", "undrain", "n2")
 	awaitSessionsOn("n2")
 
+	// This drain is so short that it often starts and ends between two checks of n1's PoolMover.
+	hawser("node", "drain", "n2")
+	awaitSessionsOn("n1")
+	hawser("node", "undrain", "n2")
+	awaitSessionsOn("n2")
+
 	publisher.Stop()
 	crowd.AwaitLast(publisher)
 	crowd.CheckHistory(publisher)

@@ -2,7 +2,6 @@ package place
 
 import (
 	"context"
-	"maps"
 	"time"
 
 	"hawser/actors"
@@ -48,6 +47,21 @@ func (p Pools) effective(v *ring.View) map[string]string {
 	return pools
 }
 
+// A poolRevision identifies the versions of the ring and the tenants that assign sessions to pools.
+type poolRevision struct {
+	ring    uint64
+	tenants *tenants.Set
+}
+
+// revision returns a value that differs after every change, even after one that has been undone.
+// Sessions are placed while the change is in effect, so undoing it can leave them in the wrong pool.
+func (p Pools) revision(v *ring.View) poolRevision {
+	if p.Tenants == nil || !v.HasPools() {
+		return poolRevision{}
+	}
+	return poolRevision{v.State.GetModifyIndex(), p.Tenants()}
+}
+
 const (
 	// poolCheckInterval is how often a PoolMover looks for changed assignments.
 	poolCheckInterval = time.Second
@@ -56,8 +70,8 @@ const (
 )
 
 // PoolMover invites clients to move when this node no longer serves their tenant. That happens
-// when the tenant is assigned to another pool, or when its pool accepts sessions again. Each
-// client is invited once per change, and a client that does not move stays connected.
+// when the tenant is assigned to another pool, or when its pool accepts sessions again. A client
+// that does not move stays connected, and is invited again after the ring or the tenants change.
 type PoolMover struct {
 	Self   string
 	System *actors.System
@@ -69,15 +83,18 @@ type PoolMover struct {
 // Run moves clients until ctx is done.
 func (m *PoolMover) Run(ctx context.Context) {
 	var (
-		assigned    map[string]string
-		usesDefault bool
-		queue       []*actors.Conn
+		seen  poolRevision
+		due   bool
+		queue []*actors.Conn
 	)
 	for range ticks.Each(ctx, poolCheckInterval) {
+		// The snapshot follows a change by one interval, so that handshakes in progress can finish.
+		if due && len(queue) == 0 {
+			due, queue = false, m.System.Snapshot()
+		}
 		v := m.View()
-		next, nextUsesDefault := m.Loads.Pools.effective(v), v.HasPools() && v.PoolAccepts("")
-		if !maps.Equal(next, assigned) || nextUsesDefault != usesDefault {
-			assigned, usesDefault, queue = next, nextUsesDefault, m.System.Snapshot()
+		if next := m.Loads.Pools.revision(v); next != seen {
+			seen, due = next, true
 		}
 		for invited := 0; len(queue) > 0 && invited < poolMoveBatch; queue = queue[1:] {
 			if m.invite(v, queue[0]) {
