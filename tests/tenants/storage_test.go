@@ -88,20 +88,28 @@ func (s storageSite) wantData(tenant string, n *harness.Node, history, key strin
 	s.T.Helper()
 	c := s.dial(tenant, n)
 	defer c.Close(testkit.Context(s.T))
-	var page client.Page
-	var board *client.SharedState
-	s.retry("read the history", func(ctx context.Context) (err error) {
-		page, err = c.History(ctx, "room.a", client.HistoryQuery{})
-		return err
+	s.retry("read the history of "+tenant+" on "+n.ID, func(ctx context.Context) error {
+		page, err := c.History(ctx, "room.a", client.HistoryQuery{})
+		if err != nil {
+			return err
+		}
+		var texts []string
+		for _, p := range page.Publications {
+			texts = append(texts, string(p.Data))
+		}
+		got := strings.Join(texts, " ")
+		if !strings.HasPrefix(history, got) {
+			s.T.Fatalf("%s on %s: got history %q, want %q", tenant, n.ID, got, history)
+		}
+		if got != history { // a lagging replica may omit the latest publications
+			return fmt.Errorf("got %q, want %q", got, history)
+		}
+		return nil
 	})
+	var board *client.SharedState
 	s.retry("read the state", func(ctx context.Context) (err error) { board, err = c.Watch(ctx, "board.a"); return err })
-	var texts []string
-	for _, p := range page.Publications {
-		texts = append(texts, string(p.Data))
-	}
-	value, _ := board.Get("k")
-	if got := strings.Join(texts, " "); got != history || string(value.Data()) != key {
-		s.T.Fatalf("%s on %s: got history %q and key %q, want %q and %q", tenant, n.ID, got, value.Data(), history, key)
+	if value, _ := board.Get("k"); string(value.Data()) != key {
+		s.T.Fatalf("%s on %s: got key %q, want %q", tenant, n.ID, value.Data(), key)
 	}
 }
 
