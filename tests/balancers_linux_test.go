@@ -77,7 +77,8 @@ func haproxyFor(c *fronted) *front {
 	}
 	f.run(path, "-db", "-f", f.write("haproxy.cfg", f.adapt(text, ":443", f.listen, "/etc/haproxy/certs/hawser.pem", f.dir+"/front.pem",
 		"maxconn 200000", "maxconn 2000\n    stats socket "+f.dir+"/haproxy.sock level admin")))
-	testkit.Eventually(t, "HAProxy's runtime API listens", func() bool { // it is bound after the frontends
+	// HAProxy can accept clients before it has created the socket for its runtime API.
+	testkit.Eventually(t, "HAProxy's runtime API accepts connections", func() bool {
 		conn, err := net.Dial("unix", f.dir+"/haproxy.sock")
 		return err == nil && conn.Close() == nil
 	})

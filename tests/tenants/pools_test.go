@@ -56,7 +56,8 @@ func TestPools(t *testing.T) {
 	hawser("node", "undrain", "n2")
 	awaitSessionsOn("n2")
 
-	// This drain is so short that it often starts and ends between two checks of n1's PoolMover.
+	// Cancel a drain as soon as the clients have moved. They must return even if the drain was
+	// shorter than the interval at which n1 checks for changes.
 	hawser("node", "drain", "n2")
 	awaitSessionsOn("n1")
 	hawser("node", "undrain", "n2")

@@ -47,23 +47,26 @@ func (p Pools) effective(v *ring.View) map[string]string {
 	return pools
 }
 
-// A poolRevision identifies the versions of the ring and the tenants that assign sessions to pools.
+// A poolRevision identifies one version of the placement ring and one version of the tenant settings.
+//
+// PoolMover compares revisions instead of pool assignments, because an assignment can change and
+// change back between two checks. For example, a short drain moves clients out of their pool, and
+// those clients must return although the assignments are the same as before.
 type poolRevision struct {
-	ring    uint64
-	tenants *tenants.Set
+	ringIndex uint64       // modify index of the ring
+	tenants   *tenants.Set // compared by pointer, because every change creates a new Set
 }
 
-// revision returns a value that differs after every change, even after one that has been undone.
-// Sessions are placed while the change is in effect, so undoing it can leave them in the wrong pool.
+// revision returns the current poolRevision, or the zero value if the cluster has no named pools.
 func (p Pools) revision(v *ring.View) poolRevision {
 	if p.Tenants == nil || !v.HasPools() {
 		return poolRevision{}
 	}
-	return poolRevision{v.State.GetModifyIndex(), p.Tenants()}
+	return poolRevision{ringIndex: v.State.GetModifyIndex(), tenants: p.Tenants()}
 }
 
 const (
-	// poolCheckInterval is how often a PoolMover looks for changed assignments.
+	// poolCheckInterval is how often a PoolMover checks whether the poolRevision has changed.
 	poolCheckInterval = time.Second
 	// poolMoveBatch is the number of clients that a PoolMover invites in each interval.
 	poolMoveBatch = 500
@@ -71,7 +74,8 @@ const (
 
 // PoolMover invites clients to move when this node no longer serves their tenant. That happens
 // when the tenant is assigned to another pool, or when its pool accepts sessions again. A client
-// that does not move stays connected, and is invited again after the ring or the tenants change.
+// that does not move stays connected. It is invited again after the next change to the placement
+// ring or to any tenant's settings.
 type PoolMover struct {
 	Self   string
 	System *actors.System
@@ -83,18 +87,19 @@ type PoolMover struct {
 // Run moves clients until ctx is done.
 func (m *PoolMover) Run(ctx context.Context) {
 	var (
-		seen  poolRevision
-		due   bool
-		queue []*actors.Conn
+		lastRevision poolRevision
+		needsScan    bool
+		queue        []*actors.Conn // connections that the current scan has not examined yet
 	)
 	for range ticks.Each(ctx, poolCheckInterval) {
-		// The snapshot follows a change by one interval, so that handshakes in progress can finish.
-		if due && len(queue) == 0 {
-			due, queue = false, m.System.Snapshot()
+		// A scan skips clients that are still connecting. To give those clients time to finish,
+		// the scan starts no earlier than one tick after the change is detected.
+		if needsScan && len(queue) == 0 {
+			needsScan, queue = false, m.System.Snapshot()
 		}
 		v := m.View()
-		if next := m.Loads.Pools.revision(v); next != seen {
-			seen, due = next, true
+		if next := m.Loads.Pools.revision(v); next != lastRevision {
+			lastRevision, needsScan = next, true
 		}
 		for invited := 0; len(queue) > 0 && invited < poolMoveBatch; queue = queue[1:] {
 			if m.invite(v, queue[0]) {

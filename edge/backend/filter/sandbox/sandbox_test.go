@@ -46,7 +46,7 @@ func TestRunaways(t *testing.T) {
 			cfg, want := config(engine), ErrTimeout
 			cfg.Time = 10 * time.Millisecond
 			if name == "recursion" {
-				// Filling the stack takes several milliseconds, so a short time limit could expire first.
+				// Use a long time limit, because 10 ms can expire before the stack overflows.
 				cfg.Time, want = time.Minute, ErrStackOverflow
 			}
 			m := compile(t, source, cfg)
