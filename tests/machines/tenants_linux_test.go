@@ -21,7 +21,8 @@ func (c *cluster) floodOneTenant(t *testing.T) {
 	c.addIdleTenants(t, 998)
 	first := c.members[0]
 	first.on(t, "hawser tenant add "+tenant+" --no-keys")
-	first.on(t, "hawser tenant add noisy --no-keys --max-connections 20 --max-messages 100 --max-history 256KiB")
+	const maxConnections = 20
+	first.on(t, fmt.Sprintf("hawser tenant add noisy --no-keys --max-connections %d --max-messages 100 --max-history 256KiB", maxConnections))
 	quiet := c.gatherAt(t, first)
 	quiet.awaitNews(t)
 	stored := readHistory(t, first)
@@ -32,12 +33,16 @@ func (c *cluster) floodOneTenant(t *testing.T) {
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	defer stop()
-	for i := range 60 {
-		clients.Go(func() { f.run(ctx, "ws://"+c.members[i%len(c.members)].address()+":8080/ws/noisy") })
+	// Each node can admit the whole limit before it learns the counts of the other nodes, so a
+	// refusal is certain only if one node receives more clients than the limit.
+	for _, m := range c.members {
+		for range maxConnections + 5 {
+			clients.Go(func() { f.run(ctx, "ws://"+m.address()+":8080/ws/noisy") })
+		}
 	}
-	eventually(t, "the flood has reached all three limits", func() bool {
-		return f.refusedConnections.Load() > 0 && f.refusedMessages.Load() > 0 && f.publishedBytes.Load() > 4<<20
-	})
+	eventually(t, "the flood has reached the connection limit", func() bool { return f.refusedConnections.Load() > 0 })
+	eventually(t, "the flood has reached the message rate limit", func() bool { return f.refusedMessages.Load() > 0 })
+	eventually(t, "the flood has published much more than its history limit", func() bool { return f.publishedBytes.Load() > 4<<20 })
 	for _, m := range c.members {
 		late := &listener{way: "node"}
 		token := c.clientToken(t)
@@ -85,17 +90,15 @@ type flood struct {
 
 func (f *flood) run(ctx context.Context, url string) {
 	count := func(refusals *atomic.Int64, limit string, err error) {
-		if err != nil && strings.Contains(err.Error(), limit) {
+		if err != nil && strings.Contains(err.Error(), "("+limit+")") {
 			refusals.Add(1)
 		}
 	}
 	c, err := client.New(client.Config{URL: url, Token: func(context.Context, client.TokenReason) (string, error) { return f.token, nil },
 		OnState: func(_ context.Context, change client.StateChange) {
-
 			if change.Err != nil {
-				count(&f.refusedConnections, "connections", change.Err)
+				count(&f.refusedConnections, tenants.LimitConnections, change.Err)
 			}
-
 		}})
 	if err != nil {
 		panic(err) // the configuration is constant
@@ -107,7 +110,7 @@ func (f *flood) run(ctx context.Context, url string) {
 	data := []byte(`"` + strings.Repeat("x", 16<<10) + `"`)
 	for ctx.Err() == nil {
 		err := c.Publish(ctx, channel, data)
-		if count(&f.refusedMessages, "messages", err); err == nil {
+		if count(&f.refusedMessages, tenants.LimitMessages, err); err == nil {
 			f.publishedBytes.Add(int64(len(data)))
 		}
 	}
