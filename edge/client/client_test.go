@@ -118,6 +118,48 @@ func TestRefusals(t *testing.T) {
 	})
 }
 
+func TestTemporaryRefusalOfConnect(t *testing.T) {
+	const retryAfter = 5 * time.Second
+	for name, tc := range map[string]struct {
+		status    uint32
+		after     *clientv1.ServerMessage
+		wantCode  cause.Code
+		wantDelay time.Duration
+	}{
+		"tenant limit":          {429, disconnectMessage(cause.TenantLimit, retryAfter), cause.TenantLimit, retryAfter},
+		"overload":              {503, disconnectMessage(cause.Overload, retryAfter), cause.Overload, retryAfter},
+		"no disconnect message": {429, nil, cause.RateLimited, refusalGrace},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T, p Protocol) {
+				f, attempts := newFake(t), 0
+				f.afterError = tc.after
+				f.onConnect = func(*clientv1.Connect) *clientv1.ServerMessage {
+					if attempts++; attempts == 1 {
+						return errorAnswer(&clientv1.Error{Code: tc.status, Message: "try again later", Temporary: true})
+					}
+					return connectedAnswer(0)
+				}
+				failures := make(chan *DisconnectError, 8)
+				connect(t, start(t, f, func(cfg *Config) {
+					cfg.Protocol = p
+					cfg.OnState = func(_ context.Context, change StateChange) {
+						if change.Err != nil {
+							failures <- change.Err
+						}
+					}
+				}))
+				if got := <-failures; got.Code != tc.wantCode || got.Reason != "try again later" {
+					t.Errorf("got %v, want code %d and the server's message", got, tc.wantCode)
+				}
+				if delay := f.when[1].Sub(f.when[0]); delay < tc.wantDelay {
+					t.Errorf("the client retried after %v, want at least %v", delay, tc.wantDelay)
+				}
+			})
+		})
+	}
+}
+
 func wantError(t *testing.T, what string, err error, want *Error) {
 	t.Helper()
 	var got *Error

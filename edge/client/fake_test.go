@@ -53,6 +53,7 @@ type fake struct {
 	onHistory   func(*clientv1.GetHistory) *clientv1.ServerMessage
 	onPresence  func(channel string) *clientv1.ServerMessage
 	onPlace     func(body string) string // responds to POST /v1/place
+	afterError  *clientv1.ServerMessage  // sent after an error response to connect
 	sentence    string                   // appended to the reason in the close frame
 	healthy     bool                     // pass health checks
 	mute        bool                     // do not respond to commands
@@ -193,6 +194,10 @@ func (f *fake) OnMessage(ws *gws.Conn, frame *gws.Message) {
 		if answer := f.answer(conn, m); answer != nil {
 			answer.Id = m.Id
 			f.write(conn, answer)
+			if m.GetConnect() != nil && answer.GetError() != nil && f.afterError != nil {
+				answer = f.afterError
+				f.write(conn, answer)
+			}
 			if d := answer.GetDisconnect(); d != nil {
 				_ = ws.WriteClose(uint16(d.Code), []byte(d.Reason+f.sentence))
 			}

@@ -20,6 +20,10 @@ import (
 // every 41 days.
 const longest = 1000 * time.Hour
 
+// refusalGrace is how long the client waits for the disconnect message that follows a
+// temporary refusal of the connect command.
+const refusalGrace = time.Second
+
 // errSlowAnswer ends an attempt if the server does not respond to the connect command in
 // time and there are other URLs to try.
 var errSlowAnswer = errors.New("no response to the connect command; trying the next URL")
@@ -141,11 +145,17 @@ func (c *Client) sendConnect(ctx context.Context, r *round, o opening, before fu
 		s.startHeartbeat(durationFromMillis(uint64(answer.PingMs)), durationFromMillis(uint64(answer.PongMs)))
 		return answer, nil
 	}
+	refused, isRefusal := errors.AsType[*Error](err)
+	if isRefusal && refused.Temporary {
+		select {
+		case <-s.ended: // this also happens when ctx ends
+		case <-time.After(refusalGrace):
+		}
+	}
 	s.closeNow()
 	s.wait()
-	var refused *Error
 	d := c.connectFailure(ctx, s, err)
-	d.unanswered = answer == nil && s.disconnect == nil && !errors.As(err, &refused)
+	d.unanswered = answer == nil && s.disconnect == nil && !isRefusal
 	return nil, d
 }
 
@@ -244,6 +254,11 @@ func (c *Client) connectCommand(r *round) *clientv1.ClientMessage {
 func (c *Client) connectFailure(ctx context.Context, s *socket, err error) *DisconnectError {
 	var refused *Error
 	if errors.As(err, &refused) {
+		if refused.Temporary && s.disconnect != nil {
+			d := *s.err // only the disconnect message has the close code and the retry delay
+			d.Reason = refused.Message
+			return &d
+		}
 		d := newDisconnectError(statusCause(int(refused.Code)), refused.Message, nil)
 		if refused.Temporary && d.Advice == cause.Stop {
 			d.Advice = cause.Retry
