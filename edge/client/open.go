@@ -20,8 +20,8 @@ import (
 // every 41 days.
 const longest = 1000 * time.Hour
 
-// refusalGrace is how long the client waits for the disconnect message that follows a
-// temporary refusal of the connect command.
+// refusalGrace is how long the client waits for the server's disconnect message after the
+// connect command has failed with a temporary error.
 const refusalGrace = time.Second
 
 // errSlowAnswer ends an attempt if the server does not respond to the connect command in
@@ -148,7 +148,7 @@ func (c *Client) sendConnect(ctx context.Context, r *round, o opening, before fu
 	refused, isRefusal := errors.AsType[*Error](err)
 	if isRefusal && refused.Temporary {
 		select {
-		case <-s.ended: // this also happens when ctx ends
+		case <-s.ended: // canceling ctx also closes the socket
 		case <-time.After(refusalGrace):
 		}
 	}

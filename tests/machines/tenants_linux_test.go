@@ -33,8 +33,8 @@ func (c *cluster) floodOneTenant(t *testing.T) {
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	defer stop()
-	// Each node can admit the whole limit before it learns the counts of the other nodes, so a
-	// refusal is certain only if one node receives more clients than the limit.
+	// A node can admit up to maxConnections clients before it receives the other nodes' connection
+	// counts. To guarantee a refusal, send more than maxConnections clients to each node.
 	for _, m := range c.members {
 		for range maxConnections + 5 {
 			clients.Go(func() { f.run(ctx, "ws://"+m.address()+":8080/ws/noisy") })

@@ -47,7 +47,7 @@ func (p Pools) effective(v *ring.View) map[string]string {
 	return pools
 }
 
-// A poolRevision identifies one version of the placement ring and one version of the tenant settings.
+// A poolRevision is a value that changes whenever the placement ring or any tenant's settings change.
 //
 // PoolMover compares revisions instead of pool assignments, because an assignment can change and
 // change back between two checks. For example, a short drain moves clients out of their pool, and
@@ -92,8 +92,9 @@ func (m *PoolMover) Run(ctx context.Context) {
 		queue        []*actors.Conn // connections that the current scan has not examined yet
 	)
 	for range ticks.Each(ctx, poolCheckInterval) {
-		// A scan skips clients that are still connecting. To give those clients time to finish,
-		// the scan starts no earlier than one tick after the change is detected.
+		// After each change, the mover scans all connections for sessions that belong to another
+		// pool. A client that is still connecting has no session yet and would be missed, so the
+		// scan starts at least one tick after the change is detected.
 		if needsScan && len(queue) == 0 {
 			needsScan, queue = false, m.System.Snapshot()
 		}
