@@ -64,6 +64,14 @@ func (s *Server) statusByNode() map[string]health.Status {
 	return all
 }
 
+// compareSettings returns the nodes whose settings differ from those of the others.
+func (s *Server) compareSettings(v *ring.View) map[string]health.SettingsDifference {
+	if s.deps.Fleet == nil {
+		return nil
+	}
+	return health.CompareSettings(v.State.GetNodes(), s.deps.Fleet())
+}
+
 // ringLoad returns each node's session count from the latest heartbeats. Placement uses the
 // counts to avoid overloaded nodes.
 func (s *Server) ringLoad() ring.Load {
@@ -107,9 +115,11 @@ func recordedHealthReason(n *clusterv1.Node) string {
 
 // nodeWithStatus converts a node record to its API representation and adds the failure
 // detector's status.
-func (s *Server) nodeWithStatus(v *ring.View, n *clusterv1.Node, leader string, st health.Status) api.Node {
+func (s *Server) nodeWithStatus(v *ring.View, n *clusterv1.Node, leader string, st health.Status, differs health.SettingsDifference) api.Node {
 	node := s.toAPINode(v, n, leader)
-	node.Status = s.toAPIStatus(st)
+	if node.Status = s.toAPIStatus(st); node.Status != nil {
+		node.Status.DifferentSettings, node.Status.DiffersFrom = differs.Keys, differs.From
+	}
 	if node.HealthReason != "" && st.Penalty != "" {
 		node.HealthReason = st.Penalty
 	}
@@ -128,7 +138,7 @@ func (s *Server) toAPIStatus(st health.Status) *api.NodeStatus {
 		Ready: h.GetReady(), Version: h.GetVersion(), Sessions: h.GetSessions(), Connections: h.GetConnections(),
 		CPUPermille: h.GetCpuPermille(), LoopLagUS: h.GetLoopLagUs(), ErrorsPermille: h.GetErrorsPermille(),
 		MovesPending: h.GetMovesPending(), MovesDone: h.GetMovesDone(), Reports: h.GetReports(),
-		Release: st.Release, ReleaseJitter: st.ReleaseJitter,
+		Release: st.Release, ReleaseJitter: st.ReleaseJitter, PendingRestart: h.GetSettings().GetPendingRestart(),
 	}
 	for _, t := range h.GetTroubles() {
 		list := &status.Troubles

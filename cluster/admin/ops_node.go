@@ -45,10 +45,10 @@ var nodeOperations = []operation{
 }
 
 func (s *Server) listNodes(c *call) (any, error) {
-	leader, statuses := s.leaderID(), s.statusByNode()
+	leader, statuses, differences := s.leaderID(), s.statusByNode(), s.compareSettings(c.view)
 	out := api.Nodes{Nodes: []api.Node{}, Source: c.source}
 	for _, n := range c.view.State.GetNodes() {
-		out.Nodes = append(out.Nodes, s.nodeWithStatus(c.view, n, leader, statuses[n.GetId()]))
+		out.Nodes = append(out.Nodes, s.nodeWithStatus(c.view, n, leader, statuses[n.GetId()], differences[n.GetId()]))
 	}
 	return out, nil
 }
@@ -59,7 +59,7 @@ func (s *Server) getNode(c *call) (any, error) {
 		return nil, err
 	}
 	c.source.ModifyIndex = n.GetModifyIndex() // use the node record's index as the ETag
-	return s.nodeWithStatus(c.view, n, s.leaderID(), s.statusByNode()[n.GetId()]), nil
+	return s.nodeWithStatus(c.view, n, s.leaderID(), s.statusByNode()[n.GetId()], s.compareSettings(c.view)[n.GetId()]), nil
 }
 
 // nodeFromPath returns the record of the node specified in the request path.

@@ -32,6 +32,7 @@
 // Detector combines these rules. A Detector receives heartbeats, probe results and vote
 // results, and its Tick method returns effects for the caller to execute. Echoes runs on
 // every node and controls how often that node measures its round-trip time through NATS.
+// CompareSettings finds the nodes whose heartbeats report a different configuration.
 //
 // # Safety rules
 //

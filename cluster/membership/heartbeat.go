@@ -24,6 +24,7 @@ type HeartbeatStats struct {
 	RoundTrips              []*clusterv1.RoundTrips
 	Opened                  uint32 // connections opened since the last heartbeat
 	Release                 string // release name set by the operator; "" to use the program version
+	Settings                *clusterv1.Settings
 }
 
 // usage measures the load of the process between heartbeats.
@@ -95,7 +96,7 @@ func (m *Member) heartbeat(figures func() HeartbeatStats) *clusterv1.Heartbeat {
 	b := &clusterv1.Heartbeat{ClusterId: m.ClusterID(), Node: m.Self, Incarnation: m.Incarnation(),
 		Sessions: uint32(f.Sessions), Connections: uint32(f.Connections), Ready: f.Ready, Saturated: f.Saturated,
 		MovesPending: uint32(f.MovesPending), MovesDone: uint64(f.MovesDone), MoveStatus: f.MoveStatus, Reports: true, Troubles: f.Troubles,
-		TicketGeneration: f.TicketGeneration, RoundTrips: f.RoundTrips, Opened: f.Opened, Release: f.Release}
+		TicketGeneration: f.TicketGeneration, RoundTrips: f.RoundTrips, Opened: f.Opened, Release: f.Release, Settings: f.Settings}
 	m.usage.fillHeartbeat(b, time.Now(), m.fabric.Stats())
 	return b
 }

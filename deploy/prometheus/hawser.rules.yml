@@ -414,6 +414,22 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not serve some shared channels because their home has moved or is in dispute"
           runbook: RUNBOOK.md#shared-channels-are-unavailable
+      - alert: HawserSettingsDiffer
+        expr: >-
+          max by (node, setting) (hawser_cluster_setting_differs) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The setting {{ $labels.setting }} on node {{ $labels.node }} differs from that of other nodes"
+          runbook: RUNBOOK.md#nodes-have-different-settings
+      - alert: HawserRestartPending
+        expr: >-
+          hawser_node_setting_pending_restart > 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} must be restarted to apply the setting {{ $labels.setting }}"
+          runbook: RUNBOOK.md#nodes-have-different-settings
       - alert: HawserClock
         expr: >-
           abs(hawser_node_clock_offset_seconds) > 5

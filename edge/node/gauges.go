@@ -38,6 +38,7 @@ func (n *Node) registerGauges(r prometheus.Registerer, cfg config.Config) {
 	}
 	metrics.RegisterBackups(r, n.backups.Stats)
 	metrics.RegisterUpgrades(r, n.upgrades.stats)
+	metrics.RegisterSettings(r, n.readSettings)
 	if n.anomalies != nil {
 		metrics.RegisterAnomalies(r, n.anomalies.Stats)
 	}

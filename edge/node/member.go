@@ -50,7 +50,7 @@ func (n *Node) heartbeatStats() membership.HeartbeatStats {
 	trips, opened := n.roundTrips.Report()
 	return membership.HeartbeatStats{Sessions: stats.Sessions, Connections: stats.Conns, Ready: unready == nil, Saturated: n.edge.Saturated(time.Now()),
 		MovesPending: n.mover.Pending.Load(), MovesDone: n.mover.Drained.Load(), MoveStatus: n.mover.Status.Load(), Troubles: n.collectProblems(time.Now(), unready),
-		TicketGeneration: n.tickets.Generation(), RoundTrips: trips, Opened: opened, Release: n.currentConfig().Node.Release}
+		TicketGeneration: n.tickets.Generation(), RoundTrips: trips, Opened: opened, Release: n.currentConfig().Node.Release, Settings: n.settings.Load()}
 }
 
 // onEvicted is called when this node detects that the cluster has evicted it. Client

@@ -50,6 +50,7 @@ import (
 	"hawser/edge/transport"
 	"hawser/edge/transport/ebpf"
 	"hawser/proto/cause"
+	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/conditions"
 )
 
@@ -110,6 +111,8 @@ type Node struct {
 	// configuredMaxConns is the value of edge.max_connections before it is lowered to fit
 	// the open file limit.
 	configuredMaxConns atomic.Int64
+
+	settings atomic.Pointer[clusterv1.Settings] // see reportSettings
 
 	mu     sync.Mutex
 	config config.Config // guarded by mu; updated by Reload
@@ -224,6 +227,7 @@ func NewOn(host Host, cfg config.Config, log *slog.Logger) (*Node, error) {
 	n.appFailures = newAppFailures(n.conditions, n.config.Node.ID)
 	n.configuredMaxConns.Store(int64(cfg.Edge.MaxConnections))
 	n.streams, n.sharing, n.startupRules = n.config.Streams(), n.config.Sharing(), n.config.Channels
+	n.reportSettings(n.config, nil)
 	n.createUsage()
 	// The node owns this context so that Kill can cancel it from outside Run.
 	n.killed, n.kill = context.WithCancelCause(context.Background())
@@ -294,6 +298,7 @@ func (n *Node) Reload(next config.Config) error {
 		return err
 	}
 	n.config = c
+	n.reportSettings(c, restart)
 	n.configuredMaxConns.Store(int64(asked))
 	n.usage.SetAcceptRate(c.Edge.AcceptRate, c.Edge.AcceptBurst)
 	n.log.Info("configuration reloaded", "changed", live, "needs_restart", restart)

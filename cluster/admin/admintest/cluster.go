@@ -31,6 +31,7 @@ type Cluster struct {
 	sessions     map[string]uint32
 	done         map[string]uint64 // sessions moved by each node's drain
 	troubles     map[string][]*clusterv1.Trouble
+	settings     map[string]*clusterv1.Settings
 	jitter       map[string]string // each node's report of jitter caused by its software release
 	upgrades     map[string]upgrade
 	now          func() time.Time
@@ -124,6 +125,16 @@ func (c *Cluster) SetTroubles(id string, all ...*clusterv1.Trouble) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.troubles[id] = all
+}
+
+// SetSettings sets the summary of its configuration that a node reports.
+func (c *Cluster) SetSettings(id string, s *clusterv1.Settings) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.settings == nil {
+		c.settings = map[string]*clusterv1.Settings{}
+	}
+	c.settings[id] = s
 }
 
 // SetJitter makes a node report that its release causes jitter in client round-trip times.
@@ -363,7 +374,7 @@ func (m *Member) Fleet() []health.Status {
 		}
 		h := &clusterv1.Heartbeat{ClusterId: "c1", Node: id, Incarnation: n.GetIncarnation(), Version: c.view.State.GetVersion(), RingHash: c.view.Ring.Hash(),
 			Sessions: c.sessions[id], Connections: c.sessions[id] + 3, CpuPermille: 120, LoopLagUs: 300, Ready: true, MovesDone: c.done[id],
-			Reports: true, Troubles: c.troubles[id]}
+			Reports: true, Troubles: c.troubles[id], Settings: c.settings[id]}
 		if n.GetDrain() != nil {
 			h.MovesPending = c.sessions[id]
 		}

@@ -108,6 +108,16 @@ type NodeStatus struct {
 	// round-trip times. It is absent if this release performs as well as the other
 	// releases.
 	ReleaseJitter string `json:"release_jitter,omitempty"`
+	// DifferentSettings lists the configuration keys that must be equal on all nodes, but
+	// in which this node differs from the largest group of nodes. If several groups are
+	// equally large, the key is listed for all of their nodes. Nodes that run an older
+	// version are not compared.
+	DifferentSettings []string `json:"different_settings,omitempty"`
+	// DiffersFrom lists the IDs of the nodes in those groups.
+	DiffersFrom []string `json:"differs_from,omitempty"`
+	// PendingRestart lists the configuration keys that the node's last reload could not
+	// apply, because they require a restart.
+	PendingRestart []string `json:"pending_restart,omitempty"`
 }
 
 // Trouble is a problem that needs an operator's attention.

@@ -48,6 +48,7 @@ func (s State) Findings() []api.Finding {
 	s.checkCluster(all)
 	s.checkReleases(all)
 	s.checkVersions(all)
+	*all = append(*all, s.SettingsFindings()...)
 	for _, n := range s.Nodes.Nodes {
 		s.checkNode(n, all)
 	}

@@ -11,6 +11,9 @@
 // mistakes. [Config.Resolve] fills in the values that depend on the machine. Keys that are
 // marked as live can be reloaded with SIGHUP.
 //
+// Every key is either cluster-wide or per node (see [Key.IsClusterWide]). [Config.Digests]
+// summarizes the cluster-wide keys, so that nodes can be compared without revealing secrets.
+//
 // The package reads files, but it does not open sockets or start goroutines. Package node
 // passes the settings to the node's components.
 package config

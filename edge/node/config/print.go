@@ -225,6 +225,9 @@ func writeRow(b *bytes.Buffer, k Key) {
 	if k.Live {
 		mark = " ↻"
 	}
+	if k.IsClusterWide() {
+		mark += " ≡"
+	}
 	doc := strings.Replace(k.Doc, " Default "+k.Default+".", "", 1)
 	fmt.Fprintf(b, "| `%s`%s | %s | %s | %s |\n", k.Path, mark, value, cmp.Or(k.Accepts, k.Type), escapeTableCell(doc))
 }

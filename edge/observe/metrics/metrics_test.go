@@ -157,7 +157,7 @@ func readMetrics(t *testing.T) string {
 	return get(t, "http://"+n.Addrs().Admin+"/metrics") + regionMetrics()
 }
 
-// regionMetrics returns the metrics of a node that has one link.
+// regionMetrics returns the metrics of a node that has one link and problems with its settings.
 func regionMetrics() string {
 	registry, response := prometheus.NewRegistry(), httptest.NewRecorder()
 	metrics.RegisterHomes(registry, func() homes.Stats { return homes.Stats{Homes: []homes.HomeStats{{Region: "west"}}} })
@@ -165,6 +165,9 @@ func regionMetrics() string {
 	metrics.RegisterRegions(registry, func() []mesh.Stats { return []mesh.Stats{{Region: "west"}} }, func() uint64 { return 0 })
 	metrics.RegisterRegionBroadcast(registry, func() []broadcast.Stats { return []broadcast.Stats{{Region: "west"}} })
 	metrics.RegisterRegionPresence(registry, func() []presence.RegionStats { return []presence.RegionStats{{Region: "west"}} })
+	metrics.RegisterSettings(registry, func() metrics.Settings {
+		return metrics.Settings{Different: map[string][]string{"n2": {"channels"}}, PendingRestart: []string{"edge.listen"}}
+	})
 	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/metrics", nil))
 	return response.Body.String()
 }

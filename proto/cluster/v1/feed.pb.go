@@ -77,7 +77,9 @@ type Heartbeat struct {
 	// Details of the node's drain and its last rebalance. Older nodes omit this field.
 	MoveStatus *MoveStatus `protobuf:"bytes,25,opt,name=move_status,json=moveStatus,proto3" json:"move_status,omitempty"`
 	// True if the node has reached its connection limit or exceeded its accept rate.
-	Saturated     bool `protobuf:"varint,26,opt,name=saturated,proto3" json:"saturated,omitempty"`
+	Saturated bool `protobuf:"varint,26,opt,name=saturated,proto3" json:"saturated,omitempty"`
+	// Summary of the node's configuration. Older nodes omit this field.
+	Settings      *Settings `protobuf:"bytes,27,opt,name=settings,proto3" json:"settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -294,6 +296,78 @@ func (x *Heartbeat) GetSaturated() bool {
 	return false
 }
 
+func (x *Heartbeat) GetSettings() *Settings {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+// Settings lets the leader compare the configurations of nodes without learning their values.
+type Settings struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Keyed digests of the settings that must be equal on all nodes, by configuration key. A setting
+	// that has its default value is omitted.
+	Digests map[string]uint64 `protobuf:"bytes,1,rep,name=digests,proto3" json:"digests,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
+	// Configuration key of the secret with which the digests are keyed. It is empty if there is none.
+	KeyedBy string `protobuf:"bytes,2,opt,name=keyed_by,json=keyedBy,proto3" json:"keyed_by,omitempty"`
+	// Configuration keys that a reload could not apply, because they require a restart.
+	PendingRestart []string `protobuf:"bytes,3,rep,name=pending_restart,json=pendingRestart,proto3" json:"pending_restart,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *Settings) Reset() {
+	*x = Settings{}
+	mi := &file_cluster_v1_feed_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Settings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Settings) ProtoMessage() {}
+
+func (x *Settings) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_feed_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Settings.ProtoReflect.Descriptor instead.
+func (*Settings) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Settings) GetDigests() map[string]uint64 {
+	if x != nil {
+		return x.Digests
+	}
+	return nil
+}
+
+func (x *Settings) GetKeyedBy() string {
+	if x != nil {
+		return x.KeyedBy
+	}
+	return ""
+}
+
+func (x *Settings) GetPendingRestart() []string {
+	if x != nil {
+		return x.PendingRestart
+	}
+	return nil
+}
+
 // MoveStatus explains why sessions have not moved.
 type MoveStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -311,7 +385,7 @@ type MoveStatus struct {
 
 func (x *MoveStatus) Reset() {
 	*x = MoveStatus{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[1]
+	mi := &file_cluster_v1_feed_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -323,7 +397,7 @@ func (x *MoveStatus) String() string {
 func (*MoveStatus) ProtoMessage() {}
 
 func (x *MoveStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[1]
+	mi := &file_cluster_v1_feed_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -336,7 +410,7 @@ func (x *MoveStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveStatus.ProtoReflect.Descriptor instead.
 func (*MoveStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{1}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *MoveStatus) GetWaiting() uint32 {
@@ -382,7 +456,7 @@ type RoundTrips struct {
 
 func (x *RoundTrips) Reset() {
 	*x = RoundTrips{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[2]
+	mi := &file_cluster_v1_feed_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -394,7 +468,7 @@ func (x *RoundTrips) String() string {
 func (*RoundTrips) ProtoMessage() {}
 
 func (x *RoundTrips) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[2]
+	mi := &file_cluster_v1_feed_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -407,7 +481,7 @@ func (x *RoundTrips) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundTrips.ProtoReflect.Descriptor instead.
 func (*RoundTrips) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{2}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RoundTrips) GetTenant() string {
@@ -444,7 +518,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[3]
+	mi := &file_cluster_v1_feed_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -456,7 +530,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[3]
+	mi := &file_cluster_v1_feed_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -469,7 +543,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{3}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Trouble) GetWhat() string {
@@ -498,7 +572,7 @@ type PeerSeen struct {
 
 func (x *PeerSeen) Reset() {
 	*x = PeerSeen{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[4]
+	mi := &file_cluster_v1_feed_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -510,7 +584,7 @@ func (x *PeerSeen) String() string {
 func (*PeerSeen) ProtoMessage() {}
 
 func (x *PeerSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[4]
+	mi := &file_cluster_v1_feed_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -523,7 +597,7 @@ func (x *PeerSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerSeen.ProtoReflect.Descriptor instead.
 func (*PeerSeen) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{4}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PeerSeen) GetNode() string {
@@ -565,7 +639,7 @@ type HeartbeatAck struct {
 
 func (x *HeartbeatAck) Reset() {
 	*x = HeartbeatAck{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[5]
+	mi := &file_cluster_v1_feed_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -577,7 +651,7 @@ func (x *HeartbeatAck) String() string {
 func (*HeartbeatAck) ProtoMessage() {}
 
 func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[5]
+	mi := &file_cluster_v1_feed_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -590,7 +664,7 @@ func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatAck.ProtoReflect.Descriptor instead.
 func (*HeartbeatAck) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{5}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *HeartbeatAck) GetVersion() uint64 {
@@ -652,7 +726,7 @@ type RingUpdate struct {
 
 func (x *RingUpdate) Reset() {
 	*x = RingUpdate{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[6]
+	mi := &file_cluster_v1_feed_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -664,7 +738,7 @@ func (x *RingUpdate) String() string {
 func (*RingUpdate) ProtoMessage() {}
 
 func (x *RingUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[6]
+	mi := &file_cluster_v1_feed_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -677,7 +751,7 @@ func (x *RingUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingUpdate.ProtoReflect.Descriptor instead.
 func (*RingUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{6}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RingUpdate) GetClusterId() string {
@@ -727,7 +801,7 @@ type RingGet struct {
 
 func (x *RingGet) Reset() {
 	*x = RingGet{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[7]
+	mi := &file_cluster_v1_feed_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -739,7 +813,7 @@ func (x *RingGet) String() string {
 func (*RingGet) ProtoMessage() {}
 
 func (x *RingGet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[7]
+	mi := &file_cluster_v1_feed_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -752,7 +826,7 @@ func (x *RingGet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingGet.ProtoReflect.Descriptor instead.
 func (*RingGet) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{7}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RingGet) GetClusterId() string {
@@ -783,7 +857,7 @@ type Confirm struct {
 
 func (x *Confirm) Reset() {
 	*x = Confirm{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[8]
+	mi := &file_cluster_v1_feed_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -795,7 +869,7 @@ func (x *Confirm) String() string {
 func (*Confirm) ProtoMessage() {}
 
 func (x *Confirm) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[8]
+	mi := &file_cluster_v1_feed_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -808,7 +882,7 @@ func (x *Confirm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirm.ProtoReflect.Descriptor instead.
 func (*Confirm) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{8}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Confirm) GetClusterId() string {
@@ -852,7 +926,7 @@ type Confirmed struct {
 
 func (x *Confirmed) Reset() {
 	*x = Confirmed{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[9]
+	mi := &file_cluster_v1_feed_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -864,7 +938,7 @@ func (x *Confirmed) String() string {
 func (*Confirmed) ProtoMessage() {}
 
 func (x *Confirmed) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[9]
+	mi := &file_cluster_v1_feed_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -877,7 +951,7 @@ func (x *Confirmed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmed.ProtoReflect.Descriptor instead.
 func (*Confirmed) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{9}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Confirmed) GetVoter() string {
@@ -918,7 +992,7 @@ type PeerHello struct {
 
 func (x *PeerHello) Reset() {
 	*x = PeerHello{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[10]
+	mi := &file_cluster_v1_feed_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -930,7 +1004,7 @@ func (x *PeerHello) String() string {
 func (*PeerHello) ProtoMessage() {}
 
 func (x *PeerHello) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[10]
+	mi := &file_cluster_v1_feed_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -943,7 +1017,7 @@ func (x *PeerHello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerHello.ProtoReflect.Descriptor instead.
 func (*PeerHello) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{10}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PeerHello) GetClusterId() string {
@@ -1000,7 +1074,7 @@ type PeerWelcome struct {
 
 func (x *PeerWelcome) Reset() {
 	*x = PeerWelcome{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[11]
+	mi := &file_cluster_v1_feed_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1012,7 +1086,7 @@ func (x *PeerWelcome) String() string {
 func (*PeerWelcome) ProtoMessage() {}
 
 func (x *PeerWelcome) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[11]
+	mi := &file_cluster_v1_feed_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1025,7 +1099,7 @@ func (x *PeerWelcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerWelcome.ProtoReflect.Descriptor instead.
 func (*PeerWelcome) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{11}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PeerWelcome) GetClusterId() string {
@@ -1075,7 +1149,7 @@ type Probe struct {
 
 func (x *Probe) Reset() {
 	*x = Probe{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[12]
+	mi := &file_cluster_v1_feed_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1087,7 +1161,7 @@ func (x *Probe) String() string {
 func (*Probe) ProtoMessage() {}
 
 func (x *Probe) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[12]
+	mi := &file_cluster_v1_feed_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1100,7 +1174,7 @@ func (x *Probe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probe.ProtoReflect.Descriptor instead.
 func (*Probe) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{12}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Probe) GetNumber() uint64 {
@@ -1163,7 +1237,7 @@ type RelayOpen struct {
 
 func (x *RelayOpen) Reset() {
 	*x = RelayOpen{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[13]
+	mi := &file_cluster_v1_feed_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1175,7 +1249,7 @@ func (x *RelayOpen) String() string {
 func (*RelayOpen) ProtoMessage() {}
 
 func (x *RelayOpen) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[13]
+	mi := &file_cluster_v1_feed_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1188,7 +1262,7 @@ func (x *RelayOpen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayOpen.ProtoReflect.Descriptor instead.
 func (*RelayOpen) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{13}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RelayOpen) GetClusterId() string {
@@ -1302,7 +1376,7 @@ type RelayAnswer struct {
 
 func (x *RelayAnswer) Reset() {
 	*x = RelayAnswer{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[14]
+	mi := &file_cluster_v1_feed_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1314,7 +1388,7 @@ func (x *RelayAnswer) String() string {
 func (*RelayAnswer) ProtoMessage() {}
 
 func (x *RelayAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[14]
+	mi := &file_cluster_v1_feed_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1327,7 +1401,7 @@ func (x *RelayAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayAnswer.ProtoReflect.Descriptor instead.
 func (*RelayAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{14}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RelayAnswer) GetAccepted() bool {
@@ -1367,7 +1441,7 @@ type Takeover struct {
 
 func (x *Takeover) Reset() {
 	*x = Takeover{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[15]
+	mi := &file_cluster_v1_feed_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1379,7 +1453,7 @@ func (x *Takeover) String() string {
 func (*Takeover) ProtoMessage() {}
 
 func (x *Takeover) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[15]
+	mi := &file_cluster_v1_feed_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1392,7 +1466,7 @@ func (x *Takeover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Takeover.ProtoReflect.Descriptor instead.
 func (*Takeover) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{15}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Takeover) GetTenant() string {
@@ -1466,7 +1540,7 @@ type Loads struct {
 
 func (x *Loads) Reset() {
 	*x = Loads{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[16]
+	mi := &file_cluster_v1_feed_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1478,7 +1552,7 @@ func (x *Loads) String() string {
 func (*Loads) ProtoMessage() {}
 
 func (x *Loads) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[16]
+	mi := &file_cluster_v1_feed_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1491,7 +1565,7 @@ func (x *Loads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loads.ProtoReflect.Descriptor instead.
 func (*Loads) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{16}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Loads) GetClusterId() string {
@@ -1540,7 +1614,7 @@ type NodeLoad struct {
 
 func (x *NodeLoad) Reset() {
 	*x = NodeLoad{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[17]
+	mi := &file_cluster_v1_feed_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1552,7 +1626,7 @@ func (x *NodeLoad) String() string {
 func (*NodeLoad) ProtoMessage() {}
 
 func (x *NodeLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[17]
+	mi := &file_cluster_v1_feed_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1565,7 +1639,7 @@ func (x *NodeLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLoad.ProtoReflect.Descriptor instead.
 func (*NodeLoad) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{17}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *NodeLoad) GetNode() string {
@@ -1622,7 +1696,7 @@ type ClusterEvent struct {
 
 func (x *ClusterEvent) Reset() {
 	*x = ClusterEvent{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[18]
+	mi := &file_cluster_v1_feed_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1634,7 +1708,7 @@ func (x *ClusterEvent) String() string {
 func (*ClusterEvent) ProtoMessage() {}
 
 func (x *ClusterEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[18]
+	mi := &file_cluster_v1_feed_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1647,7 +1721,7 @@ func (x *ClusterEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterEvent.ProtoReflect.Descriptor instead.
 func (*ClusterEvent) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{18}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ClusterEvent) GetClusterId() string {
@@ -1689,7 +1763,7 @@ var File_cluster_v1_feed_proto protoreflect.FileDescriptor
 
 const file_cluster_v1_feed_proto_rawDesc = "" +
 	"\n" +
-	"\x15cluster/v1/feed.proto\x12\x11hawser.cluster.v1\x1a\x15cluster/v1/ring.proto\"\x87\a\n" +
+	"\x15cluster/v1/feed.proto\x12\x11hawser.cluster.v1\x1a\x15cluster/v1/ring.proto\"\xc0\a\n" +
 	"\tHeartbeat\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -1721,7 +1795,15 @@ const file_cluster_v1_feed_proto_rawDesc = "" +
 	"\arelease\x18\x18 \x01(\tR\arelease\x12>\n" +
 	"\vmove_status\x18\x19 \x01(\v2\x1d.hawser.cluster.v1.MoveStatusR\n" +
 	"moveStatus\x12\x1c\n" +
-	"\tsaturated\x18\x1a \x01(\bR\tsaturated\"{\n" +
+	"\tsaturated\x18\x1a \x01(\bR\tsaturated\x127\n" +
+	"\bsettings\x18\x1b \x01(\v2\x1b.hawser.cluster.v1.SettingsR\bsettings\"\xce\x01\n" +
+	"\bSettings\x12B\n" +
+	"\adigests\x18\x01 \x03(\v2(.hawser.cluster.v1.Settings.DigestsEntryR\adigests\x12\x19\n" +
+	"\bkeyed_by\x18\x02 \x01(\tR\akeyedBy\x12'\n" +
+	"\x0fpending_restart\x18\x03 \x03(\tR\x0ependingRestart\x1a:\n" +
+	"\fDigestsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x06R\x05value:\x028\x01\"{\n" +
 	"\n" +
 	"MoveStatus\x12\x18\n" +
 	"\awaiting\x18\x01 \x01(\rR\awaiting\x12\x17\n" +
@@ -1854,43 +1936,47 @@ func file_cluster_v1_feed_proto_rawDescGZIP() []byte {
 	return file_cluster_v1_feed_proto_rawDescData
 }
 
-var file_cluster_v1_feed_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_cluster_v1_feed_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_cluster_v1_feed_proto_goTypes = []any{
 	(*Heartbeat)(nil),    // 0: hawser.cluster.v1.Heartbeat
-	(*MoveStatus)(nil),   // 1: hawser.cluster.v1.MoveStatus
-	(*RoundTrips)(nil),   // 2: hawser.cluster.v1.RoundTrips
-	(*Trouble)(nil),      // 3: hawser.cluster.v1.Trouble
-	(*PeerSeen)(nil),     // 4: hawser.cluster.v1.PeerSeen
-	(*HeartbeatAck)(nil), // 5: hawser.cluster.v1.HeartbeatAck
-	(*RingUpdate)(nil),   // 6: hawser.cluster.v1.RingUpdate
-	(*RingGet)(nil),      // 7: hawser.cluster.v1.RingGet
-	(*Confirm)(nil),      // 8: hawser.cluster.v1.Confirm
-	(*Confirmed)(nil),    // 9: hawser.cluster.v1.Confirmed
-	(*PeerHello)(nil),    // 10: hawser.cluster.v1.PeerHello
-	(*PeerWelcome)(nil),  // 11: hawser.cluster.v1.PeerWelcome
-	(*Probe)(nil),        // 12: hawser.cluster.v1.Probe
-	(*RelayOpen)(nil),    // 13: hawser.cluster.v1.RelayOpen
-	(*RelayAnswer)(nil),  // 14: hawser.cluster.v1.RelayAnswer
-	(*Takeover)(nil),     // 15: hawser.cluster.v1.Takeover
-	(*Loads)(nil),        // 16: hawser.cluster.v1.Loads
-	(*NodeLoad)(nil),     // 17: hawser.cluster.v1.NodeLoad
-	(*ClusterEvent)(nil), // 18: hawser.cluster.v1.ClusterEvent
-	nil,                  // 19: hawser.cluster.v1.RelayOpen.HeaderEntry
-	(*State)(nil),        // 20: hawser.cluster.v1.State
+	(*Settings)(nil),     // 1: hawser.cluster.v1.Settings
+	(*MoveStatus)(nil),   // 2: hawser.cluster.v1.MoveStatus
+	(*RoundTrips)(nil),   // 3: hawser.cluster.v1.RoundTrips
+	(*Trouble)(nil),      // 4: hawser.cluster.v1.Trouble
+	(*PeerSeen)(nil),     // 5: hawser.cluster.v1.PeerSeen
+	(*HeartbeatAck)(nil), // 6: hawser.cluster.v1.HeartbeatAck
+	(*RingUpdate)(nil),   // 7: hawser.cluster.v1.RingUpdate
+	(*RingGet)(nil),      // 8: hawser.cluster.v1.RingGet
+	(*Confirm)(nil),      // 9: hawser.cluster.v1.Confirm
+	(*Confirmed)(nil),    // 10: hawser.cluster.v1.Confirmed
+	(*PeerHello)(nil),    // 11: hawser.cluster.v1.PeerHello
+	(*PeerWelcome)(nil),  // 12: hawser.cluster.v1.PeerWelcome
+	(*Probe)(nil),        // 13: hawser.cluster.v1.Probe
+	(*RelayOpen)(nil),    // 14: hawser.cluster.v1.RelayOpen
+	(*RelayAnswer)(nil),  // 15: hawser.cluster.v1.RelayAnswer
+	(*Takeover)(nil),     // 16: hawser.cluster.v1.Takeover
+	(*Loads)(nil),        // 17: hawser.cluster.v1.Loads
+	(*NodeLoad)(nil),     // 18: hawser.cluster.v1.NodeLoad
+	(*ClusterEvent)(nil), // 19: hawser.cluster.v1.ClusterEvent
+	nil,                  // 20: hawser.cluster.v1.Settings.DigestsEntry
+	nil,                  // 21: hawser.cluster.v1.RelayOpen.HeaderEntry
+	(*State)(nil),        // 22: hawser.cluster.v1.State
 }
 var file_cluster_v1_feed_proto_depIdxs = []int32{
-	4,  // 0: hawser.cluster.v1.Heartbeat.peers:type_name -> hawser.cluster.v1.PeerSeen
-	3,  // 1: hawser.cluster.v1.Heartbeat.troubles:type_name -> hawser.cluster.v1.Trouble
-	2,  // 2: hawser.cluster.v1.Heartbeat.round_trips:type_name -> hawser.cluster.v1.RoundTrips
-	1,  // 3: hawser.cluster.v1.Heartbeat.move_status:type_name -> hawser.cluster.v1.MoveStatus
-	20, // 4: hawser.cluster.v1.RingUpdate.state:type_name -> hawser.cluster.v1.State
-	19, // 5: hawser.cluster.v1.RelayOpen.header:type_name -> hawser.cluster.v1.RelayOpen.HeaderEntry
-	17, // 6: hawser.cluster.v1.Loads.nodes:type_name -> hawser.cluster.v1.NodeLoad
-	7,  // [7:7] is the sub-list for method output_type
-	7,  // [7:7] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	5,  // 0: hawser.cluster.v1.Heartbeat.peers:type_name -> hawser.cluster.v1.PeerSeen
+	4,  // 1: hawser.cluster.v1.Heartbeat.troubles:type_name -> hawser.cluster.v1.Trouble
+	3,  // 2: hawser.cluster.v1.Heartbeat.round_trips:type_name -> hawser.cluster.v1.RoundTrips
+	2,  // 3: hawser.cluster.v1.Heartbeat.move_status:type_name -> hawser.cluster.v1.MoveStatus
+	1,  // 4: hawser.cluster.v1.Heartbeat.settings:type_name -> hawser.cluster.v1.Settings
+	20, // 5: hawser.cluster.v1.Settings.digests:type_name -> hawser.cluster.v1.Settings.DigestsEntry
+	22, // 6: hawser.cluster.v1.RingUpdate.state:type_name -> hawser.cluster.v1.State
+	21, // 7: hawser.cluster.v1.RelayOpen.header:type_name -> hawser.cluster.v1.RelayOpen.HeaderEntry
+	18, // 8: hawser.cluster.v1.Loads.nodes:type_name -> hawser.cluster.v1.NodeLoad
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_cluster_v1_feed_proto_init() }
@@ -1899,14 +1985,14 @@ func file_cluster_v1_feed_proto_init() {
 		return
 	}
 	file_cluster_v1_ring_proto_init()
-	file_cluster_v1_feed_proto_msgTypes[5].OneofWrappers = []any{}
+	file_cluster_v1_feed_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_v1_feed_proto_rawDesc), len(file_cluster_v1_feed_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   20,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

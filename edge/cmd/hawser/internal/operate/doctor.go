@@ -29,10 +29,10 @@ func newDoctor(p command.Process) *cobra.Command {
 		Use:   "doctor",
 		Short: "Check a cluster for problems",
 		Long: "Check the nodes, the leader, failure tolerance, JetStream streams, certificates, clocks, disks,\n" +
-			"limits and versions. The command also tests the client ports, the API ports and each --admin URL,\n" +
-			"and looks for clients that were rejected or lost their connection. Root causes are listed before\n" +
-			"their effects. Each finding refers to the relevant section of deploy/RUNBOOK.md. The command does\n" +
-			"not change anything.\n\n" +
+			"limits, versions and settings. The command also tests the client ports, the API ports and each\n" +
+			"--admin URL, and looks for clients that were rejected or lost their connection. Root causes are\n" +
+			"listed before their effects. Each finding refers to the relevant section of deploy/RUNBOOK.md. The\n" +
+			"command does not change anything.\n\n" +
 			"The exit code is 1 if a problem is found, and 0 otherwise. Lines marked \"unsure\" report\n" +
 			"inconclusive checks and do not affect the exit code. If the cluster is linked to other regions,\n" +
 			"the command lists them too. A broken link affects the exit code, but another region's problems do not.",

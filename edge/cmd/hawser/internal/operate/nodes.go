@@ -6,12 +6,14 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
+	"hawser/cluster/admin/checkup"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
 )
@@ -40,6 +42,10 @@ func nodesTable(w io.Writer, all *api.Nodes) {
 		fmt.Fprintf(w, "%s%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", n.ID, leaderMark(n.Leader), n.State, n.Weight, formatHealth(n),
 			command.Percent(n.SharePercent), formatStatusField(n, func(s *api.NodeStatus) string { return strconv.Itoa(int(s.Sessions)) }),
 			formatReadiness(n), command.Dash(n.Zone)+poolColumn(n.Pool), command.Dash(n.Program), command.Dash(n.Reason))
+	}
+	if found := (checkup.State{Nodes: all}).SettingsFindings(); len(found) > 0 {
+		fmt.Fprintln(w)
+		printFindings(w, found)
 	}
 }
 
@@ -139,6 +145,8 @@ func statusTable(w io.Writer, s *api.NodeStatus) {
 	command.Row(w, "errors", fmt.Sprintf("%.1f %%", float64(s.ErrorsPermille)/10))
 	command.Row(w, "moves pending", fmt.Sprint(s.MovesPending))
 	command.Row(w, "moves done", fmt.Sprint(s.MovesDone))
+	command.Row(w, "different settings", strings.Join(s.DifferentSettings, ", "))
+	command.Row(w, "pending restart", strings.Join(s.PendingRestart, ", "))
 	for _, t := range s.Troubles {
 		command.Row(w, "problem", t.What+": see "+runbookLink(t.Runbook))
 	}

@@ -43,7 +43,9 @@ func newClusterRestart(p command.Process) *cobra.Command {
 			"The nodes must run under systemd or have node.supervised enabled. The restart begins only if the\n" +
 			"cluster can survive the loss of any one node. The restart stops at the first problem, for example\n" +
 			"if the new release makes client round-trip times erratic. You can also stop the restart with\n" +
-			"Ctrl-C. If the restart stops early, the command prints instructions for resuming it.\n\n" +
+			"Ctrl-C. If the restart stops early, the command prints instructions for resuming it.\n" +
+			"Nodes with different settings do not stop the restart, but any remaining differences are listed at\n" +
+			"the end.\n\n" +
 			"With --upgrade, each node replaces its binary in place instead, so that its WebSocket connections\n" +
 			"stay open. \"hawser node upgrade --help\" lists the exceptions. A node that cannot be upgraded in\n" +
 			"place is drained and restarted, and the command says why.\n\n" +
@@ -121,7 +123,7 @@ func (x *restart) run(ctx context.Context, ids []string) error {
 			return fmt.Errorf("all nodes were restarted, but the sessions may be unbalanced: %w\ncheck hawser rebalance status, then run hawser rebalance apply", err)
 		}
 	}
-	fmt.Fprintln(x.w, "done")
+	x.printOutcome(ctx)
 	return nil
 }
 
@@ -226,7 +228,7 @@ func (x *restart) requestRestart(ctx context.Context, n api.Node, opts ...adminc
 // harmless lists the cluster problems that do not block a restart. Each problem is
 // identified by the anchor of its runbook section.
 var harmless = []string{"certificates", "a-clock-is-wrong", "rolling-upgrade", "clients-are-turned-away",
-	"clients-are-lost", "slow-clients", "messages-were-lost", "a-tenant-is-at-its-limit", checkup.LinkRunbook}
+	"clients-are-lost", "slow-clients", "messages-were-lost", "a-tenant-is-at-its-limit", checkup.LinkRunbook, checkup.SettingsRunbook}
 
 // errJitters stops a rolling restart if the new release degrades client latency, so that
 // the release is not deployed to more nodes.
