@@ -128,12 +128,16 @@ func (c Config) classesOfRules() (classes history.Classes, ruleOf []int) {
 	return classes, ruleOf
 }
 
-// Streams returns the classes up to and including the last class with a stream or a home.
-// Later classes have no effect on the JetStream streams.
-func (c Config) Streams() history.Classes {
+// Streams returns the classes with a stream or a home, and the earlier classes that take channels
+// away from them. The other classes have no effect on the JetStream streams.
+func (c Config) Streams() (relevant history.Classes) {
+	isStored := func(class history.Class) bool { return class.HasStream() || class.Home != "" }
 	classes := c.Classes()
-	for len(classes) > 0 && !classes[len(classes)-1].HasStream() && classes[len(classes)-1].Home == "" {
-		classes = classes[:len(classes)-1]
+	for i, class := range classes {
+		isShadowed := func(later history.Class) bool { return isStored(later) && names.Overlap(class.Pattern, later.Pattern) }
+		if isStored(class) || slices.ContainsFunc(classes[i+1:], isShadowed) {
+			relevant = append(relevant, class)
+		}
 	}
-	return classes
+	return relevant
 }

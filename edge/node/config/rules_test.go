@@ -1,6 +1,7 @@
 package config
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -69,6 +70,20 @@ func TestRulePatterns(t *testing.T) {
 		}
 		if !strings.Contains(got, test.want) || test.want == "" && got != "" {
 			t.Errorf("%+v: got %q, want %q", test.rules, got, test.want)
+		}
+	}
+}
+
+// TestStreamsIgnoreUnrelatedRules verifies that a new rule without history requires a restart only
+// if it takes channels away from a stream.
+func TestStreamsIgnoreUnrelatedRules(t *testing.T) {
+	c := Default()
+	c.Channels = []ChannelRule{{Pattern: "h.>", Subscribe: Allow, Class: History}, {Pattern: ">", Subscribe: Allow}}
+	for pattern, want := range map[string]bool{"payroll.>": true, "h.typing.>": false} {
+		next := c
+		next.Channels = append([]ChannelRule{{Pattern: pattern, Subscribe: Refuse}}, c.Channels...)
+		if got := slices.Equal(c.Streams(), next.Streams()); got != want {
+			t.Errorf("a new rule %s: got equal streams = %v, want %v", pattern, got, want)
 		}
 	}
 }
