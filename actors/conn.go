@@ -237,7 +237,7 @@ func (c *Conn) handle(e session.Event) {
 	case session.Fenced:
 		c.endStreams(errStreamMoved)
 	case session.Acquired:
-		if c.syncState(e) {
+		if c.awaitWatch(e) || c.syncState(e) {
 			return
 		}
 	case stateSynced:
@@ -352,6 +352,7 @@ func (c *Conn) performEffect(effect session.Effect) (flush bool) {
 	case session.RequestDecision:
 		c.requestDecision(e)
 	case session.Acquire:
+		c.prepareWatch(e.Channel, e.Attempt, nil) // runs in parallel with the broker subscription
 		c.acquireTopic(e)
 	case session.Release:
 		c.releaseTopic(e.Channel, true)

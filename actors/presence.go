@@ -146,6 +146,19 @@ func (s *shard) pushPresence(r *presenceChange) {
 	}
 }
 
+// prepareWatch starts the presence watch of a pending subscription that requests presence events.
+// See ports.Presence.PrepareWatch.
+func (c *Conn) prepareWatch(channel string, attempt uint32, ready func()) (waits bool) {
+	p := c.system.presence
+	return p != nil && c.session.WillWatch(channel, attempt) && p.PrepareWatch(c.tenant, channel, ready)
+}
+
+// awaitWatch reports whether a subscription must wait for its presence watch, so that the client
+// receives every join and leave after its reply. If so, the connection receives e again later.
+func (c *Conn) awaitWatch(e session.Acquired) (waits bool) {
+	return e.Err == nil && c.session.WillWatch(e.Channel, e.Attempt) && c.prepareWatch(e.Channel, e.Attempt, func() { c.send(e) })
+}
+
 // watchIfRequested starts sending presence join and leave events to a new subscriber if the
 // subscriber requested them.
 func (s *shard) watchIfRequested(m join) {

@@ -22,6 +22,9 @@ type fakePresence struct {
 	watched    map[string]int
 	asked      []func([]*clientv1.Member, int, int, error)
 	violations []string
+	slow       bool // watches are not in effect yet
+	prepared   int  // number of calls to PrepareWatch
+	waiters    []func()
 }
 
 // attended installs a fakePresence in w and enables presence on all channels except
@@ -61,6 +64,15 @@ func (p *fakePresence) Leave(_, channel, session, user string, generation uint64
 	if was && channel != "" {
 		p.log = append(p.log, fmt.Sprintf("-%s %s %v", user, channel, forGood))
 	}
+}
+
+func (p *fakePresence) PrepareWatch(_, _ string, ready func()) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.prepared++; p.slow && ready != nil {
+		p.waiters = append(p.waiters, ready)
+	}
+	return p.slow
 }
 
 func (p *fakePresence) Watch(_, channel string) {
@@ -301,4 +313,37 @@ func TestEvict(t *testing.T) {
 	}
 	k.conn.SocketClosed(cause.PeerLost)
 	w.close()
+}
+
+// TestReplyWaitsForWatch verifies that the presence watch starts together with the broker
+// subscription, and that only a subscriber that requests presence events waits for it.
+func TestReplyWaitsForWatch(t *testing.T) {
+	w := newWorld(t, nil)
+	p := attended(w)
+	watcher, quitter := w.dial("ann"), w.dial("bob")
+	p.slow, w.broker.hold = true, true
+	watcher.say(attend(2, "room"))
+	quitter.say(attend(2, "room"))
+	w.settle()
+	if p.prepared != 2 {
+		t.Errorf("%d watches were prepared before the broker responded, want 2", p.prepared)
+	}
+	w.broker.answerAll(nil)
+	quitter.say(unsubscribeMessage(3, "room"))
+	w.dial("cid").subscribe("room")
+	w.settle()
+	isSubscribed := func(k *client) bool { return strings.Contains(strings.Join(k.take(), ""), `"subscribed"`) }
+	if got := p.took(); isSubscribed(watcher) || got != "+cid room" {
+		t.Errorf("a subscription began before its watch was in effect; the members are %q", got)
+	}
+	p.slow = false
+	for _, ready := range p.waiters {
+		ready()
+	}
+	w.settle()
+	if got := p.took(); !isSubscribed(watcher) || isSubscribed(quitter) || got != "+ann room" {
+		t.Errorf("want only the subscription of ann to begin; the new members are %q", got)
+	}
+	w.close()
+	p.check(t)
 }

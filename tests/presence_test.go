@@ -135,8 +135,6 @@ func TestPresence(t *testing.T) {
 		}
 	}
 	check("at first")
-	leave(4)
-	check("after some left")
 
 	c.Restart(c.Nodes[1])
 	c.AwaitRing()
@@ -151,19 +149,16 @@ func TestPresence(t *testing.T) {
 	for channel, all := range rooms {
 		awaitPresent(t, channel+" after a crash", all)
 	}
+	leave(4)
+	for channel, all := range rooms {
+		awaitPresent(t, channel+" after some left", all)
+	}
 	c.Start(victim)
 	c.AwaitRing()
+	leave(4) // clients are now moving to the restarted node
 	check("with all nodes again")
 	for channel, stay := range rooms {
 		checkRollCall(c, channel, stay)
-	}
-
-	// Just after a ring change, one node can list a departed member for a grace period longer
-	// than another node does. A client that moves between the two sees the member return and
-	// leave again, so only the final lists are checked here.
-	leave(4)
-	for channel, all := range rooms {
-		awaitPresent(t, channel+" after more left", all)
 	}
 }
 

@@ -265,6 +265,10 @@ type Presence interface {
 	// argument is true if the session left deliberately, and false if the session lost its
 	// connection and may resume.
 	Leave(tenant, channel, session, user string, generation uint64, forGood bool)
+	// PrepareWatch starts a watch ahead of a call to Watch, and needs no matching Unwatch. It
+	// returns false if every later join and leave will be reported. Otherwise it calls ready, if
+	// not nil, once that is the case. The wait is bounded.
+	PrepareWatch(tenant, channel string, ready func()) (waits bool)
 	// Watch starts calling System.PresenceChanged for a channel. The calls stop when every
 	// Watch has been matched by an Unwatch.
 	Watch(tenant, channel string)

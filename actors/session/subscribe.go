@@ -203,6 +203,12 @@ func (s *Session) rejectRead(id uint32, action string, rule Rule, channel string
 	return rule.Subscribe.denialReply(id, action, channel, "hw.sub")
 }
 
+// WillWatch reports whether the given subscription has requested presence events and has not begun yet.
+func (s *Session) WillWatch(channel string, attempt uint32) bool {
+	i := s.findAttempt(channel, attempt)
+	return i >= 0 && s.subs[i].watch && !s.subs[i].joined
+}
+
 // findSubscription returns the index of a channel in s.subs, or -1.
 func (s *Session) findSubscription(channel string) int {
 	for i := range s.subs {

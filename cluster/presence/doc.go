@@ -12,7 +12,8 @@
 //   - A roll is the owner's list of the sessions under a key. Each session in it is a
 //     member.
 //   - A watch is a node's subscription to the joins and leaves of a channel. The node keeps
-//     a copy of the roll in its mirror.
+//     a copy of the roll in its mirror. A subscriber receives its reply once the watch is in
+//     effect. See watch.go.
 //   - A user list is derived from a mirror and has one member for each user. See Service.Users.
 //   - A checksum summarizes a set by its size and the sum of its entries' hashes.
 //   - A new owner has settled once it has received the claims of every node.
@@ -26,6 +27,9 @@
 // repairs a difference within a second. When the ring changes, nodes send their full state
 // to the new owners, and each previous owner transfers its rolls, so that the new owners also
 // know the members that are in their grace period. A transfer is not covered by a checksum.
+//
+// An owner repeats the checksum of a changed roll for about 30 seconds. If a node has received
+// nothing from an owner for that long, it renews its watches when messages arrive again.
 //
 // Member data has its own sum in each checksum. The sum is 0 if no member has data, which is
 // also the value that older nodes imply by omitting it.
@@ -46,9 +50,9 @@
 // goroutine owns the registry, the pending requests and the current ring. It does not hold
 // the mutex when it calls the Sink, because the Sink may block.
 //
-// Enter, Leave, Watch, Unwatch, Members, Users, Observe and Stats are safe for concurrent use. A
-// single mutex guards the local claims and the mirror. The Gossip listeners only add messages to a
-// queue.
+// Enter, Leave, PrepareWatch, Watch, Unwatch, Members, Users, Observe and Stats are safe for
+// concurrent use. A single mutex guards the local claims and the mirror. The Gossip listeners only
+// add messages to a queue.
 //
 // # Queues and limits
 //
@@ -57,6 +61,7 @@
 //	messages from regions  the link's queue    as for incoming messages; counted by the link
 //	changes for a region   maxBacklogClaims    the full state is sent when the link has room
 //	Members requests       maxPendingRequests  error 503
+//	wait for a first list  watchTimeout        the list is reported as joins when it arrives; Stats.WatchTimeouts
 //	members in a response  maxMembers          the list is truncated, but the total is exact
 //	changes to one member  1 per 100 ms        later changes replace each other, and the last is sent
 //	size of a message      maxPart             the message is split

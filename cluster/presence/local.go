@@ -49,6 +49,7 @@ type feed struct {
 	sentAt    time.Time // when the last message was sent
 	repeat    bool      // true if the checksum must be resent once, because the last message contained changes
 	blocked   bool      // true while the owner is in another region and cannot receive messages
+	silent    bool      // true if the owner's lease has expired, so its updates to this node's mirrors may have been lost
 }
 
 func newLocal(c Config, ch *ownership, of func(key) checksum) *local {
@@ -218,11 +219,19 @@ type envelope[M any] struct {
 // flush returns the messages that are due to be sent to the nodes that own member lists.
 func (l *local) flush(now time.Time) (out []envelope[*clusterv1.Claims]) {
 	l.releaseUpdates(now)
-	everything := l.fullState()
+	return l.flushFeeds(now, func(s *feed) bool { return s.isDue(now, l.owners.index(), l.config) })
+}
+
+// flushFeeds returns the pending messages of the selected feeds.
+func (l *local) flushFeeds(now time.Time, selected func(*feed) bool) (out []envelope[*clusterv1.Claims]) {
+	var everything map[string]*feed
 	for _, node := range l.owners.live {
 		s := l.feeds[node]
-		if s.blocked || !s.isDue(now, l.owners.index(), l.config) {
+		if s.blocked || !selected(s) {
 			continue
+		}
+		if s.resendAll && everything == nil {
+			everything = l.fullState()
 		}
 		parts := splitIntoMessages(s.claims, s.watches)
 		if s.resendAll {

@@ -28,8 +28,18 @@ func (s *Service) loop(ctx context.Context) {
 			batch.Reset(s.config.Batch)
 		}
 	}
+	watchPause := time.NewTimer(watchInterval)
+	defer watchPause.Stop()
+	var newWatch <-chan struct{} // nil until watchPause expires
 	for {
 		select {
+		case <-newWatch:
+			s.flushWatches(s.deps.Now())
+			newWatch = nil
+			watchPause.Reset(watchInterval)
+			arm()
+		case <-watchPause.C:
+			newWatch = s.newWatch
 		case <-ctx.Done():
 			s.shutdown()
 			return
@@ -68,6 +78,7 @@ func (s *Service) hasRecentUpdates() bool {
 func (s *Service) shutdown() {
 	now := s.deps.Now()
 	s.flush(now)
+	s.expireWatches(now, true)
 	for id := range s.requests {
 		s.finishRequest(id, memberList{}, errClosing)
 	}
@@ -86,11 +97,12 @@ func (s *Service) tick(now time.Time) {
 	}
 	s.requestMissingClaims()
 	s.followRegions(now)
-	s.registry.tick(now)
+	s.markSilent(s.registry.tick(now))
 	if s.suspended {
 		s.flush(now)
 		return
 	}
+	s.expireWatches(now, false)
 	s.mu.Lock()
 	changes, lacking := s.mirror.tick(now)
 	for _, k := range lacking {
@@ -101,6 +113,19 @@ func (s *Service) tick(now time.Time) {
 		s.deliver(c)
 	}
 	s.flush(now)
+}
+
+// markSilent records that the leases of the given nodes have expired. An owner repeats the checksum
+// of a changed list only for about as long as a lease, so this node renews its watches when the
+// owner's messages arrive again. See handleClaims.
+func (s *Service) markSilent(nodes []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, node := range nodes {
+		if f := s.local.feeds[node]; f != nil {
+			f.silent = true
+		}
+	}
 }
 
 // handleReconnect schedules a resend of this node's full state after a NATS outage.
@@ -138,6 +163,17 @@ func (s *Service) flush(now time.Time) {
 	s.mu.Lock()
 	claims := s.local.flush(now)
 	s.mu.Unlock()
+	s.sendAllClaims(now, claims)
+	for _, l := range s.registry.flush(now) {
+		s.sendRoll(l)
+	}
+	s.flushRegions(now)
+	s.processRequests(now)
+	s.updateSizes()
+}
+
+// sendAllClaims sends messages to their owners. A transfer precedes each full state.
+func (s *Service) sendAllClaims(now time.Time, claims []envelope[*clusterv1.Claims]) {
 	for _, l := range claims {
 		if l.message.GetBegin() {
 			for _, part := range s.registry.transferTo(now, l.to) {
@@ -146,12 +182,6 @@ func (s *Service) flush(now time.Time) {
 		}
 		s.sendClaims(now, l.to, l.message)
 	}
-	for _, l := range s.registry.flush(now) {
-		s.sendRoll(l)
-	}
-	s.flushRegions(now)
-	s.processRequests(now)
-	s.updateSizes()
 }
 
 // sendClaims sends a Claims message to an owner, which may be this node.
@@ -225,6 +255,14 @@ func (s *Service) handleClaims(now time.Time, m *clusterv1.Claims) {
 		s.repairs.Add(1)
 		s.sendRoll(envelope[*clusterv1.Roll]{m.GetNode(), &clusterv1.Roll{Again: true}})
 	}
+	for _, l := range s.registry.answerWatches(now, m.GetWatches()) {
+		s.sendRoll(l)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if f := s.local.feeds[m.GetNode()]; f != nil && f.silent {
+		f.silent, f.resendAll = false, true
+	}
 }
 
 // handleRoll handles a message from a node that owns member lists.
@@ -250,11 +288,15 @@ func (s *Service) handleRoll(now time.Time, m *clusterv1.Roll) {
 			s.repairs.Add(1)
 			s.local.requestFullList(change.key)
 		}
+		waiters := s.mirror.takeWaiters(change.key)
 		s.mu.Unlock()
 		if lacks {
 			s.wake()
 		}
 		s.deliver(change)
+		for _, ready := range waiters {
+			ready()
+		}
 	}
 	if s.suspended {
 		return // the owner repeats its eviction requests

@@ -33,11 +33,13 @@ var (
 // A membersRequest is a pending request for the members of a channel.
 type membersRequest struct {
 	key
-	byUser    bool    // true for a call to Users
-	afterUser *string // the cursor of a call to UserIDs; otherwise nil
-	due       time.Time
-	done      func(members []*clientv1.Member, total, users int, err error)
-	sentAt    time.Time // when the request was last sent to the node that owns the list; zero if it has not been sent
+	byUser       bool    // true for a call to Users
+	afterUser    *string // the cursor of a call to UserIDs; otherwise nil
+	due          time.Time
+	patientUntil time.Time // until this time, the request waits for a mirror that is behind
+	entered      string    // the session that this node had most recently added to the channel when the request was made
+	done         func(members []*clientv1.Member, total, users int, err error)
+	sentAt       time.Time // when the request was last sent to the node that owns the list; zero if it has not been sent
 }
 
 // Members requests the list of sessions in a channel. It calls done once with the list, the
@@ -54,8 +56,12 @@ func (s *Service) Members(tenant, channel string, done func(members []*clientv1.
 
 // addRequest passes a request to the loop, or rejects it.
 func (s *Service) addRequest(q *membersRequest) {
-	q.due = s.deps.Now().Add(s.config.RequestTimeout)
+	now := s.deps.Now()
+	q.due, q.patientUntil = now.Add(s.config.RequestTimeout), now.Add(min(watchTimeout, s.config.RequestTimeout))
 	s.mu.Lock()
+	if r := s.mirror.channels[q.key]; r != nil {
+		q.entered = r.lastEntered
+	}
 	full, closed := s.waiting.Load() >= maxPendingRequests, s.closed
 	if !full && !closed {
 		s.waiting.Add(1)
@@ -114,7 +120,7 @@ func (s *Service) findMembers(now time.Time, id uint64, q *membersRequest) (answ
 	if watched && q.byUser {
 		answer.byUser = s.mirror.listUsers(q.key) // only the loop modifies the list
 		ok = answer.byUser != nil
-	} else if watched {
+	} else if watched && (s.suspended || !now.Before(q.patientUntil) || !s.isMirrorBehind(q)) {
 		answer, ok = s.mirror.list(q.key, maxMembers)
 	}
 	s.mu.Unlock()
@@ -131,6 +137,15 @@ func (s *Service) findMembers(now time.Time, id uint64, q *membersRequest) (answ
 		s.sendToNode(owner, onGet, &clusterv1.RollGet{ClusterId: cluster, Node: s.config.NodeID, Id: id, Tenant: q.tenant, Channel: q.channel, AfterUser: q.afterUser})
 	}
 	return answer, false
+}
+
+// isMirrorBehind reports whether a watched channel's mirror is being repaired, or lacks a session that
+// entered on this node before the request. The client would then see members that it has already
+// seen leave on another node, or would not see itself. The caller must hold mu.
+func (s *Service) isMirrorBehind(q *membersRequest) bool {
+	r := s.mirror.channels[q.key]
+	_, listed := r.members[q.entered]
+	return !r.current || !listed && s.local.held[entry{q.key, q.entered}] != nil
 }
 
 // handleGet responds to another node's request for the members of a channel.

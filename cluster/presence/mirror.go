@@ -34,6 +34,12 @@ type mirroredRoll struct {
 	requestedAt time.Time
 	// staged collects a full member list that arrives in several messages.
 	staged map[string]identity
+
+	addedAt     time.Time
+	heldUntil   time.Time // when the reference of Service.PrepareWatch expires; zero if there is none
+	waiters     []func()  // the callbacks of Service.PrepareWatch that wait for the first list
+	announces   bool      // true if a subscriber is already listening, so the first list must be reported as joins
+	lastEntered string    // the session that this node has most recently added to the channel
 }
 
 type absentee struct {
@@ -57,7 +63,14 @@ func newMirror(c Config, ch *ownership) *mirror {
 
 // add starts mirroring a channel.
 func (m *mirror) add(k key, now time.Time) {
-	m.channels[k] = &mirroredRoll{members: map[string]identity{}, absent: map[string]absentee{}, users: userCounts{}, owner: m.owners.owner(k), requestedAt: now}
+	m.channels[k] = &mirroredRoll{
+		members:     map[string]identity{},
+		absent:      map[string]absentee{},
+		users:       userCounts{},
+		owner:       m.owners.owner(k),
+		requestedAt: now,
+		addedAt:     now,
+	}
 }
 
 func (m *mirror) remove(k key) { delete(m.channels, k) }
@@ -152,8 +165,8 @@ func (m *mirror) installStaged(now time.Time, from string, r *mirroredRoll, fres
 		was, had := before[session]
 		r.put(session, r.staged[session], was, had, ch)
 	}
-	if !known {
-		ch.joined = nil // do not report joins for the initial list
+	if !known && !r.announces {
+		ch.joined = nil // the members of the first list joined before any subscriber received its reply
 	}
 	r.staged, r.current, r.known, r.owner = nil, true, true, from
 }
@@ -214,7 +227,14 @@ func (r *mirroredRoll) reportLeave(session string, id identity, ch *change) {
 // tick reports each absent member as having left once its grace period has ended. It also
 // returns the channels whose full list must be requested again.
 func (m *mirror) tick(now time.Time) (changes []change, lacking []key) {
-	for _, k := range slices.SortedFunc(maps.Keys(m.channels), key.compare) {
+	var unsettled []key
+	for k, r := range m.channels {
+		if len(r.absent) > 0 || !r.current {
+			unsettled = append(unsettled, k)
+		}
+	}
+	slices.SortFunc(unsettled, key.compare)
+	for _, k := range unsettled {
 		r, ch := m.channels[k], change{key: k}
 		for _, session := range slices.Sorted(maps.Keys(r.absent)) {
 			if a := r.absent[session]; !now.Before(a.expires) && r.current {

@@ -49,9 +49,7 @@ func (s *Service) Resume() {
 			s.local.removeClaim(c.entry, c.generation, clusterv1.ClaimState_CLAIM_STATE_LOST)
 		}
 		for _, k := range s.inherited.watches {
-			if s.local.unwatch(k) {
-				s.mirror.remove(k)
-			}
+			s.removeWatcher(k)
 		}
 		s.inherited = inheritance{}
 	})
@@ -76,10 +74,10 @@ func (s *Service) setSuspended(suspended bool) {
 }
 
 // isFrozen reports whether an update must be discarded because it could cause a call to the
-// Sink. The first list of a channel causes none. The caller must hold mu.
+// Sink. The first list of a channel normally causes none. The caller must hold mu.
 func (s *Service) isFrozen(c *clusterv1.RollChannel) bool {
 	r := s.mirror.channels[key{tenant: c.GetTenant(), channel: c.GetChannel()}]
-	return s.suspended && r != nil && r.known
+	return s.suspended && r != nil && (r.known || r.announces)
 }
 
 // requestMissingClaims asks the nodes that have not reported their sessions to this process

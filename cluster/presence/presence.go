@@ -75,9 +75,11 @@ type Service struct {
 
 	openedAt    time.Time
 	fromRegions chan regionMessage // unbuffered, never closed
+	newWatch    chan struct{}      // signals a watch that has not been sent; capacity 1, never closed
 
 	dropped            atomic.Uint64 // messages dropped because the incoming queue was full
 	repairs, evictions atomic.Uint64 // counters for Stats.Repairs and Stats.Evictions
+	watchTimeouts      atomic.Uint64 // counter for Stats.WatchTimeouts
 	waiting            atomic.Int64  // number of pending Members requests, including those in newRequests
 
 	// Owned by loop.
@@ -136,7 +138,7 @@ func Open(c Config, d Deps) (*Service, error) {
 	ch := newOwnership(c.NodeID, view)
 	s := &Service{config: c, deps: d, log: d.Logger, in: make(chan inbound, maxInbound), kick: make(chan struct{}, 1), suspend: make(chan bool), done: make(chan struct{}),
 		registry: newRegistry(c, ch, d.Now()), view: view, connected: true, requests: map[uint64]*membersRequest{}, mirror: newMirror(c, ch),
-		openedAt: d.Now(), fromRegions: make(chan regionMessage), regions: map[string]*region{}}
+		openedAt: d.Now(), fromRegions: make(chan regionMessage), regions: map[string]*region{}, newWatch: make(chan struct{}, 1)}
 	s.local = newLocal(c, ch, s.mirror.checksumOf)
 	if d.Inherited != nil {
 		s.inherit(d.Inherited)
@@ -198,6 +200,9 @@ func (s *Service) Enter(tenant, channel, session, user string, claims, data []by
 	s.updateLocal(func() {
 		delete(s.inherited.claims, connection{entry{k, session}, generation})
 		s.local.addClaim(entry{k, session}, identityOf(user, claims, data), data == nil, generation, now)
+		if r := s.mirror.channels[k]; r != nil {
+			r.lastEntered = session
+		}
 	})
 }
 
@@ -225,29 +230,6 @@ func (s *Service) keyOf(tenant, channel, user string) (k key, counts bool) {
 	return key{tenant: tenant, user: user}, user != "" && s.config.MaxSessionsPerUser > 0
 }
 
-// Watch starts reporting to the Sink when members join or leave a channel. Calls are
-// reference-counted, and each must be matched by a call to Unwatch. Every change that
-// follows the next Members response is reported.
-func (s *Service) Watch(tenant, channel string) {
-	k, now := key{tenant: tenant, channel: channel}, s.deps.Now()
-	s.updateLocal(func() {
-		if s.local.watched[k] == 0 {
-			s.mirror.add(k, now)
-		}
-		s.local.watch(k)
-	})
-}
-
-// Unwatch reverses one call to Watch.
-func (s *Service) Unwatch(tenant, channel string) {
-	k := key{tenant: tenant, channel: channel}
-	s.updateLocal(func() {
-		if s.local.watched[k] > 0 && s.local.unwatch(k) {
-			s.mirror.remove(k)
-		}
-	})
-}
-
 // updateLocal runs f with the mutex held and then wakes the loop to send the resulting
 // changes.
 func (s *Service) updateLocal(f func()) {
@@ -257,9 +239,11 @@ func (s *Service) updateLocal(f func()) {
 	s.wake()
 }
 
-func (s *Service) wake() {
+func (s *Service) wake() { signal(s.kick) }
+
+func signal(c chan<- struct{}) {
 	select {
-	case s.kick <- struct{}{}:
+	case c <- struct{}{}:
 	default: // a wakeup is already pending
 	}
 }
@@ -284,6 +268,8 @@ type Stats struct {
 	Repairs   uint64 // requests to resend the full state after a checksum mismatch
 	Evictions uint64 // sessions on this node that were ended by the per-user session limit
 	Settling  bool   // true while waiting for other nodes to report their sessions after a ring change
+
+	WatchTimeouts uint64 // watches whose subscribers stopped waiting for the owner's first list
 }
 
 // Stats returns the current statistics. It may be called at any time.
@@ -293,6 +279,6 @@ func (s *Service) Stats() Stats {
 	st := s.sizes
 	st.Claims, st.Watched, st.Dropped = len(s.local.held), len(s.local.watched), s.dropped.Load()
 	st.Waiting = int(s.waiting.Load())
-	st.Repairs, st.Evictions = s.repairs.Load(), s.evictions.Load()
+	st.Repairs, st.Evictions, st.WatchTimeouts = s.repairs.Load(), s.evictions.Load(), s.watchTimeouts.Load()
 	return st
 }

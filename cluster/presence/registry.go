@@ -51,6 +51,7 @@ type roll struct {
 	was      map[string]priorState
 	watchers map[string]*watcher
 	ready    bool // true if this node owns the list and all nodes have reported their sessions
+	complete bool // true if the list is known to include all members in their grace period; see isComplete
 	// The checksum is resent with exponential backoff, because the last update may be lost,
 	// and there may not be a later update to reveal the loss.
 	repeats  int
@@ -277,7 +278,11 @@ func (r *registry) finishResend(now time.Time, node string, s *source) {
 			delete(s.held, e)
 			s.remove(e.digest(since))
 			s.setDataDigest(e, 0)
-			r.markLost(now, node, e)
+			if e.channel != "" && !r.isOwnerOf(e.key) { // see startTransfer
+				r.removeClaim(node, e)
+			} else {
+				r.markLost(now, node, e)
+			}
 		}
 	}
 	for k := range s.watched {
@@ -406,17 +411,18 @@ func (r *registry) setOwnership(now time.Time, ch *ownership) {
 	if r.sharedViews = append(r.sharedViews, ch); len(r.sharedViews) > maxViews {
 		r.sharedViews = []*ownership{nil, ch}
 	}
-	r.changedAt, r.index, r.stable = now, ch.index(), false
 	for k, ro := range r.rolls {
+		ro.complete = r.isComplete(now, ro)
 		if !r.isOwnerOf(k) {
 			if k.channel != "" && before.owner(k) == before.self {
 				r.startTransfer(now, k, ro)
 			}
-			ro.ready = false
+			ro.ready, ro.complete = false, false
 			clear(ro.watchers) // the watching nodes switch to the list's new owner
 			r.dirty[k] = ro
 		}
 	}
+	r.changedAt, r.index, r.stable = now, ch.index(), false
 }
 
 // maxViews is the maximum number of ring views that are retained during a rapid series of
@@ -441,11 +447,13 @@ func (r *registry) haveReported(nodes []string) bool {
 }
 
 // tick removes unresponsive nodes and the memberships whose grace period has ended. It
-// marks the session lists as ready once the wait for other nodes' reports is over.
-func (r *registry) tick(now time.Time) {
+// marks the session lists as ready once the wait for other nodes' reports is over. It returns
+// the unresponsive nodes.
+func (r *registry) tick(now time.Time) (silent []string) {
 	for _, node := range slices.Sorted(maps.Keys(r.nodes)) {
 		if node != r.owners.self && now.Sub(r.nodes[node].lastMessage) > r.config.lease(node) {
 			r.dropNode(now, node)
+			silent = append(silent, node)
 		}
 	}
 	r.expireTransfers(now)
@@ -458,7 +466,7 @@ func (r *registry) tick(now time.Time) {
 		settled, r.sharedViews = true, []*ownership{r.owners}
 	}
 	if !settled {
-		return
+		return silent
 	}
 	for k, ro := range r.rolls {
 		if !ro.ready && r.hasOwnedSinceSettled(k) {
@@ -466,6 +474,7 @@ func (r *registry) tick(now time.Time) {
 			r.dirty[k] = ro
 		}
 	}
+	return silent
 }
 
 // renewLeases treats every node as if it had just sent a message. It also starts resending

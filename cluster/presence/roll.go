@@ -34,23 +34,43 @@ func (p *outbox) messageFor(node string, size int) *clusterv1.Roll {
 func (r *registry) flush(now time.Time) []envelope[*clusterv1.Roll] {
 	p := &outbox{open: map[string]int{}, bytes: map[string]int{}}
 	for _, k := range slices.SortedFunc(maps.Keys(r.dirty), key.compare) {
-		ro := r.dirty[k]
-		joined, left := ro.changesSinceFlush()
-		clear(ro.was)
-		if ro.ready && r.isOwnerOf(k) {
-			r.updateWatchers(now, p, k, ro, joined, left)
-			r.enforceLimit(p, k, ro)
-		}
-		if len(ro.members) == 0 && len(ro.watchers) == 0 {
-			delete(r.rolls, k)
-			delete(r.overLimit, k)
-			delete(r.recent, k)
-		}
+		r.flushRoll(now, p, k, r.dirty[k])
 	}
-	clear(r.dirty)
 	r.repeatChecksums(now, p)
 	r.retryEvictions(now, p)
 	return p.out
+}
+
+// answerWatches returns the responses to the given watches. They do not wait for the next flush,
+// because subscribers are waiting for them.
+func (r *registry) answerWatches(now time.Time, watches []*clusterv1.Watch) []envelope[*clusterv1.Roll] {
+	if len(watches) == 0 {
+		return nil
+	}
+	p := &outbox{open: map[string]int{}, bytes: map[string]int{}}
+	for _, w := range watches {
+		k := key{tenant: w.GetTenant(), channel: w.GetChannel()}
+		if ro := r.dirty[k]; ro != nil && !w.GetStop() {
+			r.flushRoll(now, p, k, ro)
+		}
+	}
+	return p.out
+}
+
+// flushRoll adds the messages for one changed list to p, and deletes the list if it is unused.
+func (r *registry) flushRoll(now time.Time, p *outbox, k key, ro *roll) {
+	delete(r.dirty, k)
+	joined, left := ro.changesSinceFlush()
+	clear(ro.was)
+	if ro.ready && r.isOwnerOf(k) {
+		r.updateWatchers(now, p, k, ro, joined, left)
+		r.enforceLimit(p, k, ro)
+	}
+	if len(ro.members) == 0 && len(ro.watchers) == 0 {
+		delete(r.rolls, k)
+		delete(r.overLimit, k)
+		delete(r.recent, k)
+	}
 }
 
 // changesSinceFlush returns the sessions that have joined and left since the last flush, in sorted
@@ -79,7 +99,7 @@ func (r *registry) updateWatchers(now time.Time, p *outbox, k key, ro *roll, joi
 		case !w.current && w.has == ro.checksum:
 			p.addUpdate(node, k, ro, false, false, nil, nil) // send only the checksum
 		case !w.current:
-			p.addUpdate(node, k, ro, true, now.Sub(r.changedAt) < r.config.Grace, ro.sortedMembers(), nil)
+			p.addUpdate(node, k, ro, true, !r.isComplete(now, ro), ro.sortedMembers(), nil)
 		}
 		w.current = true
 		ro.repeats, ro.repeatAt, r.recent[k] = 0, now.Add(retryInterval), ro

@@ -17,6 +17,10 @@ import (
 // A transfer directly precedes the previous owner's full state, so it arrives before the new
 // owner settles. Older nodes ignore it. If there is no transfer, the mirrors still keep the
 // members that they have reported to clients. See mirror.installStaged.
+//
+// The mirrors must do so only if the new owner's list can lack members. Otherwise a member that
+// has left during the ring change would stay listed on some nodes, and a client that moves to one
+// of them would see it join and leave again. A transfer therefore states whether it is complete.
 
 // transferNode takes the place of a node ID in the claim of a transferred member.
 const transferNode = ""
@@ -31,7 +35,14 @@ type transfer struct {
 type lostMember struct {
 	entry
 	identity
-	at time.Time
+	at       time.Time
+	complete bool // true if the member's list was complete
+}
+
+// isComplete reports whether a list includes all members that are in their grace period. This is the
+// case if it stayed on this node, if it arrived in a complete transfer, or if those periods have ended.
+func (r *registry) isComplete(now time.Time, ro *roll) bool {
+	return ro.complete || ro.ready && now.Sub(r.changedAt) >= r.config.Grace
 }
 
 // lostAt returns the time at which the member's grace period started. The second result is false
@@ -55,10 +66,11 @@ func (m lostMember) toClaim(now time.Time, grace time.Duration) *clusterv1.Claim
 		return nil
 	}
 	return &clusterv1.Claim{Tenant: m.tenant, Channel: m.channel, Session: m.session, User: m.user(), Claims: m.publicClaims(),
-		Data: bytesOrNil(m.memberData()), State: clusterv1.ClaimState_CLAIM_STATE_LOST, GraceMs: uint32(remaining)}
+		Data: bytesOrNil(m.memberData()), State: clusterv1.ClaimState_CLAIM_STATE_LOST, GraceMs: uint32(remaining), Complete: m.complete}
 }
 
-// startTransfer records the members of a channel that has just moved to another node.
+// startTransfer records the members of a channel that has just moved to another node. It removes
+// those in their grace period from the list, because they may have left when the channel moves back.
 func (r *registry) startTransfer(now time.Time, k key, ro *roll) {
 	owner := r.owners.owner(k)
 	t := r.transfers[owner]
@@ -68,7 +80,8 @@ func (r *registry) startTransfer(now time.Time, k key, ro *roll) {
 		if !lost {
 			at = now
 		}
-		t.members = append(t.members, lostMember{entry{k, session}, p.identity, at})
+		t.members = append(t.members, lostMember{entry{k, session}, p.identity, at, ro.complete})
+		r.removeMatching(entry{k, session}, func(c claim) bool { return !c.lost.IsZero() })
 	}
 	r.transfers[owner] = t
 }
@@ -99,7 +112,7 @@ func (r *registry) lostMembers(now time.Time) (claims []*clusterv1.Claim) {
 		}
 		p := ro.members[l.session]
 		if at, lost := p.lostAt(); lost && at.Equal(l.at) {
-			if c := (lostMember{l.entry, p.identity, at}).toClaim(now, r.config.Grace); c != nil {
+			if c := (lostMember{l.entry, p.identity, at, false}).toClaim(now, r.config.Grace); c != nil {
 				claims = append(claims, c)
 			}
 		}
@@ -113,10 +126,12 @@ func (r *registry) applyTransfer(now time.Time, claims []*clusterv1.Claim) {
 	for _, c := range claims {
 		e, id := entry{keyOfClaim(c), c.GetSession()}, identityOf(c.GetUser(), c.GetClaims(), c.GetData())
 		at := now.Add(min(time.Duration(c.GetGraceMs())*time.Millisecond-r.config.Grace, 0))
+		ro := r.ensureRoll(e.key)
+		ro.complete, r.dirty[e.key] = ro.complete || c.GetComplete(), ro
 		if _, left := r.departed[e]; left {
 			continue
 		}
-		if p := r.ensureRoll(e.key).members[e.session]; p != nil {
+		if p := ro.members[e.session]; p != nil {
 			if known, lost := p.lostAt(); !lost || !known.Before(at) {
 				continue
 			}

@@ -1,10 +1,15 @@
 package presence
 
 import (
+	"cmp"
+	"fmt"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"hawser/cluster/ring"
 	clientv1 "hawser/proto/client/v1"
 	clusterv1 "hawser/proto/cluster/v1"
 )
@@ -136,4 +141,77 @@ func TestTransferWithOlderNode(t *testing.T) {
 			w.check([]key{k})
 		})
 	}
+}
+
+// TestLeaveDuringRingChange verifies that once one node has reported a leave, no other node lists
+// the member. A client that moved between the two would see the member join and leave again.
+func TestLeaveDuringRingChange(t *testing.T) {
+	for _, owner := range []string{"n1", "n2", "n3"} { // only the channel of n1 moves
+		for _, early := range []string{"n1", "n2", "n3"} { // the node that learns of the new ring first
+			for _, home := range []string{"n1", "n2", "n3"} {
+				t.Run(fmt.Sprintf("owner %s, %s is early, member on %s", owner, early, home), func(t *testing.T) {
+					checkLeaveDuringRingChange(t, owner, early, home)
+				})
+			}
+		}
+	}
+}
+
+func checkLeaveDuringRingChange(t *testing.T, owner, early, home string) {
+	var oldView atomic.Pointer[ring.View]
+	delayRing := func(c *Config, d *Deps) {
+		if view := d.View; c.NodeID != early {
+			d.View = func() *ring.View { return cmp.Or(oldView.Load(), view()) }
+		}
+	}
+	bubble(t, func(w *world) { w.configure = delayRing }, func(w *world) {
+		k := w.ownedBy(owner)
+		w.enter("n2", entry{k, "stays"})
+		w.enter(home, entry{k, "leaves"})
+		for _, id := range w.live() {
+			w.watch(id, k)
+		}
+		pass(2 * DefaultGrace)
+		oldView.Store(w.view)
+		w.setState("n1", clusterv1.NodeState_NODE_STATE_DRAINING)
+		pass(2 * tickEvery)
+		w.leave(home, entry{k, "leaves"}, true, false)
+		pass(tickEvery)
+		time.AfterFunc(tickEvery, func() { oldView.Store(nil) })
+		for range 2 * DefaultGrace / tickEvery {
+			if slices.ContainsFunc(w.live(), func(id string) bool { return !w.nodes[id].hasTold(k, "leaves") }) {
+				for _, id := range w.live() {
+					w.lists(id, k, "stays")
+				}
+				return
+			}
+			pass(tickEvery)
+		}
+		t.Error("no node reported the leave")
+	})
+}
+
+func (n *testNode) hasTold(k key, session string) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.told[k][session]
+}
+
+// TestLeaveBeforeChannelReturns verifies that a member that has left stays absent when its channel
+// moves back to the previous owner.
+func TestLeaveBeforeChannelReturns(t *testing.T) {
+	bubble(t, nil, func(w *world) {
+		k := w.ownedBy("n1")
+		w.enter("n2", entry{k, "stays"})
+		w.enter("n2", entry{k, "leaves"})
+		w.watch("n3", k)
+		pass(2 * DefaultGrace)
+		w.setState("n1", clusterv1.NodeState_NODE_STATE_DRAINING)
+		pass(time.Second)
+		w.leave("n2", entry{k, "leaves"}, true, false)
+		pass(time.Second)
+		w.setState("n1", clusterv1.NodeState_NODE_STATE_ACTIVE)
+		pass(time.Second)
+		w.wantTold("n3", k, "stays")
+	})
 }

@@ -30,12 +30,13 @@ type world struct {
 
 	configure func(*Config, *Deps) // if set, adjusts each node before it starts
 
-	mu    sync.Mutex
-	luck  *rand.Rand // random source for the bus
-	view  *ring.View
-	nodes map[string]*testNode
-	cut   map[string]bool // nodes that are disconnected from the bus
-	index uint64
+	mu     sync.Mutex
+	luck   *rand.Rand // random source for the bus
+	view   *ring.View
+	nodes  map[string]*testNode
+	cut    map[string]bool    // nodes that are disconnected from the bus
+	broken map[[2]string]bool // senders and recipients between which all messages are lost
+	index  uint64
 	// The expected state.
 	held   map[entry]map[string]uint64 // generation of the connection on each node
 	steady map[entry]bool              // held continuously, except for gaps shorter than the grace period
@@ -64,6 +65,7 @@ func newWorld(t *testing.T, nodes ...string) *world { return newWorldOf(t, nil, 
 // the settings before the nodes start.
 func newWorldOf(t *testing.T, change func(*world), nodes ...string) *world {
 	w := &world{t: t, rand: testkit.Random(t), grace: DefaultGrace, nodes: map[string]*testNode{}, cut: map[string]bool{}, held: map[entry]map[string]uint64{}, steady: map[entry]bool{}}
+	w.broken = map[[2]string]bool{}
 	if change != nil {
 		change(w)
 	}
@@ -155,7 +157,7 @@ func (n *testNode) Tell(subject string, data []byte) error {
 	w.mu.Lock()
 	to := strings.Split(subject, ".")[1]
 	other := w.nodes[to]
-	lost := w.nodes[n.id] != n || other == nil || w.cut[n.id] || w.cut[to] || w.luck.Float64() < w.loss
+	lost := w.nodes[n.id] != n || other == nil || w.cut[n.id] || w.cut[to] || w.broken[[2]string{n.id, to}] || w.luck.Float64() < w.loss
 	var fn func(string, []byte, func([]byte))
 	if !lost {
 		fn = other.listeners[subject]

@@ -21,6 +21,8 @@ func (w *gaugeCollector) addPresence() {
 	gauge("members", "Number of entries in the presence lists that this node maintains for the cluster.", func(s presence.Stats) int { return s.Members })
 	gauge("waiting_questions", "Number of presence queries waiting for a response.", func(s presence.Stats) int { return s.Waiting })
 	counter("dropped_total", "Number of presence messages from other nodes dropped because the queue was full. The missing data is sent again later.", func(s presence.Stats) uint64 { return s.Dropped })
+	counter("watch_timeouts_total", "Number of times that subscriptions began without a response from the node that tracks the channel's presence.",
+		func(s presence.Stats) uint64 { return s.WatchTimeouts })
 	counter("repairs_total", "Number of times that this node detected missing presence updates and requested the full state.", func(s presence.Stats) uint64 { return s.Repairs })
 	counter("evictions_total", "Number of sessions closed on this node because their user opened newer sessions and exceeded the per-user session limit.", func(s presence.Stats) uint64 { return s.Evictions })
 }

@@ -248,7 +248,10 @@ type Claim struct {
 	// session, the claims and data of the higher generation apply. Since 1.5.
 	Generation uint64 `protobuf:"varint,9,opt,name=generation,proto3" json:"generation,omitempty"`
 	// The rest of a transferred member's grace period, in milliseconds. Since 1.6.
-	GraceMs       uint32 `protobuf:"varint,10,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"`
+	GraceMs uint32 `protobuf:"varint,10,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"`
+	// True if the transfer lists every member of the channel, including all that are in their
+	// grace period. Release 7398eeef and earlier do not set this field.
+	Complete      bool `protobuf:"varint,11,opt,name=complete,proto3" json:"complete,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -351,6 +354,13 @@ func (x *Claim) GetGraceMs() uint32 {
 		return x.GraceMs
 	}
 	return 0
+}
+
+func (x *Claim) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
 }
 
 // Watch subscribes to a channel's join and leave events.
@@ -865,7 +875,7 @@ const file_cluster_v1_presence_proto_rawDesc = "" +
 	"\x03sum\x18\n" +
 	" \x01(\x06R\x03sum\x12\x19\n" +
 	"\bdata_sum\x18\v \x01(\x06R\adataSum\x12:\n" +
-	"\vtransferred\x18\f \x03(\v2\x18.hawser.cluster.v1.ClaimR\vtransferred\"\x9e\x02\n" +
+	"\vtransferred\x18\f \x03(\v2\x18.hawser.cluster.v1.ClaimR\vtransferred\"\xba\x02\n" +
 	"\x05Claim\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\x12\x18\n" +
@@ -879,7 +889,8 @@ const file_cluster_v1_presence_proto_rawDesc = "" +
 	"generation\x18\t \x01(\x04R\n" +
 	"generation\x12\x19\n" +
 	"\bgrace_ms\x18\n" +
-	" \x01(\rR\agraceMs\"\x90\x01\n" +
+	" \x01(\rR\agraceMs\x12\x1a\n" +
+	"\bcomplete\x18\v \x01(\bR\bcomplete\"\x90\x01\n" +
 	"\x05Watch\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\x12\x12\n" +
