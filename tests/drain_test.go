@@ -3,7 +3,6 @@ package tests
 import (
 	"context"
 	"fmt"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -137,17 +136,10 @@ func TestTerm(t *testing.T) {
 	}
 	raw.Ended()
 	raw.Conn.Close()
-	told := 0
 	for _, why := range f.awaitLosses() {
-		if strings.Contains(why.Error(), "no node is in service") {
-			continue // the callback ran late, so the SDK merged the close with the next failed attempt
-		}
-		if told++; why.Code != cause.Shutdown || why.Advice != cause.Retry || why.RetryAfter <= 0 {
+		if why.Code != cause.Shutdown || why.Advice != cause.Retry || why.RetryAfter <= 0 {
 			t.Fatalf("a client was told %v, retry after %v; want %d with a time", why, why.RetryAfter, cause.Shutdown)
 		}
-	}
-	if told == 0 {
-		t.Fatal("no client reported the close")
 	}
 	if code := h.Exit(); code != 0 {
 		t.Errorf("exit code %d, want 0", code)

@@ -399,8 +399,7 @@ func (r *recorder) text() string {
 	return strings.Join(r.lines, "\n")
 }
 
-// states returns a callback that records state changes. It ignores changes to Connecting,
-// which may be merged with the next change.
+// states returns a callback that records state changes. It ignores changes to Connecting.
 func (r *recorder) states() func(context.Context, StateChange) {
 	return func(_ context.Context, c StateChange) {
 		if c.To == Connecting {

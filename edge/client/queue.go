@@ -12,9 +12,13 @@ type item struct {
 	change bool
 }
 
+// maxChanges is the number of state changes that are queued individually. Merging can hide the
+// close code of a connection, so it is reserved for a handler that has been blocked for a long time.
+const maxChanges = 256
+
 // queue passes callbacks from the sockets to the dispatch goroutine, in order. It limits
 // the number of messages, and push blocks when it is full. State changes do not count
-// toward the limit, and consecutive state changes are merged.
+// toward the limit. Once maxChanges of them are waiting, consecutive state changes are merged.
 //
 // During a move, two sockets push concurrently and may receive the same publication. To
 // deliver it only once and in order, push creates the callback and enqueues it under the
@@ -81,7 +85,7 @@ func (q *queue) pushChange(decide func() func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	run := decide()
-	if q.count > 0 {
+	if q.count-q.messages >= maxChanges {
 		last := &q.items[(q.head+q.count-1)%len(q.items)]
 		if last.change {
 			last.run = run
@@ -102,7 +106,7 @@ func (q *queue) add(it item) {
 }
 
 // grow doubles the ring buffer. In the worst case, state changes and messages alternate, so
-// the queue never holds more than 2*limit+1 items. The caller must hold q.mu.
+// the queue never holds more than 2*limit+maxChanges items. The caller must hold q.mu.
 func (q *queue) grow() {
 	const least = 16 // initial capacity; most clients never fall behind
 	bigger := make([]item, max(least, 2*len(q.items)))

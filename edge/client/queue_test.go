@@ -107,18 +107,21 @@ func TestQueuePushEndsWithTheSocket(t *testing.T) {
 	}
 }
 
-func TestQueueMergesChangesInARow(t *testing.T) {
+// TestQueueMergesChangesOnlyAtLimit verifies that a late handler sees every state change, and that
+// a blocked handler cannot make the queue grow without a limit.
+func TestQueueMergesChangesOnlyAtLimit(t *testing.T) {
 	q := newQueue(1)
-	var got []string
-	say := func(s string) func() func() { return always(func() { got = append(got, s) }) }
-	q.pushChange(say("connecting"))
-	q.pushChange(say("connected"))
-	q.push(say("message"), nil) // a full queue still accepts state changes
-	q.pushChange(say("suspended"))
-	q.pushChange(say("connecting"))
-	q.pushChange(say("connected"))
+	var got, want []int
+	say := func(n int) func() func() { return always(func() { got = append(got, n) }) }
+	q.push(say(0), nil) // a full queue still accepts state changes
+	for n := 1; n <= 2*maxChanges; n++ {
+		q.pushChange(say(n))
+	}
 	drain(q)
-	if want := []string{"connected", "message", "connected"}; !slices.Equal(got, want) {
+	for n := range maxChanges {
+		want = append(want, n)
+	}
+	if want = append(want, 2*maxChanges); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
