@@ -78,10 +78,10 @@ channels:
 	f := new(firewall)
 	var left atomic.Bool
 	c := harness.DialSDK(t, h, client.Config{Dial: f.dial, OnState: func(_ context.Context, change client.StateChange) {
-		if change.From == client.Connected { // the SDK may merge Suspended with the changes that follow it
-			left.Store(true)
+		if change.From == client.Connected && change.To != client.Closed {
+			t.Errorf("the client was disconnected: %v", change.Err)
 		}
-	}})
+	}, OnMove: func(context.Context, client.Session) { left.Store(true) }})
 	if f.refused.Load() != 1 {
 		t.Errorf("%d WebSockets were refused, want 1", f.refused.Load())
 	}

@@ -91,9 +91,9 @@ type Config struct {
 	// bytes. The default Name is "hawser-go".
 	Name, Version string
 
-	// OnState is called when the connection state changes. If handlers fall behind,
-	// consecutive changes are merged into a single change from the last reported state to
-	// the newest state.
+	// OnState is called when the connection state changes. It is called for every change,
+	// unless handlers fall behind by 256 changes. Further consecutive changes are then merged
+	// into a single change from the last reported state to the newest state.
 	OnState func(ctx context.Context, change StateChange)
 	// OnDirect is called for each direct message, which is addressed to this user or
 	// session rather than to a channel.
@@ -114,8 +114,9 @@ type Config struct {
 	// before any later publication. A move to another node is not considered an
 	// interruption.
 	OnResubscribed func(ctx context.Context, r Resubscribed)
-	// OnMove is called after the session has moved to another node. A move does not
-	// interrupt the client, so this callback is mainly useful for logs and metrics.
+	// OnMove is called after the session has moved to another node, or from HTTP streaming
+	// to a WebSocket. The client stays connected, so this callback is mainly useful for logs
+	// and metrics.
 	OnMove func(ctx context.Context, now Session)
 	// OnGroup is called when the client has connected to another priority group, which
 	// starts a new session. See Client.Group for the numbering. The client starts

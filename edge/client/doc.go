@@ -149,7 +149,7 @@
 //
 // If a proxy blocks WebSockets, the client falls back to HTTP streaming with the JSON encoding. All
 // features remain available. The client checks periodically whether WebSockets work again, and
-// reconnects when they do.
+// then moves the session to a WebSocket. It keeps the stream until the WebSocket has connected.
 //
 // # Security
 //

@@ -9,7 +9,7 @@ import (
 )
 
 // failbackWithin is how long running calls may continue on the old connection after a
-// failback.
+// move that the server did not request.
 const failbackWithin = 30 * time.Second
 
 // Group returns the priority group of the current or most recent connection. Group 0 consists

@@ -37,6 +37,9 @@ func (c *Client) planMove(to machine.Destination) *round {
 	if s := c.socket; s != nil {
 		from.url, from.degraded = s.place, blocksDelivery(s.health.On, s.health.Reason)
 	}
+	if to.Upgrade {
+		return &round{queue: []target{from.url}, move: true, upgrade: true}
+	}
 	var named *target
 	if t, err := rt.order[0].withEndpoint(to.URL); to.URL != "" && err == nil {
 		named = &t

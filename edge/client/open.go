@@ -68,10 +68,10 @@ func (c *Client) endAttempt(ctx context.Context, r *round, err *DisconnectError,
 // WebSockets.
 func (c *Client) openEitherWay(ctx context.Context, r *round, attempt int, before func(*socket)) (*socket, *clientv1.Connected, *DisconnectError) {
 	c.mu.Lock()
-	streams := c.way.Streams()
+	streams := c.way.Streams() && !r.upgrade
 	c.mu.Unlock()
 	o, answer := c.openBy(ctx, r, attempt, before, streams)
-	if streams || o.err == nil || !o.err.blocked || ctx.Err() != nil {
+	if streams || r.upgrade || o.err == nil || !o.err.blocked || ctx.Err() != nil {
 		return o.socket, answer, o.err
 	}
 	c.mu.Lock()

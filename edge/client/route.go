@@ -47,6 +47,7 @@ type round struct {
 	spares  int      // number of extra handshakes allowed if there is only one URL
 	move    bool
 	from    string // the node that the client is moving away from
+	upgrade bool   // the move replaces an HTTP stream with a WebSocket
 
 	failback   bool // the move leads back to a preferred group
 	group      int  // the group that a failback leads to

@@ -96,16 +96,12 @@ func (c *Client) serve(ctx context.Context, s *socket, life time.Duration, retir
 			renewal.Go(func() { passes <- c.checkHealth(renewing, s.place, false) })
 			continue
 		case passed := <-passes:
-			if !passed {
-				later = httpstream.NextLook(later)
-				look.Reset(later)
-				continue
+			later = httpstream.NextLook(later)
+			look.Reset(later)
+			if passed { // a move keeps the stream in use if the WebSocket fails
+				c.post(machine.MoveRequested{Attempt: s.attempt, To: machine.Destination{Upgrade: true, Within: failbackWithin}})
 			}
-			c.mu.Lock()
-			c.way.Opened()
-			c.mu.Unlock()
-			s.closeNow()
-			return lostPeer(httpstream.ErrPassed)
+			continue
 		case <-rest.C:
 			wake, resting = true, false
 		case <-rate.C:

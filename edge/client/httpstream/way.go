@@ -2,7 +2,6 @@ package httpstream
 
 import (
 	"bufio"
-	"errors"
 	"net"
 	"net/http"
 	"net/url"
@@ -105,7 +104,3 @@ func requestHealth(conn net.Conn, tenant url.URL, header http.Header, extra map[
 		}
 	}
 }
-
-// ErrPassed is the reason given when a client closes a working HTTP stream to switch back
-// to WebSocket.
-var ErrPassed = errors.New("WebSockets are available again")

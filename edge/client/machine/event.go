@@ -46,7 +46,12 @@ type Destination struct {
 	// from the server. Group is the number of that group.
 	Failback bool
 	Group    int
+	// Upgrade is true if the client replaces its HTTP stream with a WebSocket.
+	Upgrade bool
 }
+
+// isUnrequested reports whether the client has started the move without a request from the server.
+func (d Destination) isUnrequested() bool { return d.Failback || d.Upgrade }
 
 func (ConnectCalled) isEvent() {}
 func (CloseCalled) isEvent()   {}

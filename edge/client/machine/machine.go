@@ -126,14 +126,14 @@ func (m Machine) handleLost(ev Lost) (Machine, []Effect) {
 		return m, nil
 	case m.moving == 0:
 		return m.applyReconnectAdvice(ev.End)
-	case ev.End.Advice == cause.Stop && !((m.fenced || m.goal.Continued) && ev.End.Code == cause.Replaced):
+	case ev.End.Advice == cause.Stop && !((m.fenced || m.goal.Continued || m.goal.Upgrade) && ev.End.Code == cause.Replaced):
 		m, effects := m.cancelMove()
 		m, rest := m.applyReconnectAdvice(ev.End)
 		return m, append(effects, rest...)
 	}
 	// The move to another node that is already in progress is the fastest way to reconnect,
 	// so let it continue. The server is expected to close the old connection with Replaced
-	// once it has accepted the new connection. If the client continued the move without a
+	// once it has accepted the new connection. If the client is moving without a
 	// request from the node, the old connection can close before the Established event
 	// arrives.
 	m.orphan = true

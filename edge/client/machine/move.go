@@ -15,7 +15,7 @@ package machine
 // commands. If the old connection ends during a move, the move continues.
 
 // requestMove starts a move to another node. It supersedes an earlier move if the server
-// has not yet accepted that move's new connection, unless either move is a failback. A
+// has not yet accepted that move's new connection, unless either move is unrequested. A
 // request that arrives on a new connection is deferred until the client has switched to that
 // connection.
 func (m Machine) requestMove(ev MoveRequested) (Machine, []Effect) {
@@ -27,7 +27,7 @@ func (m Machine) requestMove(ev MoveRequested) (Machine, []Effect) {
 	case ev.Attempt == m.moving:
 		m.after = ev.To
 		return m, nil
-	case m.fenced || m.orphan || ev.To.URL == m.goal.URL || ev.To.Failback || m.goal.Failback:
+	case m.fenced || m.orphan || ev.To.URL == m.goal.URL || ev.To.isUnrequested() || m.goal.isUnrequested():
 		return m, nil
 	}
 	m, effects := m.cancelMove()

@@ -2299,6 +2299,8 @@ var Round = class {
   group;
   /** Whether a failback has followed a redirect. */
   redirected = false;
+  /** Whether the round replaces an HTTP stream with a WebSocket. */
+  upgrade = false;
   /** Undefined for a reconnect. */
   from;
   constructor(queue, from) {
@@ -2449,7 +2451,7 @@ var Way = class {
   #lookMs = FIRST_LOOK_MS;
   #stop = () => {
   };
-  /** `back` is called when a WebSocket can take the place of the stream in use. */
+  /** `back` is called when a WebSocket to `url` can take the place of the stream in use. The checks continue until it has. */
   constructor(env, WebSocket, back) {
     this.#env = env;
     this.#WebSocket = WebSocket;
@@ -2493,9 +2495,8 @@ var Way = class {
   }
   #look(url) {
     this.#stop = checkHealth(this.#env, this.#WebSocket, url, (passes) => {
-      if (!passes) return this.#wait(url);
-      this.#streams = false;
-      this.#back();
+      this.#wait(url);
+      if (passes) this.#back(url);
     });
   }
 };
@@ -2788,7 +2789,7 @@ function closing(state) {
 function lost(machine, loss, rules) {
   const { state, moving } = machine;
   let { attempt, refusals, planned = 0 } = machine;
-  if (moving && (loss.advice !== "stop" || (moving.joined || moving.goal.continued) && loss.error.code === REPLACED)) {
+  if (moving && (loss.advice !== "stop" || (moving.joined || moving.goal.continued || moving.goal.round?.upgrade) && loss.error.code === REPLACED)) {
     return { machine: { ...machine, moving: { ...moving, orphaned: true } }, effects: [{ do: "orphan" }] };
   }
   const effects = givingUp(machine);
@@ -3151,8 +3152,7 @@ var Connection = class {
     this.#reports = reports;
     this.#retired = new Retired(env);
     this.#health = new Health((now) => reports.degraded(now));
-    const passes = new HawserError("disconnected", 1006, "disconnected: WebSockets are available again", true);
-    this.#way = new Way(env, settings.WebSocket, () => this.#link?.fail(passes));
+    this.#way = new Way(env, settings.WebSocket, (url) => this.#upgrade(url));
     this.#groups = new Groups(env, settings, this.#way);
     this.#tokens = new Tokens(env, settings, (error) => reports.error(error));
   }
@@ -3282,7 +3282,8 @@ var Connection = class {
     if (this.#resumeToken && race.round.group === void 0) hello.resume_token = this.#resumeToken;
     const moving = race.round.from !== void 0;
     const choose = () => moving ? this.#heir = link : this.#link = link;
-    const link = new Link(this.#env, this.#groups.linkSettings, this.#way.next(), url, hello, this.#slower, {
+    const made = race.round.upgrade ? this.#settings.WebSocket : this.#way.next();
+    const link = new Link(this.#env, this.#groups.linkSettings, made, url, hello, this.#slower, {
       opened: () => {
         choose();
         race.opened(link);
@@ -3309,7 +3310,7 @@ var Connection = class {
     if (link.made === this.#env.Stream) this.#route.repeat(race.round, link.url);
     const ended = race.end(this.#groups.followRedirect(race.round, loss));
     this.#groups.recordFailure(race.round, loss);
-    if (race.round.group !== void 0) return ended;
+    if (race.round.group !== void 0 || race.round.upgrade) return ended;
     if (link.opened || link.made === this.#env.Stream || !ended.moreUrls) this.#way.missed(link.made, link.opened);
     return ended;
   }
@@ -3427,6 +3428,13 @@ var Connection = class {
     const goal = { ...this.#move.goal, url: this.#usual, continued: false };
     const ms = Math.round(goal.withinMs * (0.4 + 0.3 * this.#env.random()));
     this.#stopDetour = this.#env.after(ms, () => this.#dispatch({ type: "move", goal, heir: false }));
+  }
+  /** Replaces the HTTP stream with a WebSocket. This is a move, so the stream stays in use if the WebSocket fails. */
+  #upgrade(url) {
+    if (this.#machine.moving) return;
+    const round = new Round([url], { url, node: "", degraded: false });
+    round.upgrade = true;
+    this.#dispatch({ type: "move", goal: { url: "", withinMs: FAILBACK_WITHIN_MS, round }, heir: false });
   }
   /** Dials the heir. */
   #shift(goal) {

@@ -15,7 +15,7 @@ import { elsewhere, homeOf } from "./place.js";
 import { Race } from "./race.js";
 import { unreached, type Reports } from "./reports.js";
 import { Retired } from "./retired.js";
-import type { Round, Route } from "./route.js";
+import { Round, type Route } from "./route.js";
 import { toLimits, type Session } from "./story.js";
 import { Tokens } from "./tokens.js";
 import { Way } from "./way.js";
@@ -39,7 +39,7 @@ const REPLACED = 4409;
 /** Of a connection that was closed for more commands than the server's rate. */
 const RATE_LIMITED = 4429;
 
-/** How long running calls may continue on the old link after a failback, in ms. */
+/** How long running calls may continue on the old link after a move that the server did not request, in ms. */
 const FAILBACK_WITHIN_MS = 30_000;
 
 /**
@@ -95,8 +95,7 @@ export class Connection {
     this.#reports = reports;
     this.#retired = new Retired(env);
     this.#health = new Health((now) => reports.degraded(now));
-    const passes = new HawserError("disconnected", 1006, "disconnected: WebSockets are available again", true);
-    this.#way = new Way(env, settings.WebSocket, () => this.#link?.fail(passes));
+    this.#way = new Way(env, settings.WebSocket, (url) => this.#upgrade(url));
     this.#groups = new Groups(env, settings, this.#way);
     this.#tokens = new Tokens(env, settings, (error) => reports.error(error));
   }
@@ -243,7 +242,8 @@ export class Connection {
     if (this.#resumeToken && race.round.group === undefined) hello.resume_token = this.#resumeToken;
     const moving = race.round.from !== undefined;
     const choose = () => (moving ? (this.#heir = link) : (this.#link = link));
-    const link: Link = new Link(this.#env, this.#groups.linkSettings, this.#way.next(), url, hello, this.#slower, {
+    const made = race.round.upgrade ? this.#settings.WebSocket : this.#way.next();
+    const link: Link = new Link(this.#env, this.#groups.linkSettings, made, url, hello, this.#slower, {
       opened: () => {
         choose();
         race.opened(link);
@@ -271,7 +271,7 @@ export class Connection {
     if (link.made === this.#env.Stream) this.#route.repeat(race.round, link.url);
     const ended = race.end(this.#groups.followRedirect(race.round, loss));
     this.#groups.recordFailure(race.round, loss);
-    if (race.round.group !== undefined) return ended; // a failed failback does not show that WebSockets are blocked
+    if (race.round.group !== undefined || race.round.upgrade) return ended; // the link in use stays, and so does its transport
     if (link.opened || link.made === this.#env.Stream || !ended.moreUrls) this.#way.missed(link.made, link.opened);
     return ended;
   }
@@ -402,6 +402,14 @@ export class Connection {
     const goal = { ...this.#move!.goal, url: this.#usual, continued: false };
     const ms = Math.round(goal.withinMs * (0.4 + 0.3 * this.#env.random()));
     this.#stopDetour = this.#env.after(ms, () => this.#dispatch({ type: "move", goal, heir: false }));
+  }
+
+  /** Replaces the HTTP stream with a WebSocket. This is a move, so the stream stays in use if the WebSocket fails. */
+  #upgrade(url: string): void {
+    if (this.#machine.moving) return;
+    const round = new Round([url], { url, node: "", degraded: false });
+    round.upgrade = true;
+    this.#dispatch({ type: "move", goal: { url: "", withinMs: FAILBACK_WITHIN_MS, round }, heir: false });
   }
 
   /** Dials the heir. */

@@ -168,8 +168,8 @@ function lost(machine: Machine, loss: Loss, rules: Rules): Step {
   let { attempt, refusals, planned = 0 } = machine;
   // A move is the best way back there is. Nor does replaced mean anything once
   // the heir was answered: that is who replaced us. A node does not expect a
-  // continued move, so its replaced can arrive before that response.
-  if (moving && (loss.advice !== "stop" || ((moving.joined || moving.goal.continued) && loss.error.code === REPLACED))) {
+  // continued move or the return to WebSockets, so its replaced can arrive before that response.
+  if (moving && (loss.advice !== "stop" || ((moving.joined || moving.goal.continued || moving.goal.round?.upgrade) && loss.error.code === REPLACED))) {
     return { machine: { ...machine, moving: { ...moving, orphaned: true } }, effects: [{ do: "orphan" }] };
   }
   const effects = givingUp(machine);

@@ -30,7 +30,7 @@ export interface Goal {
   readonly node?: string | undefined;
   /** The client tries the remaining URLs of the previous move. */
   readonly continued?: boolean;
-  /** @internal The URLs to try in a failback, which is a move that the server did not request. */
+  /** @internal The URLs to try in a move that the server did not request: a failback, or the return to WebSockets. */
   readonly round?: Round;
 }
 

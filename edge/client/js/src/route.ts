@@ -36,6 +36,8 @@ export class Round {
   group: number | undefined;
   /** Whether a failback has followed a redirect. */
   redirected = false;
+  /** Whether the round replaces an HTTP stream with a WebSocket. */
+  upgrade = false;
   /** Undefined for a reconnect. */
   readonly from: Departure | undefined;
 

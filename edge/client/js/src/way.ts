@@ -18,7 +18,7 @@ const LOOK_TIMEOUT_MS = 10_000;
 export class Way {
   readonly #env: Environment;
   readonly #WebSocket: WebSocketConstructor;
-  readonly #back: () => void;
+  readonly #back: (url: string) => void;
   #failed = 0; // handshakes in a row
   #streams = false; // a stream is in use, or was the last to be
   #failedIn: number[] = []; // #failed of each group that was left since the last connection
@@ -26,8 +26,8 @@ export class Way {
   #lookMs = FIRST_LOOK_MS;
   #stop: Stop = () => {};
 
-  /** `back` is called when a WebSocket can take the place of the stream in use. */
-  constructor(env: Environment, WebSocket: WebSocketConstructor, back: () => void) {
+  /** `back` is called when a WebSocket to `url` can take the place of the stream in use. The checks continue until it has. */
+  constructor(env: Environment, WebSocket: WebSocketConstructor, back: (url: string) => void) {
     this.#env = env;
     this.#WebSocket = WebSocket;
     this.#back = back;
@@ -77,9 +77,8 @@ export class Way {
 
   #look(url: string): void {
     this.#stop = checkHealth(this.#env, this.#WebSocket, url, (passes) => {
-      if (!passes) return this.#wait(url);
-      this.#streams = false;
-      this.#back();
+      this.#wait(url);
+      if (passes) this.#back(url);
     });
   }
 }

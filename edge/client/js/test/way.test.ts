@@ -43,7 +43,7 @@ test("a stream takes the place of WebSockets that do not open", async () => {
 });
 
 test("a WebSocket takes the place of the stream once one opens", async () => {
-  const { client, world, sockets, streams, socket, redial } = await streaming();
+  const { client, world, sockets, streams, socket } = await streaming();
   await world.advance(10_000);
   assert.equal(socket().url, "ws://host/ws/health");
   await socket().die();
@@ -52,12 +52,40 @@ test("a WebSocket takes the place of the stream once one opens", async () => {
   await world.advance(1);
   assert.equal(client.state, "connected");
   await socket().open();
-  assert.equal(client.state, "suspended");
-  await redial();
-  assert.deepEqual([socket().url, streams.length], ["ws://host/ws/demo", 1]);
+  assert.deepEqual([socket().url, streams.length, client.state], ["ws://host/ws/demo", 1, "connected"]);
   await socket().welcome({ resumed: true, ping_ms: 1e9 });
   await world.advance(3_600_000 * 12);
   assert.equal(sockets.filter((s) => s.url.endsWith("health")).length, 2, "nothing more to look for");
+});
+
+test("the stream stays in use if the WebSocket fails after its health check", async () => {
+  const { client, world, streams, socket } = await streaming();
+  const states: string[] = [];
+  client.on("state", ({ state }) => states.push(state));
+  await world.advance(10_000);
+  await socket().open();
+  await socket().die();
+  void client.publish("news", 1).catch(() => {});
+  await settled();
+  assert.match(streams[0]!.frames.join(), /"publish"/);
+  await world.advance(100_000);
+  assert.equal(socket().url, "ws://host/ws/health", "the client checks again later");
+  assert.deepEqual(states, []);
+});
+
+test("the client stays connected if the node closes the stream before the WebSocket is welcomed", async () => {
+  const { client, world, streams, socket } = await streaming();
+  const states: string[] = [];
+  client.on("state", ({ state }) => states.push(state));
+  await world.advance(10_000);
+  await socket().open();
+  await socket().open();
+  await streams[0]!.die(4409);
+  await socket().welcome({ resumed: true, ping_ms: 1e9 });
+  void client.publish("news", 1).catch(() => {});
+  await settled();
+  assert.match(socket().frames.join(), /"publish"/);
+  assert.deepEqual(states, []);
 });
 
 test("a look goes to /ws/health, or to where a balancer may have it", async () => {

@@ -35,7 +35,7 @@ RATE_LIMITED: Final = 4429
 TOKEN_EXPIRED: Final = 4401
 
 FAILBACK_WITHIN: Final = 30.0
-"""How long running calls may continue on the old link after a failback, in seconds."""
+"""How long running calls may continue on the old link after a move that the server did not request, in seconds."""
 
 MAX_STRAYS: Final = 3
 """How many stray attempts count: two clients that share a session must not take turns for ever."""
@@ -52,7 +52,7 @@ class Goal(NamedTuple):
     """The link that asked is closed after so many seconds."""
     node: str = ""
     round: Round | None = None
-    """The remaining URLs of the previous move, if the client continues it, or the URLs of a failback."""
+    """The remaining URLs of the previous move, if the client continues it, or of a move that the server did not request."""
 
 
 @dataclass
@@ -237,7 +237,7 @@ class Connection:
         # A failback omits the token, which would make the server close the old link before the new one is ready.
         if self._resume_token and round_.group is None:
             hello["resume_token"] = self._resume_token
-        return Link(url, hello, self._groups.link_settings, self._slower, self, self._way.streams)
+        return Link(url, hello, self._groups.link_settings, self._slower, self, self._way.streams and not round_.upgrade)
 
     # What links tell.
 
@@ -275,7 +275,7 @@ class Connection:
             self._choose(link)
             if link.streams:
                 self._route.repeat(race.round, link.url)
-        if race and race.round.group is None:  # a failed failback does not show that WebSockets are blocked
+        if race and race.round.group is None and not race.round.upgrade:  # otherwise the link in use and its transport stay
             loss = self._way.missed(link, loss, bool(race.round.queue) and not loss.floor)
             if self._way.streams:
                 log.info("WebSockets are blocked; falling back to HTTP streaming")
@@ -351,7 +351,7 @@ class Connection:
 
     def _greet(self, link: Link) -> None:
         """Subscriptions first: an application that published while offline wants to see it come back."""
-        self._way.use(link)
+        self._way.use(link, self._upgrade)
         self._calls.attach(link)
         self._look_at(link)
         self._channels.attach(link, lambda: self._calls.flush() if self._link is link and not self._held else None)
@@ -426,6 +426,11 @@ class Connection:
         if not self._move:
             self._begin_move(Goal("", FAILBACK_WITHIN, round=round_))
 
+    def _upgrade(self, url: str) -> None:
+        """Replaces the HTTP stream with a WebSocket. This is a move, so the stream stays in use if the WebSocket fails."""
+        if not self._move:
+            self._begin_move(Goal("", FAILBACK_WITHIN, round=Round([url], Departure(url, "", False), upgrade=True)))
+
     def _move_on(self, link: Link) -> None:
         """Continues the move that opened ``link`` with its remaining URLs.
 
@@ -442,7 +447,10 @@ class Connection:
         """Begins a move, or another one in place of one that has not joined yet."""
         if self.state != "connected":
             return
-        if self._move and (self._move.joined or self._move.orphaned or self._move.round.group is not None or self._move.goal.url == goal.url):
+        running = self._move
+        if running and (running.joined or running.orphaned or running.goal.url == goal.url):
+            return
+        if running and (running.round.group is not None or running.round.upgrade):
             return
         self._give_up_move()
         self._arrival = None
@@ -492,7 +500,7 @@ class Connection:
         former, self._link, self._move = self._link, heir, None
         self._look_at(heir)
         self._held = False
-        self._way.use(heir)
+        self._way.use(heir, self._upgrade)
         self._calls.attach(heir)
         self._calls.flush()
         self._adopt(move.connected)
@@ -562,8 +570,8 @@ class Connection:
             return
         move = self._move
         # A move is the best way back there is. Nor does replaced mean anything once the heir was
-        # answered: that is what replaced the link. A node does not expect a continued move, so its
-        # replaced can arrive before that response.
+        # answered: that is what replaced the link. A node does not expect a continued move or the
+        # return to WebSockets, so its replaced can arrive before that response.
         if move and (advice != "stop" or ((move.joined or (move.goal.round and move.round.group is None)) and error.code == REPLACED)):
             move.orphaned = True
             if self._link:

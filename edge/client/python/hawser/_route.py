@@ -46,6 +46,8 @@ class Round:
     """The group that a failback leads to. None for any other round."""
     redirected: bool = False
     """Whether a failback has followed a redirect."""
+    upgrade: bool = False
+    """Whether the round replaces an HTTP stream with a WebSocket."""
 
     def take(self) -> str | None:
         """Returns the next URL to dial, if there is one."""

@@ -273,13 +273,13 @@ class Way:
         self.streams, self._failed, self._blocked = True, 0, loss
         return loss._replace(advice="retry")
 
-    def use(self, link: Link) -> None:
-        """A link is in use from here on."""
+    def use(self, link: Link, upgrade: Callable[[str], None]) -> None:
+        """A link is in use from here on. If it is a stream, ``upgrade`` is called whenever a WebSocket could replace it."""
         self.stop()
         self._failed_in.clear()
         self.streams, self._failed, self._blocked, self._suspected = link.streams, 0, None, False
         if link.streams:
-            self._looking = self._spawn(self._look(link))
+            self._looking = self._spawn(self._look(link, upgrade))
         else:
             self._wait = FIRST_LOOK
 
@@ -296,14 +296,12 @@ class Way:
         if self._looking:
             self._looking.cancel()
 
-    async def _look(self, link: Link) -> None:
-        passes = False
-        while not passes:
+    async def _look(self, link: Link, upgrade: Callable[[str], None]) -> None:
+        while True:
             await asyncio.sleep(self._wait)
             self._wait = min(10 * self._wait, LAST_LOOK)
-            passes = await self.is_healthy(link.url)
-        self.streams = False
-        link.fail(HawserError("disconnected", 1006, "disconnected: WebSockets are available again", True))
+            if await self.is_healthy(link.url):
+                upgrade(link.url)
 
     async def is_healthy(self, url: str, streams: bool = False) -> bool:
         """Whether /ws/health accepts a WebSocket, or a plain request if ``streams`` is true. The endpoint needs no token."""

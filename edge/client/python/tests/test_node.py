@@ -149,12 +149,15 @@ class Node(unittest.IsolatedAsyncioTestCase):
                         await asyncio.gather(*(client.publish("stored.proxy", number) for number in range(50)))
                         self.assertEqual(sorted(await take(stored, 50)), list(range(50)))
                         passes = True
-                        while "available again" not in str((await states.get()).error):
-                            pass
+                        while not states.empty():
+                            states.get_nowait()
+                        while not (client.session and client.session.resumed):
+                            await asyncio.sleep(0.01)
                         await client.publish("stored.proxy", "by a WebSocket")
                         self.assertEqual(await take(stored, 1), ["by a WebSocket"])
                         assert client.session
                         self.assertEqual((client.session.id, client.session.resumed), (session, True))
+                        self.assertTrue(states.empty(), "the client must stay connected while it returns to WebSockets")
 
     async def test_what_is_refused_says_why(self) -> None:
         async with hawser.connect(URL) as client:
