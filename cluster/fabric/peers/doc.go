@@ -1,0 +1,29 @@
+// Package peers decides when a node may accept publications without history, and when its
+// subscribers may have missed some. Such a publication is stored nowhere, so it reaches a
+// subscriber only if the two nodes are connected through NATS at that moment.
+//
+// # Terms
+//
+//   - A peer is another node's process. A restart or an upgrade creates a new peer.
+//   - A node hears a peer while the peer's heartbeats arrive.
+//   - A node is linked with a peer if each hears the other. A node confirms a subscription only
+//     when the NATS servers of all linked peers know of it.
+//   - A node is accepting while it confirms publications without history.
+//   - A link is broken if a peer is running but has not been linked for some time. Heartbeats list
+//     the peers that their sender hears, so a third node shows that the peer is running.
+//
+// # Rules
+//
+// All accepting nodes are linked with each other, or the subscribers are told:
+//
+//  1. A node starts accepting when every accepting peer reports that it is linked with the node.
+//     NATS routes keep their order, so that report follows all of the peer's subscriptions.
+//  2. A node stops accepting if it is cut off from NATS or in a minority of the embedded servers.
+//  3. If the link between two accepting nodes is broken, the node with fewer links stops accepting.
+//     If they have equally many, the node with the higher ID stops.
+//
+// Nodes of release 7398eeef and earlier send heartbeats without any content. They count toward the
+// majority, and a starting node waits until it hears them, but they are never linked.
+//
+// The package uses no clock, goroutine or I/O.
+package peers

@@ -1,0 +1,53 @@
+package peers
+
+import (
+	"cmp"
+	"time"
+)
+
+// ID identifies a process.
+type ID struct {
+	Node string `json:"node"`
+	// Process is a random name. It is empty for a node of an older release.
+	Process string `json:"process,omitempty"`
+}
+
+func (id ID) isLegacy() bool { return id.Process == "" }
+
+func compareIDs(a, b ID) int {
+	return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Process, b.Process))
+}
+
+// Status is the part of a heartbeat that other nodes repeat.
+type Status struct {
+	ID
+	// Uptime is the age of the process when it sent the heartbeat.
+	Uptime    time.Duration `json:"uptime,omitempty"`
+	Accepting bool          `json:"accepting,omitempty"`
+	// Links is the number of peers that the process is linked with.
+	Links int `json:"links,omitempty"`
+}
+
+// outranks reports whether s keeps accepting if its link with the other process is broken.
+func (s Status) outranks(other Status) bool {
+	return cmp.Or(cmp.Compare(other.Links, s.Links), compareIDs(s.ID, other.ID)) < 0
+}
+
+// Heard repeats the latest Status that a heartbeat's sender has received from one of its peers.
+type Heard struct {
+	Status
+	Linked bool `json:"linked,omitempty"`
+}
+
+// Heartbeat is the message that every node sends to all others. It is encoded as JSON.
+type Heartbeat struct {
+	Status
+	// Number counts the heartbeats that were sent while the process was accepting. If one of them
+	// is lost, publications may have been lost too.
+	Number uint64  `json:"number,omitempty"`
+	Hears  []Heard `json:"hears,omitempty"`
+	// Leaving is set in the last heartbeat of a process, which follows its last publication.
+	Leaving bool `json:"leaving,omitempty"`
+	// Announcement is opaque to this package.
+	Announcement []byte `json:"announcement,omitempty"`
+}

@@ -1,0 +1,245 @@
+package peers
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// forgetAfter is how long a peer is remembered after the last news of it. It exceeds the 90s for
+	// which nats-server keeps an unresponsive route.
+	forgetAfter = 10 * time.Minute
+	// maxExchange is how long a starting node may take to learn the subscriptions of a peer before
+	// the link counts as broken.
+	maxExchange = time.Minute
+)
+
+// Config configures a Table.
+type Config struct {
+	Self ID
+	// Interval is the longest time between two heartbeats.
+	Interval time.Duration
+	// Timeout is how long a peer counts as heard after a heartbeat. It must exceed Interval.
+	Timeout time.Duration
+	// Clustered is true if the node runs one of several embedded NATS servers.
+	Clustered bool
+	// Standalone is true if the node runs the only NATS server, from which it cannot be cut off.
+	Standalone bool
+}
+
+// Surroundings holds what a node knows from other sources than heartbeats.
+type Surroundings struct {
+	// Members holds the other nodes in the placement ring. The value is false for a node that has
+	// left or was evicted. The map is nil if the ring is not known yet.
+	Members map[string]bool
+	// Routes identifies the connection from the embedded server to each other node's server.
+	Routes map[string]uint64
+	// Connected is true if the node is connected to NATS, and Breaks counts its disconnects.
+	Connected bool
+	Breaks    uint64
+}
+
+// State is a Table's verdict.
+type State struct {
+	// Err is nil while the node is accepting, and otherwise explains why it is not.
+	Err error
+	// Since is when the node last started or stopped accepting.
+	Since time.Time
+	// Lease, unless it is zero, is when the node must stop accepting if there is no newer State.
+	Lease time.Time
+	// Started is true once the node has been accepting.
+	Started bool
+	// Broken lists the nodes to which the link is broken, in order.
+	Broken []string
+	// AtRiskUntil is in the future while publications may be failing to reach this node.
+	AtRiskUntil time.Time
+	// Losses counts the times that this node or the path to it has failed while other nodes were
+	// accepting. It does not count the failure of another node, which can lose only the
+	// publications that the failed node accepted in its last moments.
+	Losses uint64
+}
+
+// A peer is a Table's entry for another process. All times are read from the local clock.
+type peer struct {
+	id      ID
+	foundAt time.Time
+
+	last       Heartbeat // the latest heartbeat, without Hears
+	heardAt    time.Time // zero if the peer is known only from others
+	heard      bool
+	expired    bool // Config.Timeout has passed since heardAt
+	linked     bool
+	everLinked bool
+	echo       time.Duration // this node's Uptime as of which the peer is linked with it, or 0
+
+	relayed   Status // the latest Status that another node has repeated
+	relayedAt time.Time
+
+	route       uint64    // the route over which the peer was last heard, or 0
+	interrupted bool      // the route was closed, and the peer has not been linked since
+	excused     bool      // the peer fell silent while this node had a majority
+	unlinkedAt  time.Time // since when the peer is running but not linked, or zero
+	lossDue     time.Time // when to count a loss because the link is broken, or zero
+}
+
+// A Table tracks a node's peers. It is not safe for concurrent use.
+type Table struct {
+	cfg   Config
+	start time.Time
+
+	peers    []*peer // ordered by ID
+	around   Surroundings
+	state    State
+	number   uint64
+	returned time.Duration // Uptime of this node's latest heartbeat that has come back, or 0
+	since    time.Time     // when the node last connected to NATS
+	changed  bool
+}
+
+// NewTable returns the Table of a process that is not accepting yet.
+func NewTable(cfg Config, now time.Time) *Table {
+	return &Table{cfg: cfg, start: now, since: now, state: State{Err: errNoNATS, Since: now}}
+}
+
+// State returns the verdict as of the last call that was given a time.
+func (t *Table) State() State { return t.state }
+
+// HasNews reports whether peers are waiting for the next heartbeat, which should then be sent at once.
+func (t *Table) HasNews() bool { return t.changed }
+
+// Linked returns the peers that must know of a subscription before it is confirmed.
+func (t *Table) Linked() (ids []ID) {
+	for _, p := range t.peers {
+		if p.linked {
+			ids = append(ids, p.id)
+		}
+	}
+	return ids
+}
+
+// Announcements returns the announcement of each node that is heard or is known to be running.
+func (t *Table) Announcements() map[string][]byte {
+	all := make(map[string][]byte)
+	newest := make(map[string]time.Time)
+	for _, p := range t.peers {
+		if (p.heard || !p.unlinkedAt.IsZero()) && !p.heardAt.IsZero() && !p.foundAt.Before(newest[p.id.Node]) {
+			all[p.id.Node], newest[p.id.Node] = p.last.Announcement, p.foundAt
+		}
+	}
+	return all
+}
+
+// NextHeartbeat returns a heartbeat, which the caller must send.
+func (t *Table) NextHeartbeat(now time.Time) Heartbeat {
+	h := Heartbeat{Status: t.status(now)}
+	if h.Accepting {
+		t.number++
+	}
+	h.Number, t.changed = t.number, false
+	for _, p := range t.peers {
+		if p.heard {
+			h.Hears = append(h.Hears, Heard{Status: p.last.Status, Linked: p.linked})
+		}
+	}
+	return h
+}
+
+func (t *Table) status(now time.Time) Status {
+	return Status{ID: t.cfg.Self, Uptime: t.uptime(now), Accepting: t.state.Err == nil, Links: len(t.Linked())}
+}
+
+// uptime returns the age of the process. It is never 0.
+func (t *Table) uptime(now time.Time) time.Duration { return now.Sub(t.start) + 1 }
+
+// Receive records a heartbeat, which may be this node's own.
+func (t *Table) Receive(h Heartbeat, now time.Time) {
+	defer t.evaluate(now)
+	if h.ID == t.cfg.Self {
+		t.returned = h.Uptime
+		return
+	}
+	p := t.find(h.ID, now)
+	// A peer that returns without accepting has noticed the failure, and it was reported when the
+	// peer fell silent.
+	hasGap := h.Number > p.last.Number+1 && (h.Accepting || !p.excused && !p.heardAt.IsZero())
+	wasHeard, wasLinked := p.heard, p.linked
+	p.linked, p.echo = false, 0
+	for _, other := range h.Hears {
+		if other.ID != t.cfg.Self {
+			t.relay(other.Status, now)
+			continue
+		}
+		p.linked = true
+		if other.Linked {
+			p.echo = other.Uptime
+		}
+	}
+	h.Hears = nil
+	p.last, p.heardAt, p.heard, p.expired = h, now, true, false
+	if h.Leaving || p.interrupted && p.route == 0 { // the second case is a heartbeat that was queued when the route closed
+		p.heard, p.linked, p.echo = false, false, 0
+	}
+	if p.linked {
+		hasGap = hasGap || p.interrupted && !p.excused && p.last.Number > 0
+		p.interrupted, p.excused, p.everLinked = false, false, true
+	}
+	if hasGap {
+		t.recordLoss(now)
+	}
+	t.changed = t.changed || p.heard && !wasHeard || p.linked && !wasLinked
+}
+
+func (t *Table) relay(s Status, now time.Time) {
+	if p := t.find(s.ID, now); s.Uptime > p.relayed.Uptime || s.isLegacy() {
+		p.relayed, p.relayedAt = s, now
+	}
+}
+
+// find returns the entry of a peer, and adds it if necessary.
+func (t *Table) find(id ID, now time.Time) *peer {
+	i, found := slices.BinarySearchFunc(t.peers, id, func(p *peer, id ID) int { return compareIDs(p.id, id) })
+	if !found {
+		t.peers = slices.Insert(t.peers, i, &peer{id: id, foundAt: now})
+	}
+	return t.peers[i]
+}
+
+// Observe records the node's surroundings, and applies the passage of time.
+func (t *Table) Observe(s Surroundings, now time.Time) {
+	if s.Breaks != t.around.Breaks {
+		t.recordLoss(now)
+		t.returned = 0
+		t.setErr(errNoNATS, now)
+	}
+	if s.Breaks != t.around.Breaks || !t.around.Connected {
+		t.since = now
+	}
+	t.around = s
+	for _, p := range t.peers {
+		route := s.Routes[p.id.Node]
+		if p.route != 0 && route != p.route {
+			p.interrupted = true
+			t.loseContact(p, now)
+		}
+		if p.heard || p.interrupted {
+			p.route = route
+		}
+	}
+	t.peers = slices.DeleteFunc(t.peers, func(p *peer) bool { return min(now.Sub(p.heardAt), now.Sub(p.relayedAt)) > forgetAfter })
+	t.evaluate(now)
+}
+
+// recordLoss records that publications have failed to reach this node. Before the node has started,
+// it has no subscribers to tell.
+func (t *Table) recordLoss(now time.Time) {
+	if t.state.Started {
+		t.state.Losses++
+		t.recordRisk(now)
+	}
+}
+
+func (t *Table) recordRisk(now time.Time) {
+	if t.state.Started {
+		t.state.AtRiskUntil = now.Add(t.cfg.Timeout)
+	}
+}

@@ -1,0 +1,349 @@
+package peers
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+const (
+	interval = time.Second
+	timeout  = 3 * time.Second
+	step     = 50 * time.Millisecond // also the delay of a message
+)
+
+// mesh connects Tables in virtual time, like embedded servers with a route between each pair.
+type mesh struct {
+	t       *testing.T
+	now     time.Time
+	names   []string
+	tables  map[string]*Table // only the running nodes
+	due     map[string]time.Time
+	cut     map[[2]string]bool // links that drop all messages
+	routes  map[[2]string]uint64
+	flight  []message
+	counter uint64
+}
+
+type message struct {
+	to string
+	h  Heartbeat
+}
+
+func pair(a, b string) [2]string { return [2]string{min(a, b), max(a, b)} }
+
+// newMesh returns a mesh whose nodes n1, n2 and so on are all accepting.
+func newMesh(t *testing.T, size int) *mesh {
+	m := &mesh{t: t, now: time.Unix(1e9, 0), tables: map[string]*Table{}, due: map[string]time.Time{}, cut: map[[2]string]bool{}, routes: map[[2]string]uint64{}}
+	for i := range size {
+		m.names = append(m.names, fmt.Sprint("n", i+1))
+	}
+	for _, name := range m.names {
+		m.start(name)
+	}
+	m.run(time.Second)
+	m.wantAccepting(m.names...)
+	return m
+}
+
+func (m *mesh) start(name string) {
+	m.counter++
+	m.tables[name] = NewTable(Config{Self: ID{name, fmt.Sprint(m.counter)}, Interval: interval, Timeout: timeout, Clustered: true}, m.now)
+	m.due[name] = m.now
+	for other := range m.tables {
+		if !m.cut[pair(name, other)] {
+			m.connect(name, other)
+		}
+	}
+}
+
+func (m *mesh) connect(a, b string) {
+	m.counter++
+	m.routes[pair(a, b)] = m.counter
+}
+
+func (m *mesh) kill(name string) {
+	delete(m.tables, name)
+	for _, other := range m.names {
+		if !m.cut[pair(name, other)] {
+			delete(m.routes, pair(name, other))
+		}
+	}
+}
+
+func (m *mesh) stop(name string) {
+	h := m.tables[name].NextHeartbeat(m.now)
+	h.Accepting, h.Leaving = false, true
+	m.send(h)
+	m.deliver()
+	m.kill(name)
+}
+
+// heal repairs a link whose route has timed out.
+func (m *mesh) heal(a, b string) {
+	delete(m.cut, pair(a, b))
+	delete(m.routes, pair(a, b))
+	if m.tables[a] != nil && m.tables[b] != nil {
+		m.connect(a, b)
+	}
+}
+
+func (m *mesh) send(h Heartbeat) {
+	for _, to := range m.names {
+		if link := pair(h.Node, to); m.routes[link] != 0 && !m.cut[link] {
+			m.flight = append(m.flight, message{to, h})
+		}
+	}
+}
+
+func (m *mesh) deliver() {
+	for _, msg := range m.flight {
+		if table := m.tables[msg.to]; table != nil {
+			table.Receive(msg.h, m.now)
+		}
+	}
+	m.flight = nil
+}
+
+func (m *mesh) run(d time.Duration) {
+	for end := m.now.Add(d); m.now.Before(end); m.now = m.now.Add(step) {
+		m.deliver()
+		for _, name := range m.names {
+			table := m.tables[name]
+			if table == nil || m.now.Before(m.due[name]) && !table.HasNews() && table.State().Started {
+				continue
+			}
+			s := Surroundings{Members: map[string]bool{}, Routes: map[string]uint64{}, Connected: true}
+			for _, other := range m.names {
+				if other != name {
+					s.Members[other], s.Routes[other] = true, m.routes[pair(name, other)]
+				}
+			}
+			table.Observe(s, m.now)
+			m.send(table.NextHeartbeat(m.now))
+			m.due[name] = m.now.Add(interval)
+		}
+	}
+}
+
+func (m *mesh) where(matches func(State) bool) (names []string) {
+	for _, name := range m.names {
+		if table := m.tables[name]; table != nil && matches(table.State()) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func (m *mesh) accepting() []string { return m.where(func(s State) bool { return s.Err == nil }) }
+
+func (m *mesh) want(what string, got []string, want ...string) {
+	m.t.Helper()
+	if !slices.Equal(got, want) {
+		for name, table := range m.tables {
+			m.t.Logf("%s: %+v", name, table.State())
+		}
+		m.t.Fatalf("%s: got %v, want %v", what, got, want)
+	}
+}
+
+func (m *mesh) wantAccepting(want ...string) {
+	m.t.Helper()
+	m.want("accepting", m.accepting(), want...)
+}
+
+func (m *mesh) wantAtRisk(want ...string) {
+	m.t.Helper()
+	m.want("at risk", m.where(func(s State) bool { return s.AtRiskUntil.After(m.now) }), want...)
+}
+
+func (m *mesh) wantLosses(want ...string) {
+	m.t.Helper()
+	m.want("with losses", m.where(func(s State) bool { return s.Losses > 0 }), want...)
+}
+
+func TestPlannedRestartIsNotReported(t *testing.T) {
+	m := newMesh(t, 3)
+	m.stop("n3")
+	m.run(step)
+	m.want("linked with n1", []string{m.tables["n1"].Linked()[0].Node}, "n2")
+	m.start("n3")
+	for range 100 {
+		m.run(step)
+		m.wantAtRisk()
+	}
+	m.wantAccepting("n1", "n2", "n3")
+	m.wantLosses()
+}
+
+// TestCrashIsARiskButNoLoss verifies that a crash does not disconnect the clients of other nodes,
+// however soon the node returns.
+func TestCrashIsARiskButNoLoss(t *testing.T) {
+	for _, away := range []time.Duration{step, time.Second, 2500 * time.Millisecond, 20 * time.Second} {
+		m := newMesh(t, 3)
+		m.kill("n1")
+		m.run(min(away, time.Second))
+		if away >= time.Second {
+			m.wantAtRisk("n2", "n3")
+			m.run(away - time.Second)
+		}
+		m.start("n1")
+		m.run(10 * time.Second)
+		m.wantAccepting("n1", "n2", "n3")
+		m.wantAtRisk()
+		m.wantLosses()
+	}
+}
+
+func TestStartWaitsForEveryAcceptingNode(t *testing.T) {
+	m := newMesh(t, 3)
+	m.stop("n1")
+	m.cut[pair("n1", "n3")] = true
+	delete(m.routes, pair("n1", "n3"))
+	m.start("n1")
+	m.run(time.Minute)
+	m.wantAccepting("n2", "n3") // although n1 has the lower ID
+	m.wantLosses()
+	m.want("broken links of n3", m.tables["n3"].State().Broken, "n1")
+	m.heal("n1", "n3")
+	m.run(2 * time.Second)
+	m.wantAccepting("n1", "n2", "n3")
+	m.wantLosses()
+}
+
+// TestSlowExchangeIsNoBrokenLink delays the messages on a new route, as many subscriptions do.
+func TestSlowExchangeIsNoBrokenLink(t *testing.T) {
+	m := newMesh(t, 3)
+	m.stop("n3")
+	m.start("n3")
+	m.cut[pair("n1", "n3")] = true
+	m.run(20 * time.Second)
+	m.wantAccepting("n1", "n2")
+	m.want("with broken links", m.where(func(s State) bool { return s.Broken != nil }))
+	delete(m.cut, pair("n1", "n3"))
+	m.run(2 * time.Second)
+	m.wantAccepting("n1", "n2", "n3")
+	m.wantLosses()
+}
+
+func TestBrokenLink(t *testing.T) {
+	m := newMesh(t, 3)
+	m.cut[pair("n2", "n3")] = true
+	m.run(4500 * time.Millisecond)
+	m.wantAtRisk("n2", "n3")
+	m.run(6 * time.Second)
+	m.wantAccepting("n1", "n2")
+	m.wantLosses("n2", "n3")
+	if err := m.tables["n3"].State().Err; !strings.Contains(err.Error(), "between n2 and n3") {
+		t.Errorf("got %v, want both ends of the link", err)
+	}
+	losses := m.tables["n2"].State().Losses
+	for range 120 {
+		m.run(time.Second)
+		m.wantAccepting("n1", "n2")
+	}
+	m.wantAtRisk("n3")
+	m.want("broken links of n2", m.tables["n2"].State().Broken, "n3")
+	m.heal("n2", "n3")
+	m.run(5 * time.Second)
+	m.wantAccepting("n1", "n2", "n3")
+	m.wantAtRisk()
+	m.wantLosses("n2", "n3")
+	if got := m.tables["n2"].State().Losses; got != losses {
+		t.Errorf("n2 counted %d further losses while n3 was not accepting", got-losses)
+	}
+}
+
+func TestNodeWithMoreBrokenLinksStandsAside(t *testing.T) {
+	m := newMesh(t, 5)
+	m.cut[pair("n1", "n4")], m.cut[pair("n1", "n5")] = true, true
+	m.run(10 * time.Second)
+	m.wantAccepting("n2", "n3", "n4", "n5")
+}
+
+func TestResetRouteIsALoss(t *testing.T) {
+	m := newMesh(t, 3)
+	m.connect("n1", "n2") // no heartbeat is lost
+	m.run(2500 * time.Millisecond)
+	m.wantAccepting("n1", "n2", "n3")
+	m.wantLosses("n1", "n2")
+}
+
+func TestIsolatedNode(t *testing.T) {
+	m := newMesh(t, 3)
+	m.cut[pair("n1", "n2")], m.cut[pair("n1", "n3")] = true, true
+	m.run(4500 * time.Millisecond)
+	m.wantAccepting("n2", "n3")
+	m.wantAtRisk("n1", "n2", "n3")
+	m.run(time.Hour / 4)
+	m.wantAccepting("n2", "n3")
+	m.heal("n1", "n2")
+	m.heal("n1", "n3")
+	m.run(5 * time.Second)
+	m.wantAccepting("n1", "n2", "n3")
+	m.wantLosses("n1")
+}
+
+func TestOlderRelease(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	table := NewTable(Config{Self: ID{"n1", "a"}, Interval: interval, Timeout: timeout, Clustered: true}, now)
+	table.Observe(Surroundings{Members: map[string]bool{"n2": true, "n3": true}, Connected: true}, now)
+	table.Receive(Heartbeat{Status: Status{ID: ID{Node: "n2"}}}, now)
+	if err := table.State().Err; err == nil || !strings.Contains(err.Error(), "n3") {
+		t.Errorf("got %v, want to wait for n3", err)
+	}
+	table.Receive(Heartbeat{Status: Status{ID: ID{Node: "n3"}}}, now)
+	if s := table.State(); s.Err != nil || len(table.Linked()) > 0 {
+		t.Errorf("got %v and the links %v, want to accept without waiting for barriers", s.Err, table.Linked())
+	}
+}
+
+// TestRandomFaults verifies that the accepting nodes become fully connected and stay the same, and
+// that all nodes accept again after the repair.
+func TestRandomFaults(t *testing.T) {
+	for seed := range uint64(60) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		m := newMesh(t, 3+2*r.IntN(2))
+		for range 1 + r.IntN(6) {
+			a, b := m.names[r.IntN(len(m.names))], m.names[r.IntN(len(m.names))]
+			switch {
+			case a != b && r.IntN(4) > 0:
+				m.cut[pair(a, b)] = true
+			case a != b:
+				m.heal(a, b)
+			case m.tables[a] == nil:
+				m.start(a)
+			default:
+				m.kill(a)
+			}
+			m.run(time.Duration(r.IntN(120)) * step)
+		}
+		m.run(15 * time.Second)
+		accepting := m.accepting()
+		for _, a := range accepting {
+			for _, b := range accepting {
+				if m.cut[pair(a, b)] {
+					t.Fatalf("seed %d: %s and %s are both accepting, but their link is cut (%v)", seed, a, b, m.cut)
+				}
+			}
+		}
+		for range 20 {
+			m.run(time.Second / 2)
+			m.want(fmt.Sprint("accepting with seed ", seed), m.accepting(), accepting...)
+		}
+		for link := range m.cut {
+			m.heal(link[0], link[1])
+		}
+		for _, name := range m.names {
+			if m.tables[name] == nil {
+				m.start(name)
+			}
+		}
+		m.run(10 * time.Second)
+		m.want(fmt.Sprint("accepting after the repair with seed ", seed), m.accepting(), m.names...)
+		m.wantAtRisk()
+	}
+}

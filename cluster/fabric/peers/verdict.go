@@ -1,0 +1,225 @@
+package peers
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+var (
+	errNoNATS = errors.New("this node's heartbeats are not passing through NATS")
+	errNoRing = errors.New("this node does not know the cluster's other nodes yet")
+)
+
+// evaluate brings the State up to date.
+func (t *Table) evaluate(now time.Time) {
+	t.expire(now)
+	t.state.Broken = nil
+	var winner *peer
+	for _, p := range t.peers {
+		if t.checkLink(p, now) {
+			t.state.Broken = append(t.state.Broken, p.id.Node)
+			if s := p.latest(); s.Accepting && s.outranks(t.status(now)) {
+				winner = p
+			}
+		}
+	}
+	t.state.Broken = slices.Compact(t.state.Broken)
+	err := t.checkConnection(now)
+	switch {
+	case err != nil:
+	case t.state.Err != nil:
+		err = t.checkPeers(now)
+	case winner != nil:
+		err = t.brokenError(winner)
+	}
+	t.setErr(err, now)
+	t.state.Lease = time.Time{}
+	if t.needsLease() {
+		t.state.Lease = t.leaseEnd()
+	}
+}
+
+func (t *Table) setErr(err error, now time.Time) {
+	if (err == nil) != (t.state.Err == nil) {
+		t.state.Since, t.changed = now, true
+	}
+	t.state.Err, t.state.Started = err, t.state.Started || err == nil
+}
+
+// expire handles the peers that have fallen silent.
+func (t *Table) expire(now time.Time) {
+	for _, p := range t.peers {
+		if !p.expired && now.Sub(p.heardAt) > t.cfg.Timeout {
+			p.expired, p.excused = true, true
+			t.loseContact(p, now)
+		}
+	}
+	if heard, all := t.count(); 2*heard <= all && t.cfg.Clustered {
+		for _, p := range t.peers {
+			p.excused = false // this node may be the one that is cut off
+		}
+	}
+}
+
+// loseContact records that a peer is no longer heard. Its last publications may not have arrived.
+func (t *Table) loseContact(p *peer, now time.Time) {
+	if p.heard && p.last.Accepting {
+		t.recordRisk(now)
+	}
+	p.heard, p.linked, p.echo = false, false, 0
+}
+
+// count returns the number of nodes that are heard, and the number of all nodes that may be
+// running. Both include this node.
+func (t *Table) count() (heard, all int) {
+	isHeard, hasLeft := make(map[string]bool), make(map[string]time.Time)
+	for _, p := range t.peers {
+		if p.heard && p.id.Node != t.cfg.Self.Node {
+			isHeard[p.id.Node] = true
+		}
+		if p.last.Leaving && p.heardAt.After(hasLeft[p.id.Node]) {
+			hasLeft[p.id.Node] = p.heardAt
+		}
+	}
+	for _, p := range t.peers {
+		if !p.last.Leaving && p.heardAt.After(hasLeft[p.id.Node]) {
+			delete(hasLeft, p.id.Node) // a later process of that node may be running
+		}
+	}
+	heard = len(isHeard) + 1
+	all = heard
+	for node, isActive := range t.around.Members {
+		if _, left := hasLeft[node]; isActive && !isHeard[node] && !left {
+			all++
+		}
+	}
+	return heard, all
+}
+
+// latest returns the newest Status of the peer from any source.
+func (p *peer) latest() Status {
+	if p.relayed.Uptime > p.last.Uptime {
+		return p.relayed
+	}
+	return p.last.Status
+}
+
+// isRunning reports whether there is recent evidence that a peer is running. The last heartbeat of
+// a process that has died may have reached only some nodes, so it is not evidence.
+func (t *Table) isRunning(p *peer, now time.Time) bool {
+	if p.heard {
+		return true
+	}
+	isNewer := p.heardAt.IsZero() || p.relayed.Uptime-p.last.Uptime > t.cfg.Interval*3/2
+	return !p.last.Leaving && isNewer && now.Sub(p.relayedAt) <= t.cfg.Timeout
+}
+
+// checkLink reports whether the link with a peer is broken, and records the risk and the losses.
+func (t *Table) checkLink(p *peer, now time.Time) (broken bool) {
+	if p.linked || p.id.isLegacy() || !t.isRunning(p, now) {
+		p.unlinkedAt = time.Time{}
+	} else if p.unlinkedAt.IsZero() {
+		p.unlinkedAt = now
+	}
+	isUnlinked := !p.unlinkedAt.IsZero()
+	wait := t.cfg.Timeout * 2 / 3
+	if !p.everLinked && t.around.Routes[p.id.Node] != 0 && !(t.state.Started && p.latest().Accepting) {
+		wait = maxExchange
+	}
+	broken = isUnlinked && now.Sub(p.unlinkedAt) >= wait
+	if isUnlinked && p.latest().Accepting {
+		t.recordRisk(now)
+	}
+	// A loss is counted when it has ended, so that clients do not reconnect into it, or at intervals.
+	isLosing := broken && p.latest().Accepting
+	if !p.lossDue.IsZero() && (!isLosing || !now.Before(p.lossDue)) {
+		p.lossDue = time.Time{}
+		t.recordLoss(now)
+	}
+	if isLosing && p.lossDue.IsZero() {
+		p.lossDue = now.Add(t.cfg.Timeout)
+	}
+	return broken
+}
+
+// needsLease reports whether the node must stop accepting when its own heartbeats stop returning. By
+// then, its peers have stopped waiting for it to learn of their subscriptions.
+func (t *Table) needsLease() bool {
+	return !t.cfg.Standalone && (!t.cfg.Clustered || len(t.around.Members) > 0)
+}
+
+func (t *Table) leaseEnd() time.Time {
+	if t.returned == 0 {
+		return t.since.Add(t.cfg.Timeout)
+	}
+	return t.start.Add(t.returned + t.cfg.Timeout)
+}
+
+// checkConnection returns an error if the node cannot deliver publications to most other nodes.
+// Half of the nodes may keep accepting, because the other half is degraded too.
+func (t *Table) checkConnection(now time.Time) error {
+	if !t.around.Connected || t.needsLease() && now.After(t.leaseEnd()) {
+		return errNoNATS
+	}
+	if heard, all := t.count(); t.cfg.Clustered && 2*heard < all {
+		return fmt.Errorf("only %d of %d nodes are reachable through NATS (including this node); check the other nodes and the network", heard, all)
+	}
+	return nil
+}
+
+// checkPeers returns nil if the node may start accepting.
+func (t *Table) checkPeers(now time.Time) error {
+	var missing []string
+	hasWitness := false // an accepting peer has listed all nodes that are accepting
+	for _, p := range t.peers {
+		sentAt := t.start.Add(p.echo)
+		switch {
+		case p.echo != 0 && now.Sub(sentAt) <= t.cfg.Timeout && !sentAt.Before(t.since):
+			hasWitness = hasWitness || p.last.Accepting
+		case p.id.isLegacy() && p.heard, !t.isRunning(p, now):
+		case p.latest().Accepting && slices.Contains(t.state.Broken, p.id.Node):
+			return t.brokenError(p)
+		case p.latest().Accepting, p.id.isLegacy(), now.Sub(p.foundAt) < t.cfg.Timeout: // a peer that is starting too will be linked soon
+			missing = append(missing, p.id.Node)
+		}
+	}
+	if !hasWitness {
+		if t.around.Members == nil {
+			return errNoRing
+		}
+		missing = append(missing, t.unheardMembers(now)...)
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	slices.Sort(missing)
+	return fmt.Errorf("this node is still exchanging subscriptions with %s through NATS", strings.Join(slices.Compact(missing), ", "))
+}
+
+// unheardMembers returns the members that are not heard but may be soon. A node's first heartbeat
+// follows all of its subscriptions on a new route, which can take many seconds.
+func (t *Table) unheardMembers(now time.Time) (nodes []string) {
+	wait := t.cfg.Interval
+	if t.cfg.Clustered {
+		wait = t.cfg.Timeout // the routes may not be connected yet
+	}
+	for node := range t.around.Members {
+		isHeard := slices.ContainsFunc(t.peers, func(p *peer) bool { return p.id.Node == node && p.heard })
+		if !isHeard && (now.Sub(t.since) < wait || t.around.Routes[node] != 0 && !t.state.Started) {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
+func (t *Table) brokenError(p *peer) error {
+	return fmt.Errorf("%w, so %s does not serve clients; check the network between them", LinkError(t.cfg.Self.Node, p.id.Node), t.cfg.Self.Node)
+}
+
+// LinkError describes a broken link in the same words at both of its ends.
+func LinkError(a, b string) error {
+	return fmt.Errorf("the NATS link between %s and %s is broken", min(a, b), max(a, b))
+}
