@@ -24,7 +24,6 @@ func (f *Fabric) canaryLoop(ctx context.Context) {
 	defer ticker.Stop()
 	for number := uint64(1); ; number++ {
 		f.sendCanary(number)
-		f.announceServer()
 		select {
 		case <-ctx.Done():
 			return
@@ -80,6 +79,7 @@ func (f *Fabric) receiveCanary(n *bus.Lane, m *nats.Msg) {
 //     cluster.
 //   - Every link is connected.
 //   - Every lane has received a canary within CanaryTimeout.
+//   - The node accepts publications without history. See package peers.
 //
 // History streams affect readiness only if Config.HistoryReadiness is set. See also
 // HistoryFaults.
@@ -100,6 +100,9 @@ func (f *Fabric) Ready() error {
 		if err := f.canaryError(n, now); err != nil {
 			return err
 		}
+	}
+	if err := f.peers.err(); err != nil {
+		return err
 	}
 	if f.cfg.HistoryReadiness {
 		return f.history.Ready()

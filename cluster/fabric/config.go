@@ -169,6 +169,17 @@ type Config struct {
 	// (canary) before Ready fails. It must be greater than CanaryInterval. With the default
 	// of 3s, Ready reports a fault in well under 5s.
 	CanaryTimeout time.Duration
+	// Members, if set, returns the other nodes in the placement ring, as described by
+	// peers.Surroundings. If it is nil, the node does not wait for other nodes when it starts.
+	Members func() map[string]bool
+	// Announcement is sent to the other nodes with every heartbeat, so it must be small. They have
+	// received it before this node confirms its first subscription.
+	Announcement []byte
+	// OnAnnouncements, if set, receives the Announcement of every other running node, by node ID.
+	// The value is nil for a node of an older release. It is first called when the node has heard
+	// from all others, before any subscription is confirmed, and then after each change. Calls do
+	// not overlap. It must not block or call the Fabric's methods that report its readiness.
+	OnAnnouncements func(map[string][]byte)
 	// Claims, if set, returns the token claims to send to backends for the given session
 	// ID. The result is a JSON object, or nil if there are no claims to send. Claims must
 	// not block.
@@ -223,7 +234,7 @@ func DefaultConfig() Config {
 
 // serverOptions returns the options for the embedded server.
 func (c Config) serverOptions() embedded.Options {
-	return embedded.Options{Config: c.Embedded, NodeID: c.NodeID, User: c.User, Password: c.Password, Token: c.Token, PeerTimeout: c.CanaryTimeout}
+	return embedded.Options{Config: c.Embedded, NodeID: c.NodeID, User: c.User, Password: c.Password, Token: c.Token, PeerTimeout: c.CanaryTimeout, HoldsBackends: true}
 }
 
 // busAccess returns the settings for connecting to NATS. The server parameter is nil if

@@ -3,6 +3,7 @@
 //
 //   - internal/bus manages NATS connections, subscriptions, requests and messages between
 //     nodes.
+//   - peers decides when the node accepts publications without history.
 //   - history maintains and reads the JetStream streams of channels with history.
 //   - state stores the keys of state channels.
 //   - journal records the start and end of every client connection.
@@ -57,7 +58,9 @@
 //	_hw.canary.<node>                   from a node to itself
 //	_hw.stray.<rest of the subject>     to the node that forwards strays
 //	_hw.store.<name>.<tenant>.<channel> into an indirect stream, which cannot listen on hw.pub
-//	_hw.server.<node>                   heartbeat of an embedded NATS server
+//	_hw.server.<node>                   heartbeat of a node with a clustered embedded server
+//	_hw.peer.<node>                     heartbeat of any other node
+//	_hw.barrier                         request that every node answers
 //	_hw.<other>                         between nodes; see Fabric.Tell
 //
 // Messages on hw.in and hw.rpc carry the Hw-User and Hw-Session headers, and messages on
@@ -68,11 +71,12 @@
 // # Goroutines
 //
 // The number of goroutines does not depend on the number of channels. A Fabric with K data
-// links runs 2K+7 of them. History adds two, plus one per history stream, and JetStream in
+// links runs 3K+8 of them. History adds two, plus one per history stream, and JetStream in
 // the embedded server adds one or two. Close waits for all of them.
 //
 //   - InterestLoop (one per lane) creates and removes NATS subscriptions. It owns the list
 //     of unconfirmed subscriptions. The lane's mutex guards the interests.
+//   - BarrierLoop (one per lane) confirms subscriptions when the other nodes know of them.
 //   - dispatchLoop (one per lane) calls the Receiver. It owns the state of the lane's
 //     channels with history. Other goroutines access that state by posting functions to
 //     the loop. If the Receiver blocks, the lane stalls.
@@ -86,7 +90,8 @@
 //   - expiryLoop expires pending requests and direct messages.
 //   - strayLoop decides whether this node forwards strays, and owns the subscriptions for
 //     them and forwards them.
-//   - canaryLoop sends the canary and the embedded server's heartbeat.
+//   - canaryLoop sends the canary.
+//   - heartbeatLoop sends the node's heartbeats. The table of peers has its own mutex.
 //   - history.Retirer.Loop removes the subjects from streams that no channel class uses any
 //     more.
 //   - history.History, state.Store and embedded.Server.Watch run further goroutines, which are
@@ -131,7 +136,8 @@
 // consumers, and it deletes streams only when their tenant is removed or a backup is restored.
 //
 // Publications on a channel without history are delivered at most once, and are lost while
-// NATS is down. The fabric does not buffer during an outage, so publishing fails
+// NATS is down. Fabric.AtRisk and Fabric.TakeLosses report when that may have happened. The
+// fabric does not buffer during an outage, so publishing fails
 // immediately. If the acknowledgement for a publication is missing, the caller must decide
 // whether to resend it.
 //

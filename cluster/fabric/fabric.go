@@ -80,6 +80,7 @@ type Fabric struct {
 	requests      *bus.Requests
 	directs       *bus.PendingDirects
 	nodes         *bus.Nodes
+	peers         *peerWatch       // nil in a Manual
 	history       *history.History // nil if history is disabled for all channels
 	historyClient *historyClient   // nil if history is disabled for all channels
 	states        *state.Store     // nil if there are no state channels
@@ -179,6 +180,7 @@ func (f *Fabric) open(ctx context.Context) (err error) {
 			return fmt.Errorf("fabric: open: %w", err)
 		}
 	}
+	f.peers = newPeerWatch(f)
 	for _, l := range f.allLinks() {
 		if err := ctx.Err(); err != nil {
 			return fmt.Errorf("fabric: open: %w", context.Cause(ctx))
@@ -193,6 +195,7 @@ func (f *Fabric) open(ctx context.Context) (err error) {
 	for _, n := range f.lanes {
 		n.ConfirmInterests()
 	}
+	f.peers.observe()
 	return nil
 }
 
@@ -201,7 +204,7 @@ func (f *Fabric) subscribeFixed() (err error) {
 	inbox := f.control.Connection.NewInbox()
 	f.requests.Inbox = inbox + "."
 	f.replySub, err = f.control.Connection.ChanSubscribe(inbox+".*", f.requests.Replies)
-	err = errors.Join(err, f.nodes.Open(), f.listenForServers(), f.history.Open(), f.historyClient.open(), f.listenForForwarder(), f.updateForwarding(time.Now()))
+	err = errors.Join(err, f.nodes.Open(), f.peers.open(), f.history.Open(), f.historyClient.open(), f.listenForForwarder(), f.updateForwarding(time.Now()))
 	for _, n := range f.lanes {
 		_, e := n.Link.Connection.ChanSubscribe(f.subjects.Canary, n.In)
 		err = errors.Join(err, e)
@@ -225,6 +228,7 @@ func subscribeDirect(n *bus.Lane, prefix string) error {
 func (f *Fabric) run() {
 	for _, n := range f.lanes {
 		f.loops.Go(n.InterestLoop)
+		f.loops.Go(n.BarrierLoop)
 		f.dispatches.Go(func() { f.dispatchLoop(n) })
 	}
 	f.server.Watch(f.ctx, &f.loops, f.history)
@@ -239,6 +243,7 @@ func (f *Fabric) run() {
 	}
 	f.loops.Go(func() { f.expiryLoop(f.ctx) })
 	f.loops.Go(func() { f.canaryLoop(f.ctx) })
+	f.loops.Go(func() { f.peers.heartbeatLoop(f.ctx) })
 	retirer := history.NewRetirer(f.cfg.historyConfig(), f.limitedLog)
 	f.loops.Go(func() { retirer.Loop(f.ctx, f.control.Connection) })
 	f.loops.Go(func() { f.strayLoop(f.ctx) })
@@ -280,6 +285,7 @@ func (f *Fabric) shutdown(ctx context.Context) {
 	f.nodes.Close()
 	f.publishing.Wait()
 	if f.control.IsConnected() {
+		f.peers.leave(ctx)
 		if err := f.control.Flush(ctx); err != nil {
 			f.closeErr = fmt.Errorf("fabric: close: final flush failed, so recent publications may be lost: %w", err)
 		}
@@ -345,8 +351,9 @@ func (f *Fabric) ServerGoroutines() int { return f.server.Goroutines() }
 // A pending subscription survives a short NATS outage and completes when NATS recovers. It
 // fails with code 503 if NATS is down or unresponsive for more than 5s.
 //
-// For a channel without history, p is nil, and success indicates that the NATS server has
-// registered the subscription.
+// For a channel without history, p is nil, and success indicates that the NATS servers of
+// all linked nodes have registered the subscription. Every publication that a node confirms
+// afterward is delivered, unless AtRisk reports otherwise.
 //
 // For a channel with history, p is the starting position and must not be modified. Every
 // publication after p is delivered to the Receiver once and in order, unless Receiver.Lost
@@ -382,8 +389,8 @@ func (f *Fabric) Unsubscribe(tenant, channel string) {
 // data. The done callback is called once, with nil or a *status.Error, and must not block.
 //
 // For a channel without history, done is called before PublishChannel returns. A nil error
-// indicates only that the publication has been queued. The publication can still be lost if
-// the control link fails.
+// indicates only that the publication has been queued. It fails with code 503 unless this
+// node is in contact with all nodes that serve clients.
 //
 // For a channel with history, done may be called on any goroutine. A nil error guarantees
 // that the stream has stored the publication, and done receives its position. After some

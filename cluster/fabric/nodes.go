@@ -2,38 +2,10 @@ package fabric
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"hawser/cluster/fabric/embedded"
 )
-
-// subjectServer is the subject prefix for the heartbeats of clustered embedded servers.
-// Each node sends a heartbeat every CanaryInterval.
-const subjectServer = "server."
-
-// listenForServers subscribes to the heartbeats of the other embedded servers.
-func (f *Fabric) listenForServers() error {
-	others := f.server.Servers()
-	if others == nil {
-		return nil
-	}
-	_, err := f.Listen(subjectServer+"*", "", func(subject string, data []byte, _ func([]byte)) {
-		if others.RecordHeartbeat(strings.TrimPrefix(subject, subjectServer), string(data), time.Now()) {
-			f.checkChannels() // this node stayed connected to NATS, so no reconnect will trigger this check
-		}
-	})
-	return err // Close removes the listener
-}
-
-// announceServer sends the embedded server's heartbeat. The heartbeat includes the ID of
-// the node's hawser cluster, because several clusters may share one NATS cluster, either
-// deliberately (with separate prefixes) or by mistake.
-func (f *Fabric) announceServer() {
-	if others := f.server.Servers(); others != nil {
-		_ = f.Tell(subjectServer+f.cfg.NodeID, []byte(others.Cluster())) // a missing heartbeat is the intended result if NATS is down
-	}
-}
 
 // SetClusterID sets the ID of the hawser cluster that the embedded server announces in its
 // heartbeats.

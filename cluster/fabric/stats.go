@@ -34,6 +34,11 @@ type Stats struct {
 	InterestsRefused uint64        // subscriptions rejected because of Config.MaxInterests or the NATS subscription limit
 	PendingMessages  int           // length of the longest receive queue
 
+	BrokenLinks     int    // running nodes that this node cannot reach through NATS
+	Losses          uint64 // times that publications without history have failed to reach this node because of its links
+	Barriers        uint64 // barriers that all linked nodes have answered
+	BarrierTimeouts uint64 // barriers whose subscriptions failed because a node did not answer in time
+
 	AsksRefused uint64 // Ask calls rejected because too many were pending
 
 	// The remaining fields describe channels with history.
@@ -93,6 +98,11 @@ func (f *Fabric) Stats() Stats {
 		s.Lingering += lingering
 		s.Dropped += n.Drops()
 		s.PendingMessages = max(s.PendingMessages, len(n.In))
+	}
+	if w := f.peers; w != nil {
+		state := w.state.Load()
+		s.BrokenLinks, s.Losses = len(state.Broken), state.Losses
+		s.Barriers, s.BarrierTimeouts = w.barrier.Passed.Load(), w.barrier.TimedOut.Load()
 	}
 	if f.historyClient != nil {
 		f.historyClient.addStats(&s)

@@ -21,6 +21,7 @@ const anonymous = "anonymous"
 type authentication struct {
 	user, password, token string
 	secret                string // password of systemUser
+	intake                *intake
 	server                *server.Server
 }
 
@@ -29,7 +30,7 @@ var _ server.Authentication = (*authentication)(nil)
 // installAuthentication adds the custom authentication to options. Before starting the
 // server, the caller must set authentication.server in the returned value.
 func (e *Server) installAuthentication(options *server.Options) *authentication {
-	a := &authentication{user: e.cfg.User, password: e.cfg.Password, token: e.cfg.Token, secret: e.secret}
+	a := &authentication{user: e.cfg.User, password: e.cfg.Password, token: e.cfg.Token, secret: e.secret, intake: &e.intake}
 	options.CustomClientAuthentication = a
 	if a.user == "" && a.token == "" { // otherwise the server would require credentials
 		options.NoAuthUser, options.Users = anonymous, []*server.User{{Username: anonymous}}
@@ -39,6 +40,18 @@ func (e *Server) installAuthentication(options *server.Options) *authentication 
 
 // Check implements server.Authentication.
 func (a *authentication) Check(c server.ClientAuthentication) bool {
+	if !a.hasCredentials(c) {
+		return false
+	}
+	if isBackend(c) && !a.intake.await() {
+		// Client libraries stop reconnecting after an authorization error, so none must be sent.
+		_ = a.server.DisconnectClientByID(c.GetID()) // fails only if the connection is already closed
+		return false
+	}
+	return true
+}
+
+func (a *authentication) hasCredentials(c server.ClientAuthentication) bool {
 	asked := c.GetOpts()
 	switch {
 	case asked.Username == systemUser:

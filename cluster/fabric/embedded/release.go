@@ -11,9 +11,7 @@ import (
 // server. It returns the number of connections closed. The node's own in-process
 // connections stay open.
 //
-// New connections are still accepted. They could be rejected only with an authorization
-// error, and nats.go stops reconnecting after it receives the same authorization error
-// twice.
+// New connections are still accepted. See SetAccepting.
 func (e *Server) ReleaseClients() (released int, err error) {
 	if e == nil || !e.running.Load() {
 		return 0, nil

@@ -40,7 +40,8 @@ type Server struct {
 	gates      gates                     // immutable after the server has started
 	lastLeader atomic.Pointer[time.Time] // when JetStream last had a leader, or nil
 
-	disk disk
+	disk   disk
+	intake intake
 
 	removalMu  sync.Mutex // serializes server removals
 	lastRescue time.Time  // time of the last forced election; guarded by removalMu
@@ -60,6 +61,8 @@ type Options struct {
 	User, Password, Token string
 	// PeerTimeout is how long another server is considered up after its last heartbeat.
 	PeerTimeout time.Duration
+	// HoldsBackends makes a clustered server delay the logins of backends until SetAccepting is called.
+	HoldsBackends bool
 }
 
 // Start starts a server. It returns once the server is listening and JetStream, if enabled,
@@ -67,6 +70,7 @@ type Options struct {
 // the server later.
 func Start(ctx context.Context, cfg Options, log *conditions.Log) (*Server, error) {
 	e := &Server{cfg: cfg, log: log, clustered: cfg.Cluster.Name != "", secret: rand.Text()}
+	e.SetAccepting(!cfg.HoldsBackends)
 	if cfg.JetStream {
 		err := convertStore(ctx, cfg, log)
 		if err != nil {
@@ -323,6 +327,7 @@ func (e *Server) Close() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.ended = true
+	e.intake.close()
 	if e.reservedPort != nil {
 		_ = e.reservedPort.Close()
 	}

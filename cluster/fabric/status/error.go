@@ -47,6 +47,7 @@ func (e *Error) Status() (code uint32, message string, temporary bool) {
 var (
 	ErrDown          = Unavailable("the node is not connected to NATS")
 	ErrSilent        = Unavailable("NATS is not responding; try subscribing again later")
+	ErrOutOfTouch    = Unavailable("this node cannot reach all other nodes at the moment; try again or use another node")
 	ErrStopping      = Unavailable("the node is shutting down")
 	ErrPublishFull   = Unavailable("the node's NATS publish queue is full")
 	ErrRequestsFull  = Unavailable("too many requests in flight on this node")

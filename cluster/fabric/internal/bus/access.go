@@ -55,8 +55,8 @@ func (a Access) natsOptions() []nats.Option {
 	if a.Server != nil {
 		// An in-process connection uses net.Pipe, which is unbuffered. It cannot deadlock,
 		// for two reasons: the server's read loop never writes (see flushClients(0) in
-		// nats-server 2.15.2), and data links never publish. Verify both assumptions when
-		// upgrading NATS.
+		// nats-server 2.15.2), and data links publish only barriers, which the server delays
+		// by at most milliseconds (stalledWait). Verify both assumptions when upgrading NATS.
 		return append(options, nats.InProcessServer(a.Server))
 	}
 	if a.CredentialsFile != "" {

@@ -4,7 +4,7 @@
 // # Terms
 //
 //   - A link is one NATS connection and its state. The control link publishes messages,
-//     sends requests and receives their responses. Data links only receive.
+//     sends requests and receives their responses. Data links receive, and send only barriers.
 //   - A lane is a data link together with its bounded queue and its dispatch goroutine. A
 //     channel always uses the same lane, which preserves the order of its messages.
 //   - An interest is the NATS subscription for one channel of one tenant. All local
@@ -13,6 +13,8 @@
 //   - A link is confirmed once it has completed a round trip to the server after
 //     connecting. At that point, the server has registered every subscription that was sent
 //     before the round trip.
+//   - A barrier is a request that every linked node answers (see package peers). It follows the
+//     sender's subscriptions, so the answers prove that every node's NATS server knows of them.
 //
 // [Requests] tracks the requests that are waiting for a response. [Nodes] carries messages
 // between the nodes of a cluster. [HistoryHandler] and [HistoryChannel] connect a lane to
@@ -20,7 +22,7 @@
 //
 // # Goroutines
 //
-// This package does not start any goroutines. The caller runs Lane.InterestLoop,
+// This package does not start any goroutines. The caller runs Lane.InterestLoop, Lane.BarrierLoop,
 // Publisher.PublishLoop, Requests.ReplyLoop and Nodes.ListenLoop, and waits for them to
 // return. Each table is guarded by its own mutex.
 //

@@ -21,8 +21,8 @@ const confirmRetry = 100 * time.Millisecond
 const interestWait = 5 * time.Second
 
 // A Lane is a NATS connection that receives messages, together with its message queue and
-// its subscriptions. It is used by two goroutines: InterestLoop and the fabric's
-// dispatchLoop. Fabric.Close waits for both to exit.
+// its subscriptions. It is used by three goroutines: InterestLoop, BarrierLoop and the
+// fabric's dispatchLoop. Fabric.Close waits for them to exit.
 type Lane struct {
 	// Immutable after NewLane.
 	Link       *Link
@@ -38,19 +38,27 @@ type Lane struct {
 	posts      taskQueue       // functions to run on dispatchLoop
 
 	History HistoryHandler // nil if no channel has history; must be set before messages arrive
+	// Barrier, if set, delays each subscription until the other nodes know of it. OnDrop, if set, is
+	// called when messages on a subject are dropped, and must not block. Both must be set before
+	// the lane's goroutines start.
+	Barrier     *Barrier
+	OnDrop      func(subject string)
+	kickBarrier chan struct{} // wakes BarrierLoop; capacity 1, never closed
 
 	// Owned by InterestLoop.
 	sent      []*interest // subscriptions sent to NATS but not yet confirmed
 	due       time.Time   // deadline for the server to confirm the subscriptions already sent
 	confirmed uint64      // value of Link.session when the server last confirmed the subscriptions
 
-	mu        sync.Mutex
-	interests map[string]*interest // keyed by subject
-	unsent    []*interest          // subscriptions that InterestLoop has not sent yet; at most len(interests)
-	idle      []idleEntry          // unused subscriptions, oldest first; each appears at most once
-	slow      map[*nats.Subscription]uint64
-	dropped   uint64 // number of dropped messages counted so far
-	closed    bool
+	mu         sync.Mutex
+	interests  map[string]*interest // keyed by subject
+	unsent     []*interest          // subscriptions that InterestLoop has not sent yet; at most len(interests)
+	unpassed   []*interest          // subscriptions that wait for the next barrier; at most len(interests)
+	unpassedAt time.Time            // when the oldest of them was added
+	idle       []idleEntry          // unused subscriptions, oldest first; each appears at most once
+	slow       map[*nats.Subscription]uint64
+	dropped    uint64 // number of dropped messages counted so far
+	closed     bool
 }
 
 // LaneConfig configures a Lane.
@@ -148,17 +156,18 @@ func (ls Lanes) Of(subject string) *Lane { return ls[ls.IndexOf(subject)] }
 // node must share the same InterestCount. Canceling ctx stops InterestLoop.
 func NewLane(ctx context.Context, cfg LaneConfig, l *Link, count *InterestCount) *Lane {
 	n := &Lane{
-		Link:      l,
-		linger:    cfg.Linger,
-		wait:      cmp.Or(cfg.Wait, interestWait),
-		now:       cfg.Now,
-		start:     cfg.Now(),
-		count:     count,
-		In:        make(chan *nats.Msg, cfg.Pending),
-		kick:      make(chan struct{}, 1),
-		ctx:       ctx,
-		interests: make(map[string]*interest),
-		slow:      make(map[*nats.Subscription]uint64),
+		Link:        l,
+		linger:      cfg.Linger,
+		wait:        cmp.Or(cfg.Wait, interestWait),
+		now:         cfg.Now,
+		start:       cfg.Now(),
+		count:       count,
+		In:          make(chan *nats.Msg, cfg.Pending),
+		kick:        make(chan struct{}, 1),
+		kickBarrier: make(chan struct{}, 1),
+		ctx:         ctx,
+		interests:   make(map[string]*interest),
+		slow:        make(map[*nats.Subscription]uint64),
 	}
 	l.OnConnect = n.wake
 	l.OnSlow = n.markSlow
@@ -302,7 +311,7 @@ func (n *Lane) ConfirmInterests() bool {
 		sent = n.sendEach(sent)
 	}
 	n.Link.confirmRoundTrip(session)
-	n.markLive(sent)
+	n.markLive(n.queueForBarrier(sent))
 	n.checkAfterReconnect(session)
 	return true
 }
@@ -478,6 +487,9 @@ func (n *Lane) removeInterest(it *interest) {
 // markSlow records that a subscription has started to drop messages. nats.go reports only
 // the first drop in a series, so the drop count is read again later.
 func (n *Lane) markSlow(sub *nats.Subscription) {
+	if n.OnDrop != nil {
+		n.OnDrop(sub.Subject)
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if _, known := n.slow[sub]; !known {

@@ -110,17 +110,21 @@ func (n *Nodes) Listen(subject, queue string, fn func(subject string, data []byt
 	if queue != "" && !names.IsToken(queue) {
 		return nil, status.BadName(fmt.Errorf("invalid queue name %q: must contain only letters, digits, _ and -", names.Clip(queue)))
 	}
+	return n.Subscribe(n.prefix+subject, queue, func(m *nats.Msg) {
+		fn(strings.TrimPrefix(m.Subject, n.prefix), m.Data, func(answer []byte) { n.reply(m.Reply, answer) })
+	})
+}
+
+// Subscribe is like Listen, but takes a complete subject and passes on whole messages.
+func (n *Nodes) Subscribe(subject, queue string, fn func(*nats.Msg)) (stop func(), err error) {
 	if n.ctx.Err() != nil {
 		return nil, status.ErrStopping
 	}
-	sub, err := n.link.Connection.ChanQueueSubscribe(n.prefix+subject, queue, n.In)
+	sub, err := n.link.Connection.ChanQueueSubscribe(subject, queue, n.In)
 	if err != nil {
-		return nil, status.Unavailable("cannot listen on " + subject + ": " + err.Error())
+		return nil, status.Unavailable("cannot listen on " + strings.TrimPrefix(subject, n.prefix) + ": " + err.Error())
 	}
-	err = n.listen(sub, func(m *nats.Msg) {
-		fn(strings.TrimPrefix(m.Subject, n.prefix), m.Data, func(answer []byte) { n.reply(m.Reply, answer) })
-	})
-	return func() { n.unlisten(sub) }, err
+	return func() { n.unlisten(sub) }, n.listen(sub, fn)
 }
 
 // reply sends the response to another node's Ask call. Only nodes should be able to publish

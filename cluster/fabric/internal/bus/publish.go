@@ -42,6 +42,7 @@ type Outgoing struct {
 	Echo           bool        // if true, also send an empty message to the reply subject; see Requests.Deliver
 	Requests       *Requests   // table to notify if sending fails; nil if the message is not a request
 	Request        uint64      // ID of the request in the Requests table
+	Urgent         bool        // if true, the message is queued even if the queue is full; only for heartbeats and barriers
 	Sent           func(error) // called after the attempt to send; may be nil
 }
 
@@ -115,6 +116,10 @@ func (o *Outgoing) isPlain() bool {
 	return o.Session == "" && !o.Client && o.Path == "" && o.Trace == "" && o.Tags == "" && o.Event == "" && o.Exclude == ""
 }
 
+// urgentReserve is the number of urgent messages that fit into a full queue. A flood of
+// publications must not make the node look dead to its peers.
+const urgentReserve = 256
+
 // Publisher queues outgoing messages for the control link. The queue is needed because
 // callers must not block, and Publish in nats.go blocks when the socket is stalled.
 type Publisher struct {
@@ -122,6 +127,10 @@ type Publisher struct {
 	link               *Link
 	maxCount, maxBytes int
 	kick               chan struct{} // wakes PublishLoop; capacity 1, never closed
+
+	// Admit, if set, can refuse a message because of its subject. It must be set before the first
+	// call to Push, and must not block.
+	Admit func(subject string) *status.Error
 
 	// Owned by PublishLoop.
 	message nats.Msg // reused for every message
@@ -149,12 +158,18 @@ func NewPublisher(control *Link, maxCount, maxBytes int) *Publisher {
 }
 
 // Push queues o with a copy of its data. It never blocks. It returns an error without
-// queuing the message if NATS is down, the queue is full, or the message exceeds the
-// server's maximum payload size.
+// queuing the message if NATS is down, Admit refuses it, the queue is full, or the message
+// exceeds the server's maximum payload size.
 func (p *Publisher) Push(o Outgoing) *status.Error {
 	if !p.link.IsConnected() {
 		p.Refused.Add(1)
 		return status.ErrDown
+	}
+	if p.Admit != nil {
+		if err := p.Admit(o.Subject); err != nil {
+			p.Refused.Add(1)
+			return err
+		}
 	}
 	size := int64(len(o.Data) + o.HeaderBytes())
 	if most := p.link.maxPayload.Load(); size > most {
@@ -180,7 +195,8 @@ func (p *Publisher) append(o Outgoing) *status.Error {
 		return status.ErrStopping
 	}
 	// An empty queue accepts a message of any size.
-	if len(p.queue) >= p.maxCount || len(p.queue) > 0 && p.bytes+len(o.Data) > p.maxBytes {
+	isFull := len(p.queue) >= p.maxCount || len(p.queue) > 0 && p.bytes+len(o.Data) > p.maxBytes
+	if isFull && (!o.Urgent || len(p.queue) >= p.maxCount+urgentReserve) {
 		p.Full.Add(1)
 		return status.ErrPublishFull
 	}

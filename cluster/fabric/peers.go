@@ -1,0 +1,255 @@
+package fabric
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"golang.org/x/time/rate"
+
+	"hawser/cluster/fabric/internal/bus"
+	"hawser/cluster/fabric/peers"
+	"hawser/cluster/fabric/status"
+	"hawser/proto/support/ticks"
+)
+
+const (
+	// A node with a clustered embedded server sends its heartbeats on subjectServer, and any other
+	// node on subjectPeer. Older releases read only the payload of the former, which is the ID of the
+	// node's hawser cluster. Several hawser clusters may share one NATS cluster, if only by mistake.
+	subjectServer, subjectPeer = "server.", "peer."
+	// headerHeartbeat contains a peers.Heartbeat.
+	headerHeartbeat = "Hw-Heartbeat"
+	// newsRate limits the heartbeats per second that are sent early because peers are waiting for them.
+	newsRate = 20
+	// A starting node repeats its heartbeat after an eighth of its age, within these limits.
+	minStartPoll, maxStartPoll = 2 * time.Millisecond, 100 * time.Millisecond
+	// leaveWait limits how long Close waits for the peers to receive the node's last publications.
+	leaveWait = 500 * time.Millisecond
+)
+
+var errLeaseExpired = errors.New("this node's heartbeats are not passing through NATS; NATS or this node may be overloaded")
+
+// peerWatch exchanges heartbeats with the other nodes and applies the verdicts of package peers.
+type peerWatch struct {
+	// Immutable after newPeerWatch.
+	f       *Fabric
+	barrier *bus.Barrier
+	kick    chan struct{} // wakes heartbeatLoop; capacity 1, never closed
+
+	state atomic.Pointer[peers.State] // written while mu is held
+	drops drops
+
+	// Owned by heartbeatLoop.
+	news       *rate.Limiter
+	releasedAt time.Time // the value of State.Since when the backends were last disconnected
+
+	mu            sync.Mutex
+	table         *peers.Table      // guarded by mu
+	announcements map[string][]byte // as last passed to Config.OnAnnouncements; guarded by mu
+}
+
+// newPeerWatch must be called after the embedded server has been created, and before the links are opened.
+func newPeerWatch(f *Fabric) *peerWatch {
+	w := &peerWatch{f: f, kick: make(chan struct{}, 1), news: rate.NewLimiter(newsRate, newsRate)}
+	w.barrier = bus.NewBarrier(f.nodes, f.nonce, w.wake)
+	isClustered := f.server.Servers() != nil
+	w.table = peers.NewTable(peers.Config{
+		Self:       peers.ID{Node: f.cfg.NodeID, Process: f.nonce},
+		Interval:   f.cfg.CanaryInterval,
+		Timeout:    f.cfg.CanaryTimeout,
+		Clustered:  isClustered,
+		Standalone: f.server != nil && !isClustered,
+	}, time.Now())
+	w.state.Store(new(w.table.State()))
+	f.control.OnConnect, f.publisher.Admit = w.wake, w.admit
+	for _, n := range f.lanes {
+		n.Barrier, n.OnDrop = w.barrier, w.recordDrop
+	}
+	return w
+}
+
+func (w *peerWatch) subject(kind, node string) string {
+	return "_" + w.f.cfg.Prefix + "." + kind + node
+}
+
+// open subscribes to barriers and heartbeats. Close removes the listeners.
+func (w *peerWatch) open() error {
+	err := w.barrier.Open()
+	for _, kind := range []string{subjectServer, subjectPeer} {
+		prefix := w.subject(kind, "")
+		_, e := w.f.nodes.Subscribe(prefix+"*", "", func(m *nats.Msg) { w.receive(strings.TrimPrefix(m.Subject, prefix), kind == subjectServer, m) })
+		err = errors.Join(err, e)
+	}
+	return err
+}
+
+func (w *peerWatch) wake() {
+	select {
+	case w.kick <- struct{}{}:
+	default:
+	}
+}
+
+// receive handles a heartbeat.
+func (w *peerWatch) receive(node string, hasServer bool, m *nats.Msg) {
+	var h peers.Heartbeat
+	if text := m.Header.Get(headerHeartbeat); text != "" && json.Unmarshal([]byte(text), &h) != nil {
+		w.f.foreign.Add(1)
+		return
+	}
+	h.Node = node
+	if servers := w.f.server.Servers(); hasServer && servers != nil && servers.RecordHeartbeat(node, string(m.Data), time.Now()) {
+		w.f.checkChannels() // this node stayed connected to NATS, so no reconnect will trigger this check
+	}
+	w.update(func(t *peers.Table) { t.Receive(h, time.Now()) })
+}
+
+// observe passes the node's surroundings and the time to the table.
+func (w *peerWatch) observe() {
+	f := w.f
+	s := peers.Surroundings{Members: map[string]bool{}, Routes: f.server.Routes(), Connected: f.control.IsConnected(), Breaks: f.control.Breaks.Load()}
+	if f.cfg.Members != nil {
+		s.Members = f.cfg.Members()
+	}
+	for _, n := range f.lanes {
+		s.Breaks += n.Link.Breaks.Load()
+	}
+	w.update(func(t *peers.Table) { t.Observe(s, time.Now()) })
+}
+
+// update changes the table and applies the result, before any peer can learn of it.
+func (w *peerWatch) update(change func(*peers.Table)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	change(w.table)
+	s := w.table.State()
+	if s.Started {
+		if notify := w.f.cfg.OnAnnouncements; notify != nil {
+			if all := w.table.Announcements(); w.announcements == nil || !maps.EqualFunc(all, w.announcements, bytes.Equal) {
+				w.announcements = all
+				notify(all)
+			}
+		}
+		var processes []string
+		for _, id := range w.table.Linked() {
+			processes = append(processes, id.Process)
+		}
+		w.barrier.Await(processes)
+	}
+	if before := w.state.Swap(&s); before.Losses != s.Losses {
+		w.f.checkChannels()
+	}
+	w.f.server.SetAccepting(s.Err == nil)
+	if w.table.HasNews() {
+		w.wake()
+	}
+}
+
+// heartbeatLoop sends a heartbeat every CanaryInterval, and whenever peers are waiting for one.
+func (w *peerWatch) heartbeatLoop(ctx context.Context) {
+	ticker := ticks.New(w.f.cfg.CanaryInterval)
+	defer ticker.Stop()
+	for isDue := true; ; {
+		w.observe()
+		w.sendHeartbeat(isDue)
+		w.releaseBackends()
+		var poll <-chan time.Time
+		if !w.state.Load().Started {
+			poll = time.After(min(max(time.Since(w.f.start)/8, minStartPoll), maxStartPoll))
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-w.kick:
+			isDue = false
+		case <-ticker.C:
+			isDue = true
+		case <-poll:
+			isDue = true
+		}
+	}
+}
+
+func (w *peerWatch) sendHeartbeat(isDue bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if isDue || w.table.HasNews() && w.news.Allow() {
+		m := w.encode(w.table.NextHeartbeat(time.Now()))
+		_ = w.f.publisher.Push(bus.Outgoing{Subject: m.Subject, Header: m.Header, Data: m.Data, Urgent: true}) // a missing heartbeat is the intended result if NATS is down
+	}
+}
+
+func (w *peerWatch) encode(h peers.Heartbeat) *nats.Msg {
+	h.Announcement = w.f.cfg.Announcement
+	text, _ := json.Marshal(h) // the type contains nothing that can fail
+	m := &nats.Msg{Subject: w.subject(subjectPeer, h.Node), Header: nats.Header{headerHeartbeat: {string(text)}}}
+	if servers := w.f.server.Servers(); servers != nil {
+		m.Subject, m.Data = w.subject(subjectServer, h.Node), []byte(servers.Cluster())
+	}
+	return m
+}
+
+// releaseBackends disconnects the backends from a clustered server whose node has stopped accepting.
+// It waits for a moment, because a process that was suspended recovers within one round trip.
+func (w *peerWatch) releaseBackends() {
+	s := w.state.Load()
+	if s.Err == nil || !s.Started || w.f.server.Servers() == nil || s.Since.Equal(w.releasedAt) || time.Since(s.Since) < w.f.cfg.CanaryTimeout/6 {
+		return
+	}
+	w.releasedAt = s.Since
+	if released, err := w.f.server.ReleaseClients(); released > 0 || err != nil {
+		w.f.log.Warn("closing backend NATS connections because this node cannot deliver their publications", "connections", released, "err", errors.Join(s.Err, err))
+	}
+}
+
+// leave sends the last heartbeat and waits until the peers have received it. It must be called
+// after the last publication has been written to the control link.
+func (w *peerWatch) leave(ctx context.Context) {
+	w.f.server.SetAccepting(false)
+	w.mu.Lock()
+	h := w.table.NextHeartbeat(time.Now())
+	w.mu.Unlock()
+	h.Accepting, h.Leaving = false, true
+	if w.f.control.Connection.PublishMsg(w.encode(h)) != nil || !w.state.Load().Started {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, leaveWait)
+	defer cancel()
+	_ = w.barrier.Pass(ctx, w.f.control) // a peer that misses the heartbeat warns its subscribers
+}
+
+// err returns nil while the node accepts publications without history.
+func (w *peerWatch) err() error {
+	s := w.state.Load()
+	if s.Err == nil && !s.Lease.IsZero() && time.Until(s.Lease) < 0 {
+		return errLeaseExpired
+	}
+	return s.Err
+}
+
+// admit refuses the messages that no stream stores, unless the node can deliver them.
+func (w *peerWatch) admit(subject string) *status.Error {
+	s := &w.f.subjects
+	isUnstored := strings.HasPrefix(subject, s.Fire) || strings.HasPrefix(subject, s.User) || strings.HasPrefix(subject, s.Session)
+	if isUnstored && w.err() != nil {
+		return status.ErrOutOfTouch
+	}
+	return nil
+}
+
+// BrokenLinks returns the IDs of the running nodes that this node cannot reach through NATS.
+func (f *Fabric) BrokenLinks() []string { return f.peers.state.Load().Broken }
+
+// StandsAside reports whether the node has a broken link and does not accept publications.
+func (f *Fabric) StandsAside() bool {
+	s := f.peers.state.Load()
+	return s.Err != nil && len(s.Broken) > 0
+}

@@ -1,0 +1,284 @@
+package fabric
+
+import (
+	"fmt"
+	"maps"
+	"net/url"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+
+	"hawser/cluster/fabric/natstest"
+	"hawser/cluster/fabric/status"
+	clientv1 "hawser/proto/client/v1"
+	"hawser/tests/testkit"
+)
+
+// memberOf configures a node without history whose ring contains the given other nodes.
+func memberOf(others ...string) func(*Config) {
+	return func(cfg *Config) {
+		cfg.Embedded.JetStream, cfg.Classes, cfg.InterestLinger = false, nil, time.Hour
+		cfg.CanaryInterval, cfg.CanaryTimeout = time.Second, testkit.Patience // a busy machine must not look like a failure
+		cfg.Members = func() map[string]bool {
+			members := map[string]bool{}
+			for _, node := range others {
+				members[node] = true
+			}
+			return members
+		}
+	}
+}
+
+func received(f *Fabric) chan delivery { return f.receiver.(*recorder).got }
+
+// embeddedPair returns two ready nodes that run one NATS server each.
+func embeddedPair(t *testing.T) (c *inside, a, b *Fabric) {
+	c = &inside{t: t}
+	a, b = c.open("n1", memberOf("n2")), c.open("n2", memberOf("n1"))
+	eventuallyReady(t, a)
+	eventuallyReady(t, b)
+	return c, a, b
+}
+
+// externalPair returns two ready nodes that use different servers of an external cluster.
+func externalPair(t *testing.T) (a, b *Fabric) {
+	var routes []*url.URL
+	var nodes []*Fabric
+	name := clusterName()
+	var servers []*server.Server
+	for i := range 2 {
+		s := natstest.RunServer(t, server.RANDOM_PORT, func(o *server.Options) {
+			o.ServerName = fmt.Sprint("s", i)
+			o.Cluster, o.Routes = server.ClusterOpts{Name: name, Host: "127.0.0.1", Port: server.RANDOM_PORT}, routes
+		})
+		routes, servers = append(routes, &url.URL{Scheme: "nats", Host: s.ClusterAddr().String()}), append(servers, s)
+	}
+	natstest.Eventually(t, "the servers are connected", func() bool { return servers[0].NumRoutes() > 0 && servers[1].NumRoutes() > 0 })
+	for i, s := range servers {
+		cfg := externalConfig(s.ClientURL())
+		cfg.NodeID = fmt.Sprint("n", i+1)
+		memberOf(fmt.Sprint("n", 2-i))(&cfg)
+		nodes = append(nodes, openFabric(t, cfg, newRecorder()))
+	}
+	natstest.Eventually(t, "the nodes are linked", func() bool { return isLinked(nodes[0]) && isLinked(nodes[1]) })
+	eventuallyReady(t, nodes[0])
+	eventuallyReady(t, nodes[1])
+	return nodes[0], nodes[1]
+}
+
+func isLinked(f *Fabric) bool {
+	f.peers.mu.Lock()
+	defer f.peers.mu.Unlock()
+	return len(f.peers.table.Linked()) > 0
+}
+
+// wantAll fails the test unless f receives a publication on each of the channels.
+func wantAll(t *testing.T, f *Fabric, channels map[string]bool) {
+	t.Helper()
+	for len(channels) > 0 {
+		delete(channels, natstest.Take(t, fmt.Sprint("the last ", len(channels), " publications"), received(f)).name)
+	}
+}
+
+// TestSubscribedMeansSubscribed publishes through another node as soon as a subscription is confirmed.
+func TestSubscribedMeansSubscribed(t *testing.T) {
+	t.Parallel()
+	for name, start := range map[string]func(*testing.T) (a, b *Fabric){
+		"embedded": func(t *testing.T) (a, b *Fabric) { _, a, b = embeddedPair(t); return a, b },
+		"external": externalPair,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a, b := start(t)
+			channels := map[string]bool{}
+			var pending sync.WaitGroup
+			for i := range 2000 {
+				channel := "c" + strconv.Itoa(i)
+				channels[channel] = true
+				pending.Add(1)
+				a.Subscribe("demo", channel, func(_ *clientv1.Position, err error) {
+					defer pending.Done()
+					if err == nil {
+						err = publish(b, "demo", channel, nil)
+					}
+					if err != nil {
+						t.Error(err)
+					}
+				})
+				if i%100 == 0 {
+					pending.Wait()
+				}
+			}
+			pending.Wait()
+			wantAll(t, a, channels)
+		})
+	}
+}
+
+// TestStartingNodeLosesNothing publishes through a new node, and through its NATS port, from the
+// first possible moment. Its server needs some time to learn the subscriptions of the others.
+func TestStartingNodeLosesNothing(t *testing.T) {
+	t.Parallel()
+	const count = 20_000
+	c, a, _ := embeddedPair(t)
+	var pending sync.WaitGroup
+	for i := range count {
+		pending.Add(1)
+		a.Subscribe("demo", "c"+strconv.Itoa(i), func(_ *clientv1.Position, err error) {
+			defer pending.Done()
+			if err != nil {
+				t.Error(err)
+			}
+		})
+		if i%1000 == 0 {
+			pending.Wait()
+		}
+	}
+	pending.Wait()
+
+	late := c.open("n3", memberOf("n1", "n2"))
+	channels := map[string]bool{}
+	for i := range 200 {
+		channels["c"+strconv.Itoa(i)] = true
+	}
+	pending.Go(func() {
+		var backend *nats.Conn
+		if !natstest.Poll(func() bool { backend, _ = nats.Connect(late.URL()); return backend != nil }) {
+			t.Error("a backend cannot connect")
+			return
+		}
+		defer backend.Close()
+		for i := range 100 {
+			_ = backend.Publish("hw.fire.demo.c"+strconv.Itoa(100+i), nil) // Flush reports a failure
+		}
+		if err := backend.Flush(); err != nil {
+			t.Error(err)
+		}
+	})
+	for i := range 100 {
+		natstest.Eventually(t, "the publication is confirmed", func() bool { return publish(late, "demo", "c"+strconv.Itoa(i), nil) == nil })
+	}
+	pending.Wait()
+	wantAll(t, a, channels)
+	if a.AtRisk() || a.TakeLosses() != nil {
+		t.Error("the start of another node was reported as a loss")
+	}
+}
+
+// TestOnlyACrashIsARisk verifies that a node delivers its last publications when it closes. If its
+// server just stops, the others warn their subscribers and do not wait for it.
+func TestOnlyACrashIsARisk(t *testing.T) {
+	t.Parallel()
+	c, a, b := embeddedPair(t)
+	crashing := c.open("n3", memberOf("n1", "n2"))
+	eventuallyReady(t, crashing)
+	subscribe(t, a, "demo", "last")
+	if err := publish(b, "demo", "last", nil); err != nil {
+		t.Fatal(err)
+	}
+	closeFabric(t, b)
+	wantAll(t, a, map[string]bool{"last": true})
+	subscribe(t, a, "demo", "after the close")
+	if a.AtRisk() {
+		t.Error("a node that closed was reported as a risk")
+	}
+
+	natstest.StopServer(crashing.server.NATS())
+	subscribe(t, a, "demo", "after the crash")
+	natstest.Eventually(t, "the crash is reported as a risk", a.AtRisk)
+	if a.TakeLosses() != nil {
+		t.Error("the crash of another node was reported as a loss")
+	}
+}
+
+// TestMinorityRefusesPublications stops two of three servers without warning.
+func TestMinorityRefusesPublications(t *testing.T) {
+	t.Parallel()
+	c := &inside{t: t}
+	nodes := []*Fabric{c.open("n1", memberOf("n2", "n3")), c.open("n2", memberOf("n1", "n3")), c.open("n3", memberOf("n1", "n2"))}
+	for _, f := range nodes {
+		eventuallyReady(t, f)
+	}
+	backend, err := nats.Connect(nodes[0].URL(), nats.NoReconnect())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer backend.Close()
+	natstest.StopServer(nodes[1].server.NATS())
+	natstest.StopServer(nodes[2].server.NATS())
+	natstest.Eventually(t, "publications are refused", func() bool { return publish(nodes[0], "demo", "c", nil) == error(status.ErrOutOfTouch) })
+	natstest.Eventually(t, "the backend is disconnected", backend.IsClosed)
+	if again, err := nats.Connect(nodes[0].URL(), nats.Timeout(200*time.Millisecond)); err == nil {
+		again.Close()
+		t.Error("a backend was able to log in")
+	}
+}
+
+func TestReconnectIsALoss(t *testing.T) {
+	t.Parallel()
+	a, _ := externalPair(t)
+	if err := a.lanes[0].Link.Connection.ForceReconnect(); err != nil {
+		t.Fatal(err)
+	}
+	natstest.Eventually(t, "the loss is reported for every channel", func() bool {
+		isAffected := a.TakeLosses()
+		return isAffected != nil && isAffected("demo", "any")
+	})
+	if !a.AtRisk() {
+		t.Error("the loss is not reported as a risk")
+	}
+	eventuallyReady(t, a)
+}
+
+func TestDroppedPublicationsAreALossOfTheirChannel(t *testing.T) {
+	t.Parallel()
+	cfg := testConfig()
+	cfg.PendingMessages = 4
+	blocked := &recorder{got: make(chan delivery)}
+	f := openFabric(t, cfg, blocked)
+	subscribe(t, f, "demo", "flooded")
+	var isAffected func(tenant, channel string) bool
+	natstest.Eventually(t, "the loss is reported", func() bool {
+		_ = publish(f, "demo", "flooded", nil) // a refusal is no loss
+		isAffected = f.TakeLosses()
+		return isAffected != nil
+	})
+	if !f.AtRisk() || !isAffected("demo", "flooded") || isAffected("demo", "quiet") || isAffected("other", "flooded") {
+		t.Error("want a risk, and a loss on the flooded channel only")
+	}
+	var reading sync.WaitGroup
+	reading.Go(func() {
+		for range blocked.got {
+		}
+	})
+	closeFabric(t, f)
+	close(blocked.got)
+	reading.Wait()
+}
+
+func TestAnnouncementsPrecedeSubscriptions(t *testing.T) {
+	t.Parallel()
+	c := &inside{t: t}
+	var known [2]atomic.Pointer[map[string][]byte]
+	open := func(i int) *Fabric {
+		return c.open(fmt.Sprint("n", i+1), func(cfg *Config) {
+			memberOf(fmt.Sprint("n", 2-i))(cfg)
+			cfg.Announcement = []byte(cfg.NodeID + " rules")
+			cfg.OnAnnouncements = func(all map[string][]byte) { known[i].Store(new(maps.Clone(all))) }
+		})
+	}
+	first := open(0)
+	second := open(1)
+	eventuallyReady(t, first)
+	subscribe(t, second, "demo", "c")
+	if a, b := string((*known[0].Load())["n2"]), string((*known[1].Load())["n1"]); a != "n2 rules" || b != "n1 rules" {
+		t.Errorf("got %q and %q, want each node to know the other's announcement", a, b)
+	}
+	closeFabric(t, second)
+	natstest.Eventually(t, "the announcement of the closed node is withdrawn", func() bool { return len(*known[0].Load()) == 0 })
+}
