@@ -33,7 +33,11 @@ func (s *System) RecheckChannels() {
 func (s *shard) degradationOf(c *Conn) (d *degradation, undecided bool) {
 	sys := s.system
 	isCutOff := sys.degradeNotices.isCutOff
-	if d = sys.config.degraded.Load(); d != nil || isCutOff == nil {
+	d = sys.config.degraded.Load()
+	if (d == nil || d.reason == DegradedHistory) && s.isAtRisk(c) {
+		return sys.degradeNotices.link, false
+	}
+	if d != nil || isCutOff == nil {
 		return d, false
 	}
 	if channel, ok := s.refused[c]; ok {
@@ -52,7 +56,8 @@ func (s *shard) degradationOf(c *Conn) (d *degradation, undecided bool) {
 
 // notifyIfCutOff updates the notice of a client that has just joined or left a channel.
 func (s *shard) notifyIfCutOff(c *Conn, channel string) {
-	if isCutOff := s.system.degradeNotices.isCutOff; isCutOff != nil && (c.degradationID != 0 || isCutOff(c.tenant, channel)) {
+	notices := &s.system.degradeNotices
+	if notices.atRisk.Load() || notices.isCutOff != nil && (c.degradationID != 0 || notices.isCutOff(c.tenant, channel)) {
 		s.send(notifyOne{c}) // follows the reply to the command
 	}
 }

@@ -2,6 +2,7 @@ package actors
 
 import (
 	"math"
+	"sync/atomic"
 
 	"hawser/actors/outbox"
 	"hawser/actors/ports"
@@ -25,10 +26,13 @@ type degradeNotices struct {
 	// Immutable after newDegradeNotices.
 	isCutOff func(tenant, channel string) bool // may be nil
 	cutOff   *degradation
+	link     *degradation
+
+	atRisk *atomic.Bool // see SetAtRisk
 }
 
 func newDegradeNotices(e ports.Encoder, isCutOff func(tenant, channel string) bool) degradeNotices {
-	notices := degradeNotices{recovered: degradedFrames(e, &clientv1.Degraded{}), isCutOff: isCutOff}
+	notices := degradeNotices{recovered: degradedFrames(e, &clientv1.Degraded{}), isCutOff: isCutOff, link: newLinkNotice(e), atRisk: new(atomic.Bool)}
 	if isCutOff != nil {
 		notices.cutOff = newCutOffNotice(e)
 	}

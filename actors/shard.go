@@ -191,6 +191,8 @@ func (s *shard) Receive(ctx actor.Context) {
 		s.notifyAll(m)
 	case subscribeRefused:
 		s.recordRefusal(m)
+	case reportLoss:
+		s.reportLoss(m)
 	case notifyOne:
 		s.notifyDegraded(m.conn)
 	case sweep:

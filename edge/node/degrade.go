@@ -26,6 +26,7 @@ func (n *Node) degradeLoop(ctx context.Context) {
 		Over: "the cluster has a leader again", Grace: conditions.DefaultGrace}, "node", n.member.Self)
 	var now home.Condition
 	for at := range ticks.Each(ctx, degradeInterval) {
+		n.system.SetAtRisk(n.fabric.AtRisk())
 		why := n.brokerErr()
 		if n.pause.isSettling(at, why) {
 			continue

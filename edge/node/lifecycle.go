@@ -299,7 +299,7 @@ func (n *Node) startLoops(running, serving context.Context, s *startup) {
 		start(running, host.TrimMemory, n.goroutines.Run, n.diagnosis.rejections.Run)
 		start(serving, n.diagnosis.ports.Run)
 	}
-	start(running, n.member.FollowRing, n.tenantFeed.Run, n.mover.Run, n.guide.Run, n.newPoolMover().Run, n.degradeLoop, n.evacuator.Run, n.catchUpLoop)
+	start(running, n.member.FollowRing, n.tenantFeed.Run, n.mover.Run, n.guide.Run, n.newPoolMover().Run, n.degradeLoop, n.lossLoop, n.standAsideLoop, n.evacuator.Run, n.catchUpLoop)
 	n.loops.Go(func() { n.overview.traffic.Run(running, n.totalsReader(s.metrics.Totals)) })
 	start(running, n.certificates.Run, n.disks.Run)
 	start(serving, n.member.Enter, n.startLoop)

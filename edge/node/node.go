@@ -134,6 +134,7 @@ type lifecycle struct {
 // clusterParts holds the components that coordinate with other nodes.
 type clusterParts struct {
 	member     *membership.Member
+	links      links
 	leader     membership.Leader
 	control    *detector.Monitor
 	natsGroup  *membership.NATSGroup

@@ -78,6 +78,7 @@ func (n *Node) openFabric(ctx context.Context, s *startup) (err error) {
 	}
 	f.Forward, f.Export = n.isForwarder, n.createBroadcast()
 	f.Claims, f.OnStateChange = s.inbox.privateClaims, s.inbox.StateChanged
+	f.Members = n.links.otherMembers
 	f.Tenants, f.OnStateLimit = n.tenants, n.countStateRefusal
 	n.createHomes(s, &f)
 	if n.fabric, err = fabric.Open(ctx, f, s.inbox); err != nil {
@@ -92,6 +93,7 @@ func (n *Node) openFabric(ctx context.Context, s *startup) (err error) {
 // openMember opens the node's cluster membership, including its peer port.
 func (n *Node) openMember(ctx context.Context, s *startup) (err error) {
 	n.member, err = membership.Open(ctx, s.membership, s.standing, n.memberDeps())
+	n.links.member.Store(n.member)
 	return err
 }
 

@@ -25,6 +25,9 @@ const acmeRunbook = "an-acme-order-fails"
 // LinkRunbook is the anchor of the runbook section about links between regions.
 const LinkRunbook = "a-region-link-is-down"
 
+// NodeLinkRunbook is the anchor of the runbook section about a broken link between two nodes.
+const NodeLinkRunbook = "the-link-between-two-nodes-is-broken"
+
 // SharingRunbook is the anchor of the runbook section about regions with different channel rules.
 const SharingRunbook = "regions-share-different-channels"
 
@@ -54,6 +57,7 @@ func (s State) Findings() []api.Finding {
 	}
 	all.mergeShared(acmeRunbook)
 	all.mergeShared(LinkRunbook)
+	all.mergeShared(NodeLinkRunbook)
 	all.mergeShared(SharingRunbook)
 	Sort(*all)
 	return *all

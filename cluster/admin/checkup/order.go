@@ -13,6 +13,7 @@ import (
 var causalOrder = [][]string{
 	{"disk-full"},
 	{"a-node-was-evicted"},
+	{NodeLinkRunbook},
 	{"a-node-does-not-answer"},
 	{""},
 	{"lost-quorum"},

@@ -60,7 +60,7 @@ func TestCauses(t *testing.T) {
 	var want bytes.Buffer
 	want.WriteString(causesHead)
 	for _, row := range cause.All() {
-		if row.Code != cause.NodeLost && row.Code != cause.AuthUnavailable { // used only in records; clients never see these codes
+		if row.Code < cause.NodeLost { // used only in records; clients never see these codes
 			fmt.Fprintf(&want, "    %d: Cause(%s, %s, %s),\n", row.Code, strconv.Quote(row.Name), strconv.Quote(string(row.Advice)), strconv.Quote(row.Sentence))
 		}
 	}

@@ -52,6 +52,14 @@ func (w *gaugeCollector) addHistory() {
 	w.fabricGauge("history_classes_usable", "Number of channel rules with history or state whose JetStream stream is available.", func(s fabric.Stats) int { return s.HistoryUsable })
 	w.fabricGauge("history_fetches_pending", "Number of pending history reads, including both client recovery and requests for history pages.", func(s fabric.Stats) int { return s.FetchesPending })
 	w.fabricCounter("asks_refused_total", "Number of requests to other nodes that were not sent because too many requests were already pending.", func(s fabric.Stats) uint64 { return s.AsksRefused })
+	w.fabricGauge("broken_links", "Number of running nodes that this node cannot reach through NATS.",
+		func(s fabric.Stats) int { return s.BrokenLinks })
+	w.fabricCounter("losses_total", "Number of times that publications without history may have failed to reach this node because a NATS connection broke. Subscribers are notified.",
+		func(s fabric.Stats) uint64 { return s.Losses })
+	w.fabricCounter("barriers_total", "Number of times that the other nodes confirmed a batch of this node's subscriptions.",
+		func(s fabric.Stats) uint64 { return s.Barriers })
+	w.fabricCounter("barrier_timeouts_total", "Number of batches of subscriptions that failed because another node did not confirm them in time.",
+		func(s fabric.Stats) uint64 { return s.BarrierTimeouts })
 	w.fabricGauge("acks_pending", "Number of publications waiting for an acknowledgment from JetStream.", func(s fabric.Stats) int { return s.AcksPending })
 }
 

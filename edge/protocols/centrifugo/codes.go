@@ -53,6 +53,8 @@ const (
 const maxReasonBytes = 123
 
 var farewells = map[cause.Code]ports.Farewell{
+	cause.MissedPublications: {Code: closeInsufficientState, Reason: "insufficient state"},
+
 	cause.Shutdown:        {Code: closeShutdown, Reason: "shutdown"},
 	cause.Moved:           {Code: closeShutdown, Reason: "shutdown"},
 	cause.Internal:        {Code: closeServerError, Reason: "internal server error"},

@@ -93,7 +93,7 @@ func (*Dialect) Farewell(c cause.Code) ports.Farewell {
 	switch c {
 	case cause.BadToken, cause.Forbidden, cause.Kicked, cause.SessionLimit, cause.Replaced, cause.TenantRemoved:
 		return *newRefusal(codeUnauthorized, reason)
-	case cause.Moved, cause.TokenExpired:
+	case cause.Moved, cause.TokenExpired, cause.MissedPublications:
 		code = codeReconnect
 	case cause.PongTimeout:
 		code = codePongTimeout
@@ -117,4 +117,6 @@ var explanations = map[cause.Code]string{
 	cause.TenantLimit:  "the tenant has reached its limit on connections",
 	cause.RateLimited:  "the client kept exceeding edge.rate_messages",
 	cause.Overload:     "the node is temporarily unable to accept the client",
+
+	cause.MissedPublications: "events may have been lost between the nodes",
 }

@@ -51,7 +51,7 @@ export const causes: Readonly<Record<number, Cause>> = {
 func write(w io.Writer) {
 	fmt.Fprint(w, head)
 	for _, row := range cause.All() {
-		if row.Code == cause.NodeLost || row.Code == cause.AuthUnavailable {
+		if row.Code >= cause.NodeLost {
 			continue // these codes appear only in server-side records; clients never see them
 		}
 		fmt.Fprintf(w, "  %d: { name: %s, advice: %s, sentence: %s },\n", row.Code,

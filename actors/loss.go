@@ -1,0 +1,58 @@
+package actors
+
+import (
+	"math"
+	"slices"
+
+	"hawser/actors/ports"
+	"hawser/proto/cause"
+	clientv1 "hawser/proto/client/v1"
+)
+
+// DegradedLink is the reason that a client is given while publications on its channels without
+// history may be failing to reach the node. It never applies to the whole node.
+const DegradedLink = "link"
+
+// linkID is the value of Conn.degradationID for a client that has been given DegradedLink.
+const linkID = math.MaxUint16 - 2
+
+func newLinkNotice(e ports.Encoder) *degradation {
+	return &degradation{reason: DegradedLink, id: linkID, frames: degradedFrames(e, &clientv1.Degraded{On: true, Reason: DegradedLink})}
+}
+
+// SetAtRisk sets whether publications without history may be failing to reach the node. The clients
+// that subscribe to such channels are given DegradedLink. SetAtRisk returns immediately.
+func (s *System) SetAtRisk(on bool) {
+	if s.degradeNotices.atRisk.Swap(on) != on {
+		s.RecheckChannels()
+	}
+}
+
+func (s *shard) isAtRisk(c *Conn) bool {
+	return s.system.degradeNotices.atRisk.Load() && slices.ContainsFunc(c.slots, topicSlot.isUnstored)
+}
+
+// isUnstored reports whether the subscription is to a channel that has neither history nor state.
+func (h topicSlot) isUnstored() bool { return h.topic.tail.Load() == nil && h.topic.state == nil }
+
+// reportLoss is the shard message of Conn.ReportLoss.
+type reportLoss struct {
+	conn       *Conn
+	isAffected func(tenant, channel string) bool
+}
+
+// ReportLoss closes the connection if the client subscribes to an affected channel without history
+// and its protocol has no degraded notice. Reconnecting is then the only sign of a gap that the
+// application can see. The caller must spread its calls over time.
+func (c *Conn) ReportLoss(isAffected func(tenant, channel string) bool) {
+	if c.wire.Protocol.IsDialect() {
+		c.shard.send(reportLoss{c, isAffected})
+	}
+}
+
+func (s *shard) reportLoss(m reportLoss) {
+	c := m.conn
+	if slices.ContainsFunc(c.slots, func(h topicSlot) bool { return h.isUnstored() && m.isAffected(c.tenant, h.topic.key.channel) }) {
+		c.Kick(cause.MissedPublications, 0)
+	}
+}

@@ -1,0 +1,95 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"hawser/actors"
+	"hawser/cluster/admin/checkup"
+	"hawser/cluster/fabric/peers"
+	"hawser/cluster/membership"
+	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/conditions"
+	"hawser/proto/support/ticks"
+)
+
+// This file contains the node's response to failures of the NATS links between nodes. Package
+// fabric detects them.
+
+const (
+	// lossSpread is the number of seconds over which clients are disconnected after a loss.
+	lossSpread = 4
+	// standAsideInterval is how often a node checks for broken links.
+	standAsideInterval = time.Second
+)
+
+// links gives the fabric access to the placement ring, which is opened after the fabric.
+type links struct {
+	member atomic.Pointer[membership.Member]
+}
+
+// otherMembers implements fabric.Config.Members.
+func (l *links) otherMembers() map[string]bool {
+	m := l.member.Load()
+	if m == nil {
+		return nil
+	}
+	nodes := m.View().State.GetNodes()
+	if len(nodes) == 0 {
+		return nil
+	}
+	others := make(map[string]bool, len(nodes))
+	for _, record := range nodes {
+		if record.GetId() != m.Self {
+			others[record.GetId()] = !membership.HasGone(record)
+		}
+	}
+	return others
+}
+
+// lossLoop disconnects the Pusher and Centrifugo clients that may have missed publications. It
+// waits for the end of a NATS outage, because their new subscriptions would fail.
+func (n *Node) lossLoop(ctx context.Context) {
+	for range ticks.Each(ctx, degradeInterval) {
+		if n.fabric.Ready() != nil && len(n.fabric.BrokenLinks()) == 0 {
+			continue
+		}
+		if isAffected := n.fabric.TakeLosses(); isAffected != nil {
+			conns := slices.DeleteFunc(n.system.Snapshot(), (*actors.Conn).CanMove)
+			forEachPaced(ctx, conns, max(minDrainRate, float64(len(conns))/lossSpread), func(c *actors.Conn) { c.ReportLoss(isAffected) })
+		}
+	}
+}
+
+// standAsideLoop logs broken links. If this node has stopped serving because of one, the loop hands
+// its JetStream leader roles to other servers. The node at the other end would otherwise lose its
+// history too.
+func (n *Node) standAsideLoop(ctx context.Context) {
+	broken := n.conditions.New(conditions.Kind{
+		Began: "this node cannot reach a running node through NATS; check the network between them",
+		Over:  "this node can reach all running nodes through NATS again",
+	}, "node", n.member.Self)
+	for range ticks.Each(ctx, standAsideInterval) {
+		others := n.fabric.BrokenLinks()
+		if len(others) == 0 {
+			broken.Report(nil)
+			continue
+		}
+		broken.Report(peers.LinkError(n.member.Self, others[0]), "unreachable", others)
+		if n.fabric.StandsAside() {
+			stepDown, cancel := context.WithTimeout(ctx, stepDownWait)
+			_ = n.fabric.StepDown(stepDown) // the next tick tries again
+			cancel()
+		}
+	}
+}
+
+// linkTroubles reports the broken links. Both ends use the same words, so "hawser doctor" merges their findings.
+func (n *Node) linkTroubles() (all []*clusterv1.Trouble) {
+	for _, other := range n.fabric.BrokenLinks() {
+		all = append(all, &clusterv1.Trouble{What: peers.LinkError(n.member.Self, other).Error(), Runbook: checkup.NodeLinkRunbook})
+	}
+	return all
+}
