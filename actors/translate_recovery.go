@@ -57,9 +57,8 @@ func (m join) asksForOldest() bool {
 }
 
 // fetchOldest starts a recovery at the channel's oldest publication, or at the current position if
-// the channel is empty. Broker.Fetch cannot recover from sequence number 0 once the stream has
-// removed a publication of any channel, so the history's own estimate of a missing beginning
-// decides instead.
+// the channel is empty. If the history estimates that its beginning is missing, Broker.Fetch decides,
+// because the traffic of other channels can mislead that estimate.
 func (s *shard) fetchOldest(r *recovery, current *clientv1.Position) {
 	key := r.topic.key
 	s.system.broker.History(key.tenant, &clientv1.GetHistory{Channel: key.channel, Limit: 1}, func(h *clientv1.History, err error) {
@@ -70,6 +69,16 @@ func (s *shard) fetchOldest(r *recovery, current *clientv1.Position) {
 			m.recovered, m.start = true, current
 		case !h.Truncated:
 			m.recovered, m.start = true, &clientv1.Position{Incarnation: current.Incarnation, Seq: m.pubs[0].Seq - 1}
+		default:
+			start := &clientv1.Position{Incarnation: current.Incarnation}
+			s.system.broker.Fetch(key.tenant, key.channel, start, func(pubs []*clientv1.Publication, recovered bool, err error) {
+				m := fetchResult{recovery: r, pubs: pubs, recovered: recovered, err: err}
+				if recovered {
+					m.start = start
+				}
+				s.send(m)
+			})
+			return
 		}
 		s.send(m)
 	})

@@ -113,3 +113,7 @@ func (f *Fabric) FindPublication(ctx context.Context, tenant, channel string, se
 // streams of registered tenants. Only the leader node knows all of those. Streams does not
 // contact NATS.
 func (f *Fabric) Streams() []history.StreamState { return f.history.States(f.server.IsUp) }
+
+// HistoryIndex is like Streams, but for the stream that stores the history index. The result has no
+// stream name unless this node is the leader and the stream exists.
+func (f *Fabric) HistoryIndex() history.StreamState { return f.history.IndexState(f.server.IsUp) }

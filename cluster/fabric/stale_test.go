@@ -134,11 +134,17 @@ func TestEmptyChannelIsToldLostWhereItGoesOn(t *testing.T) {
 		l.handlePosition(c, history.End{Epoch: c.epoch}, nil)
 	})
 	lostAt(1, 3)
-	say(t, f, "h.other", "x")
+	var before chain
+	onChannel(t, f, "h.room", func(_ *tracker, c *channel) { before = c.chain })
+	say(t, f, "h.room", "x")
+	s.wait("h.room", "x")
 	if err := natstest.StreamOf(t, natstest.Connect(t, f.URL()), "HW_hw_h_all").Purge(t.Context(), jetstream.WithPurgeSequence(5)); err != nil {
 		t.Fatal(err)
 	}
-	onChannel(t, f, "h.room", func(l *tracker, c *channel) { l.continueRepair(c) })
+	onChannel(t, f, "h.room", func(l *tracker, c *channel) {
+		c.chain = before // as if the node had missed the publication
+		l.continueRepair(c)
+	})
 	lostAt(2, 4)
 	say(t, f, "h.room", "4")
 	natstest.Eventually(t, "it goes on", func() bool { return slices.Equal(s.snapshot("h.room").texts, []string{"4"}) })

@@ -1,6 +1,10 @@
 package fabric
 
-import "time"
+import (
+	"time"
+
+	"hawser/cluster/fabric/history"
+)
 
 // Stats is a snapshot of a Fabric's counters and gauges. Counters are cumulative since
 // Open.
@@ -62,6 +66,8 @@ type Stats struct {
 
 	Purges                 uint64 // purges of a channel's history that this node has completed
 	HistoryChannelsRefused uint64 // publications to new channels rejected because Class.MaxChannels was reached
+
+	HistoryIndex history.IndexStats
 }
 
 // Stats returns the current statistics. It is cheap enough to call for every metrics
@@ -132,7 +138,7 @@ func (h *historyClient) addStats(s *Stats) {
 	s.FetchesUnproven, s.FetchesPending = h.unproven.Load(), int(h.history.Pending.Load())
 	s.HistoryChannelsRefused, s.Purges = h.channelsRefused.Load(), h.purges.Load()
 	s.PublishQueueFull += h.acks.Refused.Load()
-	s.HistoryPages = h.history.Pages.Load()
+	s.HistoryPages, s.HistoryIndex = h.history.Pages.Load(), h.history.IndexStats()
 	s.StreamReads, s.StreamReadErrors = h.history.Reader.Gets.Load(), h.history.Reader.Failures.Load()
 	s.AcksPending, s.AckTimeouts = h.acks.InFlight(), h.acks.Timeouts.Load()
 }

@@ -183,6 +183,14 @@ groups:
         annotations:
           summary: "Publications were permanently lost on channels with history; subscribers were notified of the gap"
           runbook: RUNBOOK.md#messages-were-lost
+      - alert: HawserHistoryIndex
+        expr: >-
+          increase(hawser_fabric_history_index_errors_total[5m]) > 0 or increase(hawser_fabric_history_index_skips_total[5m]) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} cannot keep the history index complete; clients of quiet channels may fail to recover"
+          runbook: RUNBOOK.md#clients-of-quiet-channels-do-not-recover
       - alert: HawserStateStorage
         expr: >-
           hawser_fabric_state_storage_used_ratio > 0.7

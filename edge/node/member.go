@@ -100,6 +100,9 @@ func (n *Node) streamReplicas() (all []membership.Stream) {
 	for _, s := range n.fabric.Streams() {
 		all = append(all, membership.Stream{Name: s.Stream, Copies: s.Replicas, Err: n.explainStreamErr(s.Err)})
 	}
+	if s := n.fabric.HistoryIndex(); s.Stream != "" {
+		all = append(all, membership.Stream{Name: s.Stream, Copies: s.Replicas, Err: n.explainStreamErr(s.Err)})
+	}
 	if j := n.journal(); j != nil {
 		s := j.Stats()
 		all = append(all, membership.Stream{Name: s.Stream, Copies: s.Replicas, Err: n.explainStreamErr(s.Err)})

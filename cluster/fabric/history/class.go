@@ -46,9 +46,7 @@ type Class struct {
 	// MaxMessages is the number of publications retained per channel. It is required, and
 	// it determines how far a client can fall behind and still recover.
 	MaxMessages int
-	// MaxAge is how long publications are retained, or 0 for no age limit. Once a channel
-	// has been idle for longer than MaxAge, its clients can recover only on a node that
-	// stayed subscribed to the channel.
+	// MaxAge is how long publications are retained, or 0 for no age limit.
 	MaxAge time.Duration
 	// MaxBytes limits the size of the whole stream on each server, whether on disk or in
 	// memory. It is required. The oldest publications are removed first.

@@ -22,6 +22,8 @@
 //     never receive it.
 //   - A proof is the evidence that a result is free of gaps. Streams remove their oldest
 //     messages first, so the usual proof is that the message at the position still exists.
+//   - The index records the sequence numbers that each channel has had. It provides the proof
+//     when the message at the position has been removed. Package index defines its contents.
 //
 // # Goroutines
 //
@@ -29,6 +31,8 @@
 //
 //   - readLoop reads streams with direct get requests, and owns the state of all reads.
 //   - streamLoop (one per stream) runs the stream checks.
+//   - indexLoop maintains the index on the leader node. It starts one goroutine per update and
+//     review, and waits for them. nats.go runs the handlers of its two subscriptions.
 //   - tenantLoop (only if the cluster has tenants) finds and deletes the streams of tenants on
 //     the leader node, and announces their usage.
 //

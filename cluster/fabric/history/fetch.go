@@ -37,6 +37,7 @@ type FetchRequest struct {
 
 	// Owned by readLoop.
 	queuedAt time.Time
+	repeated bool // true if the channel is being read again, because the first read missed a retained message
 	ended    bool
 }
 
@@ -320,7 +321,12 @@ func (f *fetch) completeRequest(q *FetchRequest, pubs []*clientv1.Publication, s
 		q.finish(a)
 		return
 	}
-	f.reader.proveNoGap(f.stream, point, len(a.Pubs), func(proven bool, err *status.Error) {
+	f.reader.proveNoGap(f.stream, f.subject, point, a.Messages, len(a.Pubs), func(proven bool, unread uint64, err *status.Error) {
+		if unread > 0 && !q.repeated {
+			q.Target, q.repeated = max(q.Target, unread), true
+			f.reader.Fetch(q)
+			return
+		}
 		same := f.isSameEpoch()
 		a.Recovered, a.Trimmed, a.Err = proven && same, !proven && same && err == nil, err
 		q.finish(a)

@@ -32,6 +32,7 @@ type History struct {
 	cfg     Config
 	node    Node
 	retirer *Retirer
+	indexer *indexer
 	max     int64 // maximum number of pending reads (Config.PendingFetches)
 	api     jetstream.JetStream
 
@@ -39,7 +40,7 @@ type History struct {
 
 	Pending        atomic.Int64   // number of pending reads
 	Refused, Pages atomic.Uint64  // number of reads rejected by the Config.PendingFetches limit; number of accepted page requests
-	loops          sync.WaitGroup // tracks readLoop, tenantLoop and every streamLoop
+	loops          sync.WaitGroup // tracks readLoop, indexLoop, tenantLoop and every streamLoop
 }
 
 // Config configures a History. See fabric.Config for the meaning of the fields.
@@ -81,9 +82,9 @@ func New(cfg Config, f Node) *History {
 		return nil
 	}
 	h.Link = &bus.Link{Name: "history", Log: f.Log, Outage: f.Outage, InOrder: true, OnConnect: h.handleConnect}
-	h.Link.OnSlow = func(*nats.Subscription) {} // nothing to do, because the reader retries incomplete responses
+	h.Link.OnSlow = h.handleSlow
 	h.Reader = newReader(cfg, h.Link)
-	h.retirer = NewRetirer(cfg, f.Log)
+	h.retirer, h.indexer = NewRetirer(cfg, f.Log), newIndexer(h)
 	for _, s := range h.All() {
 		h.attach(s)
 		s.registry = cfg.Tenants
@@ -95,7 +96,7 @@ func New(cfg Config, f Node) *History {
 
 // attach gives a new stream its dependencies.
 func (h *History) attach(s *Stream) {
-	s.onChange, s.now = h.node.OnChange, h.Reader.Now
+	s.onChange, s.beforeCheck, s.now = h.node.OnChange, h.indexer.follow, h.Reader.Now
 	k := &s.keeper
 	k.IsLeader, k.Replicas = h.cfg.IsLeader, h.node.Replicas(h.Link)
 	k.API = func() jetstream.JetStream { return h.api }
@@ -163,8 +164,17 @@ func (h *History) Run(ctx context.Context) {
 	h.tenants.ctx = ctx
 	h.tenants.mu.Unlock()
 	h.loops.Go(func() { h.Reader.readLoop(ctx) })
+	h.loops.Go(func() { h.indexer.indexLoop(ctx) })
 	for _, s := range h.All() {
 		h.loops.Go(func() { s.streamLoop(ctx) })
+	}
+}
+
+// handleSlow is called when the link has dropped messages. The reader retries incomplete responses,
+// and the indexer reads the live messages that it has missed.
+func (h *History) handleSlow(s *nats.Subscription) {
+	if s != nil && s.Subject == h.indexer.liveSubject() {
+		h.indexer.dropped.Add(1)
 	}
 }
 
@@ -267,4 +277,5 @@ func (h *History) Wake() {
 	for _, s := range h.allWithTenants() {
 		s.wake()
 	}
+	h.indexer.requestReview()
 }

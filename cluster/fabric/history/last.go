@@ -84,14 +84,14 @@ func (q *lastBatcher) add(requests ...lastRequest) {
 	batch := append([]lastRequest(nil), q.waiting[:n]...)
 	q.waiting = append([]lastRequest(nil), q.waiting[n:]...)
 	q.stream.withEpoch(batch[0].queuedAt, func(epoch string, err *status.Error) {
-		sent := q.reader.Do(func() { q.send(batch, epoch, err) })
+		sent := q.reader.Do(func() { q.send(batch, epoch, false, err) })
 		if !sent {
 			failLasts(batch, status.ErrStopping)
 		}
 	})
 }
 
-func (q *lastBatcher) send(batch []lastRequest, epoch string, err *status.Error) {
+func (q *lastBatcher) send(batch []lastRequest, epoch string, repeated bool, err *status.Error) {
 	if err != nil {
 		q.retryBatch(batch, err)
 		return
@@ -107,10 +107,10 @@ func (q *lastBatcher) send(batch []lastRequest, epoch string, err *status.Error)
 	if q.knownSubject != "" && !asked[q.knownSubject] {
 		request.MultiLast = append(request.MultiLast, q.knownSubject)
 	}
-	q.reader.queueGet(q.stream, request, func(a streams.Response) { q.handleResponse(batch, epoch, a) })
+	q.reader.queueGet(q.stream, request, func(a streams.Response) { q.handleResponse(batch, epoch, repeated, a) })
 }
 
-func (q *lastBatcher) handleResponse(batch []lastRequest, epoch string, a streams.Response) {
+func (q *lastBatcher) handleResponse(batch []lastRequest, epoch string, repeated bool, a streams.Response) {
 	if now, _ := q.stream.Current(); a.Err == nil && now != epoch {
 		a.Err = status.ErrNoStream // the epoch has changed, so retry
 	}
@@ -123,7 +123,7 @@ func (q *lastBatcher) handleResponse(batch []lastRequest, epoch string, a stream
 		return
 	}
 	if len(a.Messages) == 0 && a.UpTo == 0 {
-		q.completeEmpty(batch, epoch)
+		q.completeEmpty(batch, epoch, repeated)
 		return
 	}
 	q.knownSubject = ""
@@ -147,29 +147,41 @@ func (q *lastBatcher) handleResponse(batch []lastRequest, epoch string, a stream
 	q.add(again...)
 }
 
-// completeEmpty completes a batch after the replica has returned no messages. It uses the
-// position just before the stream's first message, because no channel can contain an older
-// message. If it used position 0, a subscriber that joins after a purge would see the
-// purged messages as a gap.
-func (q *lastBatcher) completeEmpty(batch []lastRequest, epoch string) {
+// completeEmpty handles a response without messages, which does not include the stream's position.
+// It repeats the request with the subject of the stream's newest message, so that the empty channels
+// start at the end of the stream. If that fails too, they start just before the stream's first
+// message, because no channel can contain an older message.
+func (q *lastBatcher) completeEmpty(batch []lastRequest, epoch string, repeated bool) {
 	q.stream.AfterCheck(func(v CheckResult, err *status.Error) {
 		sent := q.reader.Do(func() {
 			if err == nil && v.epoch != epoch {
 				err = status.ErrNoStream // the epoch has changed, so retry
 			}
-			if err != nil {
+			switch {
+			case err != nil:
 				q.retryBatch(batch, err)
-				return
+			case repeated || v.State.FirstSeq == 0 || v.State.FirstSeq > v.State.LastSeq:
+				for _, w := range batch {
+					w.done(End{Epoch: epoch, UpTo: max(v.State.FirstSeq, 1) - 1}, nil)
+				}
+				q.knownSubject, q.busy = "", false
+				q.add()
+			default:
+				q.repeatWithSubjectAt(batch, epoch, v.State.LastSeq)
 			}
-			for _, w := range batch {
-				w.done(End{Epoch: epoch, UpTo: max(v.State.FirstSeq, 1) - 1}, nil)
-			}
-			q.knownSubject, q.busy = "", false
-			q.add()
 		})
 		if !sent {
 			failLasts(batch, status.ErrStopping)
 		}
+	})
+}
+
+func (q *lastBatcher) repeatWithSubjectAt(batch []lastRequest, epoch string, seq uint64) {
+	q.reader.queueGet(q.stream, streams.Query{Seq: seq, Batch: 1}, func(a streams.Response) {
+		if len(a.Messages) > 0 {
+			q.knownSubject = a.Messages[0].Subject
+		}
+		q.send(batch, epoch, true, a.Err)
 	})
 }
 

@@ -55,7 +55,7 @@ func NewManual(h *History, wire Wire) *Manual {
 		return nil
 	}
 	m := &Manual{history: h, wire: wire}
-	h.Reader.request = m.read
+	h.Reader.request, h.Reader.lookups = m.read, nil
 	for _, s := range h.All() {
 		m.checkers = append(m.checkers, &manualChecker{stream: s, next: h.Reader.Now()})
 	}

@@ -206,7 +206,7 @@ func (p *page) handleResponse(a streams.Response) {
 // lagging replica briefly looks like a stream that has lost its latest messages.
 func (p *page) proveNoGap(a streams.Response) {
 	count := len(a.Messages) + int(a.Pending)
-	p.reader.proveNoGap(p.stream, p.query.since, count, func(proven bool, err *status.Error) {
+	p.reader.proveNoGap(p.stream, p.query.subject, p.query.since, a.Messages, count, func(proven bool, _ uint64, err *status.Error) {
 		switch {
 		case err == status.ErrStopping: // this may run on another goroutine, so leave it to pages.fail to end the read
 		case err != nil:

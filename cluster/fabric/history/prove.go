@@ -11,22 +11,138 @@ import (
 // applies when the age of a message is used to prove that there is no gap.
 const maxClockSkew = 5 * time.Second
 
-// proveNoGap is used when there is no message at the given position. It determines whether
-// the stream still contains all of the channel's later messages. The count parameter is the
-// number of messages in the channel after the position. The done callback is called on
-// readLoop.
-//
-// The proof requires all of the following:
-//
-//   - The sequence number of the stream's oldest message is at most position+1.
-//   - The channel has not reached its message limit.
-//   - No message after the position can have expired on any server, allowing for
-//     differences between the servers' clocks.
-func (r *Reader) proveNoGap(s *Stream, position uint64, count int, done func(proven bool, err *status.Error)) {
+// maxIndexRetries is how often one proof asks the leader node to update the index, or repeats a
+// failed lookup. One request is not always enough, because an update that is shared with other
+// proofs may have started too early.
+const maxIndexRetries = 3
+
+// A proof determines whether a read has returned all of a channel's messages after a position at
+// which there is no message. See "Proofs" in the fabric's DESIGN.md. It is owned by readLoop.
+type proof struct {
+	reader   *Reader
+	stream   *Stream
+	subject  string
+	position uint64
+	next     streams.Message // the first message after the position; zero if the read found none
+	count    int             // number of messages in the channel after the position
+	// done is called on readLoop, unless the error is ErrStopping. If unread is not 0, the proof has
+	// failed because the read did not include the retained message with that sequence number.
+	done func(proven bool, unread uint64, err *status.Error)
+
+	check   CheckResult // from a stream check that started after the read
+	retries int
+}
+
+// proveNoGap starts a proof. The messages are the first of the count messages after the position.
+func (r *Reader) proveNoGap(s *Stream, subject string, position uint64, messages []streams.Message, count int, done func(bool, uint64, *status.Error)) {
+	p := &proof{reader: r, stream: s, subject: subject, position: position, count: count, done: done}
+	if len(messages) > 0 {
+		p.next = messages[0]
+	}
 	s.AfterCheck(func(v CheckResult, err *status.Error) {
-		sent := r.Do(func() { r.evaluateProof(s, v, err, position, count, done) })
-		if !sent {
-			done(false, status.ErrStopping)
+		if !r.Do(func() { p.evaluate(v, err) }) {
+			done(false, 0, status.ErrStopping)
+		}
+	})
+}
+
+// evaluate rules out the channel's own message limit, and then the limits of the whole stream.
+func (p *proof) evaluate(v CheckResult, err *status.Error) {
+	if p.check = v; err != nil || v.State.LastSeq < p.position || int64(p.count) >= v.limitAt(storedAt(p.next.Time)) {
+		p.done(false, 0, err)
+		return
+	}
+	p.requireRetained(p.position, p.consultIndex)
+}
+
+// requireRetained completes the proof if neither the age limit nor the byte limit has removed a
+// message after seq on any server. If it cannot show that, it calls otherwise.
+func (p *proof) requireRetained(seq uint64, otherwise func()) {
+	switch v := p.check; {
+	case v.State.FirstSeq > seq+1:
+		otherwise()
+	case v.maxAge == 0 || v.State.LastSeq == seq:
+		p.done(true, 0, nil)
+	default:
+		p.reader.queueGet(p.stream, streams.Query{Seq: seq + 1, Batch: 1}, func(a streams.Response) {
+			if far, err := isFarFromExpiry(a, v.maxAge, p.reader.Now()); far || err != nil {
+				p.done(far, 0, err)
+				return
+			}
+			otherwise()
+		})
+	}
+}
+
+// isFarFromExpiry reports whether the first message in the response has more than
+// maxClockSkew left before it expires. The message may belong to any channel.
+func isFarFromExpiry(a streams.Response, maxAge time.Duration, now time.Time) (bool, *status.Error) {
+	if a.Err == nil && len(a.Messages) == 0 {
+		a.Err = status.ErrReadBroken // the replica is lagging or the message was just removed, so retry
+	}
+	if a.Err != nil {
+		return false, a.Err
+	}
+	return !mayHaveExpired(storedAt(a.Messages[0].Time), maxAge, now), nil
+}
+
+// mayHaveExpired reports whether any server may have removed a message that was stored at the given time.
+func mayHaveExpired(stored time.Time, maxAge time.Duration, now time.Time) bool {
+	return maxAge > 0 && now.Sub(stored) >= maxAge-maxClockSkew
+}
+
+func (p *proof) consultIndex() {
+	if p.reader.lookups == nil {
+		p.done(false, 0, nil)
+		return
+	}
+	p.reader.lookUp(p.stream, p.check.epoch, p.subject, p.evaluateIndex)
+}
+
+// evaluateIndex verifies that the channel has had no message between the position and the next
+// retained message. The stream must still retain the part of that range that the index does not cover.
+func (p *proof) evaluateIndex(e indexEntry, err *status.Error) {
+	v, end := p.check, p.check.State.LastSeq
+	if p.next.Seq > 0 {
+		end = p.next.Seq - 1
+	}
+	switch missed := e.spans.Overlap(p.position+1, end); {
+	case err != nil && err != status.ErrStopping && p.retries == 0:
+		p.retries++
+		p.consultIndex()
+	case err != nil:
+		p.done(false, 0, err)
+	case end <= p.position:
+		p.done(true, 0, nil)
+	case missed && p.next.Seq == 0 && e.spans.Newest() >= v.State.FirstSeq:
+		p.done(false, e.spans.Newest(), nil) // the message was stored after the read, or the replica was lagging
+	case missed || p.position < e.head.Floor:
+		p.done(false, 0, nil)
+	case e.head.Through >= end:
+		p.done(true, 0, nil)
+	case e.head.Through <= p.position:
+		p.awaitIndex()
+	case v.State.FirstSeq <= e.head.Through+1 && !mayHaveExpired(e.head.Time, v.maxAge, p.reader.Now()):
+		p.done(true, 0, nil)
+	default:
+		p.requireRetained(e.head.Through, p.awaitIndex)
+	}
+}
+
+// awaitIndex repeats the lookup after the leader node has updated the index.
+func (p *proof) awaitIndex() {
+	if p.retries++; p.retries > maxIndexRetries {
+		p.done(false, 0, nil)
+		return
+	}
+	p.reader.requestIndexUpdate(p.stream, func(err *status.Error) {
+		switch err {
+		case nil:
+			p.consultIndex()
+		case status.ErrNoStream, status.ErrReadTimeout: // no node maintains the index at present
+			p.done(false, 0, nil)
+		default:
+			p.done(false, 0, err)
 		}
 	})
 }
@@ -50,35 +166,6 @@ func (q *FetchRequest) AllowAhead() {
 			done(FetchResult{Recovered: err == nil && v.epoch == q.Epoch && v.State.LastSeq >= q.Since, Err: err})
 		})
 	}
-}
-
-// evaluateProof is the second step of proveNoGap. It uses the result of a stream check that
-// started after the channel was read.
-func (r *Reader) evaluateProof(s *Stream, v CheckResult, err *status.Error, position uint64, count int, done func(bool, *status.Error)) {
-	switch {
-	case err != nil:
-		done(false, err)
-	case v.State.FirstSeq > position+1 || v.State.LastSeq < position || int64(count) >= v.maxMessages:
-		done(false, nil)
-	case v.maxAge == 0 || v.State.LastSeq == position:
-		done(true, nil)
-	default:
-		next := streams.Query{Seq: position + 1, Batch: 1}
-		r.queueGet(s, next, func(a streams.Response) { done(isFarFromExpiry(a, v.maxAge, r.Now())) })
-	}
-}
-
-// isFarFromExpiry reports whether the first message in the response has more than
-// maxClockSkew left before it expires. The message may belong to any channel.
-func isFarFromExpiry(a streams.Response, maxAge time.Duration, now time.Time) (bool, *status.Error) {
-	if a.Err == nil && len(a.Messages) == 0 {
-		a.Err = status.ErrReadBroken // the replica is lagging or the message was just removed, so retry
-	}
-	if a.Err != nil {
-		return false, a.Err
-	}
-	stored, err := time.Parse(time.RFC3339Nano, a.Messages[0].Time)
-	return err == nil && now.Sub(stored) < maxAge-maxClockSkew, nil
 }
 
 // Compare checks that the message at seq still has the given timestamp. The done callback

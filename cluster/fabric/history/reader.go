@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"container/heap"
 	"context"
 	"encoding/json"
@@ -39,6 +40,7 @@ type Reader struct {
 	Now     func() time.Time
 	request func(*get) error // sends a direct get request to NATS
 	limit   readLimit
+	index   indexNames
 
 	Gets, Failures atomic.Uint64
 
@@ -54,6 +56,8 @@ type Reader struct {
 	sweep          *sweep // multi-channel read in progress, or nil
 	SweepThreshold int    // defaultSweepThreshold, except in tests
 	lasts          map[*Stream]*lastBatcher
+	lookups        map[string]*lookupBatcher // keyed by epoch; nil in a simulation, which has no index
+	indexRequests  map[*Stream][]func(*status.Error)
 	pages          pages
 
 	mu    sync.Mutex
@@ -69,6 +73,8 @@ type get struct {
 	id      uint64
 	stream  *Stream
 	request streams.Query
+	subject string // replaces the stream's subject for direct gets, unless it is empty
+	plain   []byte // replaces the request, unless it is nil; the response is then a single message
 	due     time.Time
 	ended   bool
 
@@ -90,6 +96,9 @@ func newReader(cfg Config, l *bus.Link) *Reader {
 		inFlight:       make(map[uint64]*get),
 		fetches:        make(map[fetchKey]*fetch),
 		lasts:          make(map[*Stream]*lastBatcher),
+		index:          newIndexNames(cfg),
+		lookups:        make(map[string]*lookupBatcher),
+		indexRequests:  make(map[*Stream][]func(*status.Error)),
 		pages:          newPages(),
 	}
 	r.request = r.publishRequest
@@ -196,7 +205,9 @@ func (r *Reader) shutdown() {
 	for _, fn := range r.takeTasks() {
 		fn()
 	}
-	r.failAll(status.ErrStopping)
+	for r.failAll(status.ErrStopping); len(r.lookups) > 0; { // each failure starts the next batch of lookups
+		r.failAll(status.ErrStopping)
+	}
 	for _, f := range r.fetches {
 		f.fail(status.ErrStopping)
 	}
@@ -231,6 +242,11 @@ func (r *Reader) getWithParser(s *Stream, request streams.Query, headers func(na
 	r.queue = append(r.queue, &get{stream: s, request: request, done: done, reply: streams.ResponseBuilder{Headers: headers}})
 }
 
+// queueOther is like queueGet, but reads another stream on behalf of s.
+func (r *Reader) queueOther(s *Stream, subject string, request streams.Query, done func(streams.Response)) {
+	r.queue = append(r.queue, &get{stream: s, subject: subject, request: request, done: done})
+}
+
 // sendQueued sends as many queued requests as the rate limit allows.
 func (r *Reader) sendQueued(now time.Time) {
 	for len(r.queue) > 0 && r.limiter.AllowN(now, 1) {
@@ -262,7 +278,10 @@ func (r *Reader) publishRequest(g *get) error {
 	if err != nil {
 		panic("fabric: cannot encode direct get request: " + err.Error()) // encoding strings and numbers cannot fail
 	}
-	return r.link.Connection.PublishRequest(r.prefix+"DIRECT.GET."+g.stream.Name, r.inbox+strconv.FormatUint(g.id, 36), payload)
+	if g.plain != nil {
+		payload = g.plain
+	}
+	return r.link.Connection.PublishRequest(cmp.Or(g.subject, r.prefix+"DIRECT.GET."+g.stream.Name), r.inbox+strconv.FormatUint(g.id, 36), payload)
 }
 
 // handleReply adds a NATS message to the response that it belongs to.
@@ -272,7 +291,9 @@ func (r *Reader) handleReply(m *nats.Msg) {
 	if err != nil || g == nil {
 		return // the request has already timed out
 	}
-	if a, whole := g.reply.Add(m); whole {
+	if g.plain != nil && len(m.Header) == 0 {
+		r.finishGet(g, streams.Response{})
+	} else if a, whole := g.reply.Add(m); whole {
 		r.finishGet(g, a)
 	}
 }
@@ -284,10 +305,10 @@ func (r *Reader) finishGet(g *get, a streams.Response) {
 	g.ended = true
 	delete(r.inFlight, g.id)
 	g.reply = streams.ResponseBuilder{}
-	if a.Err != nil {
+	if a.Err != nil && (g.subject == "" || a.Err != status.ErrNoStream) { // the index is created on demand
 		r.Failures.Add(1)
 	}
-	if a.Err == status.ErrNoStream || a.Err == status.ErrReadTimeout {
+	if g.subject == "" && (a.Err == status.ErrNoStream || a.Err == status.ErrReadTimeout) {
 		g.stream.ScheduleCheck()
 	}
 	g.done(a)

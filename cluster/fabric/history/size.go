@@ -15,6 +15,7 @@ const (
 	// storageOverhead covers what NATS stores in addition to the headers and the payload: the
 	// subject, which can hold a channel name of 765 bytes after escaping, and 34 bytes of framing.
 	storageOverhead = 1 << 10
+	messageFraming  = 34
 	// maxNATSPayload is the highest max_payload that nats-server accepts by default.
 	maxNATSPayload = 64 << 20
 )

@@ -43,6 +43,8 @@ type Stream struct {
 	// onChange is called on streamLoop when the epoch changes, before any waiters are
 	// notified. It must not block.
 	onChange func(*Stream)
+	// beforeCheck is called before each check.
+	beforeCheck func(*Stream)
 	// Set only for a shared stream. See History.Of for the streams that refuse all operations.
 	hasTenants             func() bool
 	onSeparated            func()
@@ -95,6 +97,7 @@ type CheckResult struct {
 	separated   bool  // the stream has metadataTenants
 	endedWrites int64 // stateWrites.ended when the check started
 	maxMessages int64 // maximum number of messages retained per channel
+	raised      raisedLimit
 }
 
 // newStream returns the shared stream of class i.
@@ -112,7 +115,7 @@ func newStream(classes Classes, i int, prefix string, log *conditions.Log) *Stre
 
 func newNamedStream(class Class, name, prefix string, log *conditions.Log) *Stream {
 	s := &Stream{Class: class, Name: name, prefix: prefix, log: log, kick: make(chan struct{}, 1), retry: streams.RetryFirst,
-		hasTenants: func() bool { return false }}
+		hasTenants: func() bool { return false }, beforeCheck: func(*Stream) {}}
 	s.limit.Store(class.MaxBytes)
 	s.keeper = streams.Keeper{Name: s.Name, Description: descriptionPrefix + class.Pattern, ReplicaCount: class.Replicas, IsUsable: isUsable, Log: log}
 	s.broken = log.New(conditions.Kind{Began: class.contents() + " stream unavailable", Over: class.contents() + " stream available again",
@@ -446,6 +449,7 @@ func (s *Stream) close() {
 func (s *Stream) fetchState(ctx context.Context) (CheckResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
 	defer cancel()
+	s.beforeCheck(s)
 	ended, asked := s.endedWrites(), time.Now()
 	info, err := s.reconcile(ctx)
 	if err == nil {
@@ -460,7 +464,7 @@ func (s *Stream) fetchState(ctx context.Context) (CheckResult, error) {
 	return CheckResult{
 		epoch: Epoch(info), created: streams.Created(info), State: info.State, replicas: s.keeper.ReplicaSetAt(info, s.now()),
 		maxAge: info.Config.MaxAge, maxMessages: info.Config.MaxMsgsPerSubject, endedWrites: ended,
-		maxBytes: info.Config.MaxBytes, separated: s.own == nil && info.Config.Metadata[metadataTenants] != "",
+		maxBytes: info.Config.MaxBytes, separated: s.own == nil && info.Config.Metadata[metadataTenants] != "", raised: raisedLimitOf(info.Config),
 	}, nil
 }
 

@@ -177,6 +177,7 @@ func (h *History) reviewUnused(ctx context.Context, name string) error {
 		if err := h.api.DeleteStream(ctx, name); err != nil && !isMissing(err) {
 			return err
 		}
+		h.indexer.requestReview()
 		h.node.Log.Info("deleted a stream of a removed tenant", "tenant", tenant, "stream", name)
 	case t != nil && t.Created == created && config.RePublish != nil &&
 		!slices.ContainsFunc(h.All(), func(s *Stream) bool { return tenantStreamID(s.Class, tenant, created) == id }):

@@ -79,7 +79,7 @@ func (s *Stream) applyTenant(have jetstream.StreamConfig) jetstream.StreamConfig
 		want = s.applyState(have)
 		limit = want.MaxBytes
 	} else {
-		want = withExcluded(s.Class.applyTo(have, s.prefix, s.intake), s.excluded)
+		want = withRaisedLimit(have, withExcluded(s.Class.applyTo(have, s.prefix, s.intake), s.excluded))
 	}
 	if want.MaxBytes = min(limit, firstReservation); have.MaxBytes > 0 {
 		want.MaxBytes = min(limit, have.MaxBytes)
@@ -98,7 +98,7 @@ func (s *Stream) applyShared(have jetstream.StreamConfig) jetstream.StreamConfig
 	} else if s.indirect {
 		intake = s.intake
 	}
-	want := withSizeLimit(have, withExcluded(s.Class.applyTo(have, s.prefix, intake), s.excluded))
+	want := withRaisedLimit(have, withSizeLimit(have, withExcluded(s.Class.applyTo(have, s.prefix, intake), s.excluded)))
 	if separate {
 		want = withMetadata(want, metadataTenants, "1")
 	}

@@ -155,3 +155,24 @@ func StreamOf(t *testing.T, nc *nats.Conn, name string) jetstream.Stream {
 	}
 	return s
 }
+
+// Expire makes NATS remove every message of a stream by its age limit, which is otherwise at least
+// two minutes. It then restores the limit.
+func Expire(t *testing.T, nc *nats.Conn, name string) {
+	t.Helper()
+	js, err := jetstream.New(nc)
+	if err != nil {
+		t.Fatal(err)
+	}
+	config := StreamOf(t, nc, name).CachedInfo().Config
+	short := config
+	short.MaxAge, short.Duplicates = 100*time.Millisecond, 100*time.Millisecond
+	Eventually(t, "the messages of "+name+" expire", func() bool {
+		s, err := js.UpdateStream(t.Context(), short) // the leader node may undo the change
+		return err == nil && s.CachedInfo().State.Msgs == 0
+	})
+	Eventually(t, "the age limit of "+name+" is restored", func() bool {
+		_, err := js.UpdateStream(t.Context(), config)
+		return err == nil
+	})
+}

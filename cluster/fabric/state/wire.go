@@ -171,29 +171,9 @@ func (s *Store) fetchFromLeader(stream *history.Stream, query map[string]any) (*
 // fetchPage reads one page from any replica. The result is empty if the read fails.
 func (s *Store) fetchPage(stream *history.Stream, q streams.Query) []streams.Message {
 	q.Batch, q.MaxBytes = streams.PageMessages, streams.PageBytes
-	body, _ := json.Marshal(q) // a Query can always be encoded
-	connection, replies := s.Link.Connection, make(chan *nats.Msg, q.Batch+1)
-	sub, err := connection.ChanSubscribe(connection.NewInbox(), replies)
-	if err != nil {
-		return nil
-	}
-	defer func() { _ = sub.Unsubscribe() }() // fails only if the link is closed
-	if connection.PublishRequest(s.api+"DIRECT.GET."+stream.Name, sub.Subject, body) != nil {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(s.ctx, pageTimeout)
 	defer cancel()
-	var builder streams.ResponseBuilder
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case m := <-replies:
-			if response, whole := builder.Add(m); whole {
-				return response.Messages
-			}
-		}
-	}
+	return streams.Read(ctx, s.Link.Connection, s.api+"DIRECT.GET."+stream.Name, q).Messages
 }
 
 // fetchEpoch returns the epoch of a stream. It waits only if the epoch must be verified.

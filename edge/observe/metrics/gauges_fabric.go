@@ -45,6 +45,20 @@ func (w *gaugeCollector) addHistory() {
 	w.fabricCounter("history_fetches_refused_total", "Number of recovery reads rejected because too many history reads were pending. A recovery read fetches the publications that a client missed.", func(s fabric.Stats) uint64 { return s.FetchesRefused })
 	w.fabricCounter("history_fetches_unproven_total", "Number of recovery reads that could not recover the missed publications. A recovery read fetches a client's missed publications from history.", func(s fabric.Stats) uint64 { return s.FetchesUnproven })
 	w.fabricCounter("history_pages_total", "Number of history pages requested from NATS on behalf of clients.", func(s fabric.Stats) uint64 { return s.HistoryPages })
+	w.fabricGauge("history_index_bytes", "Size of the history index, which lets clients of quiet channels recover, in bytes. Only the leader node reports it.",
+		func(s fabric.Stats) int { return int(s.HistoryIndex.Bytes) })
+	w.fabricCounter("history_index_updates_total", "Number of times that this node added the latest publications of a stream to the history index.",
+		func(s fabric.Stats) uint64 { return s.HistoryIndex.Updates })
+	w.fabricCounter("history_index_errors_total", "Number of updates of the history index that failed. A failed update is retried.",
+		func(s fabric.Stats) uint64 { return s.HistoryIndex.Failures })
+	w.fabricCounter("history_index_evicted_total", "Number of channels that were evicted from a full history index. Their clients cannot recover.",
+		func(s fabric.Stats) uint64 { return s.HistoryIndex.Evicted })
+	w.fabricCounter("history_index_skips_total",
+		"Number of times that a stream removed publications before they were in the history index. Clients with older positions cannot recover.",
+		func(s fabric.Stats) uint64 { return s.HistoryIndex.Skips })
+	w.fabricCounter("history_index_overflows_total",
+		"Number of times that this node dropped publications that were waiting for the history index. It reads them from their streams instead.",
+		func(s fabric.Stats) uint64 { return s.HistoryIndex.Dropped })
 	w.fabricCounter("stream_reads_total", "Number of read requests sent to JetStream streams.", func(s fabric.Stats) uint64 { return s.StreamReads })
 	w.fabricCounter("stream_read_errors_total", "Number of read requests to JetStream streams that failed or returned an incomplete response.", func(s fabric.Stats) uint64 { return s.StreamReadErrors })
 	w.fabricCounter("ack_timeouts_total", "Number of publications that JetStream did not acknowledge before the timeout.", func(s fabric.Stats) uint64 { return s.AckTimeouts })

@@ -1,0 +1,352 @@
+package fabric
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"hawser/cluster/fabric/history"
+	"hawser/cluster/fabric/natstest"
+	clientv1 "hawser/proto/client/v1"
+)
+
+const (
+	historyStream = "HW_hw_h_all"
+	indexStream   = "HW_hw_HISTORY@INDEX"
+)
+
+// An indexRig has a leader node and another node, which recovers clients without being subscribed.
+type indexRig struct {
+	t             *testing.T
+	cfg           Config // of the leader node
+	leader, other *Fabric
+	nc            *nats.Conn
+	js            jetstream.JetStream
+}
+
+func newIndexRig(t *testing.T, change func(*Config)) *indexRig {
+	t.Parallel()
+	s := natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() })
+	r := &indexRig{t: t, cfg: externalConfig(s.ClientURL()), nc: natstest.Connect(t, s.ClientURL())}
+	r.js, _ = jetstream.New(r.nc) // fails only for invalid options
+	r.cfg.Classes = history.Classes{{Pattern: "h.>", History: true, MaxMessages: 10, MaxAge: time.Hour, MaxBytes: 64 << 10}}
+	if change != nil {
+		change(&r.cfg)
+	}
+	r.startLeader()
+	cfg := r.cfg
+	cfg.NodeID, cfg.Reconcile, cfg.dropLive = "n2", func() bool { return false }, nil
+	r.other = openFabric(t, cfg, newStory(t))
+	eventuallyStored(t, r.other)
+	return r
+}
+
+func (r *indexRig) startLeader() {
+	r.leader = openFabric(r.t, r.cfg, newStory(r.t))
+	eventuallyStored(r.t, r.leader)
+}
+
+// store publishes as a backend does, and returns the position of the publication.
+func (r *indexRig) store(channel, text string) *clientv1.Position {
+	r.t.Helper()
+	ack, err := r.js.Publish(r.t.Context(), "hw.pub.acme."+channel, []byte(text))
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return &clientv1.Position{Incarnation: r.other.Streams()[0].Epoch, Seq: ack.Sequence}
+}
+
+// end returns the position that a new subscriber would get.
+func (r *indexRig) end(channel string) *clientv1.Position {
+	return turn(r.t, r.other, &clientv1.GetHistory{Channel: channel, Newest: true, Limit: 1}).h.GetPosition()
+}
+
+// flood makes the byte limit remove every earlier message, within milliseconds.
+func (r *indexRig) flood() {
+	for i := range 20 {
+		r.store(fmt.Sprint("h.flood", i), strings.Repeat("x", 8<<10))
+	}
+}
+
+func (r *indexRig) expire() { natstest.Expire(r.t, r.nc, historyStream) }
+
+// wantRecovered checks a fetch and a page on the other node.
+func (r *indexRig) wantRecovered(channel string, since *clientv1.Position, want ...string) {
+	r.t.Helper()
+	wantFetch(r.t, catchUp(r.t, r.other, channel, since), want...)
+	wantPage(r.t, turn(r.t, r.other, &clientv1.GetHistory{Channel: channel, Since: since, Limit: 100}), false, false, want...)
+}
+
+func (r *indexRig) wantGap(channel string, since *clientv1.Position) {
+	r.t.Helper()
+	if got := catchUp(r.t, r.other, channel, since); got.recovered || got.err != nil {
+		r.t.Errorf("fetch of %s: got %+v, want a gap", channel, got)
+	}
+	if got := turn(r.t, r.other, &clientv1.GetHistory{Channel: channel, Since: since, Limit: 100}); !got.h.GetGap() {
+		r.t.Errorf("page of %s: got %v, %v, want a gap", channel, got.h, got.err)
+	}
+}
+
+// indexSubjects returns the number of heads and buckets in the index.
+func (r *indexRig) indexSubjects() uint64 {
+	return natstest.StreamOf(r.t, r.nc, indexStream).CachedInfo().State.NumSubjects
+}
+
+func TestQuietChannelsRecover(t *testing.T) {
+	for name, c := range map[string]struct {
+		memory bool
+		remove func(*indexRig)
+	}{
+		"age":           {remove: (*indexRig).expire},
+		"age in memory": {remove: (*indexRig).expire, memory: true},
+		"bytes":         {remove: (*indexRig).flood},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newIndexRig(t, func(cfg *Config) { cfg.Classes[0].Memory = c.memory })
+			empty := r.end("h.empty")
+			quiet, idle, behind, recent := r.store("h.quiet", "seen"), r.store("h.idle", "seen"), r.store("h.behind", "seen"), r.end("h.new")
+			r.store("h.behind", "removed")
+			r.store("h.new", "removed")
+			c.remove(r)
+			for _, channel := range []string{"h.empty", "h.quiet", "h.behind"} {
+				r.store(channel, "missed")
+			}
+			r.wantRecovered("h.empty", empty, "missed")
+			r.wantRecovered("h.quiet", quiet, "missed")
+			r.wantRecovered("h.idle", idle)
+			r.wantGap("h.behind", behind)
+			r.wantGap("h.new", recent)
+		})
+	}
+}
+
+func TestRecoveryBesideAFullChannel(t *testing.T) {
+	r := newIndexRig(t, nil)
+	busy := r.store("h.busy", "seen")
+	empty := r.end("h.empty")
+	for i := range 500 {
+		r.store("h.busy", fmt.Sprint(i))
+	}
+	r.store("h.empty", "missed")
+	r.wantRecovered("h.empty", empty, "missed")
+	r.wantGap("h.busy", busy)
+}
+
+func TestEmptyChannelStartsAtTheEndOfTheStream(t *testing.T) {
+	r := newIndexRig(t, nil)
+	r.store("h.other", "1")
+	if last, got := r.store("h.other", "2"), r.end("h.empty"); got.Seq != last.Seq {
+		t.Errorf("got position %d, want %d", got.Seq, last.Seq)
+	}
+}
+
+// TestIndexOutlivesItsLeader also covers a rollback, because an older leader behaves like none.
+func TestIndexOutlivesItsLeader(t *testing.T) {
+	r := newIndexRig(t, nil)
+	quiet, late, unlucky := r.store("h.quiet", "seen"), r.store("h.late", "seen"), r.store("h.unlucky", "seen")
+	r.expire()
+	r.wantRecovered("h.quiet", quiet)
+	kept := r.store("h.kept", "seen")
+	closeFabric(t, r.leader)
+	r.store("h.quiet", "missed")
+	r.wantRecovered("h.quiet", quiet, "missed")
+
+	for i := range 30 { // the next leader cannot read the first of these
+		r.store("h.busy", fmt.Sprint(i))
+	}
+	r.startLeader()
+	natstest.Eventually(t, "the new leader catches up", func() bool { return r.leader.Stats().HistoryIndex.Updates > 0 })
+	r.expire()
+	r.store("h.late", "missed")
+	r.wantRecovered("h.late", late, "missed")
+	r.wantRecovered("h.kept", kept)
+	r.wantGap("h.quiet", quiet)
+
+	closeFabric(t, r.leader)
+	r.store("h.unlucky", "removed before it is indexed")
+	r.flood()
+	r.wantGap("h.unlucky", unlucky)
+	r.startLeader()
+	r.wantGap("h.unlucky", unlucky)
+	natstest.Eventually(t, "the skip is counted", func() bool { return r.leader.Stats().HistoryIndex.Skips == 1 })
+	fresh := r.store("h.fresh", "seen")
+	r.flood()
+	r.wantRecovered("h.fresh", fresh)
+}
+
+func TestDeletedIndexHidesNoGap(t *testing.T) {
+	r := newIndexRig(t, nil)
+	behind := r.store("h.behind", "seen")
+	r.store("h.behind", "removed")
+	r.flood()
+	r.wantGap("h.behind", behind)
+	if err := r.js.DeleteStream(t.Context(), indexStream); err != nil {
+		t.Fatal(err)
+	}
+	quiet := r.store("h.quiet", "seen")
+	r.flood()
+	r.wantGap("h.behind", behind)
+	r.wantRecovered("h.quiet", quiet)
+}
+
+func TestExpiredPurgeIsStillAGap(t *testing.T) {
+	r := newIndexRig(t, nil)
+	before := r.store("h.room", "seen")
+	if err := r.leader.Purge(t.Context(), "acme", "h.room"); err != nil {
+		t.Fatal(err)
+	}
+	after := r.end("h.room")
+	r.expire()
+	r.store("h.room", "missed")
+	r.wantGap("h.room", before)
+	r.wantRecovered("h.room", after, "missed")
+}
+
+func TestRaisedMessageLimitHidesNoGap(t *testing.T) {
+	r := newIndexRig(t, nil)
+	r.store("h.other", "keeps the beginning of the stream")
+	behind := r.store("h.room", "seen")
+	for i := range 11 {
+		r.store("h.room", fmt.Sprint(i))
+	}
+	closeFabric(t, r.leader)
+	r.cfg.Classes = slices.Clone(r.cfg.Classes)
+	r.cfg.Classes[0].MaxMessages = 20
+	r.startLeader()
+	r.wantGap("h.room", behind)
+}
+
+func TestRepairOfAQuietChannel(t *testing.T) {
+	var dropping atomic.Bool
+	r := newIndexRig(t, nil)
+	cfg, s := r.cfg, newStory(t)
+	cfg.NodeID, cfg.Reconcile, cfg.dropLive = "n3", func() bool { return false }, func(*nats.Msg) bool { return dropping.Swap(false) }
+	f := openFabric(t, cfg, s)
+	eventuallyStored(t, f)
+	r.store("h.room", "seen")
+	follow(t, f, s, "h.room")
+	r.flood()
+	dropping.Store(true)
+	r.store("h.room", "1")
+	r.store("h.room", "2")
+	s.wait("h.room", "1", "2")
+}
+
+func TestIndexOfAnEndedEpochIsDeleted(t *testing.T) {
+	r := newIndexRig(t, nil)
+	quiet := r.store("h.quiet", "seen")
+	r.flood()
+	r.wantRecovered("h.quiet", quiet)
+	store, err := r.leader.OpenSnapshots(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	if names, err := store.List(t.Context()); !slices.Equal(names, []string{historyStream}) {
+		t.Errorf("a backup would contain %q, %v, want only the history", names, err)
+	}
+	r.store("h.quiet", "is never indexed")
+	if err := r.js.DeleteStream(t.Context(), historyStream); err != nil {
+		t.Fatal(err)
+	}
+	natstest.Eventually(t, "the index is empty and the epoch is new", func() bool {
+		r.leader.RefreshStreams()
+		r.other.RefreshStreams()
+		return r.indexSubjects() == 0 && r.other.Streams()[0].Epoch != quiet.Incarnation
+	})
+	start := r.end("h.quiet")
+	r.flood()
+	r.wantGap("h.quiet", quiet)
+	r.wantRecovered("h.quiet", start)
+}
+
+func TestIndexOfATenant(t *testing.T) {
+	leader, other := openTenantPair(t, tenantOf("acme", 64<<10))
+	quiet := turn(t, other.Fabric, &clientv1.GetHistory{Channel: "h.quiet", Limit: 1}).h.GetPosition()
+	for i := range 20 {
+		say(t, other.Fabric, fmt.Sprint("h.flood", i), strings.Repeat("x", 8<<10))
+	}
+	say(t, other.Fabric, "h.quiet", "missed")
+	wantFetch(t, catchUp(t, other.Fabric, "h.quiet", quiet), "missed")
+	leader.remove("acme")
+	nc := natstest.Connect(t, leader.URL())
+	natstest.Eventually(t, "the tenant's index is deleted", func() bool { return natstest.StreamOf(t, nc, indexStream).CachedInfo().State.Msgs == 0 })
+}
+
+// TestIndexIsBounded fills the smallest index, which has 1 MiB.
+func TestIndexIsBounded(t *testing.T) {
+	r := newIndexRig(t, func(cfg *Config) { cfg.Classes[0].Memory = true })
+	evicted := r.store("h.evicted", "seen")
+	r.store("h.evicted", "removed")
+	for i := range 100_000 {
+		if err := r.nc.Publish(fmt.Sprint("hw.pub.acme.h.c", i), nil); err != nil {
+			t.Fatal(err)
+		}
+		if i%1000 == 0 {
+			r.store("h.pace", "")
+		}
+	}
+	quiet := r.store("h.quiet", "seen")
+	r.flood()
+	natstest.Eventually(t, "a recent channel recovers", func() bool { return catchUp(t, r.other, "h.quiet", quiet).recovered })
+	r.wantGap("h.evicted", evicted)
+	size := natstest.StreamOf(t, r.nc, indexStream).CachedInfo().State.Bytes
+	if n := r.leader.Stats().HistoryIndex.Evicted; n == 0 || size > 1<<20+256<<10 {
+		t.Errorf("got %d evictions and %d bytes, want evictions and about 1 MiB", n, size)
+	}
+}
+
+// TestRecoveryAgainstModel publishes at random, so that all limits remove messages, and compares
+// recoveries from random positions with the stream. While the leader node is stable, a client must
+// recover exactly if it has lost nothing. If the leader comes and goes, no loss may be hidden.
+func TestRecoveryAgainstModel(t *testing.T) {
+	for _, stable := range []bool{true, false} {
+		t.Run(fmt.Sprint("stable=", stable), func(t *testing.T) {
+			seed := uint64(time.Now().UnixNano())
+			t.Logf("seed %d", seed)
+			rng, r := rand.New(rand.NewPCG(seed, 0)), newIndexRig(t, func(cfg *Config) { cfg.removable = true })
+			stream, epoch, stored := natstest.StreamOf(t, r.nc, historyStream), r.end("h.c0").Incarnation, map[string][]uint64{}
+			last, leading := uint64(0), true
+			for range 20 {
+				for range 1 + rng.IntN(60) {
+					channel := fmt.Sprint("h.c", rng.IntN(1+rng.IntN(40)))
+					last = r.store(channel, strings.Repeat("x", rng.IntN(1+rng.IntN(4<<10)))).Seq
+					stored[channel] = append(stored[channel], last)
+				}
+				switch n := rng.IntN(8); {
+				case n == 0: // like expiry, this removes the oldest messages
+					if err := stream.Purge(t.Context(), jetstream.WithPurgeSequence(2+last-min(last, 1+rng.Uint64N(30)))); err != nil {
+						t.Fatal(err)
+					}
+				case !stable && !leading:
+					r.startLeader()
+					leading = true
+				case !stable && n < 3:
+					closeFabric(t, r.leader)
+					leading = false
+				}
+				isRetained := func(seq uint64) bool { _, err := stream.GetMsg(t.Context(), seq); return err == nil }
+				for range 20 {
+					channel, since := fmt.Sprint("h.c", rng.IntN(40)), rng.Uint64N(last+1)
+					i, _ := slices.BinarySearch(stored[channel], since+1)
+					missed := stored[channel][i:]
+					complete := len(missed) == 0 || isRetained(missed[0])
+					switch got := catchUp(t, r.other, channel, &clientv1.Position{Incarnation: epoch, Seq: since}); {
+					case got.recovered && (!complete || len(got.texts) != len(missed)):
+						t.Fatalf("%s since %d: recovered %d publications, but missed %v", channel, since, len(got.texts), missed)
+					case !got.recovered && stable && complete && len(missed) < 10:
+						t.Fatalf("%s since %d: not recovered (%v), although %v are retained", channel, since, got.err, missed)
+					}
+				}
+			}
+		})
+	}
+}
