@@ -102,11 +102,17 @@ func (v *Machines) command(ctx context.Context, args ...string) *exec.Cmd {
 // error.
 func (v *Machines) Run(args ...string) string {
 	v.T.Helper()
-	out, err := v.command(v.T.Context(), args...).CombinedOutput()
+	out, err := v.Try(args...)
 	if err != nil {
 		v.T.Fatalf("cluster-3vm.sh %s: %v\n%s", strings.Join(args, " "), err, out)
 	}
-	return string(out)
+	return out
+}
+
+// Try is like Run, but returns the error.
+func (v *Machines) Try(args ...string) (string, error) {
+	out, err := v.command(v.T.Context(), args...).CombinedOutput()
+	return string(out), err
 }
 
 // Nodes asks any reachable node for the list of cluster members. It returns nil if no node

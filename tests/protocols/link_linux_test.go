@@ -1,0 +1,147 @@
+package protocols
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"hawser/tests/harness"
+	"hawser/tests/testkit"
+)
+
+// linkClients are the subscribers of one node, in all three protocols.
+type linkClients struct {
+	node           *harness.Process
+	own, stored    *harness.RawClient // without and with history
+	pusher         *pusherSocket
+	centrifugo     cfSocket
+	centrifugoKept cfSocket // with history
+}
+
+func subscribeAll(t *testing.T, edge string) (c linkClients) {
+	t.Helper()
+	c.node = &harness.Process{Edge: edge}
+	c.own, c.stored = harness.First(harness.ConnectRaw(t, c.node, "")), harness.First(harness.ConnectRaw(t, c.node, ""))
+	c.own.Subscribe("news")
+	c.stored.Subscribe("kept:news")
+	c.pusher = connectPusher(t, c.node, "key")
+	c.pusher.subscribe("news", "", "")
+	c.pusher.want("subscription_succeeded")
+	open := func(channel string) cfSocket {
+		s := (&cfNode{url: "ws://" + edge + "/connection/websocket"}).dial(t)
+		s.send(`{"id":1,"connect":{}}`)
+		s.want(`{"id":1,"connect":…`)
+		s.send(`{"id":2,"subscribe":{"channel":%q}}`, channel)
+		s.want(`{"id":2,"subscribe":…`)
+		return s
+	}
+	c.centrifugo, c.centrifugoKept = open("news"), open("kept:news")
+	return c
+}
+
+// nextText returns the next message, even if it is a degraded notice.
+func nextText(t *testing.T, c *harness.RawClient) string {
+	t.Helper()
+	r, code, err := c.Read()
+	if err != nil || code != 0 {
+		t.Fatalf("got close code %d and error %v, want a message", code, err)
+	}
+	return r.Text
+}
+
+// publishThrough reports whether a node confirms a publication.
+func publishThrough(t *testing.T, node *harness.Process, channel, text string) bool {
+	t.Helper()
+	c := harness.First(harness.ConnectRaw(t, node, ""))
+	defer c.Conn.Close()
+	c.Send(`{"id":2,"publish":{"channel":%q,"data":%q}}`, channel, text)
+	for {
+		if r := c.Next(); r.ID == 2 {
+			return r.Published != nil
+		}
+	}
+}
+
+func isReady(node *harness.Process) bool {
+	response, err := http.Get("http://" + node.Edge + "/ws/health")
+	if err != nil {
+		return false
+	}
+	response.Body.Close()
+	return response.StatusCode == http.StatusOK
+}
+
+// TestBrokenLink drops all packets between two of three nodes. The subscribers at both ends must be
+// told in every protocol, and the other clients must not be disturbed. One end must stop serving.
+func TestBrokenLink(t *testing.T) {
+	t.Parallel()
+	if testkit.Sampled() {
+		t.Skip("three processes for half a minute")
+	}
+	v := harness.StartMachines(t, "HAWSER_AUTH_ALLOW_ANONYMOUS=true", "HAWSER_CLUSTER_PLACEMENT=accept",
+		"HAWSER_EDGE_PING_INTERVAL=1m", "HAWSER_NODE_DRAIN_TIMEOUT=2s", "HAWSER_CENTRIFUGO_TENANT=demo",
+		`HAWSER_PUSHER_APPS=[{id: demo, key: key, secret: key`+pusherSecretSuffix+`}]`,
+		`HAWSER_CHANNELS=[{pattern: "kept:*", subscribe: allow, publish: allow, publish_to: channel, class: history},`+
+			` {pattern: news, subscribe: allow, publish: allow, publish_to: channel}]`)
+	var nodes [3]linkClients
+	for i := range nodes {
+		edge := fmt.Sprintf("%s.%d:8080", v.Subnet, i+1)
+		testkit.Eventually(t, "history is available", func() bool { return publishThrough(t, &harness.Process{Edge: edge}, "kept:ready", "") })
+		nodes[i] = subscribeAll(t, edge)
+	}
+	bystander, stays, yields := nodes[0], nodes[1], nodes[2]
+	route := func(verb string) {
+		v.Run("exec", "2", "ip", "route", verb, "blackhole", v.Subnet+".3")
+		v.Run("exec", "3", "ip", "route", verb, "blackhole", v.Subnet+".2")
+	}
+
+	route("add")
+	cut := time.Now()
+	for _, end := range []linkClients{stays, yields} {
+		if got := nextText(t, end.own); !strings.Contains(got, `"degraded":{"on":true,"reason":"link"}`) {
+			t.Errorf("got %s, want a degraded notice", got)
+		}
+	}
+	t.Logf("hawser's own clients were warned after %.1fs", time.Since(cut).Seconds())
+	for _, end := range []linkClients{stays, yields} {
+		end.pusher.wantClose(4200)
+		end.centrifugo.want("close 3010 insufficient state")
+	}
+	t.Logf("the Pusher and Centrifugo clients were disconnected after %.1fs", time.Since(cut).Seconds())
+	if isReady(yields.node) || publishThrough(t, yields.node, "news", "lost") {
+		t.Error("node-3 is ready or confirms publications")
+	}
+	testkit.Eventually(t, "doctor names both ends", func() bool {
+		out, _ := v.Try("hawser", "doctor") // doctor fails when it finds a problem
+		return strings.Contains(out, "link between node-2 and node-3 is broken")
+	})
+
+	if got := nextText(t, stays.own); !strings.Contains(got, `"degraded":{}`) {
+		t.Errorf("got %s, want the notice to be withdrawn", got)
+	}
+	for _, majority := range []linkClients{bystander, stays} {
+		if !isReady(majority.node) || !publishThrough(t, majority.node, "news", "delivered") {
+			t.Errorf("%s is not ready or refuses publications", majority.node.Edge)
+		}
+		for _, c := range []*harness.RawClient{bystander.own, stays.own} {
+			if got := nextText(t, c); !strings.Contains(got, "delivered") {
+				t.Errorf("got %s, want the publication", got)
+			}
+		}
+		bystander.pusher.want("delivered")
+		bystander.centrifugo.want(`…delivered…`)
+	}
+	testkit.Eventually(t, "history works", func() bool { return publishThrough(t, stays.node, "kept:news", "stored") })
+	stays.centrifugoKept.want(`…stored…`)
+	if got := nextText(t, bystander.stored); !strings.Contains(got, "stored") {
+		t.Errorf("got %s, want the publication", got)
+	}
+
+	route("del")
+	testkit.Eventually(t, "node-3 is ready again", func() bool { return isReady(yields.node) })
+	if !publishThrough(t, yields.node, "news", "healed") || !strings.Contains(nextText(t, stays.own), "healed") {
+		t.Error("a publication did not cross the repaired link")
+	}
+}
