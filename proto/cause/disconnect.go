@@ -5,7 +5,7 @@ package cause
 // had to close the connection because the client did not move.
 func (c Code) IsDisconnect(end End) bool {
 	switch c {
-	case Internal, Shutdown, Overload, NodeLost:
+	case Internal, Shutdown, Overload, NodeLost, MissedPublications:
 		return true
 	case Moved:
 		return end == EndNode
