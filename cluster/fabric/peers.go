@@ -253,3 +253,7 @@ func (f *Fabric) StandsAside() bool {
 	s := f.peers.state.Load()
 	return s.Err != nil && len(s.Broken) > 0
 }
+
+// IsExchanging reports whether the node is still learning the subscriptions of the other nodes
+// after its start. It is then not ready, but will be soon.
+func (f *Fabric) IsExchanging() bool { return f.peers.state.Load().Exchanging }

@@ -28,8 +28,11 @@ func (n *Node) newEvacuator() *evacuate.Evacuator {
 }
 
 // servesClients reports whether this node can use NATS and has not been evicted from the
-// cluster.
-func (n *Node) servesClients() bool { return n.brokerErr() == nil && !n.member.IsEvicted() }
+// cluster. A node that has just been upgraded keeps its clients while it learns the subscriptions of
+// the other nodes, which takes longer in a large cluster than an evacuation waits.
+func (n *Node) servesClients() bool {
+	return (n.brokerErr() == nil || n.fabric.IsExchanging()) && !n.member.IsEvicted()
+}
 
 // catchUpLoop applies the changes that the node missed while it was paused, partitioned or
 // evicted. Client connections stay open in the meantime. The loop runs until ctx is done.

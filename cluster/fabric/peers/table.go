@@ -49,6 +49,8 @@ type State struct {
 	Lease time.Time
 	// Started is true once the node has been accepting.
 	Started bool
+	// Exchanging is true while a node that has not started is learning the subscriptions of its peers.
+	Exchanging bool
 	// Broken lists the nodes to which the link is broken, in order.
 	Broken []string
 	// AtRiskUntil is in the future while publications may be failing to reach this node.

@@ -204,6 +204,8 @@ func TestStartWaitsForEveryAcceptingNode(t *testing.T) {
 	m.cut[pair("n1", "n3")] = true
 	delete(m.routes, pair("n1", "n3"))
 	m.start("n1")
+	m.run(10 * time.Second)
+	m.want("exchanging", m.where(func(s State) bool { return s.Exchanging }))
 	m.run(time.Minute)
 	m.wantAccepting("n2", "n3") // although n1 has the lower ID
 	m.wantLosses()
@@ -223,6 +225,7 @@ func TestSlowExchangeIsNoBrokenLink(t *testing.T) {
 	m.run(20 * time.Second)
 	m.wantAccepting("n1", "n2")
 	m.want("with broken links", m.where(func(s State) bool { return s.Broken != nil }))
+	m.want("exchanging", m.where(func(s State) bool { return s.Exchanging }), "n3")
 	delete(m.cut, pair("n1", "n3"))
 	m.run(2 * time.Second)
 	m.wantAccepting("n1", "n2", "n3")

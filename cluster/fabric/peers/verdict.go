@@ -36,6 +36,7 @@ func (t *Table) evaluate(now time.Time) {
 		err = t.brokenError(winner)
 	}
 	t.setErr(err, now)
+	t.state.Exchanging = !t.state.Started && len(t.around.Routes) > 0 && t.state.Broken == nil && t.uptime(now) < maxExchange
 	t.state.Lease = time.Time{}
 	if t.needsLease() {
 		t.state.Lease = t.leaseEnd()
