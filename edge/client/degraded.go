@@ -14,7 +14,8 @@ type Degraded struct {
 	On bool
 	// Reason is a machine-readable cause. It is "nats" if the node cannot reach NATS,
 	// "evicted" if the node was evicted from the cluster, "history" if history is
-	// unavailable, or "region" if a shared channel is cut off from another region. Newer
+	// unavailable, "link" if publications without history may be lost between nodes,
+	// or "region" if a shared channel is cut off from another region. Newer
 	// servers may send other values.
 	Reason string
 }
@@ -30,9 +31,9 @@ func (c *Client) Degraded() Degraded {
 
 // blocksDelivery reports whether moving to another node could help with the given degraded
 // status. Moving does not help if the reason is "history" or "region", which affect the whole
-// cluster.
+// cluster, or "link", which ends by itself.
 func blocksDelivery(on bool, reason string) bool {
-	return on && reason != "history" && reason != "region"
+	return on && reason != "history" && reason != "region" && reason != "link"
 }
 
 // health returns the current node's status. The caller must hold c.mu.

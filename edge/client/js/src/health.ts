@@ -5,15 +5,15 @@ import type { Degraded as WireDegraded } from "./wire.js";
 export interface Degraded {
   /** The node cannot deliver: publications do not come, and commands may fail with 503. The connection stays, and nothing is lost on channels with history. */
   readonly on: boolean;
-  /** A word for programs: `nats` (no way to or from NATS), `evicted` (the cluster goes on without the node), `region` (a shared channel is cut off from another region), or a newer server's. */
+  /** A word for programs: `nats` (no way to or from NATS), `evicted` (the cluster goes on without the node), `region` (a shared channel is cut off from another region), `link` (publications without history may be lost between nodes), or a newer server's. */
   readonly reason: string;
 }
 
 const well: Degraded = { on: false, reason: "" };
 
-/** @internal Whether another node may serve the client better than one that reports this state. The reasons `history` and `region` apply to the whole cluster. */
+/** @internal Whether another node may serve the client better than one that reports this state. The reasons `history` and `region` apply to the whole cluster, and `link` ends by itself. */
 export function blocksDelivery({ on = false, reason }: WireDegraded): boolean {
-  return on && reason !== "history" && reason !== "region";
+  return on && reason !== "history" && reason !== "region" && reason !== "link";
 }
 
 /** @internal What each node has said of itself, and what the application knows of the one in use. */

@@ -680,8 +680,8 @@ class Connection:
 
 
 def blocks_delivery(state: Degraded) -> bool:
-    """Whether another node may serve the client better. The reasons "history" and "region" apply to the whole cluster."""
-    return state.on and state.reason not in ("history", "region")
+    """Whether another node may serve the client better. The reasons "history" and "region" apply to the whole cluster, and "link" ends by itself."""
+    return state.on and state.reason not in ("history", "region", "link")
 
 
 def moved_error() -> HawserError:
