@@ -41,7 +41,8 @@
 //   - A loss is a range of publications that this node missed and cannot retrieve.
 //   - A state channel holds keys instead of publications. A subscriber that is new or slow is
 //     behind, and receives one catch-up message instead of each change.
-//   - A node is degraded while it cannot deliver messages.
+//   - A node is degraded while it cannot deliver messages. It is at risk while only publications
+//     without history may be failing to reach it.
 //
 // Scheduling and limits:
 //

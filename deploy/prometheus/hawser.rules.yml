@@ -153,6 +153,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has lost one or more connections to NATS"
           runbook: RUNBOOK.md#nats-loss
+      - alert: HawserNodeLinkBroken
+        expr: >-
+          hawser_fabric_broken_links > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach a running node through NATS; hawser doctor names both ends"
+          runbook: RUNBOOK.md#the-link-between-two-nodes-is-broken
       - alert: HawserNatsSlow
         expr: >-
           histogram_quantile(0.99, sum by (instance, le) (rate(hawser_fabric_canary_seconds_bucket[5m]))) > 0.25
