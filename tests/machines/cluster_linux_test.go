@@ -239,7 +239,7 @@ func (c *cluster) startBalancer(t *testing.T, joiners ...int) {
 	config := strings.NewReplacer("/etc/haproxy/certs/hawser.pem", c.file("pki/balancer.pem"),
 		"maxconn 200000", "maxconn 100\n    stats socket "+c.file("haproxy.sock")).Replace(string(text)) // HAProxy inherits this process's open file limit
 	for _, n := range joiners {
-		config += fmt.Sprintf("    server node-%d 10.0.0.%[1]d:8080\n", n) // reported as down until the machine exists
+		config += fmt.Sprintf("    server node-%d 10.0.0.%[1]d:8080 tcp-ut 15s\n", n) // reported as down until the machine exists
 	}
 	file := filepath.Join(c.dir, "haproxy.cfg")
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {

@@ -223,6 +223,9 @@ func testSchema(t *testing.T, program string) {
 		if got := strings.Count(text.String(), `"healthStatus":"HEALTHY"`); got != tt.ready || strings.Count(text.String(), `"lbPolicy":"RING_HASH"`) == 0 {
 			t.Errorf("%s: got %d endpoints that are ready, want %d:\n%s", name, got, tt.ready, text)
 		}
+		if want := `"tcpKeepalive":{"keepaliveProbes":5,"keepaliveTime":10,"keepaliveInterval":1}`; !strings.Contains(text.String(), want) {
+			t.Errorf("%s: the clusters lack %s:\n%s", name, want, text)
+		}
 	}
 }
 

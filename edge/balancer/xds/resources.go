@@ -179,9 +179,15 @@ const noLimit = 1_000_000_000
 // remain.
 func edsCluster(name, endpoints string) *xdsv1.Cluster {
 	limit := wrapperspb.UInt32(noLimit)
+	keepalive := &xdsv1.TcpKeepalive{ // closes the connections to a machine that has not responded for 15 s
+		KeepaliveTime:     wrapperspb.UInt32(10),
+		KeepaliveInterval: wrapperspb.UInt32(1),
+		KeepaliveProbes:   wrapperspb.UInt32(5),
+	}
 	return &xdsv1.Cluster{Name: name, Type: eds, EdsClusterConfig: &xdsv1.EdsClusterConfig{EdsConfig: adsConfigSource(), ServiceName: endpoints},
-		CircuitBreakers: &xdsv1.CircuitBreakers{Thresholds: []*xdsv1.Thresholds{{MaxConnections: limit, MaxPendingRequests: limit, MaxRequests: limit, MaxRetries: limit}}},
-		ConnectTimeout:  durationpb.New(2 * time.Second), CommonLbConfig: &xdsv1.CommonLbConfig{HealthyPanicThreshold: &xdsv1.Percent{}}}
+		UpstreamConnectionOptions: &xdsv1.UpstreamConnectionOptions{TcpKeepalive: keepalive},
+		CircuitBreakers:           &xdsv1.CircuitBreakers{Thresholds: []*xdsv1.Thresholds{{MaxConnections: limit, MaxPendingRequests: limit, MaxRequests: limit, MaxRetries: limit}}},
+		ConnectTimeout:            durationpb.New(2 * time.Second), CommonLbConfig: &xdsv1.CommonLbConfig{HealthyPanicThreshold: &xdsv1.Percent{}}}
 }
 
 func ringHash(name, endpoints string, points uint64) *xdsv1.Cluster {

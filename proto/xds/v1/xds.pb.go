@@ -1389,14 +1389,15 @@ type Cluster struct {
 	EdsClusterConfig *EdsClusterConfig    `protobuf:"bytes,3,opt,name=eds_cluster_config,json=edsClusterConfig,proto3" json:"eds_cluster_config,omitempty"`
 	ConnectTimeout   *durationpb.Duration `protobuf:"bytes,4,opt,name=connect_timeout,json=connectTimeout,proto3" json:"connect_timeout,omitempty"`
 	// The value 1 means LEAST_REQUEST, and 2 means RING_HASH.
-	LbPolicy                      int32                 `protobuf:"varint,6,opt,name=lb_policy,json=lbPolicy,proto3" json:"lb_policy,omitempty"`
-	HealthChecks                  []*HealthCheck        `protobuf:"bytes,8,rep,name=health_checks,json=healthChecks,proto3" json:"health_checks,omitempty"`
-	CircuitBreakers               *CircuitBreakers      `protobuf:"bytes,10,opt,name=circuit_breakers,json=circuitBreakers,proto3" json:"circuit_breakers,omitempty"`
-	RingHashLbConfig              *RingHashLbConfig     `protobuf:"bytes,23,opt,name=ring_hash_lb_config,json=ringHashLbConfig,proto3" json:"ring_hash_lb_config,omitempty"`
-	TransportSocket               *TransportSocket      `protobuf:"bytes,24,opt,name=transport_socket,json=transportSocket,proto3" json:"transport_socket,omitempty"`
-	CommonLbConfig                *CommonLbConfig       `protobuf:"bytes,27,opt,name=common_lb_config,json=commonLbConfig,proto3" json:"common_lb_config,omitempty"`
-	IgnoreHealthOnHostRemoval     bool                  `protobuf:"varint,32,opt,name=ignore_health_on_host_removal,json=ignoreHealthOnHostRemoval,proto3" json:"ignore_health_on_host_removal,omitempty"`
-	TypedExtensionProtocolOptions map[string]*anypb.Any `protobuf:"bytes,36,rep,name=typed_extension_protocol_options,json=typedExtensionProtocolOptions,proto3" json:"typed_extension_protocol_options,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	LbPolicy                      int32                      `protobuf:"varint,6,opt,name=lb_policy,json=lbPolicy,proto3" json:"lb_policy,omitempty"`
+	HealthChecks                  []*HealthCheck             `protobuf:"bytes,8,rep,name=health_checks,json=healthChecks,proto3" json:"health_checks,omitempty"`
+	CircuitBreakers               *CircuitBreakers           `protobuf:"bytes,10,opt,name=circuit_breakers,json=circuitBreakers,proto3" json:"circuit_breakers,omitempty"`
+	RingHashLbConfig              *RingHashLbConfig          `protobuf:"bytes,23,opt,name=ring_hash_lb_config,json=ringHashLbConfig,proto3" json:"ring_hash_lb_config,omitempty"`
+	TransportSocket               *TransportSocket           `protobuf:"bytes,24,opt,name=transport_socket,json=transportSocket,proto3" json:"transport_socket,omitempty"`
+	CommonLbConfig                *CommonLbConfig            `protobuf:"bytes,27,opt,name=common_lb_config,json=commonLbConfig,proto3" json:"common_lb_config,omitempty"`
+	UpstreamConnectionOptions     *UpstreamConnectionOptions `protobuf:"bytes,30,opt,name=upstream_connection_options,json=upstreamConnectionOptions,proto3" json:"upstream_connection_options,omitempty"`
+	IgnoreHealthOnHostRemoval     bool                       `protobuf:"varint,32,opt,name=ignore_health_on_host_removal,json=ignoreHealthOnHostRemoval,proto3" json:"ignore_health_on_host_removal,omitempty"`
+	TypedExtensionProtocolOptions map[string]*anypb.Any      `protobuf:"bytes,36,rep,name=typed_extension_protocol_options,json=typedExtensionProtocolOptions,proto3" json:"typed_extension_protocol_options,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields                 protoimpl.UnknownFields
 	sizeCache                     protoimpl.SizeCache
 }
@@ -1501,6 +1502,13 @@ func (x *Cluster) GetCommonLbConfig() *CommonLbConfig {
 	return nil
 }
 
+func (x *Cluster) GetUpstreamConnectionOptions() *UpstreamConnectionOptions {
+	if x != nil {
+		return x.UpstreamConnectionOptions
+	}
+	return nil
+}
+
 func (x *Cluster) GetIgnoreHealthOnHostRemoval() bool {
 	if x != nil {
 		return x.IgnoreHealthOnHostRemoval
@@ -1511,6 +1519,112 @@ func (x *Cluster) GetIgnoreHealthOnHostRemoval() bool {
 func (x *Cluster) GetTypedExtensionProtocolOptions() map[string]*anypb.Any {
 	if x != nil {
 		return x.TypedExtensionProtocolOptions
+	}
+	return nil
+}
+
+// UpstreamConnectionOptions is envoy.config.cluster.v3.UpstreamConnectionOptions.
+type UpstreamConnectionOptions struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TcpKeepalive  *TcpKeepalive          `protobuf:"bytes,1,opt,name=tcp_keepalive,json=tcpKeepalive,proto3" json:"tcp_keepalive,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpstreamConnectionOptions) Reset() {
+	*x = UpstreamConnectionOptions{}
+	mi := &file_xds_v1_xds_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpstreamConnectionOptions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpstreamConnectionOptions) ProtoMessage() {}
+
+func (x *UpstreamConnectionOptions) ProtoReflect() protoreflect.Message {
+	mi := &file_xds_v1_xds_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpstreamConnectionOptions.ProtoReflect.Descriptor instead.
+func (*UpstreamConnectionOptions) Descriptor() ([]byte, []int) {
+	return file_xds_v1_xds_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *UpstreamConnectionOptions) GetTcpKeepalive() *TcpKeepalive {
+	if x != nil {
+		return x.TcpKeepalive
+	}
+	return nil
+}
+
+// TcpKeepalive is envoy.config.core.v3.TcpKeepalive. Its times are in seconds.
+type TcpKeepalive struct {
+	state             protoimpl.MessageState  `protogen:"open.v1"`
+	KeepaliveProbes   *wrapperspb.UInt32Value `protobuf:"bytes,1,opt,name=keepalive_probes,json=keepaliveProbes,proto3" json:"keepalive_probes,omitempty"`
+	KeepaliveTime     *wrapperspb.UInt32Value `protobuf:"bytes,2,opt,name=keepalive_time,json=keepaliveTime,proto3" json:"keepalive_time,omitempty"`
+	KeepaliveInterval *wrapperspb.UInt32Value `protobuf:"bytes,3,opt,name=keepalive_interval,json=keepaliveInterval,proto3" json:"keepalive_interval,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *TcpKeepalive) Reset() {
+	*x = TcpKeepalive{}
+	mi := &file_xds_v1_xds_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TcpKeepalive) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TcpKeepalive) ProtoMessage() {}
+
+func (x *TcpKeepalive) ProtoReflect() protoreflect.Message {
+	mi := &file_xds_v1_xds_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TcpKeepalive.ProtoReflect.Descriptor instead.
+func (*TcpKeepalive) Descriptor() ([]byte, []int) {
+	return file_xds_v1_xds_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *TcpKeepalive) GetKeepaliveProbes() *wrapperspb.UInt32Value {
+	if x != nil {
+		return x.KeepaliveProbes
+	}
+	return nil
+}
+
+func (x *TcpKeepalive) GetKeepaliveTime() *wrapperspb.UInt32Value {
+	if x != nil {
+		return x.KeepaliveTime
+	}
+	return nil
+}
+
+func (x *TcpKeepalive) GetKeepaliveInterval() *wrapperspb.UInt32Value {
+	if x != nil {
+		return x.KeepaliveInterval
 	}
 	return nil
 }
@@ -1530,7 +1644,7 @@ type HealthCheck struct {
 
 func (x *HealthCheck) Reset() {
 	*x = HealthCheck{}
-	mi := &file_xds_v1_xds_proto_msgTypes[25]
+	mi := &file_xds_v1_xds_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1542,7 +1656,7 @@ func (x *HealthCheck) String() string {
 func (*HealthCheck) ProtoMessage() {}
 
 func (x *HealthCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_xds_v1_xds_proto_msgTypes[25]
+	mi := &file_xds_v1_xds_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1555,7 +1669,7 @@ func (x *HealthCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheck.ProtoReflect.Descriptor instead.
 func (*HealthCheck) Descriptor() ([]byte, []int) {
-	return file_xds_v1_xds_proto_rawDescGZIP(), []int{25}
+	return file_xds_v1_xds_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *HealthCheck) GetTimeout() *durationpb.Duration {
@@ -1610,7 +1724,7 @@ type HttpHealthCheck struct {
 
 func (x *HttpHealthCheck) Reset() {
 	*x = HttpHealthCheck{}
-	mi := &file_xds_v1_xds_proto_msgTypes[26]
+	mi := &file_xds_v1_xds_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1622,7 +1736,7 @@ func (x *HttpHealthCheck) String() string {
 func (*HttpHealthCheck) ProtoMessage() {}
 
 func (x *HttpHealthCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_xds_v1_xds_proto_msgTypes[26]
+	mi := &file_xds_v1_xds_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1635,7 +1749,7 @@ func (x *HttpHealthCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HttpHealthCheck.ProtoReflect.Descriptor instead.
 func (*HttpHealthCheck) Descriptor() ([]byte, []int) {
-	return file_xds_v1_xds_proto_rawDescGZIP(), []int{26}
+	return file_xds_v1_xds_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *HttpHealthCheck) GetPath() string {
@@ -1655,7 +1769,7 @@ type CircuitBreakers struct {
 
 func (x *CircuitBreakers) Reset() {
 	*x = CircuitBreakers{}
-	mi := &file_xds_v1_xds_proto_msgTypes[27]
+	mi := &file_xds_v1_xds_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1667,7 +1781,7 @@ func (x *CircuitBreakers) String() string {
 func (*CircuitBreakers) ProtoMessage() {}
 
 func (x *CircuitBreakers) ProtoReflect() protoreflect.Message {
-	mi := &file_xds_v1_xds_proto_msgTypes[27]
+	mi := &file_xds_v1_xds_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1680,7 +1794,7 @@ func (x *CircuitBreakers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CircuitBreakers.ProtoReflect.Descriptor instead.
 func (*CircuitBreakers) Descriptor() ([]byte, []int) {
-	return file_xds_v1_xds_proto_rawDescGZIP(), []int{27}
+	return file_xds_v1_xds_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CircuitBreakers) GetThresholds() []*Thresholds {
@@ -1703,7 +1817,7 @@ type Thresholds struct {
 
 func (x *Thresholds) Reset() {
 	*x = Thresholds{}
-	mi := &file_xds_v1_xds_proto_msgTypes[28]
+	mi := &file_xds_v1_xds_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1715,7 +1829,7 @@ func (x *Thresholds) String() string {
 func (*Thresholds) ProtoMessage() {}
 
 func (x *Thresholds) ProtoReflect() protoreflect.Message {
-	mi := &file_xds_v1_xds_proto_msgTypes[28]
+	mi := &file_xds_v1_xds_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1728,7 +1842,7 @@ func (x *Thresholds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Thresholds.ProtoReflect.Descriptor instead.
 func (*Thresholds) Descriptor() ([]byte, []int) {
-	return file_xds_v1_xds_proto_rawDescGZIP(), []int{28}
+	return file_xds_v1_xds_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Thresholds) GetMaxConnections() *wrapperspb.UInt32Value {
@@ -1770,7 +1884,7 @@ type EdsClusterConfig struct {
 
 func (x *EdsClusterConfig) Reset() {
 	*x = EdsClusterConfig{}
-	mi := &file_xds_v1_xds_proto_msgTypes[29]
+	mi := &file_xds_v1_xds_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1782,7 +1896,7 @@ func (x *EdsClusterConfig) String() string {
 func (*EdsClusterConfig) ProtoMessage() {}
 
 func (x *EdsClusterConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_xds_v1_xds_proto_msgTypes[29]
+	mi := &file_xds_v1_xds_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1795,7 +1909,7 @@ func (x *EdsClusterConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdsClusterConfig.ProtoReflect.Descriptor instead.
 func (*EdsClusterConfig) Descriptor() ([]byte, []int) {
-	return file_xds_v1_xds_proto_rawDescGZIP(), []int{29}
+	return file_xds_v1_xds_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *EdsClusterConfig) GetEdsConfig() *ConfigSource {
@@ -1824,7 +1938,7 @@ type RingHashLbConfig struct {
 
 func (x *RingHashLbConfig) Reset() {
 	*x = RingHashLbConfig{}
-	mi := &file_xds_v1_xds_proto_msgTypes[30]
+	mi := &file_xds_v1_xds_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1836,7 +1950,7 @@ func (x *RingHashLbConfig) String() string {
 func (*RingHashLbConfig) ProtoMessage() {}
 
 func (x *RingHashLbConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_xds_v1_xds_proto_msgTypes[30]
+	mi := &file_xds_v1_xds_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1849,7 +1963,7 @@ func (x *RingHashLbConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingHashLbConfig.ProtoReflect.Descriptor instead.
 func (*RingHashLbConfig) Descriptor() ([]byte, []int) {
-	return file_xds_v1_xds_proto_rawDescGZIP(), []int{30}
+	return file_xds_v1_xds_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RingHashLbConfig) GetMinimumRingSize() *wrapperspb.UInt64Value {
@@ -1876,7 +1990,7 @@ type CommonLbConfig struct {
 
 func (x *CommonLbConfig) Reset() {
 	*x = CommonLbConfig{}
-	mi := &file_xds_v1_xds_proto_msgTypes[31]
+	mi := &file_xds_v1_xds_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1888,7 +2002,7 @@ func (x *CommonLbConfig) String() string {
 func (*CommonLbConfig) ProtoMessage() {}
 
 func (x *CommonLbConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_xds_v1_xds_proto_msgTypes[31]
+	mi := &file_xds_v1_xds_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1901,7 +2015,7 @@ func (x *CommonLbConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommonLbConfig.ProtoReflect.Descriptor instead.
 func (*CommonLbConfig) Descriptor() ([]byte, []int) {
-	return file_xds_v1_xds_proto_rawDescGZIP(), []int{31}
+	return file_xds_v1_xds_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CommonLbConfig) GetHealthyPanicThreshold() *Percent {
@@ -1921,7 +2035,7 @@ type Percent struct {
 
 func (x *Percent) Reset() {
 	*x = Percent{}
-	mi := &file_xds_v1_xds_proto_msgTypes[32]
+	mi := &file_xds_v1_xds_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1933,7 +2047,7 @@ func (x *Percent) String() string {
 func (*Percent) ProtoMessage() {}
 
 func (x *Percent) ProtoReflect() protoreflect.Message {
-	mi := &file_xds_v1_xds_proto_msgTypes[32]
+	mi := &file_xds_v1_xds_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1946,7 +2060,7 @@ func (x *Percent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Percent.ProtoReflect.Descriptor instead.
 func (*Percent) Descriptor() ([]byte, []int) {
-	return file_xds_v1_xds_proto_rawDescGZIP(), []int{32}
+	return file_xds_v1_xds_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Percent) GetValue() float64 {
@@ -1967,7 +2081,7 @@ type TransportSocket struct {
 
 func (x *TransportSocket) Reset() {
 	*x = TransportSocket{}
-	mi := &file_xds_v1_xds_proto_msgTypes[33]
+	mi := &file_xds_v1_xds_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1979,7 +2093,7 @@ func (x *TransportSocket) String() string {
 func (*TransportSocket) ProtoMessage() {}
 
 func (x *TransportSocket) ProtoReflect() protoreflect.Message {
-	mi := &file_xds_v1_xds_proto_msgTypes[33]
+	mi := &file_xds_v1_xds_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1992,7 +2106,7 @@ func (x *TransportSocket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransportSocket.ProtoReflect.Descriptor instead.
 func (*TransportSocket) Descriptor() ([]byte, []int) {
-	return file_xds_v1_xds_proto_rawDescGZIP(), []int{33}
+	return file_xds_v1_xds_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *TransportSocket) GetName() string {
@@ -2021,7 +2135,7 @@ type ProxyProtocolUpstreamTransport struct {
 
 func (x *ProxyProtocolUpstreamTransport) Reset() {
 	*x = ProxyProtocolUpstreamTransport{}
-	mi := &file_xds_v1_xds_proto_msgTypes[34]
+	mi := &file_xds_v1_xds_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2033,7 +2147,7 @@ func (x *ProxyProtocolUpstreamTransport) String() string {
 func (*ProxyProtocolUpstreamTransport) ProtoMessage() {}
 
 func (x *ProxyProtocolUpstreamTransport) ProtoReflect() protoreflect.Message {
-	mi := &file_xds_v1_xds_proto_msgTypes[34]
+	mi := &file_xds_v1_xds_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2046,7 +2160,7 @@ func (x *ProxyProtocolUpstreamTransport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProxyProtocolUpstreamTransport.ProtoReflect.Descriptor instead.
 func (*ProxyProtocolUpstreamTransport) Descriptor() ([]byte, []int) {
-	return file_xds_v1_xds_proto_rawDescGZIP(), []int{34}
+	return file_xds_v1_xds_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ProxyProtocolUpstreamTransport) GetConfig() *ProxyProtocolConfig {
@@ -2074,7 +2188,7 @@ type ProxyProtocolConfig struct {
 
 func (x *ProxyProtocolConfig) Reset() {
 	*x = ProxyProtocolConfig{}
-	mi := &file_xds_v1_xds_proto_msgTypes[35]
+	mi := &file_xds_v1_xds_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2086,7 +2200,7 @@ func (x *ProxyProtocolConfig) String() string {
 func (*ProxyProtocolConfig) ProtoMessage() {}
 
 func (x *ProxyProtocolConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_xds_v1_xds_proto_msgTypes[35]
+	mi := &file_xds_v1_xds_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2099,7 +2213,7 @@ func (x *ProxyProtocolConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProxyProtocolConfig.ProtoReflect.Descriptor instead.
 func (*ProxyProtocolConfig) Descriptor() ([]byte, []int) {
-	return file_xds_v1_xds_proto_rawDescGZIP(), []int{35}
+	return file_xds_v1_xds_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ProxyProtocolConfig) GetVersion() int32 {
@@ -2120,7 +2234,7 @@ type HttpProtocolOptions struct {
 
 func (x *HttpProtocolOptions) Reset() {
 	*x = HttpProtocolOptions{}
-	mi := &file_xds_v1_xds_proto_msgTypes[36]
+	mi := &file_xds_v1_xds_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2132,7 +2246,7 @@ func (x *HttpProtocolOptions) String() string {
 func (*HttpProtocolOptions) ProtoMessage() {}
 
 func (x *HttpProtocolOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_xds_v1_xds_proto_msgTypes[36]
+	mi := &file_xds_v1_xds_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2145,7 +2259,7 @@ func (x *HttpProtocolOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HttpProtocolOptions.ProtoReflect.Descriptor instead.
 func (*HttpProtocolOptions) Descriptor() ([]byte, []int) {
-	return file_xds_v1_xds_proto_rawDescGZIP(), []int{36}
+	return file_xds_v1_xds_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *HttpProtocolOptions) GetCommonHttpProtocolOptions() *CommonHttpProtocolOptions {
@@ -2172,7 +2286,7 @@ type CommonHttpProtocolOptions struct {
 
 func (x *CommonHttpProtocolOptions) Reset() {
 	*x = CommonHttpProtocolOptions{}
-	mi := &file_xds_v1_xds_proto_msgTypes[37]
+	mi := &file_xds_v1_xds_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2184,7 +2298,7 @@ func (x *CommonHttpProtocolOptions) String() string {
 func (*CommonHttpProtocolOptions) ProtoMessage() {}
 
 func (x *CommonHttpProtocolOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_xds_v1_xds_proto_msgTypes[37]
+	mi := &file_xds_v1_xds_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2197,7 +2311,7 @@ func (x *CommonHttpProtocolOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommonHttpProtocolOptions.ProtoReflect.Descriptor instead.
 func (*CommonHttpProtocolOptions) Descriptor() ([]byte, []int) {
-	return file_xds_v1_xds_proto_rawDescGZIP(), []int{37}
+	return file_xds_v1_xds_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CommonHttpProtocolOptions) GetMaxRequestsPerConnection() *wrapperspb.UInt32Value {
@@ -2219,7 +2333,7 @@ type ExplicitHttpConfig struct {
 
 func (x *ExplicitHttpConfig) Reset() {
 	*x = ExplicitHttpConfig{}
-	mi := &file_xds_v1_xds_proto_msgTypes[38]
+	mi := &file_xds_v1_xds_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2231,7 +2345,7 @@ func (x *ExplicitHttpConfig) String() string {
 func (*ExplicitHttpConfig) ProtoMessage() {}
 
 func (x *ExplicitHttpConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_xds_v1_xds_proto_msgTypes[38]
+	mi := &file_xds_v1_xds_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2244,7 +2358,7 @@ func (x *ExplicitHttpConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplicitHttpConfig.ProtoReflect.Descriptor instead.
 func (*ExplicitHttpConfig) Descriptor() ([]byte, []int) {
-	return file_xds_v1_xds_proto_rawDescGZIP(), []int{38}
+	return file_xds_v1_xds_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ExplicitHttpConfig) GetHttpProtocolOptions() *Empty {
@@ -2265,7 +2379,7 @@ type ClusterLoadAssignment struct {
 
 func (x *ClusterLoadAssignment) Reset() {
 	*x = ClusterLoadAssignment{}
-	mi := &file_xds_v1_xds_proto_msgTypes[39]
+	mi := &file_xds_v1_xds_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2277,7 +2391,7 @@ func (x *ClusterLoadAssignment) String() string {
 func (*ClusterLoadAssignment) ProtoMessage() {}
 
 func (x *ClusterLoadAssignment) ProtoReflect() protoreflect.Message {
-	mi := &file_xds_v1_xds_proto_msgTypes[39]
+	mi := &file_xds_v1_xds_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2290,7 +2404,7 @@ func (x *ClusterLoadAssignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterLoadAssignment.ProtoReflect.Descriptor instead.
 func (*ClusterLoadAssignment) Descriptor() ([]byte, []int) {
-	return file_xds_v1_xds_proto_rawDescGZIP(), []int{39}
+	return file_xds_v1_xds_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ClusterLoadAssignment) GetClusterName() string {
@@ -2320,7 +2434,7 @@ type LocalityLbEndpoints struct {
 
 func (x *LocalityLbEndpoints) Reset() {
 	*x = LocalityLbEndpoints{}
-	mi := &file_xds_v1_xds_proto_msgTypes[40]
+	mi := &file_xds_v1_xds_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2332,7 +2446,7 @@ func (x *LocalityLbEndpoints) String() string {
 func (*LocalityLbEndpoints) ProtoMessage() {}
 
 func (x *LocalityLbEndpoints) ProtoReflect() protoreflect.Message {
-	mi := &file_xds_v1_xds_proto_msgTypes[40]
+	mi := &file_xds_v1_xds_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2345,7 +2459,7 @@ func (x *LocalityLbEndpoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocalityLbEndpoints.ProtoReflect.Descriptor instead.
 func (*LocalityLbEndpoints) Descriptor() ([]byte, []int) {
-	return file_xds_v1_xds_proto_rawDescGZIP(), []int{40}
+	return file_xds_v1_xds_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *LocalityLbEndpoints) GetLocality() *Empty {
@@ -2383,7 +2497,7 @@ type LbEndpoint struct {
 
 func (x *LbEndpoint) Reset() {
 	*x = LbEndpoint{}
-	mi := &file_xds_v1_xds_proto_msgTypes[41]
+	mi := &file_xds_v1_xds_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2395,7 +2509,7 @@ func (x *LbEndpoint) String() string {
 func (*LbEndpoint) ProtoMessage() {}
 
 func (x *LbEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_xds_v1_xds_proto_msgTypes[41]
+	mi := &file_xds_v1_xds_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2408,7 +2522,7 @@ func (x *LbEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LbEndpoint.ProtoReflect.Descriptor instead.
 func (*LbEndpoint) Descriptor() ([]byte, []int) {
-	return file_xds_v1_xds_proto_rawDescGZIP(), []int{41}
+	return file_xds_v1_xds_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *LbEndpoint) GetEndpoint() *Endpoint {
@@ -2449,7 +2563,7 @@ type Endpoint struct {
 
 func (x *Endpoint) Reset() {
 	*x = Endpoint{}
-	mi := &file_xds_v1_xds_proto_msgTypes[42]
+	mi := &file_xds_v1_xds_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2461,7 +2575,7 @@ func (x *Endpoint) String() string {
 func (*Endpoint) ProtoMessage() {}
 
 func (x *Endpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_xds_v1_xds_proto_msgTypes[42]
+	mi := &file_xds_v1_xds_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2474,7 +2588,7 @@ func (x *Endpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endpoint.ProtoReflect.Descriptor instead.
 func (*Endpoint) Descriptor() ([]byte, []int) {
-	return file_xds_v1_xds_proto_rawDescGZIP(), []int{42}
+	return file_xds_v1_xds_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Endpoint) GetAddress() *Address {
@@ -2494,7 +2608,7 @@ type Address struct {
 
 func (x *Address) Reset() {
 	*x = Address{}
-	mi := &file_xds_v1_xds_proto_msgTypes[43]
+	mi := &file_xds_v1_xds_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2506,7 +2620,7 @@ func (x *Address) String() string {
 func (*Address) ProtoMessage() {}
 
 func (x *Address) ProtoReflect() protoreflect.Message {
-	mi := &file_xds_v1_xds_proto_msgTypes[43]
+	mi := &file_xds_v1_xds_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2519,7 +2633,7 @@ func (x *Address) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Address.ProtoReflect.Descriptor instead.
 func (*Address) Descriptor() ([]byte, []int) {
-	return file_xds_v1_xds_proto_rawDescGZIP(), []int{43}
+	return file_xds_v1_xds_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Address) GetSocketAddress() *SocketAddress {
@@ -2540,7 +2654,7 @@ type SocketAddress struct {
 
 func (x *SocketAddress) Reset() {
 	*x = SocketAddress{}
-	mi := &file_xds_v1_xds_proto_msgTypes[44]
+	mi := &file_xds_v1_xds_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2552,7 +2666,7 @@ func (x *SocketAddress) String() string {
 func (*SocketAddress) ProtoMessage() {}
 
 func (x *SocketAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_xds_v1_xds_proto_msgTypes[44]
+	mi := &file_xds_v1_xds_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2565,7 +2679,7 @@ func (x *SocketAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SocketAddress.ProtoReflect.Descriptor instead.
 func (*SocketAddress) Descriptor() ([]byte, []int) {
-	return file_xds_v1_xds_proto_rawDescGZIP(), []int{44}
+	return file_xds_v1_xds_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SocketAddress) GetAddress() string {
@@ -2592,7 +2706,7 @@ type Metadata struct {
 
 func (x *Metadata) Reset() {
 	*x = Metadata{}
-	mi := &file_xds_v1_xds_proto_msgTypes[45]
+	mi := &file_xds_v1_xds_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2604,7 +2718,7 @@ func (x *Metadata) String() string {
 func (*Metadata) ProtoMessage() {}
 
 func (x *Metadata) ProtoReflect() protoreflect.Message {
-	mi := &file_xds_v1_xds_proto_msgTypes[45]
+	mi := &file_xds_v1_xds_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2617,7 +2731,7 @@ func (x *Metadata) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Metadata.ProtoReflect.Descriptor instead.
 func (*Metadata) Descriptor() ([]byte, []int) {
-	return file_xds_v1_xds_proto_rawDescGZIP(), []int{45}
+	return file_xds_v1_xds_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Metadata) GetFilterMetadata() map[string]*structpb.Struct {
@@ -2722,7 +2836,7 @@ const file_xds_v1_xds_proto_rawDesc = "" +
 	"\apattern\x18\x01 \x01(\v2\x1b.hawser.xds.v1.RegexMatcherR\apattern\x12\"\n" +
 	"\fsubstitution\x18\x02 \x01(\tR\fsubstitution\"$\n" +
 	"\fRegexMatcher\x12\x14\n" +
-	"\x05regex\x18\x02 \x01(\tR\x05regex\"\x80\a\n" +
+	"\x05regex\x18\x02 \x01(\tR\x05regex\"\xea\a\n" +
 	"\aCluster\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\x05R\x04type\x12M\n" +
@@ -2734,12 +2848,19 @@ const file_xds_v1_xds_proto_rawDesc = "" +
 	" \x01(\v2\x1e.hawser.xds.v1.CircuitBreakersR\x0fcircuitBreakers\x12N\n" +
 	"\x13ring_hash_lb_config\x18\x17 \x01(\v2\x1f.hawser.xds.v1.RingHashLbConfigR\x10ringHashLbConfig\x12I\n" +
 	"\x10transport_socket\x18\x18 \x01(\v2\x1e.hawser.xds.v1.TransportSocketR\x0ftransportSocket\x12G\n" +
-	"\x10common_lb_config\x18\x1b \x01(\v2\x1d.hawser.xds.v1.CommonLbConfigR\x0ecommonLbConfig\x12@\n" +
+	"\x10common_lb_config\x18\x1b \x01(\v2\x1d.hawser.xds.v1.CommonLbConfigR\x0ecommonLbConfig\x12h\n" +
+	"\x1bupstream_connection_options\x18\x1e \x01(\v2(.hawser.xds.v1.UpstreamConnectionOptionsR\x19upstreamConnectionOptions\x12@\n" +
 	"\x1dignore_health_on_host_removal\x18  \x01(\bR\x19ignoreHealthOnHostRemoval\x12\x82\x01\n" +
 	" typed_extension_protocol_options\x18$ \x03(\v29.hawser.xds.v1.Cluster.TypedExtensionProtocolOptionsEntryR\x1dtypedExtensionProtocolOptions\x1af\n" +
 	"\"TypedExtensionProtocolOptionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12*\n" +
-	"\x05value\x18\x02 \x01(\v2\x14.google.protobuf.AnyR\x05value:\x028\x01\"\xaa\x03\n" +
+	"\x05value\x18\x02 \x01(\v2\x14.google.protobuf.AnyR\x05value:\x028\x01\"]\n" +
+	"\x19UpstreamConnectionOptions\x12@\n" +
+	"\rtcp_keepalive\x18\x01 \x01(\v2\x1b.hawser.xds.v1.TcpKeepaliveR\ftcpKeepalive\"\xe9\x01\n" +
+	"\fTcpKeepalive\x12G\n" +
+	"\x10keepalive_probes\x18\x01 \x01(\v2\x1c.google.protobuf.UInt32ValueR\x0fkeepaliveProbes\x12C\n" +
+	"\x0ekeepalive_time\x18\x02 \x01(\v2\x1c.google.protobuf.UInt32ValueR\rkeepaliveTime\x12K\n" +
+	"\x12keepalive_interval\x18\x03 \x01(\v2\x1c.google.protobuf.UInt32ValueR\x11keepaliveInterval\"\xaa\x03\n" +
 	"\vHealthCheck\x123\n" +
 	"\atimeout\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x125\n" +
 	"\binterval\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\binterval\x12M\n" +
@@ -2825,7 +2946,7 @@ func file_xds_v1_xds_proto_rawDescGZIP() []byte {
 	return file_xds_v1_xds_proto_rawDescData
 }
 
-var file_xds_v1_xds_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
+var file_xds_v1_xds_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
 var file_xds_v1_xds_proto_goTypes = []any{
 	(*DiscoveryRequest)(nil),               // 0: hawser.xds.v1.DiscoveryRequest
 	(*Status)(nil),                         // 1: hawser.xds.v1.Status
@@ -2852,45 +2973,47 @@ var file_xds_v1_xds_proto_goTypes = []any{
 	(*RegexRewrite)(nil),                   // 22: hawser.xds.v1.RegexRewrite
 	(*RegexMatcher)(nil),                   // 23: hawser.xds.v1.RegexMatcher
 	(*Cluster)(nil),                        // 24: hawser.xds.v1.Cluster
-	(*HealthCheck)(nil),                    // 25: hawser.xds.v1.HealthCheck
-	(*HttpHealthCheck)(nil),                // 26: hawser.xds.v1.HttpHealthCheck
-	(*CircuitBreakers)(nil),                // 27: hawser.xds.v1.CircuitBreakers
-	(*Thresholds)(nil),                     // 28: hawser.xds.v1.Thresholds
-	(*EdsClusterConfig)(nil),               // 29: hawser.xds.v1.EdsClusterConfig
-	(*RingHashLbConfig)(nil),               // 30: hawser.xds.v1.RingHashLbConfig
-	(*CommonLbConfig)(nil),                 // 31: hawser.xds.v1.CommonLbConfig
-	(*Percent)(nil),                        // 32: hawser.xds.v1.Percent
-	(*TransportSocket)(nil),                // 33: hawser.xds.v1.TransportSocket
-	(*ProxyProtocolUpstreamTransport)(nil), // 34: hawser.xds.v1.ProxyProtocolUpstreamTransport
-	(*ProxyProtocolConfig)(nil),            // 35: hawser.xds.v1.ProxyProtocolConfig
-	(*HttpProtocolOptions)(nil),            // 36: hawser.xds.v1.HttpProtocolOptions
-	(*CommonHttpProtocolOptions)(nil),      // 37: hawser.xds.v1.CommonHttpProtocolOptions
-	(*ExplicitHttpConfig)(nil),             // 38: hawser.xds.v1.ExplicitHttpConfig
-	(*ClusterLoadAssignment)(nil),          // 39: hawser.xds.v1.ClusterLoadAssignment
-	(*LocalityLbEndpoints)(nil),            // 40: hawser.xds.v1.LocalityLbEndpoints
-	(*LbEndpoint)(nil),                     // 41: hawser.xds.v1.LbEndpoint
-	(*Endpoint)(nil),                       // 42: hawser.xds.v1.Endpoint
-	(*Address)(nil),                        // 43: hawser.xds.v1.Address
-	(*SocketAddress)(nil),                  // 44: hawser.xds.v1.SocketAddress
-	(*Metadata)(nil),                       // 45: hawser.xds.v1.Metadata
-	nil,                                    // 46: hawser.xds.v1.Cluster.TypedExtensionProtocolOptionsEntry
-	nil,                                    // 47: hawser.xds.v1.Metadata.FilterMetadataEntry
-	(*anypb.Any)(nil),                      // 48: google.protobuf.Any
-	(*durationpb.Duration)(nil),            // 49: google.protobuf.Duration
-	(*wrapperspb.UInt32Value)(nil),         // 50: google.protobuf.UInt32Value
-	(*wrapperspb.UInt64Value)(nil),         // 51: google.protobuf.UInt64Value
-	(*structpb.Struct)(nil),                // 52: google.protobuf.Struct
+	(*UpstreamConnectionOptions)(nil),      // 25: hawser.xds.v1.UpstreamConnectionOptions
+	(*TcpKeepalive)(nil),                   // 26: hawser.xds.v1.TcpKeepalive
+	(*HealthCheck)(nil),                    // 27: hawser.xds.v1.HealthCheck
+	(*HttpHealthCheck)(nil),                // 28: hawser.xds.v1.HttpHealthCheck
+	(*CircuitBreakers)(nil),                // 29: hawser.xds.v1.CircuitBreakers
+	(*Thresholds)(nil),                     // 30: hawser.xds.v1.Thresholds
+	(*EdsClusterConfig)(nil),               // 31: hawser.xds.v1.EdsClusterConfig
+	(*RingHashLbConfig)(nil),               // 32: hawser.xds.v1.RingHashLbConfig
+	(*CommonLbConfig)(nil),                 // 33: hawser.xds.v1.CommonLbConfig
+	(*Percent)(nil),                        // 34: hawser.xds.v1.Percent
+	(*TransportSocket)(nil),                // 35: hawser.xds.v1.TransportSocket
+	(*ProxyProtocolUpstreamTransport)(nil), // 36: hawser.xds.v1.ProxyProtocolUpstreamTransport
+	(*ProxyProtocolConfig)(nil),            // 37: hawser.xds.v1.ProxyProtocolConfig
+	(*HttpProtocolOptions)(nil),            // 38: hawser.xds.v1.HttpProtocolOptions
+	(*CommonHttpProtocolOptions)(nil),      // 39: hawser.xds.v1.CommonHttpProtocolOptions
+	(*ExplicitHttpConfig)(nil),             // 40: hawser.xds.v1.ExplicitHttpConfig
+	(*ClusterLoadAssignment)(nil),          // 41: hawser.xds.v1.ClusterLoadAssignment
+	(*LocalityLbEndpoints)(nil),            // 42: hawser.xds.v1.LocalityLbEndpoints
+	(*LbEndpoint)(nil),                     // 43: hawser.xds.v1.LbEndpoint
+	(*Endpoint)(nil),                       // 44: hawser.xds.v1.Endpoint
+	(*Address)(nil),                        // 45: hawser.xds.v1.Address
+	(*SocketAddress)(nil),                  // 46: hawser.xds.v1.SocketAddress
+	(*Metadata)(nil),                       // 47: hawser.xds.v1.Metadata
+	nil,                                    // 48: hawser.xds.v1.Cluster.TypedExtensionProtocolOptionsEntry
+	nil,                                    // 49: hawser.xds.v1.Metadata.FilterMetadataEntry
+	(*anypb.Any)(nil),                      // 50: google.protobuf.Any
+	(*durationpb.Duration)(nil),            // 51: google.protobuf.Duration
+	(*wrapperspb.UInt32Value)(nil),         // 52: google.protobuf.UInt32Value
+	(*wrapperspb.UInt64Value)(nil),         // 53: google.protobuf.UInt64Value
+	(*structpb.Struct)(nil),                // 54: google.protobuf.Struct
 }
 var file_xds_v1_xds_proto_depIdxs = []int32{
 	1,  // 0: hawser.xds.v1.DiscoveryRequest.error_detail:type_name -> hawser.xds.v1.Status
-	48, // 1: hawser.xds.v1.DiscoveryResponse.resources:type_name -> google.protobuf.Any
+	50, // 1: hawser.xds.v1.DiscoveryResponse.resources:type_name -> google.protobuf.Any
 	4,  // 2: hawser.xds.v1.ConfigSource.ads:type_name -> hawser.xds.v1.Empty
 	6,  // 3: hawser.xds.v1.Listener.api_listener:type_name -> hawser.xds.v1.ApiListener
-	48, // 4: hawser.xds.v1.ApiListener.api_listener:type_name -> google.protobuf.Any
+	50, // 4: hawser.xds.v1.ApiListener.api_listener:type_name -> google.protobuf.Any
 	8,  // 5: hawser.xds.v1.HttpConnectionManager.rds:type_name -> hawser.xds.v1.Rds
 	9,  // 6: hawser.xds.v1.HttpConnectionManager.http_filters:type_name -> hawser.xds.v1.HttpFilter
 	3,  // 7: hawser.xds.v1.Rds.config_source:type_name -> hawser.xds.v1.ConfigSource
-	48, // 8: hawser.xds.v1.HttpFilter.typed_config:type_name -> google.protobuf.Any
+	50, // 8: hawser.xds.v1.HttpFilter.typed_config:type_name -> google.protobuf.Any
 	11, // 9: hawser.xds.v1.RouteConfiguration.virtual_hosts:type_name -> hawser.xds.v1.VirtualHost
 	12, // 10: hawser.xds.v1.VirtualHost.routes:type_name -> hawser.xds.v1.Route
 	13, // 11: hawser.xds.v1.Route.match:type_name -> hawser.xds.v1.RouteMatch
@@ -2898,63 +3021,68 @@ var file_xds_v1_xds_proto_depIdxs = []int32{
 	14, // 13: hawser.xds.v1.RouteMatch.headers:type_name -> hawser.xds.v1.HeaderMatcher
 	16, // 14: hawser.xds.v1.RouteMatch.query_parameters:type_name -> hawser.xds.v1.QueryParameterMatcher
 	15, // 15: hawser.xds.v1.HeaderMatcher.string_match:type_name -> hawser.xds.v1.StringMatcher
-	49, // 16: hawser.xds.v1.RouteAction.timeout:type_name -> google.protobuf.Duration
+	51, // 16: hawser.xds.v1.RouteAction.timeout:type_name -> google.protobuf.Duration
 	18, // 17: hawser.xds.v1.RouteAction.retry_policy:type_name -> hawser.xds.v1.RetryPolicy
 	20, // 18: hawser.xds.v1.RouteAction.hash_policy:type_name -> hawser.xds.v1.HashPolicy
-	50, // 19: hawser.xds.v1.RetryPolicy.num_retries:type_name -> google.protobuf.UInt32Value
+	52, // 19: hawser.xds.v1.RetryPolicy.num_retries:type_name -> google.protobuf.UInt32Value
 	19, // 20: hawser.xds.v1.RetryPolicy.retry_host_predicate:type_name -> hawser.xds.v1.RetryHostPredicate
 	14, // 21: hawser.xds.v1.RetryPolicy.retriable_request_headers:type_name -> hawser.xds.v1.HeaderMatcher
-	48, // 22: hawser.xds.v1.RetryHostPredicate.typed_config:type_name -> google.protobuf.Any
+	50, // 22: hawser.xds.v1.RetryHostPredicate.typed_config:type_name -> google.protobuf.Any
 	21, // 23: hawser.xds.v1.HashPolicy.header:type_name -> hawser.xds.v1.HashHeader
 	22, // 24: hawser.xds.v1.HashHeader.regex_rewrite:type_name -> hawser.xds.v1.RegexRewrite
 	23, // 25: hawser.xds.v1.RegexRewrite.pattern:type_name -> hawser.xds.v1.RegexMatcher
-	29, // 26: hawser.xds.v1.Cluster.eds_cluster_config:type_name -> hawser.xds.v1.EdsClusterConfig
-	49, // 27: hawser.xds.v1.Cluster.connect_timeout:type_name -> google.protobuf.Duration
-	25, // 28: hawser.xds.v1.Cluster.health_checks:type_name -> hawser.xds.v1.HealthCheck
-	27, // 29: hawser.xds.v1.Cluster.circuit_breakers:type_name -> hawser.xds.v1.CircuitBreakers
-	30, // 30: hawser.xds.v1.Cluster.ring_hash_lb_config:type_name -> hawser.xds.v1.RingHashLbConfig
-	33, // 31: hawser.xds.v1.Cluster.transport_socket:type_name -> hawser.xds.v1.TransportSocket
-	31, // 32: hawser.xds.v1.Cluster.common_lb_config:type_name -> hawser.xds.v1.CommonLbConfig
-	46, // 33: hawser.xds.v1.Cluster.typed_extension_protocol_options:type_name -> hawser.xds.v1.Cluster.TypedExtensionProtocolOptionsEntry
-	49, // 34: hawser.xds.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	49, // 35: hawser.xds.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	50, // 36: hawser.xds.v1.HealthCheck.unhealthy_threshold:type_name -> google.protobuf.UInt32Value
-	50, // 37: hawser.xds.v1.HealthCheck.healthy_threshold:type_name -> google.protobuf.UInt32Value
-	26, // 38: hawser.xds.v1.HealthCheck.http_health_check:type_name -> hawser.xds.v1.HttpHealthCheck
-	49, // 39: hawser.xds.v1.HealthCheck.no_traffic_interval:type_name -> google.protobuf.Duration
-	28, // 40: hawser.xds.v1.CircuitBreakers.thresholds:type_name -> hawser.xds.v1.Thresholds
-	50, // 41: hawser.xds.v1.Thresholds.max_connections:type_name -> google.protobuf.UInt32Value
-	50, // 42: hawser.xds.v1.Thresholds.max_pending_requests:type_name -> google.protobuf.UInt32Value
-	50, // 43: hawser.xds.v1.Thresholds.max_requests:type_name -> google.protobuf.UInt32Value
-	50, // 44: hawser.xds.v1.Thresholds.max_retries:type_name -> google.protobuf.UInt32Value
-	3,  // 45: hawser.xds.v1.EdsClusterConfig.eds_config:type_name -> hawser.xds.v1.ConfigSource
-	51, // 46: hawser.xds.v1.RingHashLbConfig.minimum_ring_size:type_name -> google.protobuf.UInt64Value
-	51, // 47: hawser.xds.v1.RingHashLbConfig.maximum_ring_size:type_name -> google.protobuf.UInt64Value
-	32, // 48: hawser.xds.v1.CommonLbConfig.healthy_panic_threshold:type_name -> hawser.xds.v1.Percent
-	48, // 49: hawser.xds.v1.TransportSocket.typed_config:type_name -> google.protobuf.Any
-	35, // 50: hawser.xds.v1.ProxyProtocolUpstreamTransport.config:type_name -> hawser.xds.v1.ProxyProtocolConfig
-	33, // 51: hawser.xds.v1.ProxyProtocolUpstreamTransport.transport_socket:type_name -> hawser.xds.v1.TransportSocket
-	37, // 52: hawser.xds.v1.HttpProtocolOptions.common_http_protocol_options:type_name -> hawser.xds.v1.CommonHttpProtocolOptions
-	38, // 53: hawser.xds.v1.HttpProtocolOptions.explicit_http_config:type_name -> hawser.xds.v1.ExplicitHttpConfig
-	50, // 54: hawser.xds.v1.CommonHttpProtocolOptions.max_requests_per_connection:type_name -> google.protobuf.UInt32Value
-	4,  // 55: hawser.xds.v1.ExplicitHttpConfig.http_protocol_options:type_name -> hawser.xds.v1.Empty
-	40, // 56: hawser.xds.v1.ClusterLoadAssignment.endpoints:type_name -> hawser.xds.v1.LocalityLbEndpoints
-	4,  // 57: hawser.xds.v1.LocalityLbEndpoints.locality:type_name -> hawser.xds.v1.Empty
-	41, // 58: hawser.xds.v1.LocalityLbEndpoints.lb_endpoints:type_name -> hawser.xds.v1.LbEndpoint
-	50, // 59: hawser.xds.v1.LocalityLbEndpoints.load_balancing_weight:type_name -> google.protobuf.UInt32Value
-	42, // 60: hawser.xds.v1.LbEndpoint.endpoint:type_name -> hawser.xds.v1.Endpoint
-	45, // 61: hawser.xds.v1.LbEndpoint.metadata:type_name -> hawser.xds.v1.Metadata
-	50, // 62: hawser.xds.v1.LbEndpoint.load_balancing_weight:type_name -> google.protobuf.UInt32Value
-	43, // 63: hawser.xds.v1.Endpoint.address:type_name -> hawser.xds.v1.Address
-	44, // 64: hawser.xds.v1.Address.socket_address:type_name -> hawser.xds.v1.SocketAddress
-	47, // 65: hawser.xds.v1.Metadata.filter_metadata:type_name -> hawser.xds.v1.Metadata.FilterMetadataEntry
-	48, // 66: hawser.xds.v1.Cluster.TypedExtensionProtocolOptionsEntry.value:type_name -> google.protobuf.Any
-	52, // 67: hawser.xds.v1.Metadata.FilterMetadataEntry.value:type_name -> google.protobuf.Struct
-	68, // [68:68] is the sub-list for method output_type
-	68, // [68:68] is the sub-list for method input_type
-	68, // [68:68] is the sub-list for extension type_name
-	68, // [68:68] is the sub-list for extension extendee
-	0,  // [0:68] is the sub-list for field type_name
+	31, // 26: hawser.xds.v1.Cluster.eds_cluster_config:type_name -> hawser.xds.v1.EdsClusterConfig
+	51, // 27: hawser.xds.v1.Cluster.connect_timeout:type_name -> google.protobuf.Duration
+	27, // 28: hawser.xds.v1.Cluster.health_checks:type_name -> hawser.xds.v1.HealthCheck
+	29, // 29: hawser.xds.v1.Cluster.circuit_breakers:type_name -> hawser.xds.v1.CircuitBreakers
+	32, // 30: hawser.xds.v1.Cluster.ring_hash_lb_config:type_name -> hawser.xds.v1.RingHashLbConfig
+	35, // 31: hawser.xds.v1.Cluster.transport_socket:type_name -> hawser.xds.v1.TransportSocket
+	33, // 32: hawser.xds.v1.Cluster.common_lb_config:type_name -> hawser.xds.v1.CommonLbConfig
+	25, // 33: hawser.xds.v1.Cluster.upstream_connection_options:type_name -> hawser.xds.v1.UpstreamConnectionOptions
+	48, // 34: hawser.xds.v1.Cluster.typed_extension_protocol_options:type_name -> hawser.xds.v1.Cluster.TypedExtensionProtocolOptionsEntry
+	26, // 35: hawser.xds.v1.UpstreamConnectionOptions.tcp_keepalive:type_name -> hawser.xds.v1.TcpKeepalive
+	52, // 36: hawser.xds.v1.TcpKeepalive.keepalive_probes:type_name -> google.protobuf.UInt32Value
+	52, // 37: hawser.xds.v1.TcpKeepalive.keepalive_time:type_name -> google.protobuf.UInt32Value
+	52, // 38: hawser.xds.v1.TcpKeepalive.keepalive_interval:type_name -> google.protobuf.UInt32Value
+	51, // 39: hawser.xds.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	51, // 40: hawser.xds.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	52, // 41: hawser.xds.v1.HealthCheck.unhealthy_threshold:type_name -> google.protobuf.UInt32Value
+	52, // 42: hawser.xds.v1.HealthCheck.healthy_threshold:type_name -> google.protobuf.UInt32Value
+	28, // 43: hawser.xds.v1.HealthCheck.http_health_check:type_name -> hawser.xds.v1.HttpHealthCheck
+	51, // 44: hawser.xds.v1.HealthCheck.no_traffic_interval:type_name -> google.protobuf.Duration
+	30, // 45: hawser.xds.v1.CircuitBreakers.thresholds:type_name -> hawser.xds.v1.Thresholds
+	52, // 46: hawser.xds.v1.Thresholds.max_connections:type_name -> google.protobuf.UInt32Value
+	52, // 47: hawser.xds.v1.Thresholds.max_pending_requests:type_name -> google.protobuf.UInt32Value
+	52, // 48: hawser.xds.v1.Thresholds.max_requests:type_name -> google.protobuf.UInt32Value
+	52, // 49: hawser.xds.v1.Thresholds.max_retries:type_name -> google.protobuf.UInt32Value
+	3,  // 50: hawser.xds.v1.EdsClusterConfig.eds_config:type_name -> hawser.xds.v1.ConfigSource
+	53, // 51: hawser.xds.v1.RingHashLbConfig.minimum_ring_size:type_name -> google.protobuf.UInt64Value
+	53, // 52: hawser.xds.v1.RingHashLbConfig.maximum_ring_size:type_name -> google.protobuf.UInt64Value
+	34, // 53: hawser.xds.v1.CommonLbConfig.healthy_panic_threshold:type_name -> hawser.xds.v1.Percent
+	50, // 54: hawser.xds.v1.TransportSocket.typed_config:type_name -> google.protobuf.Any
+	37, // 55: hawser.xds.v1.ProxyProtocolUpstreamTransport.config:type_name -> hawser.xds.v1.ProxyProtocolConfig
+	35, // 56: hawser.xds.v1.ProxyProtocolUpstreamTransport.transport_socket:type_name -> hawser.xds.v1.TransportSocket
+	39, // 57: hawser.xds.v1.HttpProtocolOptions.common_http_protocol_options:type_name -> hawser.xds.v1.CommonHttpProtocolOptions
+	40, // 58: hawser.xds.v1.HttpProtocolOptions.explicit_http_config:type_name -> hawser.xds.v1.ExplicitHttpConfig
+	52, // 59: hawser.xds.v1.CommonHttpProtocolOptions.max_requests_per_connection:type_name -> google.protobuf.UInt32Value
+	4,  // 60: hawser.xds.v1.ExplicitHttpConfig.http_protocol_options:type_name -> hawser.xds.v1.Empty
+	42, // 61: hawser.xds.v1.ClusterLoadAssignment.endpoints:type_name -> hawser.xds.v1.LocalityLbEndpoints
+	4,  // 62: hawser.xds.v1.LocalityLbEndpoints.locality:type_name -> hawser.xds.v1.Empty
+	43, // 63: hawser.xds.v1.LocalityLbEndpoints.lb_endpoints:type_name -> hawser.xds.v1.LbEndpoint
+	52, // 64: hawser.xds.v1.LocalityLbEndpoints.load_balancing_weight:type_name -> google.protobuf.UInt32Value
+	44, // 65: hawser.xds.v1.LbEndpoint.endpoint:type_name -> hawser.xds.v1.Endpoint
+	47, // 66: hawser.xds.v1.LbEndpoint.metadata:type_name -> hawser.xds.v1.Metadata
+	52, // 67: hawser.xds.v1.LbEndpoint.load_balancing_weight:type_name -> google.protobuf.UInt32Value
+	45, // 68: hawser.xds.v1.Endpoint.address:type_name -> hawser.xds.v1.Address
+	46, // 69: hawser.xds.v1.Address.socket_address:type_name -> hawser.xds.v1.SocketAddress
+	49, // 70: hawser.xds.v1.Metadata.filter_metadata:type_name -> hawser.xds.v1.Metadata.FilterMetadataEntry
+	50, // 71: hawser.xds.v1.Cluster.TypedExtensionProtocolOptionsEntry.value:type_name -> google.protobuf.Any
+	54, // 72: hawser.xds.v1.Metadata.FilterMetadataEntry.value:type_name -> google.protobuf.Struct
+	73, // [73:73] is the sub-list for method output_type
+	73, // [73:73] is the sub-list for method input_type
+	73, // [73:73] is the sub-list for extension type_name
+	73, // [73:73] is the sub-list for extension extendee
+	0,  // [0:73] is the sub-list for field type_name
 }
 
 func init() { file_xds_v1_xds_proto_init() }
@@ -2969,7 +3097,7 @@ func file_xds_v1_xds_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_xds_v1_xds_proto_rawDesc), len(file_xds_v1_xds_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   48,
+			NumMessages:   50,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -145,6 +145,9 @@ static_resources:
       # counts toward both limits. The nodes enforce their own limits.
       circuit_breakers: &limits
         thresholds: [{max_connections: 1000000000, max_pending_requests: 1000000000, max_requests: 1000000000, max_retries: 1000000000}]
+      # Close the connections to a machine that has not responded for 15 s.
+      upstream_connection_options: &keepalive
+        tcp_keepalive: {keepalive_time: 10, keepalive_interval: 1, keepalive_probes: 5}
       lb_policy: RING_HASH
       ring_hash_lb_config: {hash_function: XX_HASH, minimum_ring_size: 160, maximum_ring_size: 160}
       load_assignment: &nodes
@@ -186,6 +189,7 @@ static_resources:
       type: STATIC
       connect_timeout: 2s
       circuit_breakers: *limits
+      upstream_connection_options: *keepalive
       lb_policy: LEAST_REQUEST
       load_assignment: *nodes
       typed_extension_protocol_options: *http1
@@ -206,6 +210,7 @@ static_resources:
       type: STATIC
       connect_timeout: 2s
       circuit_breakers: *limits
+      upstream_connection_options: *keepalive
       typed_extension_protocol_options: *http1
       transport_socket: *proxy
       health_checks: *ready
@@ -216,6 +221,7 @@ static_resources:
       type: STATIC
       connect_timeout: 2s
       circuit_breakers: *limits
+      upstream_connection_options: *keepalive
       typed_extension_protocol_options: *http1
       transport_socket: *proxy
       health_checks: *ready
@@ -234,6 +240,7 @@ static_resources:
       type: STATIC
       connect_timeout: 2s
       circuit_breakers: *limits
+      upstream_connection_options: *keepalive
       typed_extension_protocol_options: *http1
       transport_socket: *proxy
       health_checks: *ready
@@ -244,6 +251,7 @@ static_resources:
       type: STATIC
       connect_timeout: 2s
       circuit_breakers: *limits
+      upstream_connection_options: *keepalive
       typed_extension_protocol_options: *http1
       transport_socket: *proxy
       health_checks: *ready

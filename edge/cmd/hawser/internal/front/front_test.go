@@ -64,7 +64,7 @@ func TestWeights(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		nginx.String():   "server 10.0.0.2:8080 weight=50 max_fails=3",
-		haproxy.String(): "server node-3 [fd00::3]:8080\n",
+		haproxy.String(): "server node-3 [fd00::3]:8080 tcp-ut 15s\n",
 		envoy.String():   "minimum_ring_size: 240, maximum_ring_size: 240",
 	} {
 		if !strings.Contains(text, want) {
