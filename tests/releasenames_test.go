@@ -178,7 +178,7 @@ func configNames(t *testing.T, v version) names {
 	if code != 0 {
 		t.Fatal(stderr)
 	}
-	all := submatches(doc, "(?m)^\\| `([^`]+)`(| ↻) \\| .*? \\| (.*?) \\|")
+	all := submatches(doc, "(?m)^\\| `([^`]+)`(| ↻)(?: ≡)? \\| .*? \\| (.*?) \\|")
 	for name := range all {
 		if strings.HasPrefix(name, "OTEL_") {
 			all[name] = "" // in the table of environment variables, this column is a description

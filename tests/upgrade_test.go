@@ -239,7 +239,7 @@ func checkUpgrade(t *testing.T, release *harness.Release) {
 	s.check(present, kept)
 	for i, n := range s.nodes {
 		s.replace(n, []string{old, present}[i%2], present)
-		s.tryInPlace(present, s.nodes[0], i == len(s.nodes)-1)
+		s.tryInPlace(present, s.nodes[0], release.UpgradesInPlace || i == len(s.nodes)-1)
 		awaitTalk(t, apps)
 		checkBlocks()
 	}

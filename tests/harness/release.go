@@ -18,6 +18,8 @@ type Release struct {
 	Commit string
 	// HasBackend reports whether the release has the HTTP API and webhooks.
 	HasBackend bool
+	// UpgradesInPlace reports whether the release supports in-place upgrades.
+	UpgradesInPlace bool
 
 	tree, binary func() (string, error) // return the source directory and the binary's path; each is created on first use
 }
@@ -25,8 +27,9 @@ type Release struct {
 // Releases lists the published versions of hawser, oldest first. The script .ci/apidiff
 // lists the same commits.
 var Releases = []*Release{
-	newRelease("ab26d2172d3a15a3284067549b51f329248ffa2d", false),
-	newRelease("1f2dc874e7180ba222626580d1283be868282834", true),
+	newRelease(&Release{Commit: "ab26d2172d3a15a3284067549b51f329248ffa2d"}),
+	newRelease(&Release{Commit: "1f2dc874e7180ba222626580d1283be868282834", HasBackend: true}),
+	newRelease(&Release{Commit: "7398eeef724472874a85a05cbefba9fe65becf15", HasBackend: true, UpgradesInPlace: true}),
 }
 
 // releaseFlags disables debug information and inlining for hawser's own packages when an
@@ -35,8 +38,7 @@ var Releases = []*Release{
 // because setting it only here would recompile all dependencies.
 var releaseFlags = []string{"-gcflags=" + Module + "/...=-dwarf=false -l"}
 
-func newRelease(commit string, hasBackend bool) *Release {
-	r := &Release{Commit: commit, HasBackend: hasBackend}
+func newRelease(r *Release) *Release {
 	r.tree = sync.OnceValues(r.checkOut)
 	r.binary = sync.OnceValues(func() (string, error) {
 		tree, err := r.tree()

@@ -46,11 +46,11 @@ func awaitDoctorText(t *testing.T, n *harness.Node, text string, times int) {
 	}
 }
 
-// TestSwitchToNATSTLS follows the manual's procedure under traffic. It starts with nodes of the
-// previous release, whose certificates contain no host names.
+// TestSwitchToNATSTLS follows the manual's procedure under traffic. It starts with nodes of
+// release 1f2dc874, whose certificates contain no host names.
 func TestSwitchToNATSTLS(t *testing.T) {
 	t.Parallel()
-	_, released := harness.Releases[len(harness.Releases)-1].Build(t)
+	_, released := harness.Releases[1].Build(t)
 	pki, modes, arguments := newNodePKI(t), map[string]string{}, map[string][]string{}
 	hosts := []string{harness.Loopback(), harness.Loopback(), harness.Loopback()}
 	var routes, urls []string
