@@ -96,7 +96,7 @@ func (c *insiders) awaitSpare(want int) {
 			return false
 		}
 		last = fmt.Sprintf("survives %d, NATS %+v", *s.Survives, *s.NATS)
-		return *s.Survives == want && len(s.NATS.Servers) == len(c.Live()) && len(s.NATS.Streams) == 2 &&
+		return *s.Survives == want && len(s.NATS.Servers) == len(c.Live()) && len(s.NATS.Streams) >= 2 &&
 			!slices.ContainsFunc(s.NATS.Streams, func(s api.NATSStream) bool { return s.Missing > 0 })
 	}) {
 		c.T.Fatalf("%d nodes may not fail: %s", want, last)

@@ -412,7 +412,7 @@ func readStored(t *testing.T, n *harness.Process) map[string][]jetstream.RawStre
 	var streams map[string]*jetstream.StreamInfo
 	testkit.Eventually(t, "JetStream lists the streams", func() bool { streams = listStreams(ctx, js); return len(streams) >= 5 })
 	for name, info := range streams {
-		if strings.Contains(name, "JOURNAL") || strings.Contains(name, "STATE") || info.State.Msgs == 0 {
+		if strings.Contains(name, "JOURNAL") || strings.Contains(name, "STATE") || strings.Contains(name, "@INDEX") || info.State.Msgs == 0 {
 			continue
 		}
 		stream, err := js.Stream(ctx, name)

@@ -37,9 +37,12 @@ const (
 
 	maxIndexUpdates  = 8    // streams whose indexes are updated at once
 	maxIndexRequests = 1024 // waiting requests per stream; further requests time out
-	// A tally is added to the index when it reaches fullTally spans. While that fails, a tally that
-	// reaches maxTally is discarded, and its messages are later read from the stream.
-	fullTally, maxTally = 100_000, 400_000
+	// When all tallies together have fullTallies spans, the larger ones are added to the index. If
+	// the sum still reaches maxTallies, they are discarded, and their messages are read from the streams.
+	fullTallies, maxTallies = 500_000, 1_500_000
+	// writeRatio limits the updates of a stream that fills up quickly. It must store this many bytes
+	// for each byte that its last update wrote.
+	writeRatio = 4
 	// Live messages beyond these limits are dropped, and are later read from their streams.
 	maxLiveMessages, maxLiveBytes = 64 << 10, 32 << 20
 )
@@ -185,10 +188,6 @@ func (x *indexer) observe(m *nats.Msg) {
 	if e == nil {
 		return
 	}
-	if e.tally.Size() >= maxTally {
-		e.tally = index.NewTally(e.stream.Class.MaxMessages)
-		x.dropped.Add(1)
-	}
 	e.tally.Observe(key, p.Seq, stored, len(m.Subject)+len(m.Data)+messageFraming)
 	if e.tally.Runs[0].First == p.Seq {
 		e.tally.Epoch, _ = e.stream.Current()
@@ -249,12 +248,9 @@ func (x *indexer) startUpdates(ctx context.Context, work *sync.WaitGroup) time.D
 	now, wait := time.Now(), indexTick
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	for name, e := range x.streams {
-		if e.stream.Refusal() != nil {
-			delete(x.streams, name)
-			continue
-		}
-		if e.updating || !e.isDue(now) || x.running == maxIndexUpdates {
+	large := x.trimTallies()
+	for _, e := range x.streams {
+		if e.updating || !e.isDue(now, large) || x.running == maxIndexUpdates {
 			continue
 		}
 		if left := e.pause() - now.Sub(e.endedAt); left > 0 {
@@ -264,6 +260,30 @@ func (x *indexer) startUpdates(ctx context.Context, work *sync.WaitGroup) time.D
 		work.Go(x.beginUpdate(ctx, e))
 	}
 	return wait
+}
+
+// trimTallies drops the streams of removed tenants and enforces maxTallies. It returns the size
+// from which a tally must be added to the index to free memory. The caller must hold mu.
+func (x *indexer) trimTallies() (large int) {
+	total := 0
+	for name, e := range x.streams {
+		if e.stream.Refusal() != nil {
+			delete(x.streams, name)
+		} else {
+			total += e.tally.Size()
+		}
+	}
+	if total < fullTallies {
+		return fullTallies
+	}
+	large = total / len(x.streams)
+	for _, e := range x.streams {
+		if total >= maxTallies && e.tally.Size() >= large {
+			e.tally = index.NewTally(e.stream.Class.MaxMessages)
+			x.dropped.Add(1)
+		}
+	}
+	return large
 }
 
 // pause returns the shortest time between the last update and the next.
@@ -276,7 +296,7 @@ func (e *indexedStream) pause() time.Duration {
 
 // isDue reports whether the index must be updated. Updates are rare, because each rewrites whole
 // buckets. A proof needs only the messages that have been removed, and can request an update.
-func (e *indexedStream) isDue(now time.Time) bool {
+func (e *indexedStream) isDue(now time.Time, large int) bool {
 	s := e.stream
 	s.mu.Lock()
 	info, epoch, usable, capacity := s.info, s.epoch, s.epoch != "" && s.problem == nil, s.capacity()
@@ -307,7 +327,8 @@ func (e *indexedStream) isDue(now time.Time) bool {
 		every = min(every, max(crowdedEvery, time.Duration(e.written)*time.Second/crowdedRate))
 	}
 	missed := len(e.tally.Runs) > 1 || current && len(e.tally.Runs) == 1 && e.tally.Runs[0].First > e.through+1
-	return e.unfinished || missed || now.Sub(e.behindSince) >= every || e.tally.Bytes >= capacity/4 || e.tally.Size() >= fullTally
+	filling := e.tally.Bytes >= max(capacity/4, writeRatio*int64(e.written))
+	return e.unfinished || missed || filling || now.Sub(e.behindSince) >= every || e.tally.Size() >= large
 }
 
 // beginUpdate takes a stream's tally and returns the function that adds it to the index. The caller
