@@ -10,6 +10,7 @@ import (
 	"hawser/cluster/admin/checkup"
 	"hawser/cluster/fabric/peers"
 	"hawser/cluster/membership"
+	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/conditions"
 	"hawser/proto/support/ticks"
@@ -30,19 +31,19 @@ type links struct {
 	member atomic.Pointer[membership.Member]
 }
 
-// otherMembers implements fabric.Config.Members.
-func (l *links) otherMembers() map[string]bool {
-	m := l.member.Load()
-	if m == nil {
-		return nil
+// otherMembers implements fabric.Config.Members. It uses the saved ring until the membership has been
+// opened. A node that starts alone has no other members even before it has a ring.
+func (l *links) otherMembers(self string, view *ring.View, startsAlone bool) map[string]bool {
+	if m := l.member.Load(); m != nil {
+		view = m.View()
 	}
-	nodes := m.View().State.GetNodes()
-	if len(nodes) == 0 {
+	nodes := view.State.GetNodes()
+	if len(nodes) == 0 && !startsAlone {
 		return nil
 	}
 	others := make(map[string]bool, len(nodes))
 	for _, record := range nodes {
-		if record.GetId() != m.Self {
+		if record.GetId() != self {
 			others[record.GetId()] = !membership.HasGone(record)
 		}
 	}
