@@ -71,7 +71,7 @@
 // # Goroutines
 //
 // The number of goroutines does not depend on the number of channels. A Fabric with K data
-// links runs 3K+8 of them. History adds two, plus one per history stream, and JetStream in
+// links runs 3K+9 of them. History adds two, plus one per history stream, and JetStream in
 // the embedded server adds one or two. Close waits for all of them.
 //
 //   - InterestLoop (one per lane) creates and removes NATS subscriptions. It owns the list
@@ -84,7 +84,7 @@
 //   - ReplyLoop completes pending requests. Its table has its own mutex. With history, a
 //     second ReplyLoop handles JetStream acknowledgements.
 //   - ListenLoop calls the listeners for messages from other nodes. Their table has its own
-//     mutex.
+//     mutex. A second ListenLoop handles heartbeats and barriers.
 //   - serveLoop (one per Serve call) handles requests from backends. The stop function
 //     returned by Serve waits for it.
 //   - expiryLoop expires pending requests and direct messages.

@@ -234,6 +234,7 @@ func (f *Fabric) run() {
 	f.server.Watch(f.ctx, &f.loops, f.history)
 	f.dispatches.Go(f.requests.ReplyLoop)
 	f.dispatches.Go(f.nodes.ListenLoop)
+	f.dispatches.Go(f.peers.nodes.ListenLoop)
 	f.publishing.Go(func() { f.publisher.PublishLoop(f.ctx) })
 	f.history.Run(f.ctx)
 	f.states.Run()
@@ -305,6 +306,7 @@ func (f *Fabric) shutdown(ctx context.Context) {
 		f.historyClient.acks.Replies <- nil
 	}
 	f.nodes.In <- nil
+	f.peers.nodes.In <- nil
 	f.dispatches.Wait()
 }
 

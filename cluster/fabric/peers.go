@@ -41,6 +41,7 @@ var errLeaseExpired = errors.New("this node's heartbeats are not passing through
 type peerWatch struct {
 	// Immutable after newPeerWatch.
 	f       *Fabric
+	nodes   *bus.Nodes // separate from Fabric.nodes, so that other messages cannot delay or displace a heartbeat
 	barrier *bus.Barrier
 	kick    chan struct{} // wakes heartbeatLoop; capacity 1, never closed
 
@@ -59,7 +60,8 @@ type peerWatch struct {
 // newPeerWatch must be called after the embedded server has been created, and before the links are opened.
 func newPeerWatch(f *Fabric) *peerWatch {
 	w := &peerWatch{f: f, kick: make(chan struct{}, 1), news: rate.NewLimiter(newsRate, newsRate)}
-	w.barrier = bus.NewBarrier(f.nodes, f.nonce, w.wake)
+	w.nodes = bus.NewNodes(f.ctx, f.cfg.Prefix, f.control, f.publisher)
+	w.barrier = bus.NewBarrier(w.nodes, f.nonce, w.wake)
 	isClustered := f.server.Servers() != nil
 	w.table = peers.NewTable(peers.Config{
 		Self:       peers.ID{Node: f.cfg.NodeID, Process: f.nonce},
@@ -85,7 +87,7 @@ func (w *peerWatch) open() error {
 	err := w.barrier.Open()
 	for _, kind := range []string{subjectServer, subjectPeer} {
 		prefix := w.subject(kind, "")
-		_, e := w.f.nodes.Subscribe(prefix+"*", "", func(m *nats.Msg) { w.receive(strings.TrimPrefix(m.Subject, prefix), kind == subjectServer, m) })
+		_, e := w.nodes.Subscribe(prefix+"*", "", func(m *nats.Msg) { w.receive(strings.TrimPrefix(m.Subject, prefix), kind == subjectServer, m) })
 		err = errors.Join(err, e)
 	}
 	return err
@@ -144,8 +146,8 @@ func (w *peerWatch) update(change func(*peers.Table)) {
 		}
 		w.barrier.Await(processes)
 	}
-	if before := w.state.Swap(&s); before.Losses != s.Losses {
-		w.f.checkChannels()
+	if before := w.state.Swap(&s); before.Losses != s.Losses && s.Err == nil {
+		w.f.checkChannels() // their live messages took the same path
 	}
 	w.f.server.SetAccepting(s.Err == nil)
 	if w.table.HasNews() {
@@ -198,10 +200,11 @@ func (w *peerWatch) encode(h peers.Heartbeat) *nats.Msg {
 }
 
 // releaseBackends disconnects the backends from a clustered server whose node has stopped accepting.
-// It waits for a moment, because a process that was suspended recovers within one round trip.
+// Unless a link is broken, it waits for a moment, because a process that was suspended recovers quickly.
 func (w *peerWatch) releaseBackends() {
 	s := w.state.Load()
-	if s.Err == nil || !s.Started || w.f.server.Servers() == nil || s.Since.Equal(w.releasedAt) || time.Since(s.Since) < w.f.cfg.CanaryTimeout/6 {
+	isLasting := len(s.Broken) > 0 || time.Since(s.Since) >= w.f.cfg.CanaryTimeout/3
+	if s.Err == nil || !s.Started || !isLasting || w.f.server.Servers() == nil || s.Since.Equal(w.releasedAt) {
 		return
 	}
 	w.releasedAt = s.Since

@@ -200,7 +200,11 @@ func TestOnlyACrashIsARisk(t *testing.T) {
 func TestMinorityRefusesPublications(t *testing.T) {
 	t.Parallel()
 	c := &inside{t: t}
-	nodes := []*Fabric{c.open("n1", memberOf("n2", "n3")), c.open("n2", memberOf("n1", "n3")), c.open("n3", memberOf("n1", "n2"))}
+	first := c.open("n1", func(cfg *Config) {
+		memberOf("n2", "n3")(cfg)
+		cfg.CanaryTimeout = DefaultCanaryTimeout
+	})
+	nodes := []*Fabric{first, c.open("n2", memberOf("n1", "n3")), c.open("n3", memberOf("n1", "n2"))}
 	for _, f := range nodes {
 		eventuallyReady(t, f)
 	}

@@ -107,6 +107,7 @@ func (f *Fabric) Stats() Stats {
 	}
 	if w := f.peers; w != nil {
 		state := w.state.Load()
+		s.Dropped += w.nodes.Drops()
 		s.BrokenLinks, s.Losses = len(state.Broken), state.Losses
 		s.Barriers, s.BarrierTimeouts = w.barrier.Passed.Load(), w.barrier.TimedOut.Load()
 	}

@@ -192,7 +192,14 @@ func (t *Table) Receive(h Heartbeat, now time.Time) {
 }
 
 func (t *Table) relay(s Status, now time.Time) {
-	if p := t.find(s.ID, now); s.Uptime > p.relayed.Uptime || s.isLegacy() {
+	if s.Node == t.cfg.Self.Node {
+		return // an earlier process of this node
+	}
+	p := t.find(s.ID, now)
+	if p.heardAt.IsZero() && p.relayedAt.IsZero() {
+		p.last.Uptime = s.Uptime // only a later Status shows that the peer is still running
+	}
+	if s.Uptime > p.relayed.Uptime || s.isLegacy() {
 		p.relayed, p.relayedAt = s, now
 	}
 }

@@ -26,6 +26,8 @@ type mesh struct {
 	routes  map[[2]string]uint64
 	flight  []message
 	counter uint64
+
+	hasNoRoutes bool // the nodes cannot see the routes, as with external NATS
 }
 
 type message struct {
@@ -36,8 +38,11 @@ type message struct {
 func pair(a, b string) [2]string { return [2]string{min(a, b), max(a, b)} }
 
 // newMesh returns a mesh whose nodes n1, n2 and so on are all accepting.
-func newMesh(t *testing.T, size int) *mesh {
+func newMesh(t *testing.T, size int, options ...func(*mesh)) *mesh {
 	m := &mesh{t: t, now: time.Unix(1e9, 0), tables: map[string]*Table{}, due: map[string]time.Time{}, cut: map[[2]string]bool{}, routes: map[[2]string]uint64{}}
+	for _, option := range options {
+		option(m)
+	}
 	for i := range size {
 		m.names = append(m.names, fmt.Sprint("n", i+1))
 	}
@@ -121,6 +126,9 @@ func (m *mesh) run(d time.Duration) {
 				if other != name {
 					s.Members[other], s.Routes[other] = true, m.routes[pair(name, other)]
 				}
+			}
+			if m.hasNoRoutes {
+				s.Routes = nil
 			}
 			table.Observe(s, m.now)
 			m.send(table.NextHeartbeat(m.now))
@@ -288,6 +296,26 @@ func TestIsolatedNode(t *testing.T) {
 	m.run(5 * time.Second)
 	m.wantAccepting("n1", "n2", "n3")
 	m.wantLosses("n1")
+}
+
+// TestStartBesideDeadProcesses starts a node while the others still list a process that has died.
+// The node need not wait if that process was its own predecessor.
+func TestStartBesideDeadProcesses(t *testing.T) {
+	for dead, delay := range map[string]time.Duration{"n1": 0, "n2": timeout} {
+		m := newMesh(t, 3, func(m *mesh) { m.hasNoRoutes = true })
+		m.kill(dead)
+		if dead != "n1" {
+			m.stop("n1")
+		}
+		m.start("n1")
+		for range (delay + 2*interval) / step {
+			m.run(step)
+			m.want("with broken links", m.where(func(s State) bool { return s.Broken != nil }))
+		}
+		if err := m.tables["n1"].State().Err; err != nil {
+			t.Errorf("after the death of %s: %v", dead, err)
+		}
+	}
 }
 
 func TestOlderRelease(t *testing.T) {

@@ -102,7 +102,7 @@ func (t *Table) count() (heard, all int) {
 
 // latest returns the newest Status of the peer from any source.
 func (p *peer) latest() Status {
-	if p.relayed.Uptime > p.last.Uptime {
+	if p.relayed.Uptime > p.last.Uptime || p.heardAt.IsZero() {
 		return p.relayed
 	}
 	return p.last.Status
@@ -114,7 +114,7 @@ func (t *Table) isRunning(p *peer, now time.Time) bool {
 	if p.heard {
 		return true
 	}
-	isNewer := p.heardAt.IsZero() || p.relayed.Uptime-p.last.Uptime > t.cfg.Interval*3/2
+	isNewer := p.relayed.Uptime-p.last.Uptime > t.cfg.Interval*3/2
 	return !p.last.Leaving && isNewer && now.Sub(p.relayedAt) <= t.cfg.Timeout
 }
 
@@ -180,7 +180,8 @@ func (t *Table) checkPeers(now time.Time) error {
 		switch {
 		case p.echo != 0 && now.Sub(sentAt) <= t.cfg.Timeout && !sentAt.Before(t.since):
 			hasWitness = hasWitness || p.last.Accepting
-		case p.id.isLegacy() && p.heard, !t.isRunning(p, now):
+		case p.id.isLegacy() && p.heard:
+		case !t.isRunning(p, now) && (!p.heardAt.IsZero() || now.Sub(p.relayedAt) > t.cfg.Timeout): // it has failed, as far as any node knows
 		case p.latest().Accepting && slices.Contains(t.state.Broken, p.id.Node):
 			return t.brokenError(p)
 		case p.latest().Accepting, p.id.isLegacy(), now.Sub(p.foundAt) < t.cfg.Timeout: // a peer that is starting too will be linked soon
