@@ -261,7 +261,7 @@ func testCFLostHistory(t *testing.T, n *cfNode) {
 	byServer.want(ended, `{"push":{"channel":"lost:a","subscribe":{"recoverable":true,"epoch":"…`)
 	own.want(ended)
 	own.send(`{"id":3,"subscribe":{"channel":"lost:a","recover":true}}`)
-	own.want(`{"id":3,"subscribe":{"recoverable":true,"epoch":"…","positioned":true,"was_recovering":true}}`)
+	own.want(`{"id":3,"subscribe":{"recoverable":true,"epoch":"…"…,"positioned":true,"was_recovering":true}}`) // the offset may follow lost:other
 	n.publish(t, "lost:a", 2)
 	own.want(`{"push":{"channel":"lost:a","pub":{"data":2,…`)
 	byServer.want(`{"push":{"channel":"lost:a","pub":{"data":2,…`)
