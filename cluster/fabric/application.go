@@ -32,6 +32,9 @@ import (
 func (f *Fabric) Publish(tenant, key string, p *clientv1.Publication, done func(*clientv1.Position, error)) {
 	channel := p.Channel
 	o, bad := f.buildPublication(tenant, p)
+	if bad == nil {
+		bad = f.checkRoute(p.Channel)
+	}
 	if bad != nil {
 		done(nil, bad)
 		return

@@ -1,10 +1,17 @@
 package fabric
 
-import "hawser/cluster/fabric/history"
+import (
+	"slices"
+
+	"hawser/cluster/fabric/history"
+)
 
 // HistoryFaults returns the history streams that this node cannot use. It does not block.
-// Poll it to detect faults in streams that no client is using.
-func (f *Fabric) HistoryFaults() []history.Fault { return f.history.Faults(f.server.IsUp) }
+// Poll it to detect faults in streams that no client is using. The stream of a rule that has
+// not reached the leader node yet is not a fault, because nobody can have subscribed to it.
+func (f *Fabric) HistoryFaults() []history.Fault {
+	return slices.DeleteFunc(f.history.Faults(f.server.IsUp), func(fault history.Fault) bool { return fault.IsNew && f.mayRulesDiffer() })
+}
 
 // ServesHistory reports whether a stream passed a recent check by this node. The key
 // parameter identifies the stream, as in history.Fault.Key. ServesHistory does not block.

@@ -179,6 +179,7 @@ type Config struct {
 	// The value is nil for a node of an older release. It is first called when the node has heard
 	// from all others, before any subscription is confirmed, and then after each change. Calls do
 	// not overlap. It must not block or call the Fabric's methods that report its readiness.
+	// If it is nil, the nodes announce and compare their routes instead; see Fabric.CheckRoute.
 	OnAnnouncements func(map[string][]byte)
 	// Claims, if set, returns the token claims to send to backends for the given session
 	// ID. The result is a JSON object, or nil if there are no claims to send. Claims must

@@ -40,6 +40,9 @@ func (f *Fabric) divert(m *nats.Msg, tenant, channel string) bool {
 // The publication must not be modified afterward. The callback must not block.
 func (f *Fabric) StoreRaw(tenant, channel string, p RawPublication, done func(ack []byte, err error)) {
 	subject, bad := bus.ChannelSubject(f.subjects.Pub, tenant, channel)
+	if bad == nil {
+		bad = f.checkRoute(channel)
+	}
 	s := f.findStream(tenant, channel)
 	o := bus.Outgoing{Subject: subject, Data: p.Data, Header: nats.Header{}}
 	maps.Copy(o.Header, p.Header)

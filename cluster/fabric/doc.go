@@ -7,6 +7,7 @@
 //   - history maintains and reads the JetStream streams of channels with history.
 //   - state stores the keys of state channels.
 //   - journal records the start and end of every client connection.
+//   - routing finds the channels that two nodes route differently.
 //   - snapshots copies streams to and from backups.
 //   - embedded runs a NATS server inside the node.
 //   - gate adds TLS and credentials for tenants to the ports of that server.

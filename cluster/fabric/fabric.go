@@ -100,8 +100,9 @@ type Fabric struct {
 	exportOnClose atomic.Bool
 	exported      atomic.Pointer[pausev1.Server] // set by shutdown if exportOnClose is true
 
-	strays strays
-	relay  atomic.Pointer[DirectRelay] // see RelayDirects
+	conflicts conflicts
+	strays    strays
+	relay     atomic.Pointer[DirectRelay] // see RelayDirects
 
 	messagesIn, bytesIn, foreign, forwarded atomic.Uint64
 	rtt                                     atomic.Int64 // round-trip time of the last test message (canary), in nanoseconds
@@ -180,6 +181,7 @@ func (f *Fabric) open(ctx context.Context) (err error) {
 			return fmt.Errorf("fabric: open: %w", err)
 		}
 	}
+	f.awaitAnnouncements()
 	f.peers = newPeerWatch(f)
 	for _, l := range f.allLinks() {
 		if err := ctx.Err(); err != nil {
@@ -400,6 +402,9 @@ func (f *Fabric) Unsubscribe(tenant, channel string) {
 // message mentions the possibility.
 func (f *Fabric) PublishChannel(tenant string, p *clientv1.Publication, done func(*clientv1.Position, error)) {
 	o, bad := f.buildPublication(tenant, p)
+	if bad == nil {
+		bad = f.checkRoute(p.Channel)
+	}
 	if bad != nil {
 		done(nil, bad)
 		return

@@ -45,7 +45,7 @@ func (f *Fabric) straySubjects() (subjects []string) {
 			subjects = append(subjects, pub)
 		}
 	}
-	if f.history.HasTenants() {
+	if f.history.HasTenants() || f.history != nil && f.rulesDiffer() { // the servers of nodes with other rules may lack a mapping
 		for _, s := range f.history.All() {
 			// A direct stream would store a forwarded publication a second time.
 			if filter, _ := s.Class.SubjectFilter(); s.Class.History && s.IsIndirect() {
@@ -142,9 +142,9 @@ func (f *Fabric) mapStrays() error {
 	f.strays.mapping.Lock()
 	defer f.strays.mapping.Unlock()
 	for _, m := range f.strayMappings() {
-		// The stream depends on the tenant, so the forwarding node must choose it. The mapping is
-		// replaced, because removing it would change the order of the others.
-		if f.mayHaveTenants() && history.IsIndirectSubject(f.cfg.Prefix, m.to) {
+		// With tenants, the forwarding node must choose the stream. The mapping is replaced, because
+		// removing it would change the order of the others.
+		if history.IsIndirectSubject(f.cfg.Prefix, m.to) && (f.mayHaveTenants() || f.history.IsDirectNow(m.to)) {
 			m.to = mappingDestination(m.from)
 		}
 		if err := f.server.NATS().GlobalAccount().AddMapping(m.from, m.to); err != nil {

@@ -42,6 +42,9 @@ var errPurgeIncomplete = status.Unavailable("the purge did not finish, so some p
 // responding or ctx is done.
 func (f *Fabric) Purge(ctx context.Context, tenant, channel string) error {
 	subject, bad := bus.ChannelSubject(f.subjects.Pub, tenant, channel)
+	if bad == nil {
+		bad = f.checkRoute(channel)
+	}
 	if bad != nil {
 		return bad
 	}

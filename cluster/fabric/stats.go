@@ -13,6 +13,7 @@ type Stats struct {
 	BytesIn          uint64 // payload bytes passed to the Receiver
 	Dropped          uint64 // messages lost because a receive queue was full
 	StrayMessages    uint64 // publications that were sent to the wrong subject and forwarded by this node
+	RouteConflicts   uint64 // writes rejected because another node has different rules for the channel
 	ForeignMessages  uint64 // messages ignored because of an invalid subject, reply subject or canary payload
 	Published        uint64 // messages sent to NATS on the control link, including test messages and responses
 	PublishesRefused uint64 // publishes that returned an error to the caller
@@ -77,6 +78,7 @@ func (f *Fabric) Stats() Stats {
 		MessagesIn:       f.messagesIn.Load(),
 		BytesIn:          f.bytesIn.Load(),
 		ForeignMessages:  f.foreign.Load(),
+		RouteConflicts:   f.conflicts.refused.Load(),
 		StrayMessages:    f.forwarded.Load(),
 		Published:        f.publisher.Published.Load(),
 		PublishesRefused: f.publisher.Refused.Load(),

@@ -92,6 +92,7 @@ func (f *Fabric) strayLoop(ctx context.Context) {
 			f.limitedLog.Warn("cannot subscribe to misdirected publications; any that are sent to the wrong NATS subject for their channel will be lost", "err", err)
 		}
 		f.checkExport(time.Now())
+		f.followLeader()
 	}
 }
 
@@ -195,6 +196,12 @@ func (f *Fabric) forwardStray(m *nats.Msg) {
 	misdirected := (stream != nil) != (k == bus.KindPub)
 	if !misdirected && (stream == nil || !stream.IsIndirect()) {
 		return // regular traffic, which the subscription could not exclude
+	}
+	if bus.IsInbox(m.Reply) { // without a response, delivery to some subscribers is better than none
+		if err := f.checkRoute(channel); err != nil {
+			f.refuse(tenant, m.Reply, err)
+			return
+		}
 	}
 	o := bus.Outgoing{Subject: f.subjects.Fire + tenant + "." + names.Subject(channel), Data: m.Data, Header: nats.Header{}}
 	maps.Copy(o.Header, m.Header)

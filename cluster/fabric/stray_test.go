@@ -242,9 +242,14 @@ func TestStraysDoNotLoop(t *testing.T) {
 	natstest.Eventually(t, "they are passed on", func() bool { return nodes[0].Stats().StrayMessages == 10 })
 	// Next, publish on the subject that is correct for the first node but wrong for the
 	// second.
-	say(t, nodes[0], "h.other", "end")
+	publishToStream := func() {
+		if err := nc.Publish("hw.pub.acme.h.other", []byte("end")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	publishToStream()
 	natstest.Eventually(t, "the second passes on the last", func() bool { return nodes[1].Stats().StrayMessages == 1 })
-	say(t, nodes[0], "h.other", "end")
+	publishToStream()
 	natstest.Eventually(t, "and one more", func() bool { return nodes[1].Stats().StrayMessages == 2 })
 	if n := nodes[0].Stats().StrayMessages; n != 10 {
 		t.Errorf("the first passed on %d, want 10", n)

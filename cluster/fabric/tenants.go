@@ -98,8 +98,9 @@ func (l *tracker) moveChannels() {
 // handleRouting adapts the forwarding of publications to the streams.
 func (f *Fabric) handleRouting() {
 	if err := f.mapStrays(); err != nil {
-		f.limitedLog.Error("cannot update the subject mappings for tenants", "err", err)
+		f.limitedLog.Error("cannot update the subject mappings", "err", err)
 	}
+	f.updateConflicts(func(*disagreement) {})
 	f.strays.outdated.Store(true)
 	select {
 	case f.strays.kick <- struct{}{}:

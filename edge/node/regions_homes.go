@@ -30,7 +30,8 @@ func (n *Node) createHomes(s *startup, f *fabric.Config) {
 	}
 	n.homes = homes.New(homes.Deps{Node: s.cfg.Node.ID, Links: n.regions, Classes: f.Classes, File: filepath.Join(s.cfg.Node.DataDir, "homes.json"),
 		Log: n.conditions, Receiver: s.inbox, Admit: n.admitToLink, Ready: n.checkHomeReady, Outage: n.historyOutage,
-		Changed: func() { n.system.RecheckChannels() }, MaxChannels: f.MaxInterests, MaxStateBytes: f.StateLimits.MemoryBytes})
+		CheckRoute: func(channel string) error { return n.fabric.CheckRoute(channel) },
+		Changed:    func() { n.system.RecheckChannels() }, MaxChannels: f.MaxInterests, MaxStateBytes: f.StateLimits.MemoryBytes})
 	if n.homes.HasHomes() {
 		s.inbox.homes, f.Divert = n.homes, n.homes.Divert
 	}

@@ -49,3 +49,24 @@ func TestSettingsAreCompared(t *testing.T) {
 	reload(second, secondConfig)
 	until(t, "the findings end", func() bool { return !strings.Contains(getAdmin(t, first, "/v1/checkup"), "settings") })
 }
+
+// TestImpliedClassesAreCompared verifies that the API refuses the cache channels of a Pusher app that
+// only one node has, and accepts other channels.
+func TestImpliedClassesAreCompared(t *testing.T) {
+	testkit.SkipIfShort(t)
+	firstConfig := memberConfig(t, "first")
+	firstConfig.Applications.Listen = "127.0.0.1:0"
+	firstConfig.Channels = []config.ChannelRule{{Pattern: ">", Subscribe: config.Allow}}
+	first, stopFirst := start(t, firstConfig)
+	defer stopFirst()
+	secondConfig := memberConfig(t, "second", "http://"+first.Addrs().Admin)
+	secondConfig.NATS.URL, secondConfig.Channels = first.Addrs().NATS, firstConfig.Channels
+	secondConfig.Pusher.Apps = []config.PusherApp{{ID: "shop", Key: "shop", Secret: "the secret of the shop"}}
+	_, stopSecond := start(t, secondConfig)
+	defer stopSecond()
+	publish := func(channel string) string {
+		return postToAPI(t, first, config.DevAppKey, "publish", `{"tenant":"shop","channel":"`+channel+`"}`)
+	}
+	until(t, "the cache channel is refused", func() bool { return strings.Contains(publish("cache-prices"), "different rules") })
+	until(t, "another channel is accepted", func() bool { return !strings.Contains(publish("prices"), `"message"`) })
+}

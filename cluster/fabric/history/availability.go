@@ -1,6 +1,7 @@
 package history
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -15,6 +16,8 @@ type Fault struct {
 	Err error
 	// NoQuorum is true if too many replicas are down for the stream to elect a leader.
 	NoQuorum bool
+	// IsNew is true if this node has never used the stream, and waits for the leader node to set it up.
+	IsNew bool
 }
 
 func (s *Stream) key() string { return s.Name + " " + s.Class.Pattern }
@@ -48,7 +51,7 @@ func (s *Stream) currentFault(isUp func(server string) (up, known bool)) Fault {
 	if up, all := copies.Up(), len(copies.Replicas); all > 0 && 2*up <= all {
 		return Fault{Key: s.key(), NoQuorum: true, Err: fmt.Errorf("stream %s has no quorum: %d of %d replicas are available", s.Name, up, all)}
 	}
-	return Fault{Key: s.key(), Err: state.Err}
+	return Fault{Key: s.key(), Err: state.Err, IsNew: state.Epoch == "" && errors.Is(state.Err, streams.ErrAwaitsLeader)}
 }
 
 // evidenceAge is how long a stream is assumed to work after a successful check.

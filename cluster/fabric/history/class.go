@@ -69,6 +69,8 @@ type Class struct {
 	Home string
 	// Generation counts the changes of Home. Each generation has its own streams.
 	Generation int
+	// Broadcast is true if the channels have no stream and are shared with other regions.
+	Broadcast bool
 }
 
 // IsDiverted reports whether the publications of backends must pass through the forwarding node,

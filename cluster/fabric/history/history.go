@@ -62,8 +62,8 @@ type Node struct {
 	Outage   *bus.Outage
 	Replicas func(*bus.Link) streams.ReplicaPolicy
 	OnChange func(*Stream) // called when a stream's epoch changes; must not block
-	// OnRouting is called when the result of HasTenants or Stream.IsIndirect has changed. It
-	// must not block.
+	// OnRouting is called when the result of HasTenants, HasForeignLayout or Stream.IsIndirect
+	// has changed. It must not block.
 	OnRouting func()
 }
 
@@ -89,6 +89,7 @@ func New(cfg Config, f Node) *History {
 		h.attach(s)
 		s.registry = cfg.Tenants
 		s.hasTenants, s.onSeparated = h.HasTenants, func() { h.noticeTenants(); f.OnRouting() }
+		s.onRouting = f.OnRouting
 		s.forRemoved, s.forUnknown = newRefusingStream(s, status.ErrTenantRemoved), newRefusingStream(s, status.ErrUnusable)
 	}
 	return h

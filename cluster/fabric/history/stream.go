@@ -30,8 +30,8 @@ type Stream struct {
 	// Immutable after newStream.
 	Class Class
 	Name  string
-	// indirect is true if the stream always listens on the subjects that start with intake. See
-	// IsIndirect.
+	// indirect is true if this node's classes make the stream listen on the subjects that start
+	// with intake. See IsIndirect.
 	indirect bool
 	intake   string
 	excluded []string // see metadataExcluded
@@ -47,7 +47,7 @@ type Stream struct {
 	beforeCheck func(*Stream)
 	// Set only for a shared stream. See History.Of for the streams that refuse all operations.
 	hasTenants             func() bool
-	onSeparated            func()
+	onSeparated, onRouting func()
 	forRemoved, forUnknown *Stream
 	registry               *tenants.Registry // nil if there are never any tenants
 	// Not set for a shared stream.
@@ -59,6 +59,7 @@ type Stream struct {
 	// fence is nil until a shared stream has been checked. renewing is the fence for which
 	// ConfirmWrite has requested the next check.
 	fence, renewing atomic.Pointer[fence]
+	foreign         atomic.Pointer[layout] // nil unless the last check found a layout that this node's classes do not imply
 
 	// Owned by streamLoop.
 	retry  time.Duration // backoff after a failed check
@@ -458,6 +459,7 @@ func (s *Stream) fetchState(ctx context.Context) (CheckResult, error) {
 	if err != nil {
 		return CheckResult{}, err
 	}
+	s.recordLayout(info.Config)
 	if s.registry != nil {
 		s.recordFence(asked, info.Config.Metadata[metadataFenced])
 	}

@@ -53,12 +53,12 @@ func indirectRoot(prefix string) string { return "_" + prefix + ".store." }
 
 // IsIndirect reports whether the stream listens on an internal subject. All history streams do
 // so after a tenant has been registered.
-func (s *Stream) IsIndirect() bool { return s.indirect || s.separated.Load() }
+func (s *Stream) IsIndirect() bool { return s.listensOnIntake() || s.separated.Load() }
 
 // PublishSubject converts the hw.pub subject of a channel to the subject on which the
 // stream receives that channel's publications in a cluster without tenants.
 func (s *Stream) PublishSubject(subject string) string {
-	if !s.indirect {
+	if !s.listensOnIntake() {
 		return subject
 	}
 	return s.intake + strings.TrimPrefix(subject, s.prefix+".pub.")

@@ -95,7 +95,7 @@ func (s *Stream) applyShared(have jetstream.StreamConfig) jetstream.StreamConfig
 	intake := ""
 	if separate {
 		intake = s.separatedIntake()
-	} else if s.indirect {
+	} else if s.wantsIndirect(have) {
 		intake = s.intake
 	}
 	want := withRaisedLimit(have, withSizeLimit(have, withExcluded(s.Class.applyTo(have, s.prefix, intake), s.excluded)))

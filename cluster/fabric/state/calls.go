@@ -64,6 +64,11 @@ func (s *Store) enqueue(tenant, name string, r *request) error {
 	if !s.Link.IsConnected() {
 		return status.ErrDown
 	}
+	if check := s.cfg.CheckRoute; check != nil && r.kind == kindUpdate {
+		if err := check(name); err != nil {
+			return err
+		}
+	}
 	if r.stream = s.cfg.History.Of(s.cfg.History.FindState(name), tenant); r.stream == nil {
 		return errNotState
 	}

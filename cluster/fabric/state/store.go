@@ -36,8 +36,10 @@ type Config struct {
 	OnChange func(tenant string, change *clientv1.State)
 	// OnTenantLimit, if set, is called when an update is refused because of its tenant's limit.
 	OnTenantLimit func(tenant string)
-	Log           *conditions.Log
-	Outage        *bus.Outage
+	// CheckRoute, if set, returns an error if the updates of a channel must be refused. It must not block.
+	CheckRoute func(channel string) error
+	Log        *conditions.Log
+	Outage     *bus.Outage
 }
 
 // A Store holds the state channels of a node. Its methods are safe for concurrent use. A

@@ -15,6 +15,9 @@ import (
 	"hawser/proto/support/conditions"
 )
 
+// ErrAwaitsLeader is wrapped by the errors that end when the leader node creates or updates a stream.
+var ErrAwaitsLeader = errors.New("waiting for the leader node")
+
 // A Keeper maintains one stream. On the leader node it creates the stream and keeps the
 // stream's configuration up to date. On other nodes it only reads the stream's state. A
 // Keeper is not safe for concurrent use.
@@ -54,7 +57,7 @@ func (k *Keeper) Reconcile(ctx context.Context, now time.Time) (*jetstream.Strea
 	stream, err := k.fetchStream(ctx)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
 		if !k.IsLeader() {
-			return nil, fmt.Errorf("stream %s does not exist yet; waiting for the leader node to create it", k.Name)
+			return nil, fmt.Errorf("stream %s does not exist yet; %w to create it", k.Name, ErrAwaitsLeader)
 		}
 		want := k.desiredConfig(jetstream.StreamConfig{})
 		want.Description = k.Description
@@ -77,7 +80,7 @@ func (k *Keeper) Reconcile(ctx context.Context, now time.Time) (*jetstream.Strea
 	case !k.IsLeader() && (k.IsUsable == nil || k.IsUsable(have, want)):
 		return info, nil // only the leader node updates the stream's limits
 	case !k.IsLeader():
-		return nil, fmt.Errorf("stream %s is not configured for hawser; waiting for the leader node to update it", k.Name)
+		return nil, fmt.Errorf("stream %s is not configured for hawser; %w to update it", k.Name, ErrAwaitsLeader)
 	case have.Storage != want.Storage:
 		return nil, fmt.Errorf("cannot change the storage of stream %s from %v to %v: delete the stream (which discards its history) or use a different stream name", k.Name, have.Storage, want.Storage)
 	}

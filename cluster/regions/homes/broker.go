@@ -60,7 +60,7 @@ func (s *Service) History(tenant string, q *clientv1.GetHistory, done func(*clie
 
 // PublishChannel is like fabric.Fabric.PublishChannel.
 func (s *Service) PublishChannel(tenant string, p *clientv1.Publication, done func(*clientv1.Position, error)) {
-	switch r, err := s.route(p.Channel); {
+	switch r, err := s.routeWrite(p.Channel); {
 	case err != nil:
 		done(nil, err)
 	case r == nil:
@@ -72,7 +72,7 @@ func (s *Service) PublishChannel(tenant string, p *clientv1.Publication, done fu
 
 // Publish is like fabric.Fabric.Publish. An idempotency key applies to all regions.
 func (s *Service) Publish(tenant, key string, p *clientv1.Publication, done func(*clientv1.Position, error)) {
-	switch r, err := s.route(p.Channel); {
+	switch r, err := s.routeWrite(p.Channel); {
 	case err != nil:
 		done(nil, err)
 	case r == nil:
@@ -88,7 +88,7 @@ func withPosition(done func(*clientv1.Position, error)) func(*clusterv1.HomeEven
 
 // Divert implements fabric.Config.Divert.
 func (s *Service) Divert(tenant, channel string, p fabric.RawPublication, done func(ack []byte, err error)) bool {
-	r, err := s.route(channel)
+	r, err := s.routeWrite(channel)
 	if err != nil {
 		done(nil, err)
 	}
@@ -107,7 +107,7 @@ func (s *Service) Divert(tenant, channel string, p fabric.RawPublication, done f
 
 // Purge is like fabric.Fabric.Purge.
 func (s *Service) Purge(ctx context.Context, tenant, channel string) error {
-	r, err := s.route(channel)
+	r, err := s.routeWrite(channel)
 	switch {
 	case err != nil:
 	case r == nil:

@@ -89,6 +89,21 @@ func TestOneRegionDoesNotShare(t *testing.T) {
 	site.refuses(site.publishing(room, "refused"), 503, "do not make that region its home")
 }
 
+// TestNodesOfOneRegionNameDifferentHomes verifies that a node does not send publications to a home
+// that the subscribers on another node of its region do not read.
+func TestNodesOfOneRegionNameDifferentHomes(t *testing.T) {
+	w := newWorld(t)
+	w.start("east", "e1", "east", 0)
+	first := w.start("site", "s1", "east", 0).awaitHome()
+	first.publish(room, "1")
+	second := w.start("site", "s2", "west", 0)
+	testkit.Eventually(t, "the first node knows the other rules", func() bool { return first.fabric.CheckRoute(room) != nil })
+	first.refuses(first.publishing(room, "refused"), 503, "different rules")
+	second.stop()
+	testkit.Eventually(t, "the refusal ends", func() bool { return first.fabric.CheckRoute(room) == nil })
+	first.publish(room, "2")
+}
+
 func TestHomeRefusesOtherRules(t *testing.T) {
 	w := newWorld(t)
 	w.start("east", "e1", "east", 0)

@@ -97,7 +97,8 @@ func (w *world) start(region, id, home string, generation int, first ...history.
 	cfg.NodeID, cfg.URL, cfg.PendingMessages, cfg.Classes = id, w.urls[region], 4096, append(first, classesOf(region, home, generation)...)
 	healthy := func() error { return nil }
 	n.Service = homes.New(homes.Deps{Node: id, Links: links, Classes: cfg.Classes, File: filepath.Join(w.dir, region+id), Log: log, Receiver: receiver{n},
-		Admit: n.admit, Ready: healthy, Outage: healthy, Changed: func() {}, MaxChannels: 100, MaxStateBytes: 1 << 20})
+		Admit: n.admit, Ready: healthy, Outage: healthy, Changed: func() {}, MaxChannels: 100, MaxStateBytes: 1 << 20,
+		CheckRoute: func(channel string) error { return n.fabric.CheckRoute(channel) }})
 	cfg.Divert, cfg.OnStateChange = n.Divert, receiver{n}.StateChanged
 	var err error
 	if n.fabric, err = fabric.Open(t.Context(), cfg, receiver{n}); err != nil {

@@ -69,6 +69,8 @@ type Deps struct {
 	Ready func() error
 	// Outage returns an error while some of this region's streams are unavailable.
 	Outage func() error
+	// CheckRoute, if set, returns an error if this node must not write to a channel. See fabric.Fabric.CheckRoute.
+	CheckRoute func(channel string) error
 	// Changed is called when the result of IsCutOff may have changed.
 	Changed func()
 	// MaxChannels limits the number of followers, and MaxStateBytes limits the memory for their copies
@@ -177,6 +179,18 @@ func (s *Service) route(channel string) (*rule, error) {
 		return nil, nil
 	}
 	return r, nil
+}
+
+// routeWrite is like route, but for a call that changes the channel. The fabric makes the same check
+// for the channels that this region stores.
+func (s *Service) routeWrite(channel string) (*rule, error) {
+	r, err := s.route(channel)
+	if r != nil && s.deps.CheckRoute != nil {
+		if err := s.deps.CheckRoute(channel); err != nil {
+			return nil, err
+		}
+	}
+	return r, err
 }
 
 // uplinkOf returns the uplink to a channel's home, or nil if this region stores the channel. Unlike

@@ -51,7 +51,7 @@ func (s *Service) Sync(tenant, channel string, done func(error)) {
 
 // Update is like state.Store.Update.
 func (s *Service) Update(tenant string, u *clientv1.Update, session, user string, cancelOnly bool, done func(*clientv1.Position, error)) {
-	r, err := s.route(u.GetChannel())
+	r, err := s.routeWrite(u.GetChannel())
 	if r != nil {
 		err = statemap.Validate(u) // saves a round trip, and reports invalid text in the usual way
 	}

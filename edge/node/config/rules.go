@@ -118,7 +118,7 @@ func (c Config) classesOfRules() (classes history.Classes, ruleOf []int) {
 			Pattern: r.Pattern, History: r.Class == History, MaxMessages: r.HistoryMessages, MaxAge: cmp.Or(r.HistoryAge, r.StateAge),
 			MaxBytes: int64(cmp.Or(r.HistoryBytes, r.StateBytes)), MaxChannels: r.HistoryChannels, Replicas: r.Replicas, Memory: r.Storage == InMemory,
 			State: r.Class == State, Lease: r.StateLease, PubOnly: indexes[i] < 0 && !overlapsHistory(r.Pattern, rules[i+1:]),
-			Home: r.Home, Generation: r.HomeGeneration,
+			Home: r.Home, Generation: r.HomeGeneration, Broadcast: r.Shared && r.Home == "" && c.Region.Name != "",
 		}
 		if r.Home != "" && r.Home != c.Region.Name { // only the home has a stream
 			class = history.Class{Pattern: r.Pattern, Home: r.Home, Generation: r.HomeGeneration}
@@ -136,6 +136,7 @@ func (c Config) Streams() (relevant history.Classes) {
 	for i, class := range classes {
 		isShadowed := func(later history.Class) bool { return isStored(later) && names.Overlap(class.Pattern, later.Pattern) }
 		if isStored(class) || slices.ContainsFunc(classes[i+1:], isShadowed) {
+			class.Broadcast = false // see Sharing
 			relevant = append(relevant, class)
 		}
 	}

@@ -19,3 +19,15 @@ func TestSharing(t *testing.T) {
 		}
 	}
 }
+
+func TestClassesRecordSharing(t *testing.T) {
+	c := config.Default()
+	c.Channels = []config.ChannelRule{{Pattern: "news.>", Shared: true}, {Pattern: ">", Class: config.History}}
+	if c.Classes()[0].Broadcast {
+		t.Error("a class is shared although the node has no region")
+	}
+	c.Region.Name = "eu"
+	if got := c.Classes(); !got[0].Broadcast || got[1].Broadcast || c.Streams()[0].Broadcast {
+		t.Errorf("got the classes %+v and the streams %+v, want only the first class to be shared", got, c.Streams())
+	}
+}

@@ -13,6 +13,8 @@ func (w *gaugeCollector) addFabric() {
 	w.fabricCounter("dropped_total", "Number of messages from NATS that were lost because this node's receive queue was full.", func(s fabric.Stats) uint64 { return s.Dropped })
 	w.fabricCounter("foreign_total", "Number of messages from NATS that were ignored because their subject or reply subject is not valid for hawser.", func(s fabric.Stats) uint64 { return s.ForeignMessages })
 	w.fabricCounter("stray_total", "Number of messages that this node forwarded to the correct NATS subject after they were published to the wrong one. Channels with history use hw.pub subjects, and other channels use hw.fire subjects.", func(s fabric.Stats) uint64 { return s.StrayMessages })
+	w.fabricCounter("rule_conflicts_total", "Number of publications, state updates and purges rejected because another node has different rules for their channel.",
+		func(s fabric.Stats) uint64 { return s.RouteConflicts })
 	w.fabricCounter("published_total", "Number of messages sent to NATS.", func(s fabric.Stats) uint64 { return s.Published })
 	w.fabricCounter("publishes_refused_total", "Number of attempts to publish to NATS that failed with an error.", func(s fabric.Stats) uint64 { return s.PublishesRefused })
 	w.fabricCounter("publishes_lost_total", "Number of queued outgoing messages that were lost when the connection to NATS failed.", func(s fabric.Stats) uint64 { return s.PublishesLost })
