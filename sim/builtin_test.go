@@ -28,7 +28,7 @@ func TestBuiltins(t *testing.T) {
 			t.Errorf("%s: its canonical form reads back as %v, %v", name, again, err)
 		}
 	}
-	for _, promise := range []string{"P1", "P2", "P3", "P4", "P5", "P6", "P7", "P8", "P9", "P14", "P17"} {
+	for _, promise := range []string{"P1", "P2", "P3", "P4", "P5", "P6", "P7", "P8", "P9", "P14", "P15", "P17"} {
 		if !promised[promise] {
 			t.Errorf("no scenario has promise %s", promise)
 		}

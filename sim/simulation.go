@@ -100,14 +100,14 @@ func withConfiguredVoters(s *scenario.Scenario, c config.Config) *scenario.Scena
 }
 
 // withSupportedProofs returns s without the required invariants that its tier cannot
-// evaluate. Tier S0 has no state channels.
+// evaluate. Tier S0 has no state channels, and does not confirm publications without history.
 func withSupportedProofs(s *scenario.Scenario) *scenario.Scenario {
 	if s.Tiers[0] != scenario.S0 {
 		return s
 	}
 	with := *s
 	with.Proves = slices.DeleteFunc(slices.Clone(s.Proves), func(id string) bool {
-		return slices.ContainsFunc(check.Invariants, func(i check.Invariant) bool { return i.ID == id && i.Promise == "P14" })
+		return slices.ContainsFunc(check.Invariants, func(i check.Invariant) bool { return i.ID == id && (i.Promise == "P14" || i.Promise == "P15") })
 	})
 	return &with
 }

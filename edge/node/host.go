@@ -28,6 +28,9 @@ type Host struct {
 	// Links provides the sockets for the links to other regions. If it is nil, the operating system's
 	// network is used.
 	Links leaf.Sockets
+	// RouteListen is the address on which the embedded NATS server accepts routes if a proxy owns
+	// nats.cluster_listen. If it is empty, the server listens on nats.cluster_listen.
+	RouteListen string
 }
 
 // isReal reports whether h is the real machine rather than a simulated one.

@@ -65,6 +65,7 @@ func (n *Node) openFabric(ctx context.Context, s *startup) (err error) {
 	f := fabricConfig(s.cfg, n.log, s.metrics)
 	f.Embedded.Held, f.Embedded.Alone = s.standing.HoldsNATS(s.membership), s.standing.IsAlone(s.membership)
 	f.Embedded.Cluster.Routes = natsRoutes(s.cfg, s.standing.Last)
+	f.Embedded.Cluster.Listen = cmp.Or(n.host.RouteListen, f.Embedded.Cluster.Listen)
 	f.Conditions, f.Inherited = n.conditions, n.pause.inherited.GetServer()
 	if f.Embedded.TLS, err = n.natsTLS(s.cfg); err != nil {
 		return err

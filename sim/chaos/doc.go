@@ -18,6 +18,8 @@
 //	node → node    through the peer port published in the ring; the hello identifies the sender
 //	node → NATS    through a dedicated port for each pair
 //	NATS → NATS    through a dedicated port for each pair
+//	node → node    for the routes of embedded NATS servers, if the scenario says "proxied": through the
+//	               advertised route port; the server ID identifies the sender
 //
 // Backends, the admin endpoint, /readyz and /metrics bypass the Network. The run uses them
 // to observe the cluster, as an operator would on a management network.

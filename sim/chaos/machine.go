@@ -23,6 +23,7 @@ type machine struct {
 	dir    string // directory that contains hawser.yml, the node's data directory and copies of that directory
 	config *config.Config
 	log    *Tail
+	route  string // the address behind the proxy of nats.cluster_listen; "" if the routes are not proxied
 
 	// driver.Node serializes access to these fields.
 	process *Process // current or most recent process
@@ -47,7 +48,11 @@ func (m *machine) Start() (driver.Process, error) {
 	if err := os.WriteFile(file, yamlOf(*m.config), 0o600); err != nil {
 		return nil, err
 	}
-	p, err := StartProcess(m.id, []string{m.binary, "serve", "--config=" + file}, cleanEnviron(), m.log)
+	command := []string{m.binary, "serve", "--config=" + file}
+	if m.route != "" {
+		command = []string{m.binary, "sim", "node", file, m.route}
+	}
+	p, err := StartProcess(m.id, command, cleanEnviron(), m.log)
 	if err != nil {
 		return nil, err
 	}

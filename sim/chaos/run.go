@@ -28,7 +28,7 @@ type Programs struct {
 	// with the arguments "sim nats-server".
 	NATS []string
 	// If Embedded is true, the NATS servers run inside the nodes. NATS faults are then
-	// unavailable, because the servers advertise addresses that bypass the Network.
+	// unavailable, and the routes bypass the Network unless Scenario.Proxied is set.
 	Embedded bool
 	// Settled lets the caller cut short the recovery period after the last fault. The
 	// caller closes the channel once it has verified that the cluster has recovered. If

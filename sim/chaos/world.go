@@ -10,6 +10,7 @@ import (
 
 	"hawser/edge/node/config"
 	"hawser/proto/support/freeport"
+	"hawser/sim/clients"
 	"hawser/sim/driver"
 	"hawser/sim/fault"
 	"hawser/sim/scenario"
@@ -30,6 +31,7 @@ type world struct {
 	binary   string   // binary that new nodes run; set to Programs.Next once the cluster has formed
 	routes   []string // addresses at which the embedded NATS servers connect to each other
 	founders []string // admin endpoints of the nodes that bootstrap the cluster
+	servers  routeSenders
 }
 
 var _ driver.Tier = (*world)(nil)
@@ -119,10 +121,13 @@ func (w *world) newNode(number int, free *freeport.Reservation) (*driver.Node, e
 	if err := w.pickAddresses(n.ID, c, host, free); err != nil {
 		return nil, err
 	}
-	n.Edge, n.Admin = c.Edge.Listen, c.Admin.Listen
+	n.Edge, n.Admin, n.API = c.Edge.Listen, c.Admin.Listen, c.Applications.Listen
 	if w.programs.Embedded {
 		c.NATS.ClusterName = "sim"
 		if err := pickAll(free, host, &c.NATS.Listen, &c.NATS.ClusterListen); err != nil {
+			return nil, err
+		}
+		if err := w.proxyRoutes(m); err != nil {
 			return nil, err
 		}
 		w.natsURLs, w.routes = append(w.natsURLs, "nats://"+c.NATS.Listen), append(w.routes, "nats://"+c.NATS.ClusterListen)
@@ -145,6 +150,11 @@ func (w *world) newNode(number int, free *freeport.Reservation) (*driver.Node, e
 func (w *world) pickAddresses(id string, c *config.Config, host string, free *freeport.Reservation) (err error) {
 	if err := pickAll(free, host, &c.Edge.Listen, &c.Admin.Listen, &c.Cluster.Listen); err != nil {
 		return err
+	}
+	if clients.NeedsAPI(w.scenario) {
+		if err := pickAll(free, host, &c.Applications.Listen); err != nil {
+			return err
+		}
 	}
 	c.Cluster.Advertise, err = w.network.Listen(loopback(0), id, c.Cluster.Listen, readHello)
 	return err

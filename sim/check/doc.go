@@ -40,6 +40,12 @@
 // is evaluated on each later delivery and at the end of the settle period. It is also
 // evaluated if a client exits while no fault is active.
 //
+// On a channel without history, each confirmed publication is followed to each client that had
+// subscribed before it was sent. Invariants I24, I25 and I26 share this mechanism. A publication is
+// lost if, after 15 s, the client has neither received it nor been disconnected, moved,
+// unsubscribed or notified of a degraded node. If a fault may have broken the client's own
+// connection, the deadline is extended until the L2 deadline after that fault.
+//
 // # State checks
 //
 // A view is the map of a state channel at one position, as a client or the stream has it.
@@ -57,6 +63,8 @@
 //   - ordering while a client changes connections, if the channel has no history
 //   - late or duplicate publications from a node that was cut off from NATS, if the channel
 //     has no history
+//   - publications without history that cross regions, that are sent while the subscriber moves,
+//     or that the fault nats-loss may have dropped
 //   - a backend's publication that is stored twice, because backends retry
 //   - journal records of clients that exit at the very end of the run
 //   - missing journal records after a network or NATS fault, because NATS delivers those

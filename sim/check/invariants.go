@@ -28,6 +28,15 @@ var Invariants = []Invariant{
 	{"I21", "ephemeral keys survive moves", "P14", "An ephemeral key is not deleted while its session is connected, even if the session moves to another node. This invariant is checked only if no fault occurred in the last 75 s.", newEphemeral},
 	{"I22", "regions are independent", "P17", "During a partition or the loss of a region, the nodes of every running region stay ready, are not evicted and keep their clients. Their clients that use only local channels are not notified of a gap or a degraded node. This invariant is checked only if no other kind of fault occurred in the last minute.", newIndependent},
 	{"I23", "an unreachable home is reported", "P17", "Within 7 s after a partition or the loss of a region, clients are notified if their node cannot reach the home of their channels. Clients that reconnect during the outage are notified too. At the end of the run, the notice has been withdrawn.", newTold},
+	{"I24", "subscribed means subscribed", "P15", "On a channel without history, a publication that is sent after a client has subscribed, " +
+		"and that any node of the same region confirms, reaches that client. The client is exempt if it is disconnected, moved, unsubscribed " +
+		"or notified of a degraded node within 15 s. On a channel with history, I1 applies.", newSubscribed},
+	{"I25", "only deliverable publications are confirmed", "P15", "I24 holds for the publications that a node confirms in the first 30 s after it restarts or joins. " +
+		"If a node has been cut off from NATS for 7 s, or is not ready because of a broken link, the publications that it confirms " +
+		"must reach the clients of ready nodes even if those clients are notified of a degraded node.", newConfirming},
+	{"I26", "a broken link is a failure", "P15", "While the link between two embedded NATS servers is cut, a client that misses a publication from the other end " +
+		"is notified, moved or disconnected within 15 s. If one link is the only fault in a cluster of three or more nodes, " +
+		"a majority of the nodes stays ready.", newBrokenLinks},
 	{"L1", "the ring converges", "P2", "Within 5 s after the last fault, all nodes have installed the latest ring version and the cluster has a leader. The 5 s deadline also applies whenever the ring later changes or the cluster loses its leader.", inEachRegion(newConverges)},
 	{"L2", "clients reconnect", "P1", "Within 45 s after the last fault, every active client is connected and has received everything published before the fault ended.", newReconnects},
 	{"L4", "half-open sockets are closed", "P8", "Once all faults have ended, a node closes a connection within 42 s after its client disappears.", newHalfOpen},

@@ -33,6 +33,7 @@ func (p position) String() string {
 // posted describes a publication from the publisher's point of view.
 type posted struct {
 	id, channel, by string
+	via             string // the node of the client that sent the publication; "" for a backend
 	number          uint64 // 1 for the first publication sent in the run, 2 for the second, and so on
 	sent            time.Duration
 	after           position // the channel's last acknowledged position when this publication was sent
@@ -125,7 +126,11 @@ func (l *ledger) recordPublish(e *event.Event) {
 		return // the publisher is retrying an earlier publication
 	}
 	l.number++
-	l.posts[e.ID] = &posted{e.ID, e.Channel, e.Client, l.number, e.At, l.last[e.Channel], position{}}
+	p := &posted{id: e.ID, channel: e.Channel, by: e.Client, number: l.number, sent: e.At, after: l.last[e.Channel]}
+	if who := l.runState.Clients()[e.Client]; who != nil {
+		p.via = who.Node
+	}
+	l.posts[e.ID] = p
 	if len(l.order) < maxPosted {
 		l.order = append(l.order, e.ID)
 		return

@@ -35,9 +35,15 @@ func (c *order) Observe(e *event.Event) {
 		c.recordViolation("client %s on channel %s received publication %s at %s:%d, but other clients received %s at that position", e.Client, e.Channel, e.ID, e.Epoch, e.Seq, h.other)
 	case h.late && e.Seq > 0:
 		c.recordViolation("client %s on channel %s received publication %s at seq %d out of order, after position %s", e.Client, e.Channel, e.ID, e.Seq, h.before)
-	case h.late && !c.mayReceiveStale(e.Client):
+	case h.late && !c.mayReceiveStale(e.Client) && !c.mayBeDelayed(h.post):
 		c.recordViolation("client %s on channel %s received publication %s after a later publication from %s", e.Client, e.Channel, e.ID, h.post.by)
 	}
+}
+
+// mayBeDelayed reports whether p may have waited in the NATS connection of a node that its
+// publisher has since left.
+func (c *order) mayBeDelayed(p *posted) bool {
+	return p.via != "" && p.via != c.Client(p.by).Node && c.Faults.Affecting(p.via, "", natsHangs)&event.Unplanned != 0
 }
 
 // Finish implements Checker.

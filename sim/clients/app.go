@@ -50,12 +50,12 @@ const writers = 8
 
 // startApp connects a backend, which publishes until it is closed. A backend has one instance in
 // each region, which publishes to that region's channels. startApp returns nil if the instance has
-// no channels or a publish rate of zero.
+// no channels or a publish rate of zero, or if the backend is a confirmingApp.
 func (c *Config) startApp(number, regionIndex int, plan scenario.App) (*app, error) {
 	region, all := c.Scenario.RegionNames()[regionIndex], Targets(c.Scenario, plan)
 	a := &app{cfg: c, name: strings.TrimSuffix(fmt.Sprintf("a%d-%s", number, region), "-"), plan: plan, streams: make(map[string]streamEnd),
 		targets: slices.DeleteFunc(slices.Clone(all), func(t Target) bool { return t.Region != region })}
-	if len(a.targets) == 0 || plan.Rate <= 0 {
+	if len(a.targets) == 0 || plan.Rate <= 0 || plan.Confirm {
 		return nil, nil
 	}
 	var err error

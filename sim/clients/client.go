@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -25,10 +24,10 @@ type sdkClient struct {
 	name    string // for example, "c17"
 	crowd   *scenario.ClientGroup
 	sdk     *client.Client
-	stop    context.CancelFunc // stops the publish goroutine; nil if the client does not publish
+	stop    context.CancelFunc // stops publish and subscribeFresh; nil if connect failed
 	watcher watcher
 
-	publishing sync.WaitGroup // tracks the publish goroutine
+	publishing sync.WaitGroup // tracks publish and subscribeFresh
 	up         atomic.Bool    // whether the application sees the client as connected
 	random     *rand.Rand     // used only by the connect method, and afterward only by the publish goroutine
 
@@ -78,7 +77,9 @@ func (c *Config) connect(ctx context.Context, p *slot) (*sdkClient, error) {
 		return v, fmt.Errorf("%s: connect: %w", v.name, err)
 	}
 	channels := Channels(c.Scenario, crowd)
+	var chosen []string
 	for _, i := range v.random.Perm(len(channels))[:min(max(crowd.Each, 1), len(channels))] {
+		chosen = append(chosen, channels[i])
 		if err := v.subscribe(ctx, channels[i]); err != nil {
 			return v, fmt.Errorf("%s: subscribe %s: %w", v.name, channels[i], err)
 		}
@@ -86,10 +87,14 @@ func (c *Config) connect(ctx context.Context, p *slot) (*sdkClient, error) {
 	if err := v.watch(ctx, p.updater); err != nil {
 		return v, err
 	}
+	var working context.Context
+	working, v.stop = context.WithCancel(context.Background())
 	if crowd.Publish > 0 {
-		var publishing context.Context
-		publishing, v.stop = context.WithCancel(context.Background())
-		v.publishing.Go(func() { v.publish(publishing, p) })
+		v.publishing.Go(func() { v.publish(working, p, chosen) })
+	}
+	if crowd.Fresh > 0 {
+		c.partners.add(v)
+		v.publishing.Go(func() { v.subscribeFresh(working, p) })
 	}
 	return v, nil
 }
@@ -146,6 +151,9 @@ func (v *sdkClient) handlePublication(ctx context.Context, p client.Publication)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	s := v.channels[p.Channel]
+	if s == nil {
+		return // the client has left a fresh channel
+	}
 	if s.sub == nil {
 		s.early = append(s.early, e)
 		return
@@ -201,7 +209,7 @@ func (v *sdkClient) recordResubscribed(_ context.Context, r client.Resubscribed)
 	defer v.mu.Unlock()
 	s := v.channels[r.Channel]
 	if s == nil {
-		return // a state channel
+		return // a state channel, or a fresh channel that the client has left
 	}
 	e := event.Event{Kind: event.Subscribed, Channel: v.fullName(r.Channel), OK: r.Recovered}
 	if s.sub != nil {
@@ -267,31 +275,39 @@ func (s *socket) Close() error {
 }
 
 // publish sends messages at the rate configured for the client's group until ctx is done.
-func (v *sdkClient) publish(ctx context.Context, p *slot) {
-	v.mu.Lock()
-	channels := slices.Sorted(maps.Keys(v.channels))
-	v.mu.Unlock()
+func (v *sdkClient) publish(ctx context.Context, p *slot, channels []string) {
+	slices.Sort(channels)
 	for ; ; p.published++ {
 		if !ticks.Sleep(ctx, time.Duration(v.random.ExpFloat64()/v.crowd.Publish*float64(time.Second))) {
 			return
 		}
-		channel := channels[v.random.IntN(len(channels))]
-		id := fmt.Sprintf("%s-%d", v.name, p.published)
-		v.recordEvent(event.Event{Kind: event.Published, Channel: v.fullName(channel), ID: id})
-		bounded, cancel := context.WithTimeout(ctx, 10*time.Second)
-		err := v.sdk.Publish(bounded, channel, []byte(`"`+id+`"`))
-		cancel()
-		switch {
-		case err != nil: // the publication may or may not have been stored
-			v.recordEvent(event.Event{Kind: event.Unknown, Channel: v.fullName(channel), ID: id, Text: err.Error()})
-		case v.crowd.History: // the SDK does not return the publication's position in the history
-			v.recordEvent(event.Event{Kind: event.Acked, Channel: v.fullName(channel), ID: id})
-		}
+		v.publishOnce(ctx, channels[v.random.IntN(len(channels))], fmt.Sprintf("%s-%d", v.name, p.published))
 	}
+}
+
+// commandTimeout limits how long a client waits for the reply to a command.
+const commandTimeout = 10 * time.Second
+
+// publishOnce sends one publication and records its outcome. It is safe for concurrent use.
+func (v *sdkClient) publishOnce(ctx context.Context, channel, id string) {
+	v.recordEvent(event.Event{Kind: event.Published, Channel: v.fullName(channel), ID: id, OK: !v.crowd.History})
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+	defer cancel()
+	e := event.Event{Channel: v.fullName(channel), ID: id}
+	switch err := v.sdk.Publish(ctx, channel, []byte(`"`+id+`"`)); {
+	case err != nil: // the publication may or may not have been stored
+		e.Kind, e.Text = event.Unknown, err.Error()
+	case v.crowd.History: // the SDK does not return the publication's position in the history
+		e.Kind = event.Acked
+	default:
+		e.Kind, e.Node = event.Confirmed, v.sdk.Session().Node
+	}
+	v.recordEvent(e)
 }
 
 // close shuts the client down permanently.
 func (v *sdkClient) close(ctx context.Context) error {
+	v.cfg.partners.remove(v)
 	if v.stop != nil {
 		v.stop()
 	}

@@ -12,6 +12,10 @@
 //     Scenarios use hostile clients to verify that other clients are unaffected.
 //   - An app is a backend connected to NATS. Each of its writer goroutines publishes to a
 //     separate set of channels.
+//   - A confirming app publishes through every entrance, which is the HTTP API or the NATS port
+//     of one node, and records the confirmations.
+//   - A fresh channel has had no subscriber before. Its first subscriber asks a partner, which
+//     is a client of another node, to publish to it immediately.
 //   - An updater makes random updates to the state channels that a slot's clients watch.
 //     Package event describes the keys.
 //   - An answerer is a backend that streams answers into state channels through the
@@ -22,7 +26,8 @@
 // A client runs a goroutine if it publishes, has a limited lifetime or is hostile. Each
 // hostile connection has a reader goroutine, and each app has up to 8 writers. A client has
 // one goroutine for each state channel and one for its updater. An answerer has one for
-// each state channel. Users.Close waits for all of them. The SDK's goroutines exit when their clients close.
+// each state channel. A client that uses fresh channels has one more goroutine, and a confirming app
+// has one for each entrance. Users.Close waits for all of them. The SDK's goroutines exit when their clients close.
 //
 // The package records events but does not check them. It sees the cluster only through
 // public interfaces, except that it reads the records of state channels from JetStream.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"net/http"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -22,7 +23,7 @@ import (
 // only when the server asks them to move to that node.
 func Balancer(region string) string { return strings.TrimPrefix(region+".front.sim:80", ".") }
 
-// Config connects the simulated clients and backends to a cluster. All fields are required.
+// Config connects the simulated clients and backends to a cluster. Fields are required unless noted.
 type Config struct {
 	Scenario *scenario.Scenario
 	Seed     uint64
@@ -34,7 +35,12 @@ type Config struct {
 	// NATS opens a NATS connection in a region for the named backend. The connection must
 	// survive restarts of the NATS server.
 	NATS func(region, name string) (*nats.Conn, error)
+	// Entrances returns the addresses at which the nodes accept publications from backends, and
+	// HTTP carries the requests to them. Only scenarios with a confirming app need these fields.
+	Entrances func() []Entrance
+	HTTP      *http.Client
 
+	partners       partners
 	updatesStopped atomic.Bool // set by Users.StopUpdates
 }
 
@@ -47,6 +53,8 @@ const (
 	sessionRandStream
 	updateRandStream
 	answerRandStream
+	freshRandStream
+	confirmRandStream
 )
 
 func (c *Config) newRand(purpose, number int) *rand.Rand {
@@ -56,12 +64,13 @@ func (c *Config) newRand(purpose, number int) *rand.Rand {
 // Users holds the clients and backends of a simulation. Its methods must be called from a
 // single goroutine.
 type Users struct {
-	cfg       *Config
-	slots     []*slot
-	apps      []*app
-	answerers []*answerer
-	stop      context.CancelFunc // stops replaceClients and the hostile clients; nil until they start
-	running   sync.WaitGroup     // tracks replaceClients and hostile clients
+	cfg        *Config
+	slots      []*slot
+	apps       []*app
+	answerers  []*answerer
+	confirming []*confirmingApp
+	stop       context.CancelFunc // stops replaceClients and the hostile clients; nil until they start
+	running    sync.WaitGroup     // tracks replaceClients and hostile clients
 }
 
 // slot holds the client that currently has a given client number. If sessions have a
@@ -73,6 +82,7 @@ type slot struct {
 	now     *sdkClient // current client, or nil if it is hostile; used by Connect, replaceClients and Close, in that order
 
 	published int // counts across all of the slot's clients, so that publication IDs are unique; owned by the current client's publish goroutine
+	fresh     int // the number of fresh channels so far; owned by the current client's subscribeFresh goroutine
 }
 
 func (p *slot) name() string { return fmt.Sprintf("c%d", p.number) }
@@ -157,6 +167,9 @@ func (u *Users) replaceClients(ctx context.Context, p *slot) {
 // Publish starts the backends, which publish until Close is called.
 func (u *Users) Publish() error {
 	for i, a := range u.cfg.Scenario.Apps {
+		if a.Confirm {
+			u.confirming = append(u.confirming, u.cfg.startConfirmingApp(i, a))
+		}
 		for k := range u.cfg.Scenario.RegionNames() {
 			started, err := u.cfg.startApp(i, k, a)
 			if err != nil {
@@ -186,6 +199,9 @@ func (u *Users) StopUpdates() { u.cfg.updatesStopped.Store(true) }
 // channels. ctx limits the time spent closing clients.
 func (u *Users) Close(ctx context.Context) error {
 	for _, a := range u.apps {
+		a.close()
+	}
+	for _, a := range u.confirming {
 		a.close()
 	}
 	for _, a := range u.answerers {

@@ -32,6 +32,9 @@ func BaseConfig(s *scenario.Scenario, user config.Config, replicas int, adapt fu
 	c.Cluster.LeaderTimeout, c.Cluster.Voters = user.Cluster.LeaderTimeout, cmp.Or(s.Voters, user.Cluster.Voters)
 	c.Journal = user.Journal
 	c.Journal.Replicas = replicas
+	if clients.NeedsAPI(s) {
+		c.Applications.Keys = []string{clients.APIKeyEntry()}
+	}
 	adapt(&c)
 	return config.Load(config.Sources{Base: c, Flags: s.Set})
 }

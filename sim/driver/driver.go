@@ -110,8 +110,27 @@ func New(ctx context.Context, cfg Config) *Driver {
 		random: rand.New(rand.NewPCG(cfg.Seed, balancerRandStream))}
 	d.ctx, d.stop = context.WithCancel(ctx)
 	d.verbs = d.allVerbs(cfg.Verbs)
-	d.users = clients.New(&clients.Config{Scenario: cfg.Scenario, Seed: cfg.Seed, RecordEvent: d.RecordEvent, Dial: d.dial, NATS: cfg.Tier.NATS})
+	d.users = clients.New(&clients.Config{
+		Scenario:    cfg.Scenario,
+		Seed:        cfg.Seed,
+		RecordEvent: d.RecordEvent,
+		Dial:        d.dial,
+		NATS:        cfg.Tier.NATS,
+		Entrances:   d.entrances,
+		HTTP:        d.web,
+	})
 	return d
+}
+
+// entrances returns the HTTP API of each node, and its NATS port if NATS is embedded.
+func (d *Driver) entrances() (all []clients.Entrance) {
+	for _, n := range d.All() {
+		all = append(all, clients.Entrance{Node: n.ID, URL: "http://" + n.API})
+		if n.Config.NATS.URL == "" {
+			all = append(all, clients.Entrance{Node: n.ID, URL: "nats://" + n.Config.NATS.Listen})
+		}
+	}
+	return all
 }
 
 // Open starts monitoring the cluster. NATS must already be running.

@@ -47,6 +47,7 @@ type Node struct {
 	ID          string
 	Region      string // "" if the scenario has no regions
 	Edge, Admin string // addresses of the client endpoint and the admin endpoint
+	API         string // address of the backend API; "" if the scenario does not need it
 	Config      config.Config
 	Machine     Machine
 

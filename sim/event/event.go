@@ -54,7 +54,8 @@ const (
 	ClientEnded
 
 	// Publisher events. The Client field identifies the backend application or client.
-	Published // the publication with this ID was sent to Channel
+	Published // the publication with this ID was sent to Channel; OK is true if it has no history and a Confirmed event may follow
+	Confirmed // Node confirmed a publication on a channel without history
 	Acked     // the publication was stored at Epoch and Seq, which are zero if a client published it
 	Refused   // the publication was not stored; Code and Text give the reason
 	Unknown   // the publication may or may not have been stored

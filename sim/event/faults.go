@@ -22,8 +22,9 @@ type Span struct {
 	Ended time.Duration // when the fault ended; valid only if the On field is false
 	On    bool
 
-	nodes   []string // targeted nodes, including those on the other side of a network fault
-	clients [][2]int // inclusive ranges of targeted client numbers
+	sides   [2][]string // for a cut, the words before and after the arrow
+	nodes   []string    // targeted nodes, including those on the other side of a network fault
+	clients [][2]int    // inclusive ranges of targeted client numbers
 }
 
 // everyone is the range that includes all clients.
@@ -40,6 +41,13 @@ func (s *Span) Affects(node, client string) bool {
 	}
 	n, ok := parseNameNumber(client, 'c')
 	return ok && slices.ContainsFunc(s.clients, func(r [2]int) bool { return r[0] <= n && n <= r[1] })
+}
+
+// Separates reports whether the fault cuts the network between two hosts in at least one
+// direction. A host is a node or "nats".
+func (s *Span) Separates(a, b string) bool {
+	one, other := s.sides[0], s.sides[1]
+	return slices.Contains(one, a) && slices.Contains(other, b) || slices.Contains(one, b) && slices.Contains(other, a)
 }
 
 // addTarget adds the nodes or clients specified by a word such as "n2", "c5", "c5-c9" or
@@ -98,7 +106,11 @@ func (f *Faults) observe(e *Event) {
 func (f *Faults) begin(e *Event) {
 	f.spans = slices.DeleteFunc(f.spans, func(s *Span) bool { return !s.On && f.now-s.Ended > faultRetention })
 	s := &Span{ID: e.ID, Code: e.Fault, Text: e.Text, Began: e.At, On: true}
-	for _, word := range append(strings.Fields(strings.ReplaceAll(e.Text, ",", " ")), e.Node, e.Client) {
+	words := strings.Fields(strings.ReplaceAll(e.Text, ",", " "))
+	if arrow := slices.IndexFunc(words, func(w string) bool { return w == "<->" || w == "->" }); arrow > 0 && words[0] == "cut" {
+		s.sides = [2][]string{words[1:arrow], words[arrow+1:]}
+	}
+	for _, word := range append(words, e.Node, e.Client) {
 		s.addTarget(word)
 	}
 	f.spans = append(f.spans, s)

@@ -32,6 +32,7 @@ var kinds = [...]struct{ name, means string }{
 	DegradedNotified: {"degraded", "a client was notified that its node's degraded status changed"},
 	ClientEnded:      {"bye", "an application closed its client"},
 	Published:        {"send", "a publication was sent"},
+	Confirmed:        {"confirm", "a node confirmed a publication on a channel without history"},
 	Acked:            {"stored", "a publication was stored"},
 	Refused:          {"refused", "a publication was rejected"},
 	Unknown:          {"unsure", "a publication may or may not have been stored"},

@@ -119,7 +119,7 @@ func init() {
 		{"clients", true, (*parser).parseClients,
 			"clients 100", "Adds a group of clients, which are named c0, c1 and so on.", clientsArgs},
 		{"app", true, (*parser).parseApp,
-			"app", "Adds a backend application that publishes directly to NATS.", appArgs},
+			"app", "Adds a backend application that publishes directly to NATS, or through the nodes.", appArgs},
 		{"link", true, (*parser).parseLink,
 			"link client* <-> nats", "Configures the network between two groups of hosts. A group is `*`, `client*`, `node*`, `nats`, a node name or a region name. If several lines match, the last one applies.", linkArgs},
 		{"set", true, (*parser).parseSet,

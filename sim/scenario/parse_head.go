@@ -17,6 +17,7 @@ var (
 		{Name: "zones", Kind: List, Doc: "takes a list of zones, such as `a,b,c`. The zones are assigned to the nodes in round-robin order"},
 		{Name: "voters", Kind: Count, Min: 1, Max: 9, Doc: "sets the number of Raft voters. By default, there are three voters. In a cluster of fewer than three nodes, every node is a voter by default"},
 		{Name: "embedded", Doc: "runs a NATS server inside each node. This flag requires tier S3 and cannot be combined with NATS faults"},
+		{Name: "proxied", Doc: "applies the links and network faults between nodes to the routes of their embedded NATS servers. It requires `embedded`"},
 	}
 	clientsArgs = []Arg{
 		{Name: "kind", Kind: Word, Words: kindNames(), Default: "sdk", Doc: "selects one of the client kinds listed below"},
@@ -28,6 +29,8 @@ var (
 		{Name: "session", Kind: Duration, Max: maxTime.Seconds(), Default: "0s", Doc: "sets the mean time until a new client replaces an existing one. With `session=0s`, clients are never replaced"},
 		{Name: "state", Kind: Count, Min: 1, Max: 100, Doc: "sets the number of state channels that each client also watches. Tier S0 ignores it"},
 		{Name: "update", Kind: Rate, Min: 0, Max: 50, Default: "0/s", Doc: "sets how often each of the group's first " + strconv.Itoa(StateWriters) + " clients updates a state channel"},
+		{Name: "fresh", Kind: Rate, Min: 0, Max: 5, Default: "0/s", Doc: "sets how often each client subscribes to a new channel, " +
+			"to which a client of another node then publishes immediately. Tier S0 ignores it"},
 		{Name: "home", Kind: Name, Doc: "makes the group's channels shared across regions and sets their home region. It requires `history`"},
 		{Name: "shared", Doc: "makes the group's channels shared across regions. It cannot be combined with `history`"},
 		{Name: "region", Kind: Name, Doc: "sets the clients' preferred region. By default, the clients of shared channels are spread over all regions, and other clients are in the first region"},
@@ -37,6 +40,8 @@ var (
 		{Name: "size", Kind: Bytes, Min: 16, Max: 1 << 20, Default: "100", Doc: "sets the size of each publication in bytes"},
 		{Name: "channels", Kind: Word, Words: []string{"all", "history", "fire"}, Default: "all", Doc: "selects whether the backend publishes to all channels, to channels with history, or to channels without history"},
 		{Name: "answers", Kind: Rate, Min: 0, Max: 100, Default: "0/s", Doc: "sets how often the backend streams an answer into a state channel. Each channel receives one answer at a time"},
+		{Name: "confirm", Doc: "publishes through the HTTP API and the embedded NATS port of every initial node, and waits for each confirmation. " +
+			"It requires `channels=fire`. Tier S0 ignores it"},
 	}
 	linkArgs = []Arg{
 		{Name: "latency", Kind: Duration, Max: 60, Default: "0s", Doc: "sets the one-way delay"},
@@ -186,6 +191,9 @@ func (p *parser) parseNodes() {
 			}
 		})
 	}
+	if p.s.Proxied = found["proxied"] != ""; p.s.Proxied && !p.s.Embedded {
+		p.fail(word{line: p.line}, "\"proxied\" requires the \"embedded\" argument")
+	}
 	p.s.Voters = int(found.number(nodesArgs, "voters"))
 	if p.s.Nodes > 0 && p.s.Voters > p.s.Nodes {
 		p.fail(word{line: p.line}, "voters=%d exceeds the number of nodes (%d)", p.s.Voters, p.s.Nodes)
@@ -205,6 +213,7 @@ func (p *parser) parseClients() {
 	crowd.Session = found.duration(clientsArgs, "session")
 	crowd.State = int(found.number(clientsArgs, "state"))
 	crowd.Update = found.number(clientsArgs, "update")
+	crowd.Fresh = found.number(clientsArgs, "fresh")
 	crowd.Region, crowd.Home, crowd.Shared = found["region"], found["home"], found["shared"] != ""
 	switch {
 	case len(p.errors) > before: // skip the checks that involve several arguments if any argument is invalid
@@ -216,6 +225,8 @@ func (p *parser) parseClients() {
 		p.fail(word{line: begin}, "update=%s requires the \"state\" argument", formatRate(crowd.Update))
 	case crowd.State > 0 && KindNamed(crowd.Kind).Hostile:
 		p.fail(word{line: begin}, "clients of kind %q cannot watch state channels", crowd.Kind)
+	case crowd.Fresh > 0 && KindNamed(crowd.Kind).Hostile:
+		p.fail(word{line: begin}, "clients of kind %q cannot use fresh channels", crowd.Kind)
 	default:
 		p.checkGroupRegions(word{line: begin}, crowd)
 	}
@@ -234,6 +245,9 @@ func (p *parser) parseApp() {
 	found := p.parseArgs(appArgs)
 	app := App{Rate: found.number(appArgs, "rate"), Size: int(found.number(appArgs, "size")), Channels: found.get(appArgs, "channels")}
 	app.Answers = found.number(appArgs, "answers")
+	if app.Confirm = found["confirm"] != ""; app.Confirm && app.Channels != "fire" {
+		p.fail(word{line: p.line}, "\"confirm\" requires channels=fire")
+	}
 	if app.Channels == "all" {
 		app.Channels = ""
 	}

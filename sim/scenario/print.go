@@ -31,10 +31,8 @@ func (s *Scenario) String() string {
 		put("proves", s.Proves...)
 	}
 	put("tier", toStrings(s.Tiers)...)
-	nodes := []string{fmt.Sprint(s.Nodes), formatArg("zones", strings.Join(s.Zones, ",")), formatArg("voters", nonZero(s.Voters))}
-	if s.Embedded {
-		nodes = append(nodes, "embedded")
-	}
+	nodes := []string{fmt.Sprint(s.Nodes), formatArg("zones", strings.Join(s.Zones, ",")), formatArg("voters", nonZero(s.Voters)),
+		formatFlag("embedded", s.Embedded), formatFlag("proxied", s.Proxied)}
 	if len(s.Regions) == 0 {
 		put("nodes", nodes...)
 	}
@@ -45,7 +43,8 @@ func (s *Scenario) String() string {
 		put("clients", c.statementWords()...)
 	}
 	for _, a := range s.Apps {
-		put("app", "rate="+formatRate(a.Rate), "size="+formatBytes(a.Size), formatArg("channels", a.Channels), formatArg("answers", rateOrEmpty(a.Answers)))
+		put("app", "rate="+formatRate(a.Rate), "size="+formatBytes(a.Size), formatArg("channels", a.Channels),
+			formatArg("answers", rateOrEmpty(a.Answers)), formatFlag("confirm", a.Confirm))
 	}
 	for _, l := range s.Links {
 		put("link", l.statementWords()...)
@@ -86,6 +85,14 @@ func formatArg(name, value string) string {
 	return name + "=" + value
 }
 
+// formatFlag returns the name of a flag, or "" if the flag is not set.
+func formatFlag(name string, set bool) string {
+	if !set {
+		return ""
+	}
+	return name
+}
+
 func nonZero(n int) string {
 	if n == 0 {
 		return ""
@@ -119,7 +126,7 @@ func (c ClientGroup) statementWords() []string {
 		words = append(words, "shared")
 	}
 	return append(words, formatArg("home", c.Home), formatArg("region", c.Region), formatArg("publish", rateOrEmpty(c.Publish)), formatArg("session", durationOrEmpty(c.Session)),
-		formatArg("state", nonZero(c.State)), formatArg("update", rateOrEmpty(c.Update)))
+		formatArg("state", nonZero(c.State)), formatArg("update", rateOrEmpty(c.Update)), formatArg("fresh", rateOrEmpty(c.Fresh)))
 }
 
 func (l Link) statementWords() []string {

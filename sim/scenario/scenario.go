@@ -28,6 +28,9 @@ type Scenario struct {
 	// Embedded indicates that a NATS server runs inside each node. Only tier S3 supports
 	// this option.
 	Embedded bool
+	// Proxied indicates that links and network faults between nodes also apply to the routes
+	// between their embedded NATS servers.
+	Proxied bool
 	// Regions lists the linked clusters. If it is empty, all nodes form one cluster.
 	Regions []Region
 
@@ -58,6 +61,7 @@ type ClientGroup struct {
 	Session  time.Duration // mean time until a client is replaced by a new one; 0 means never
 	State    int           // number of state channels that each client watches
 	Update   float64       // updates of state channels per second per writing client
+	Fresh    float64       // subscriptions to new channels per second per client
 
 	Region string // the region that the clients prefer; see Scenario.RegionOf for the default
 	Home   string // the home region of the channels, if they are shared and have history
@@ -68,12 +72,13 @@ type ClientGroup struct {
 // limited because each writer adds keys to the channels, which every client receives.
 const StateWriters = 8
 
-// App is a backend application that publishes directly to NATS.
+// App is a backend application that publishes directly to NATS, or through the nodes if Confirm is set.
 type App struct {
 	Rate     float64 // publications per second across all channels that clients use
 	Size     int     // bytes per publication
 	Channels string  // "history", "fire" (no history), or "" for both
 	Answers  float64 // streamed answers per second across all state channels
+	Confirm  bool    // publish through every node and wait for each confirmation
 }
 
 // Link configures the network between two groups of hosts. If several Links match a pair of

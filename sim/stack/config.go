@@ -2,6 +2,7 @@ package stack
 
 import (
 	"hawser/edge/node/config"
+	"hawser/sim/clients"
 	"hawser/sim/driver"
 	"hawser/sim/stack/network"
 )
@@ -11,6 +12,7 @@ const (
 	edgePort   = ":8080"
 	adminPort  = ":8090"
 	peerPort   = ":8070"
+	apiPort    = ":8060"
 	regionPort = ":7422"
 )
 
@@ -27,6 +29,9 @@ func (w *world) baseConfig(user config.Config) (config.Config, error) {
 		c.Node.DrainTimeout, c.Node.DrainRate = user.Node.DrainTimeout, user.Node.DrainRate
 		// The simulated network maps 127.0.0.1 to each host's own address.
 		c.Edge.Listen, c.Admin.Listen, c.Cluster.Listen = "127.0.0.1"+edgePort, "127.0.0.1"+adminPort, "127.0.0.1"+peerPort
+		if clients.NeedsAPI(w.scenario) {
+			c.Applications.Listen = "127.0.0.1" + apiPort
+		}
 		c.Edge.Engine, c.Edge.Shards = "goroutine", 2
 		first := w.scenario.RegionNames()[0] // newNode sets the values for each node's own region
 		c.NATS.URL, c.NATS.DataConnections = w.brokers[first].url(), 1

@@ -184,6 +184,9 @@ func (w *world) newNode(number int) *driver.Node {
 		n.Config.Region = regionConfig(n.Region, m.host)
 	}
 	n.Edge, n.Admin, n.Machine = m.host.IP()+edgePort, m.host.IP()+adminPort, m
+	if n.Config.Applications.Listen != "" {
+		n.API = m.host.IP() + apiPort
+	}
 	return n
 }
 

@@ -127,3 +127,17 @@ func newNATS() *cobra.Command {
 		RunE:   func(cmd *cobra.Command, args []string) error { return chaos.ServeNATS(args[0], cmd.InOrStdin()) },
 	}
 }
+
+// newNode returns the hidden command that runs one node whose NATS routes pass through the
+// simulator's proxies.
+func newNode() *cobra.Command {
+	return &cobra.Command{
+		Use:    "node CONFIG ADDRESS",
+		Short:  "Run a node for \"sim chaos\" that accepts NATS routes on ADDRESS",
+		Hidden: true,
+		Args:   cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return chaos.ServeNode(cmd.Context(), args[0], args[1], cmd.ErrOrStderr())
+		},
+	}
+}
