@@ -83,7 +83,9 @@ type indexStream struct {
 	indexNames
 	history *History
 
-	checking sync.Mutex // held during a check; guards the following fields
+	// checking holds a value during a check, and guards the following fields. It is never closed. It
+	// is not a mutex because a check waits for NATS, and waiting for a mutex stops the simulator's clock.
+	checking chan struct{}
 	keeper   streams.Keeper
 	wanted   int64 // the reservation that the next check requests
 	room     int64 // bytes that may be written before the next check
@@ -94,7 +96,7 @@ type indexStream struct {
 }
 
 func newIndexStream(h *History) *indexStream {
-	x := &indexStream{indexNames: newIndexNames(h.cfg), history: h}
+	x := &indexStream{indexNames: newIndexNames(h.cfg), history: h, checking: make(chan struct{}, 1)}
 	x.keeper = streams.Keeper{
 		Name:        x.stream,
 		Description: "hawser: the sequence numbers that each channel with history has had",
@@ -120,10 +122,14 @@ func (x *indexStream) desiredConfig(have jetstream.StreamConfig) jetstream.Strea
 	return want
 }
 
+func (x *indexStream) beginCheck() { x.checking <- struct{}{} }
+
+func (x *indexStream) endCheck() { <-x.checking }
+
 // reserve makes sure that the stream exists and can store n more bytes.
 func (x *indexStream) reserve(ctx context.Context, n int64) error {
-	x.checking.Lock()
-	defer x.checking.Unlock()
+	x.beginCheck()
+	defer x.endCheck()
 	if x.room <= n {
 		info, err := x.check(ctx)
 		if err == nil && x.room <= n {
@@ -139,7 +145,7 @@ func (x *indexStream) reserve(ctx context.Context, n int64) error {
 	return nil
 }
 
-// check creates or updates the stream. The caller must hold x.checking.
+// check creates or updates the stream. The caller must have called beginCheck.
 func (x *indexStream) check(ctx context.Context) (*jetstream.StreamInfo, error) {
 	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
 	defer cancel()
@@ -160,8 +166,8 @@ func (x *indexStream) check(ctx context.Context) (*jetstream.StreamInfo, error) 
 
 // invalidate makes the next call to reserve check the stream, which may have been deleted.
 func (x *indexStream) invalidate() {
-	x.checking.Lock()
-	defer x.checking.Unlock()
+	x.beginCheck()
+	defer x.endCheck()
 	x.room = 0
 }
 
@@ -233,9 +239,9 @@ func (x *indexStream) review(ctx context.Context) time.Duration {
 		x.state.Err = fmt.Errorf("stream %s is not responding: %w", x.stream, streams.ExplainError(err))
 		return streams.RetryMax
 	}
-	x.checking.Lock()
+	x.beginCheck()
 	_, err = x.check(ctx)
-	x.checking.Unlock()
+	x.endCheck()
 	if err == nil {
 		err = x.deleteEnded(asking, stream)
 	}
