@@ -38,6 +38,7 @@ func TestConfirmedMeansDelivered(t *testing.T) {
 		natsCut   = story{fault(5, "F51", "n2", "cut n2 <-> nats")}
 		linkCut   = story{fault(5, "F3", "n1", "cut n1 <-> n2 for 1m")}
 		offline   = story{fault(19, "F3", "n1", "cut n1 <-> clients"), healed(30)}
+		split     = story{fault(5, "F51", "", "nats-split for 45s"), healed(50)}
 		stepAside = story{unready(11, "n2")}
 	)
 	for _, c := range []struct {
@@ -64,6 +65,8 @@ func TestConfirmedMeansDelivered(t *testing.T) {
 		{"I24", "unsubscribed from another channel", false, []story{via, {at(30, event.Event{Kind: event.Unsubscribed, Client: "c0", Channel: "acme/news"})}}, "never received"},
 		{"I24", "dead connection noticed late", false, []story{offline[:1], via, offline[1:], {live(55, event.Disconnected)}}, holds},
 		{"I24", "lost on a connection that recovered", false, []story{offline[:1], via, offline[1:]}, "never received p1"},
+		{"I24", "warned after a NATS split", false, []story{split[:1], via, split[1:], {degraded(52, "n1", true)}}, holds},
+		{"I24", "not warned after a NATS split", false, []story{split[:1], via, split[1:]}, "never received p1"},
 		{"I24", "dropped by nats-loss", false, []story{{fault(5, "F53", "n1", "nats-loss n1")}, via}, unchecked},
 
 		{"I25", "healthy node", false, []story{via}, unchecked},

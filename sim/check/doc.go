@@ -44,7 +44,8 @@
 // subscribed before it was sent. Invariants I24, I25 and I26 share this mechanism. A publication is
 // lost if, after 15 s, the client has neither received it nor been disconnected, moved,
 // unsubscribed or notified of a degraded node. If a fault may have broken the client's own
-// connection, the deadline is extended until the L2 deadline after that fault.
+// connection, the deadline is extended until the L2 deadline after that fault. During a split
+// of external NATS servers, it is extended until 15 s after the split ends.
 //
 // # State checks
 //

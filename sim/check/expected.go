@@ -2,6 +2,7 @@ package check
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"hawser/sim/event"
@@ -155,7 +156,7 @@ func (c *expected) resolve(x *expectation, at time.Duration) bool {
 	case !x.covered:
 		return x.via != "" || overdue
 	case x.delivered, x.released, x.warned && !x.strict:
-	case !overdue || c.mayBeUnreachable(x.client):
+	case !overdue || c.mayBeUnreachable(x.client) || c.isNATSSplit():
 		return false
 	case c.dropsMessages(x):
 		return true
@@ -182,6 +183,14 @@ func (c *expected) mayBeUnreachable(client string) bool {
 			return f.Affects("", client) || relayed && onPath
 		}
 		return onPath && (event.ClassOf(f.Code) == event.ByNode || f.Code == scenario.LoseRegionCode)
+	})
+}
+
+// isNATSSplit reports whether a cluster of external NATS servers is split or has just healed. Both
+// sides keep serving, and their subscribers are warned when the split ends.
+func (c *expected) isNATSSplit() bool {
+	return slices.ContainsFunc(c.Faults.Spans(), func(f *event.Span) bool {
+		return strings.HasPrefix(f.Text, "nats-split") && (f.On || c.Now-f.Ended <= warnedWithin)
 	})
 }
 
