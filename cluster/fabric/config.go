@@ -172,15 +172,6 @@ type Config struct {
 	// Members, if set, returns the other nodes in the placement ring, as described by
 	// peers.Surroundings. If it is nil, the node does not wait for other nodes when it starts.
 	Members func() map[string]bool
-	// Announcement is sent to the other nodes with every heartbeat, so it must be small. They have
-	// received it before this node confirms its first subscription.
-	Announcement []byte
-	// OnAnnouncements, if set, receives the Announcement of every other running node, by node ID.
-	// The value is nil for a node of an older release. It is first called when the node has heard
-	// from all others, before any subscription is confirmed, and then after each change. Calls do
-	// not overlap. It must not block or call the Fabric's methods that report its readiness.
-	// If it is nil, the nodes announce and compare their routes instead; see Fabric.CheckRoute.
-	OnAnnouncements func(map[string][]byte)
 	// Claims, if set, returns the token claims to send to backends for the given session
 	// ID. The result is a JSON object, or nil if there are no claims to send. Claims must
 	// not block.

@@ -20,7 +20,9 @@ var (
 
 // conflicts tracks whether other nodes route channels differently. See "Different rules" in DESIGN.md.
 type conflicts struct {
-	table routing.Table // immutable after awaitAnnouncements
+	// Immutable after awaitAnnouncements.
+	table        routing.Table
+	announcement []byte // the table as every heartbeat carries it
 
 	// current is nil while all nodes are known to agree, and is written while mu is held.
 	current atomic.Pointer[disagreement]
@@ -42,15 +44,13 @@ type disagreement struct {
 func (f *Fabric) awaitAnnouncements() {
 	c := &f.conflicts
 	c.table, c.warning.Interval = routing.NewTable(f.cfg.Classes, f.cfg.Prefix), time.Second
-	if f.cfg.OnAnnouncements != nil {
-		return
-	}
-	f.cfg.Announcement, f.cfg.OnAnnouncements = c.table.Announcement(), f.handleAnnouncements
+	c.announcement = c.table.Announcement()
 	mayHavePeers := f.cfg.Members != nil && !f.cfg.Embedded.Alone
 	f.updateConflicts(func(d *disagreement) { d.isUnknown = mayHavePeers })
 }
 
-// handleAnnouncements implements Config.OnAnnouncements.
+// handleAnnouncements receives the announcement of every other running node. It is first called when
+// the node has heard from all of them, before any subscription is confirmed, and then after each change.
 func (f *Fabric) handleAnnouncements(all map[string][]byte) {
 	found := routing.Compare(f.conflicts.table, all)
 	f.updateConflicts(func(d *disagreement) { *d = disagreement{Conflicts: found} })

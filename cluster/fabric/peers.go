@@ -54,7 +54,7 @@ type peerWatch struct {
 
 	mu            sync.Mutex
 	table         *peers.Table      // guarded by mu
-	announcements map[string][]byte // as last passed to Config.OnAnnouncements; guarded by mu
+	announcements map[string][]byte // as last passed to handleAnnouncements; guarded by mu
 }
 
 // newPeerWatch must be called after the embedded server has been created, and before the links are opened.
@@ -134,11 +134,9 @@ func (w *peerWatch) update(change func(*peers.Table)) {
 	change(w.table)
 	s := w.table.State()
 	if s.Started {
-		if notify := w.f.cfg.OnAnnouncements; notify != nil {
-			if all := w.table.Announcements(); w.announcements == nil || !maps.EqualFunc(all, w.announcements, bytes.Equal) {
-				w.announcements = all
-				notify(all)
-			}
+		if all := w.table.Announcements(); w.announcements == nil || !maps.EqualFunc(all, w.announcements, bytes.Equal) {
+			w.announcements = all
+			w.f.handleAnnouncements(all)
 		}
 		var processes []string
 		for _, id := range w.table.Linked() {
@@ -190,7 +188,7 @@ func (w *peerWatch) sendHeartbeat(isDue bool) {
 }
 
 func (w *peerWatch) encode(h peers.Heartbeat) *nats.Msg {
-	h.Announcement = w.f.cfg.Announcement
+	h.Announcement = w.f.conflicts.announcement
 	text, _ := json.Marshal(h) // the type contains nothing that can fail
 	m := &nats.Msg{Subject: w.subject(subjectPeer, h.Node), Header: nats.Header{headerHeartbeat: {string(text)}}}
 	if servers := w.f.server.Servers(); servers != nil {

@@ -2,17 +2,16 @@ package fabric
 
 import (
 	"fmt"
-	"maps"
 	"net/url"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
+	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
@@ -265,24 +264,21 @@ func TestDroppedPublicationsAreALossOfTheirChannel(t *testing.T) {
 	reading.Wait()
 }
 
-func TestAnnouncementsPrecedeSubscriptions(t *testing.T) {
+// TestRoutesAreKnownBeforeSubscriptions starts a node that shares a channel with other regions, beside
+// a node that does not.
+func TestRoutesAreKnownBeforeSubscriptions(t *testing.T) {
 	t.Parallel()
 	c := &inside{t: t}
-	var known [2]atomic.Pointer[map[string][]byte]
-	open := func(i int) *Fabric {
-		return c.open(fmt.Sprint("n", i+1), func(cfg *Config) {
-			memberOf(fmt.Sprint("n", 2-i))(cfg)
-			cfg.Announcement = []byte(cfg.NodeID + " rules")
-			cfg.OnAnnouncements = func(all map[string][]byte) { known[i].Store(new(maps.Clone(all))) }
-		})
-	}
-	first := open(0)
-	second := open(1)
+	first := c.open("n1", memberOf("n2"))
+	second := c.open("n2", func(cfg *Config) {
+		memberOf("n1")(cfg)
+		cfg.Classes = history.Classes{{Pattern: "shared", Broadcast: true}}
+	})
 	eventuallyReady(t, first)
-	subscribe(t, second, "demo", "c")
-	if a, b := string((*known[0].Load())["n2"]), string((*known[1].Load())["n1"]); a != "n2 rules" || b != "n1 rules" {
-		t.Errorf("got %q and %q, want each node to know the other's announcement", a, b)
+	subscribe(t, second, "demo", "shared")
+	if a, b := first.checkRoute("shared"), second.checkRoute("shared"); a != errRulesDiffer || b != errRulesDiffer {
+		t.Errorf("got %v and %v, want each node to know the other's routes", a, b)
 	}
 	closeFabric(t, second)
-	natstest.Eventually(t, "the announcement of the closed node is withdrawn", func() bool { return len(*known[0].Load()) == 0 })
+	natstest.Eventually(t, "the routes of the closed node are forgotten", func() bool { return first.checkRoute("shared") == nil })
 }
