@@ -34,9 +34,8 @@ func (s *Service) loop(ctx context.Context) {
 	for {
 		select {
 		case <-newWatch:
-			s.flushWatches(s.deps.Now())
 			newWatch = nil
-			watchPause.Reset(watchInterval)
+			watchPause.Reset(s.flushWatches(s.deps.Now()))
 			arm()
 		case <-watchPause.C:
 			newWatch = s.newWatch

@@ -99,6 +99,8 @@ type Service struct {
 	sizes       Stats             // guarded by mu
 	regionStats []RegionStats     // guarded by mu
 	closed      bool              // guarded by mu
+
+	addedWatches int // number of watches since the last call to flushWatches; guarded by mu
 }
 
 // An inbound is a message from another node.

@@ -13,8 +13,8 @@ const (
 	watchTimeout = 3 * retryInterval
 	// watchHold is how long PrepareWatch keeps a watch that no call to Watch takes over.
 	watchHold = 5 * time.Second
-	// watchInterval is the minimum time between two messages with new watches. The watches of a burst
-	// of subscriptions thus share their messages.
+	// watchInterval is how long the next watches wait for each watch that has just been sent, up to
+	// Config.Batch in total. A single subscription is thus not delayed, and a burst shares its messages.
 	watchInterval = 2 * time.Millisecond
 )
 
@@ -64,6 +64,7 @@ func (s *Service) Unwatch(tenant, channel string) {
 func (s *Service) addWatcher(k key, now time.Time) *mirroredRoll {
 	if s.local.watched[k] == 0 {
 		s.mirror.add(k, now)
+		s.addedWatches++
 		signal(s.newWatch)
 	}
 	s.local.watch(k)
@@ -84,12 +85,15 @@ func (s *Service) releaseHold(k key) {
 }
 
 // flushWatches sends the new watches without waiting for Config.Batch, because subscribers are
-// waiting for them.
-func (s *Service) flushWatches(now time.Time) {
+// waiting for them. It returns the time until the next call is allowed.
+func (s *Service) flushWatches(now time.Time) (pause time.Duration) {
 	s.mu.Lock()
 	claims := s.local.flushFeeds(now, func(f *feed) bool { return len(f.watches) > 0 })
+	pause = min(time.Duration(s.addedWatches)*watchInterval, s.config.Batch)
+	s.addedWatches = 0
 	s.mu.Unlock()
 	s.sendAllClaims(now, claims)
+	return pause
 }
 
 // expireWatches ends the waits that have lasted for watchTimeout and the holds that have expired.
