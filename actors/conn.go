@@ -502,7 +502,7 @@ func (c *Conn) findHeld(channel string) int {
 }
 
 func (c *Conn) publish(e session.Publish) {
-	p := &clientv1.Publication{Channel: e.Channel, Sender: e.From, Tags: e.Tags, Event: e.Event, Data: e.Data}
+	p := &clientv1.Publication{Channel: e.Channel, Sender: e.From, Tags: e.Tags, Event: e.Event, FromClient: true, Data: e.Data}
 	if e.From != nil {
 		e.From.Session = c.sessionID
 		if listsUsers(c.wire.Protocol) { // the data describes a presence member, and subscribers already have it

@@ -22,7 +22,7 @@ func (f ruleEncoder) Message(w ports.Wire, m *clientv1.ServerMessage) *outbox.Fr
 	m, binary := f.config.forDelivery(m)
 	if !w.Protocol.IsDialect() {
 		w.Bytes = binary && w.Protocol.Text()
-		return f.Encoder.Message(w, withoutSenderDetails(m))
+		return f.Encoder.Message(w, withoutDialectFields(m))
 	}
 	if d := f.dialects.of(w.Protocol); d != nil {
 		if payload := d.AppendShared(make([]byte, 0, len(m.GetPublication().GetData())+envelopeBytes), m, binary); len(payload) > 0 {

@@ -170,8 +170,8 @@ func TestOnlyDialectsSeeSenderDetails(t *testing.T) {
 	w.system.DeliverPublication("acme", p)
 	w.settle()
 	c.wants("from ann s1 7")
-	live := withoutSenderDetails(&clientv1.ServerMessage{Body: &clientv1.ServerMessage_Publication{Publication: p}})
-	page := withoutSenderDetails(&clientv1.ServerMessage{Body: &clientv1.ServerMessage_History{History: &clientv1.History{Publications: []*clientv1.Publication{p}}}})
+	live := withoutDialectFields(&clientv1.ServerMessage{Body: &clientv1.ServerMessage_Publication{Publication: p}})
+	page := withoutDialectFields(&clientv1.ServerMessage{Body: &clientv1.ServerMessage_History{History: &clientv1.History{Publications: []*clientv1.Publication{p}}}})
 	for _, got := range []*clientv1.Publication{live.GetPublication(), page.GetHistory().Publications[0]} {
 		if codec.HasSenderDetails(got) || got.Sender.User != "ann" || !codec.HasSenderDetails(p) {
 			t.Errorf("got sender %v from %v, want a copy with only the user", got.Sender, p.Sender)

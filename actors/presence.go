@@ -70,14 +70,14 @@ func shareSession(a, b []*clientv1.Member) bool {
 
 func joinMessages(channel string, joined []*clientv1.Member) (all []*clientv1.ServerMessage) {
 	for _, m := range joined {
-		all = append(all, &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Join{Join: &clientv1.Join{Channel: channel, Member: m}}})
+		all = append(all, joinMessage(channel, m))
 	}
 	return all
 }
 
 func leaveMessages(channel string, left []*clientv1.Member) (all []*clientv1.ServerMessage) {
 	for _, m := range left {
-		all = append(all, &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Leave{Leave: &clientv1.Leave{Channel: channel, Member: m}}})
+		all = append(all, leaveMessage(channel, m))
 	}
 	return all
 }
@@ -113,6 +113,14 @@ func (s *System) encodeAndSendPresence(r *presenceChange, messagesFor func(codec
 			s.shards[i].sendPresence(r)
 		}
 	}
+}
+
+func joinMessage(channel string, m *clientv1.Member) *clientv1.ServerMessage {
+	return &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Join{Join: &clientv1.Join{Channel: channel, Member: m}}}
+}
+
+func leaveMessage(channel string, m *clientv1.Member) *clientv1.ServerMessage {
+	return &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Leave{Leave: &clientv1.Leave{Channel: channel, Member: m}}}
 }
 
 func memberMessage(id uint32, channel string, m *clientv1.Member) *clientv1.ServerMessage {
@@ -241,7 +249,11 @@ func (c *Conn) enterPresence(channel string, claims, data []byte) {
 		if channel != "" {
 			user = c.session.UserIn(channel)
 		}
-		p.Enter(c.tenant, channel, c.sessionID, user, claims, data, c.generation)
+		enter := p.EnterUnsigned
+		if c.wire.Protocol.IsDialect() { // a translator passes on only the data that a backend has signed
+			enter = p.Enter
+		}
+		enter(c.tenant, channel, c.sessionID, user, claims, data, c.generation)
 	}
 }
 

@@ -39,6 +39,10 @@ func attended(w *world) *fakePresence {
 	return p
 }
 
+func (p *fakePresence) EnterUnsigned(tenant, channel, session, user string, claims, data []byte, generation uint64) {
+	p.Enter(tenant, channel, session, user, claims, data, generation)
+}
+
 func (p *fakePresence) Enter(_, channel, session, user string, claims, _ []byte, generation uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

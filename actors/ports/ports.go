@@ -261,6 +261,8 @@ type Presence interface {
 	// nil. The data argument is the member data. Calling Enter again with the same
 	// generation updates the claims and, unless data is nil, the data.
 	Enter(tenant, channel, session, user string, claims, data []byte, generation uint64)
+	// EnterUnsigned is like Enter for a client that chooses its own member data.
+	EnterUnsigned(tenant, channel, session, user string, claims, data []byte, generation uint64)
 	// Leave undoes Enter. It does nothing if there was no matching Enter. The forGood
 	// argument is true if the session left deliberately, and false if the session lost its
 	// connection and may resume.

@@ -110,7 +110,7 @@ func (f *Fabric) checkExport(now time.Time) {
 
 // readPublication converts a message on hw.fire.
 func (f *Fabric) readPublication(channel string, m *nats.Msg) *clientv1.Publication {
-	p := &clientv1.Publication{Channel: channel, Data: m.Data}
+	p := &clientv1.Publication{Channel: channel, FromClient: bus.IsFromClient(m.Header), Data: m.Data}
 	p.Traceparent, p.Tracestate = trace.Split(bus.ReadTrace(m.Header))
 	p.Sender, p.Tags = bus.ReadHeaders(m.Header, f.limitedLog)
 	p.Event, p.ExcludeSession = bus.ReadEvent(m.Header, f.limitedLog)

@@ -427,7 +427,7 @@ func (f *Fabric) buildPublication(tenant string, p *clientv1.Publication) (bus.O
 		bad = bus.CheckUser(from.GetUser())
 	}
 	return bus.Outgoing{Subject: subject, Client: from != nil, User: from.GetUser(), Claims: string(from.GetClaims()), Session: from.GetSession(), SenderData: string(from.GetData()),
-		Tags: bus.WriteTags(p.Tags), Event: p.Event, Exclude: p.ExcludeSession, Trace: trace.Join(p.Traceparent, p.Tracestate), Data: p.Data}, bad
+		Tags: bus.WriteTags(p.Tags), Event: p.Event, Exclude: p.ExcludeSession, FromClient: p.FromClient, Trace: trace.Join(p.Traceparent, p.Tracestate), Data: p.Data}, bad
 }
 
 // PublishApp sends a client's publication to the backend, with the user ID and session ID

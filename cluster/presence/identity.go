@@ -10,24 +10,36 @@ import (
 // An identity describes the user of a session. It consists of the user ID, optionally
 // followed by the user's public token claims and then the member data, each after a NUL
 // byte. Using a single string saves memory, because member lists store one identity per
-// member and most members have neither claims nor data.
+// member and most members have neither claims nor data. Another NUL byte follows unsigned data.
 //
-// Checksums omit the public claims and cover the data in a separate sum, so that they also
-// match on older nodes.
+// Checksums omit the public claims and that last byte, and cover the data in a separate sum, so
+// that they also match on older nodes.
 type identity string
 
 // separator divides the parts of an identity. It cannot occur in a user ID (see
 // names.CheckUser) or in JSON.
 const separator = "\x00"
 
-func identityOf(user string, claims, data []byte) identity {
-	if len(data) > 0 {
+func identityOf(user string, claims, data []byte, unsigned bool) identity {
+	switch {
+	case len(data) > 0 && unsigned:
+		return identity(user + separator + string(claims) + separator + string(data) + separator)
+	case len(data) > 0:
 		return identity(user + separator + string(claims) + separator + string(data))
+	case len(claims) > 0:
+		return identity(user + separator + string(claims))
 	}
-	if len(claims) == 0 {
-		return identity(user)
-	}
-	return identity(user + separator + string(claims))
+	return identity(user)
+}
+
+// identityIn returns the identity in a Claim or a RollMember.
+func identityIn(m interface {
+	GetUser() string
+	GetClaims() []byte
+	GetData() []byte
+	GetUnsigned() bool
+}) identity {
+	return identityOf(m.GetUser(), m.GetClaims(), m.GetData(), m.GetUnsigned())
 }
 
 func (p identity) user() string {
@@ -50,8 +62,11 @@ func (p identity) claimsText() string {
 func (p identity) memberData() string {
 	_, rest, _ := strings.Cut(string(p), separator)
 	_, data, _ := strings.Cut(rest, separator)
-	return data
+	return strings.TrimSuffix(data, separator)
 }
+
+// isUnsigned reports whether the member has data that its client has chosen.
+func (p identity) isUnsigned() bool { return strings.HasSuffix(string(p), separator) }
 
 // dataDigest returns the contribution of a member's data to a checksum. It is 0 if the
 // member has no data, so that checksums match those of nodes that do not support data.
@@ -72,7 +87,7 @@ func bytesOrNil(s string) []byte {
 
 // toRollMember returns the RollMember for a session of this user.
 func (p identity) toRollMember(session string) *clusterv1.RollMember {
-	return &clusterv1.RollMember{Session: session, User: p.user(), Claims: p.publicClaims(), Data: bytesOrNil(p.memberData())}
+	return &clusterv1.RollMember{Session: session, User: p.user(), Claims: p.publicClaims(), Data: bytesOrNil(p.memberData()), Unsigned: p.isUnsigned()}
 }
 
 // sizeOf returns the combined size of a member's session ID, user ID, public claims and data.
@@ -90,7 +105,7 @@ func forClients(members []*clusterv1.RollMember) []*clientv1.Member {
 }
 
 func forClient(m *clusterv1.RollMember) *clientv1.Member {
-	return &clientv1.Member{Session: m.GetSession(), User: m.GetUser(), Claims: m.GetClaims(), Data: m.GetData()}
+	return &clientv1.Member{Session: m.GetSession(), User: m.GetUser(), Claims: m.GetClaims(), Data: m.GetData(), Unsigned: m.GetUnsigned()}
 }
 
 // maxResponseClaims limits the total size in bytes of the public claims and member data in

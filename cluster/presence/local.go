@@ -97,7 +97,7 @@ func (l *local) feedFor(k key) *feed {
 // addClaim records a connection's membership in a channel or in a user's session list. In a
 // user's list, each new connection makes its session the user's newest session, even if an
 // older connection still exists.
-func (l *local) addClaim(e entry, id identity, keepData bool, generation uint64, now time.Time) {
+func (l *local) addClaim(e entry, id identity, generation uint64, now time.Time) {
 	h := l.held[e]
 	switch {
 	case h == nil:
@@ -108,7 +108,7 @@ func (l *local) addClaim(e entry, id identity, keepData bool, generation uint64,
 		}
 		l.feedsFor(e, func(s *feed) { s.data += id.dataDigest(e) })
 	case e.channel != "": // the order of a channel's members does not matter
-		l.updateClaim(e, h, id, keepData, generation, now)
+		l.updateClaim(e, h, id, generation, now)
 		return
 	case slices.Contains(h.generations, generation):
 		return
@@ -305,7 +305,7 @@ func splitIntoMessages(claims []*clusterv1.Claim, watches []*clusterv1.Watch) []
 func claimOf(e entry, h *localClaim, state clusterv1.ClaimState) *clusterv1.Claim {
 	c := &clusterv1.Claim{Tenant: e.tenant, Channel: e.channel, Session: e.session, User: h.user(), State: state, SinceMs: h.since}
 	if state == clusterv1.ClaimState_CLAIM_STATE_UNSPECIFIED {
-		c.Claims, c.Data, c.Generation = h.publicClaims(), bytesOrNil(h.memberData()), slices.Max(h.generations)
+		c.Claims, c.Data, c.Unsigned, c.Generation = h.publicClaims(), bytesOrNil(h.memberData()), h.isUnsigned(), slices.Max(h.generations)
 	}
 	return c
 }

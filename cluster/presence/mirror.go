@@ -111,7 +111,7 @@ func (m *mirror) applyUpdate(now time.Time, from string, c *clusterv1.RollChanne
 	}
 	if r.staged != nil {
 		for _, j := range c.GetJoined() {
-			r.staged[j.GetSession()] = identityOf(j.GetUser(), j.GetClaims(), j.GetData())
+			r.staged[j.GetSession()] = identityIn(j)
 		}
 		if c.GetMore() {
 			return ch, false
@@ -177,7 +177,7 @@ func (r *mirroredRoll) apply(c *clusterv1.RollChannel, ch *change) {
 		if had {
 			r.drop(entry{ch.key, j.GetSession()}, was)
 		}
-		r.put(j.GetSession(), identityOf(j.GetUser(), j.GetClaims(), j.GetData()), was, had, ch)
+		r.put(j.GetSession(), identityIn(j), was, had, ch)
 	}
 	for _, session := range c.GetLeft() {
 		if id, had := r.members[session]; had {

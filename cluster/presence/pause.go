@@ -123,7 +123,7 @@ func (s *Service) Export() *pausev1.Presence {
 		}
 		if m.ByUser = r.byUser != nil; m.ByUser {
 			for _, u := range r.byUser.members {
-				m.Users = append(m.Users, &clusterv1.RollMember{Session: u.GetSession(), User: u.GetUser(), Claims: u.GetClaims(), Data: u.GetData()})
+				m.Users = append(m.Users, &clusterv1.RollMember{Session: u.GetSession(), User: u.GetUser(), Claims: u.GetClaims(), Data: u.GetData(), Unsigned: u.GetUnsigned()})
 			}
 		}
 		state.Mirrors = append(state.Mirrors, m)
@@ -137,7 +137,7 @@ func (s *Service) inherit(state *pausev1.Presence) {
 	s.suspended, s.inherited.claims = true, make(map[connection]struct{}, len(state.GetClaims()))
 	for _, c := range state.GetClaims() {
 		e := entry{keyOfClaim(c), c.GetSession()}
-		s.local.addClaim(e, identityOf(c.GetUser(), c.GetClaims(), c.GetData()), false, c.GetGeneration(), time.UnixMilli(c.GetSinceMs()))
+		s.local.addClaim(e, identityIn(c), c.GetGeneration(), time.UnixMilli(c.GetSinceMs()))
 		s.inherited.claims[connection{e, c.GetGeneration()}] = struct{}{}
 	}
 	s.registry.applyTransfer(now, state.GetLost())
@@ -152,11 +152,11 @@ func (s *Service) inherit(state *pausev1.Presence) {
 		s.mirror.add(k, now)
 		r, unreported := s.mirror.channels[k], change{key: k}
 		for _, p := range m.GetMembers() {
-			r.put(p.GetSession(), identityOf(p.GetUser(), p.GetClaims(), p.GetData()), "", false, &unreported)
+			r.put(p.GetSession(), identityIn(p), "", false, &unreported)
 		}
 		for _, a := range m.GetAbsentees() {
 			p := a.GetMember()
-			r.absent[p.GetSession()] = absentee{identityOf(p.GetUser(), p.GetClaims(), p.GetData()), time.UnixMilli(a.GetExpiresMs())}
+			r.absent[p.GetSession()] = absentee{identityIn(p), time.UnixMilli(a.GetExpiresMs())}
 			r.users.add(p.GetUser())
 		}
 		if m.GetByUser() {

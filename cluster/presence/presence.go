@@ -194,6 +194,16 @@ func (s *Service) unlisten() {
 // same generation updates the claims and, unless data is nil, the data. Frequent updates are
 // coalesced.
 func (s *Service) Enter(tenant, channel, session, user string, claims, data []byte, generation uint64) {
+	s.enter(tenant, channel, session, user, claims, data, false, generation)
+}
+
+// EnterUnsigned is like Enter for a client that chooses its own member data. Members with such data
+// are reported with the Unsigned field set.
+func (s *Service) EnterUnsigned(tenant, channel, session, user string, claims, data []byte, generation uint64) {
+	s.enter(tenant, channel, session, user, claims, data, true, generation)
+}
+
+func (s *Service) enter(tenant, channel, session, user string, claims, data []byte, unsigned bool, generation uint64) {
 	k, counts := s.keyOf(tenant, channel, user)
 	if !counts {
 		return
@@ -201,7 +211,10 @@ func (s *Service) Enter(tenant, channel, session, user string, claims, data []by
 	now := s.deps.Now()
 	s.updateLocal(func() {
 		delete(s.inherited.claims, connection{entry{k, session}, generation})
-		s.local.addClaim(entry{k, session}, identityOf(user, claims, data), data == nil, generation, now)
+		if data == nil {
+			data = s.local.dataOf(entry{k, session}, generation)
+		}
+		s.local.addClaim(entry{k, session}, identityOf(user, claims, data, unsigned), generation, now)
 		if r := s.mirror.channels[k]; r != nil {
 			r.lastEntered = session
 		}

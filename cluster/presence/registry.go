@@ -214,7 +214,7 @@ func (r *registry) applyClaim(now time.Time, node string, s *source, c *clusterv
 		if s.resentClaims != nil {
 			s.resentClaims[e] = struct{}{}
 		}
-		id, rank := identityOf(c.GetUser(), c.GetClaims(), c.GetData()), c.GetSinceMs()
+		id, rank := identityIn(c), c.GetSinceMs()
 		if e.channel != "" {
 			rank = int64(c.GetGeneration())
 		}

@@ -66,7 +66,7 @@ func (m lostMember) toClaim(now time.Time, grace time.Duration) *clusterv1.Claim
 		return nil
 	}
 	return &clusterv1.Claim{Tenant: m.tenant, Channel: m.channel, Session: m.session, User: m.user(), Claims: m.publicClaims(),
-		Data: bytesOrNil(m.memberData()), State: clusterv1.ClaimState_CLAIM_STATE_LOST, GraceMs: uint32(remaining), Complete: m.complete}
+		Data: bytesOrNil(m.memberData()), Unsigned: m.isUnsigned(), State: clusterv1.ClaimState_CLAIM_STATE_LOST, GraceMs: uint32(remaining), Complete: m.complete}
 }
 
 // startTransfer records the members of a channel that has just moved to another node. It removes
@@ -124,7 +124,7 @@ func (r *registry) lostMembers(now time.Time) (claims []*clusterv1.Claim) {
 // about which this node has newer information.
 func (r *registry) applyTransfer(now time.Time, claims []*clusterv1.Claim) {
 	for _, c := range claims {
-		e, id := entry{keyOfClaim(c), c.GetSession()}, identityOf(c.GetUser(), c.GetClaims(), c.GetData())
+		e, id := entry{keyOfClaim(c), c.GetSession()}, identityIn(c)
 		at := now.Add(min(time.Duration(c.GetGraceMs())*time.Millisecond-r.config.Grace, 0))
 		ro := r.ensureRoll(e.key)
 		ro.complete, r.dirty[e.key] = ro.complete || c.GetComplete(), ro

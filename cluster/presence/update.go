@@ -19,13 +19,11 @@ type recentUpdate struct {
 }
 
 // updateClaim handles a call to Enter for a session that is already a member of the channel
-// on this node. If keepData is true, a connection that has already entered keeps its data.
-func (l *local) updateClaim(e entry, h *localClaim, id identity, keepData bool, generation uint64, now time.Time) {
+// on this node.
+func (l *local) updateClaim(e entry, h *localClaim, id identity, generation uint64, now time.Time) {
 	recent, current := l.updates[e], l.latestIdentity(e, h)
 	if !slices.Contains(h.generations, generation) {
 		h.generations = append(h.generations, generation)
-	} else if keepData {
-		id = identityOf(id.user(), id.publicClaims(), []byte(current.memberData()))
 	}
 	switch {
 	case generation < slices.Max(h.generations): // a newer connection has taken over
@@ -35,6 +33,15 @@ func (l *local) updateClaim(e entry, h *localClaim, id identity, keepData bool, 
 		l.updates[e] = &recentUpdate{id, now.Add(updateInterval)}
 		l.reportUpdate(e, h, id)
 	}
+}
+
+// dataOf returns the member data of a connection, or nil if the connection has not entered.
+func (l *local) dataOf(e entry, generation uint64) []byte {
+	h := l.held[e]
+	if h == nil || !slices.Contains(h.generations, generation) {
+		return nil
+	}
+	return []byte(l.latestIdentity(e, h).memberData())
 }
 
 // latestIdentity returns a member's identity, including a change that is not reported yet.

@@ -181,9 +181,10 @@ func (j *jsonClient) proto() (*clientv1.ClientMessage, error) {
 }
 
 type jsonMember struct {
-	Session string     `json:"session"`
-	User    string     `json:"user"`
-	Claims  jsonClaims `json:"claims"`
+	Session  string     `json:"session"`
+	User     string     `json:"user"`
+	Claims   jsonClaims `json:"claims"`
+	Unsigned bool       `json:"unsigned"`
 	payload
 }
 
@@ -191,7 +192,7 @@ func (m *jsonMember) proto() *clientv1.Member {
 	if m == nil {
 		return nil
 	}
-	return &clientv1.Member{Session: m.Session, User: m.User, Claims: m.Claims, Data: m.bytes()}
+	return &clientv1.Member{Session: m.Session, User: m.User, Claims: m.Claims, Data: m.bytes(), Unsigned: m.Unsigned}
 }
 
 // jsonPresent is the body of a presence "join", "leave" or "member" message.
@@ -208,6 +209,7 @@ type jsonPublication struct {
 	TimeMs      uint64      `json:"time_ms"`
 	Event       string      `json:"event"`
 	Exclude     string      `json:"exclude_session"`
+	FromClient  bool        `json:"from_client"`
 	Traceparent string      `json:"traceparent"`
 	Tracestate  string      `json:"tracestate"`
 	payload
@@ -215,7 +217,7 @@ type jsonPublication struct {
 
 func (p *jsonPublication) proto() *clientv1.Publication {
 	return &clientv1.Publication{Channel: p.Channel, Seq: p.Seq, Data: p.bytes(), Sender: p.Sender.proto(), Tags: p.Tags,
-		TimeMs: p.TimeMs, Event: p.Event, ExcludeSession: p.Exclude, Traceparent: p.Traceparent, Tracestate: p.Tracestate}
+		TimeMs: p.TimeMs, Event: p.Event, ExcludeSession: p.Exclude, FromClient: p.FromClient, Traceparent: p.Traceparent, Tracestate: p.Tracestate}
 }
 
 type jsonServer struct {
@@ -624,6 +626,7 @@ func appendPublication(b []byte, p *clientv1.Publication, asBytes bool) []byte {
 	o.writeText("traceparent", p.Traceparent)
 	o.writeText("tracestate", p.Tracestate)
 	o.writeText("exclude_session", p.ExcludeSession) // ForDelivery clears this field before a publication leaves the cluster
+	o.writeFlag("from_client", p.FromClient)         // WithoutSenderDetails clears this field
 	o.writeNumber("time_ms", p.TimeMs)
 	return append(o.b, '}')
 }
@@ -634,6 +637,7 @@ func appendMember(b []byte, m *clientv1.Member) []byte {
 	o.writeText("user", m.GetUser())
 	o.writeClaims("claims", m.GetClaims())
 	o.writeData(m.GetData())
+	o.writeFlag("unsigned", m.GetUnsigned()) // WithoutMemberDetails clears this field
 	return append(o.b, '}')
 }
 

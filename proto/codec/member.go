@@ -34,6 +34,32 @@ func CompactMemberData(raw []byte) ([]byte, error) {
 	return bytes.Clone(compact.Bytes()), nil // the buffer is as large as the input
 }
 
+// SignedData returns the data of a member if a backend has signed it, and nil otherwise. Other
+// products' clients trust member data, so they must receive only this result.
+func SignedData(m *clientv1.Member) []byte {
+	if m.GetUnsigned() {
+		return nil
+	}
+	return m.GetData()
+}
+
+// WithoutMemberDetails returns m without the field that only nodes use. It does not modify m.
+func WithoutMemberDetails(m *clientv1.Member) *clientv1.Member {
+	if !m.GetUnsigned() {
+		return m
+	}
+	return &clientv1.Member{Session: m.Session, User: m.User, Claims: m.Claims, Data: m.Data}
+}
+
+// AllWithoutMemberDetails returns a new slice with the result of WithoutMemberDetails for each member.
+func AllWithoutMemberDetails(members []*clientv1.Member) []*clientv1.Member {
+	all := make([]*clientv1.Member, len(members))
+	for i, m := range members {
+		all[i] = WithoutMemberDetails(m)
+	}
+	return all
+}
+
 // jsonSetMember is the body of a "member" command.
 type jsonSetMember struct {
 	Channel string `json:"channel"`

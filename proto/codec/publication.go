@@ -28,7 +28,7 @@ func EncodeText(text []byte) []byte {
 // CopyPublication returns a shallow copy of p.
 func CopyPublication(p *clientv1.Publication) *clientv1.Publication {
 	return &clientv1.Publication{Channel: p.Channel, Seq: p.Seq, Data: p.Data, Sender: p.Sender, Tags: p.Tags, TimeMs: p.TimeMs,
-		Event: p.Event, ExcludeSession: p.ExcludeSession, Traceparent: p.Traceparent, Tracestate: p.Tracestate}
+		Event: p.Event, ExcludeSession: p.ExcludeSession, FromClient: p.FromClient, Traceparent: p.Traceparent, Tracestate: p.Tracestate}
 }
 
 // WithPublications returns a shallow copy of the page h that contains the given
@@ -61,17 +61,19 @@ func AllForDelivery(pubs []*clientv1.Publication, asText bool) []*clientv1.Publi
 	return all
 }
 
-// HasSenderDetails reports whether the sender of p has a session or data. Only the protocols and
-// APIs of other products expose these fields.
+// HasSenderDetails reports whether p is marked as a client's publication, or its sender has a
+// session or data. Only the protocols and APIs of other products expose these fields.
 func HasSenderDetails(p *clientv1.Publication) bool {
-	return p.GetSender().GetSession() != "" || len(p.GetSender().GetData()) > 0
+	return p.GetFromClient() || p.GetSender().GetSession() != "" || len(p.GetSender().GetData()) > 0
 }
 
-// WithoutSenderDetails returns p without its sender's session and data. It does not modify p.
+// WithoutSenderDetails returns p without the fields that HasSenderDetails checks. It does not modify p.
 func WithoutSenderDetails(p *clientv1.Publication) *clientv1.Publication {
 	if HasSenderDetails(p) {
 		p = CopyPublication(p)
-		p.Sender = &clientv1.Sender{User: p.Sender.User, Claims: p.Sender.Claims}
+		if p.FromClient = false; p.Sender != nil {
+			p.Sender = &clientv1.Sender{User: p.Sender.User, Claims: p.Sender.Claims}
+		}
 	}
 	return p
 }

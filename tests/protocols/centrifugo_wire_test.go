@@ -75,8 +75,8 @@ func (s cfSocket) next() string {
 }
 
 // want requires the next messages other than pings to match the patterns, in which "…" stands for
-// any text.
-func (s cfSocket) want(patterns ...string) {
+// any text. It returns the last message.
+func (s cfSocket) want(patterns ...string) (last string) {
 	s.t.Helper()
 	for _, pattern := range patterns {
 		got, deadline := s.next(), time.Now().Add(testkit.Patience)
@@ -86,7 +86,9 @@ func (s cfSocket) want(patterns ...string) {
 		if !regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(pattern), "…", ".*") + "$").MatchString(got) {
 			s.t.Fatalf("got  %s\nwant %s", got, pattern)
 		}
+		last = got
 	}
+	return last
 }
 
 var presencePush = regexp.MustCompile(`^\{"push":\{"channel":"[^"]*","(join|leave)":`)

@@ -160,7 +160,7 @@ func testPusherOtherProtocols(t *testing.T, h *harness.Process) {
 	s.join("lobby", "")
 	native.Send(`{"publish":{"channel":"lobby","event":"pusher:error","data":{"code":4009}}}`)
 	native.Send(`{"publish":{"channel":"lobby","data":{"a":1}}}`)
-	s.want(`{"event":"message","channel":"lobby","data":"{\"a\":1}"}`)
+	s.want(`{"event":"client-message","channel":"lobby","data":"{\"a\":1}"}`)
 
 	native.Subscribe("private-open")
 	s.join("private-open", "")
@@ -181,7 +181,7 @@ func testPusherCache(t *testing.T, h *harness.Process) {
 		s.want(`"data":"` + n)
 	}
 	late.join("cache-price", "")
-	late.want(`{"event":"price","channel":"cache-price","data":"2"}`)
+	late.want(`{"event":"client-price","channel":"cache-price","data":"2"}`)
 	late.wantQuiet()
 }
 

@@ -20,7 +20,7 @@ type Item struct {
 	Tags     map[string]string
 	data     []byte
 	timeMs   uint64             // see Publication.TimeMs
-	labels   *labels            // nil if the publication has neither an event name nor an excluded session
+	labels   *labels            // nil if the publication has none of these fields
 	at       uint32             // arrival time in milliseconds
 	Reached  atomic.Uint32      // number of connections that received the publication live; see actors.DeliveryStats
 	Position *clientv1.Position // the channel's position after the lost publications; nil unless the item is a loss notice
@@ -37,14 +37,23 @@ type Item struct {
 }
 
 // labels holds the fields that most publications do not have.
-type labels struct{ event, excludeSession string }
+type labels struct {
+	event, excludeSession string
+	fromClient            bool
+}
+
+// onlyFromClient is shared by all publications that have no other label.
+var onlyFromClient = &labels{fromClient: true}
 
 // labelsOf returns the labels of p and their size in bytes.
 func labelsOf(p *clientv1.Publication) (*labels, int) {
-	if p.Event == "" && p.ExcludeSession == "" {
-		return nil, 0
+	switch {
+	case p.Event != "" || p.ExcludeSession != "":
+		return &labels{p.Event, p.ExcludeSession, p.FromClient}, 48 + len(p.Event) + len(p.ExcludeSession)
+	case p.FromClient:
+		return onlyFromClient, 0
 	}
-	return &labels{p.Event, p.ExcludeSession}, 32 + len(p.Event) + len(p.ExcludeSession)
+	return nil, 0
 }
 
 // itemCost is the size of an Item in bytes, excluding its publication data and encoded
@@ -72,7 +81,7 @@ func tagCost(all map[string]string) (bytes int) {
 func (it *Item) Publication() *clientv1.Publication {
 	p := &clientv1.Publication{Channel: it.Tail.channel, Seq: it.Seq, Sender: it.sender, Tags: it.Tags, TimeMs: it.timeMs, Data: it.data}
 	if it.labels != nil {
-		p.Event, p.ExcludeSession = it.labels.event, it.labels.excludeSession
+		p.Event, p.ExcludeSession, p.FromClient = it.labels.event, it.labels.excludeSession, it.labels.fromClient
 	}
 	return p
 }

@@ -226,6 +226,7 @@ func (r *Reader) After(d time.Duration, fn func()) {
 func ReadHeaders(h nats.Header, log *conditions.Log, m *streams.Message) {
 	m.From, m.Tags = bus.ReadHeaders(h, log)
 	m.Event, m.Exclude = bus.ReadEvent(h, log)
+	m.FromClient = bus.IsFromClient(h)
 	readMarker(h, m)
 }
 

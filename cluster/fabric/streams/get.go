@@ -34,6 +34,8 @@ type Message struct {
 	Tags    map[string]string
 	Event   string
 	Exclude string // the session that must not receive the message, if any
+	// FromClient is true if a client has published the message, even if From is nil.
+	FromClient bool
 	// Marker is true for a purge marker, which is not a publication. Following is then the
 	// number of markers that the same purge writes after this one.
 	Marker    bool
@@ -47,7 +49,7 @@ type Message struct {
 // Publication returns the message as a publication on the given channel, without its trace
 // context.
 func (m *Message) Publication(channel string) *clientv1.Publication {
-	p := &clientv1.Publication{Channel: channel, Seq: m.Seq, Sender: m.From, Tags: m.Tags, Event: m.Event, ExcludeSession: m.Exclude, Data: m.Data}
+	p := &clientv1.Publication{Channel: channel, Seq: m.Seq, Sender: m.From, Tags: m.Tags, Event: m.Event, ExcludeSession: m.Exclude, FromClient: m.FromClient, Data: m.Data}
 	if at, err := time.Parse(time.RFC3339Nano, m.Time); err == nil {
 		p.TimeMs = uint64(max(at.UnixMilli(), 0))
 	}

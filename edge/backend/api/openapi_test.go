@@ -133,7 +133,7 @@ func schemaOf(m protoreflect.MessageDescriptor, request bool, all object) object
 	for i := range m.Fields().Len() {
 		field := m.Fields().Get(i)
 		member := string(field.Name())
-		if name == "Publication" && member == "exclude_session" { // used only between nodes
+		if name == "Publication" && (member == "exclude_session" || member == "from_client") || name == "Member" && member == "unsigned" { // used only between nodes
 			continue
 		}
 		one := fieldSchema(field, request, all)

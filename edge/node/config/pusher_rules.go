@@ -40,6 +40,7 @@ func (c Config) EffectiveRules() (all []EffectiveRule) {
 		}
 	}
 	if len(tenants) > 0 {
+		all = encryptedRules(rules, tenants)
 		for _, prefix := range []string{pusher.PrivatePrefix, pusher.PresencePrefix, pusher.UserPrefix} {
 			all = append(all, impliedRules(rules, &names.Scope{Tenants: tenants, Prefix: prefix})...)
 		}
@@ -82,6 +83,22 @@ func impliedRules(rules []ChannelRule, scope *names.Scope) (all []EffectiveRule)
 		}
 	}
 	return append(all, EffectiveRule{ChannelRule: ChannelRule{Pattern: pattern}.resolve().withImpliedAccess(scope.Prefix), Scope: scope})
+}
+
+// encryptedRules returns the rules of private channels, restricted to encrypted channels and without
+// the permission to publish. A client's publication could replace the event in an encrypted cache.
+func encryptedRules(rules []ChannelRule, tenants map[string]bool) (all []EffectiveRule) {
+	scope := &names.Scope{Tenants: tenants, Prefix: pusher.EncryptedPrefix}
+	for _, r := range impliedRules(rules, &names.Scope{Tenants: tenants, Prefix: pusher.PrivatePrefix}) {
+		if !names.Overlap(r.Pattern, pusher.EncryptedPrefix+"*") {
+			continue
+		}
+		if r.Scope = scope; r.PublishTo == ToChannel && r.Class != State {
+			r.Publish = Refuse
+		}
+		all = append(all, r)
+	}
+	return all
 }
 
 // withImpliedAccess returns the rule with the access settings that a prefix stands for. The

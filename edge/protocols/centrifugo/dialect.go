@@ -47,14 +47,14 @@ func (d *Dialect) AppendShared(dst []byte, m *clientv1.ServerMessage, binary boo
 
 func (d *Dialect) publicationOf(p *clientv1.Publication, binary bool) *protocol.Publication {
 	pub := &protocol.Publication{Data: d.payloadOf(p.Data, binary), Offset: p.Seq, Tags: p.Tags}
-	if s := p.Sender; s != nil {
-		pub.Info = &protocol.ClientInfo{User: s.User, Client: s.Session, ConnInfo: d.payloadOf(s.Claims, false), ChanInfo: d.payloadOf(s.Data, false)}
+	if s := p.Sender; s != nil || p.FromClient { // only a backend's publication may lack the info, even if the rule hides the sender
+		pub.Info = &protocol.ClientInfo{User: s.GetUser(), Client: s.GetSession(), ConnInfo: d.payloadOf(s.GetClaims(), false), ChanInfo: d.payloadOf(s.GetData(), false)}
 	}
 	return pub
 }
 
 func (d *Dialect) infoOf(m *clientv1.Member) *protocol.ClientInfo {
-	return &protocol.ClientInfo{User: m.GetUser(), Client: m.GetSession(), ConnInfo: d.payloadOf(m.GetClaims(), false), ChanInfo: d.payloadOf(m.GetData(), false)}
+	return &protocol.ClientInfo{User: m.GetUser(), Client: m.GetSession(), ConnInfo: d.payloadOf(m.GetClaims(), false), ChanInfo: d.payloadOf(codec.SignedData(m), false)}
 }
 
 // statusTokenExpired is the error code with which Verify reports an expired token to the

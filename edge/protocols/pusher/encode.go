@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"strconv"
+	"strings"
 
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
@@ -23,6 +24,9 @@ const (
 	eventUnnamed           = "message"        // for a publication without an event name
 	eventDirect            = "hawser:message" // for a direct message, which has no channel
 )
+
+// clientPrefix starts the name of every event that a client has sent.
+const clientPrefix = "client-"
 
 const emptyData = "{}"
 
@@ -44,7 +48,8 @@ func (*Dialect) AppendShared(dst []byte, m *clientv1.ServerMessage, binary bool)
 }
 
 func appendPublication(dst []byte, p *clientv1.Publication, binary bool) []byte {
-	if IsReserved(p.GetEvent()) {
+	event, ok := eventOf(p)
+	if !ok {
 		return dst
 	}
 	var data string
@@ -53,12 +58,26 @@ func appendPublication(dst []byte, p *clientv1.Publication, binary bool) []byte 
 	} else {
 		data = DecodeData(p.GetData())
 	}
-	dst = appendEvent(dst, cmp.Or(p.GetEvent(), eventUnnamed), p.GetChannel(), data)
+	dst = appendEvent(dst, event, p.GetChannel(), data)
 	if user := p.GetSender().GetUser(); user != "" {
 		dst = append(dst[:len(dst)-1], `,"user_id":`...) // reopens the object
 		dst = append(append(dst, quote(user)...), '}')
 	}
 	return dst
+}
+
+// eventOf returns the name under which clients receive a publication, or false if they must not
+// receive it. Applications trust every event without clientPrefix to come from their backend, and
+// so does pusher-js with every event on an encrypted channel or a user's channel.
+func eventOf(p *clientv1.Publication) (event string, ok bool) {
+	event = cmp.Or(p.GetEvent(), eventUnnamed)
+	switch kind := KindOf(p.GetChannel()); {
+	case IsReserved(event), p.GetFromClient() && (kind == Encrypted || kind == User):
+		return "", false
+	case p.GetFromClient() && !strings.HasPrefix(event, clientPrefix):
+		return clientPrefix + event, true
+	}
+	return event, true
 }
 
 // appendEvent appends an event. Its data is always a string, which every client can decode. The
@@ -84,9 +103,9 @@ func newError(code uint16, message string) []byte {
 	return fmt.Appendf(nil, `{"event":"pusher:error","data":{"code":%s,"message":%s}}`, number, quote(message))
 }
 
-// memberOf converts a member, which may be a client of any protocol.
+// memberOf converts a member, which may be a client of any protocol. Its info is always signed.
 func memberOf(m *clientv1.Member) member {
-	who := member{ID: m.GetUser(), Info: m.GetData()}
+	who := member{ID: m.GetUser(), Info: codec.SignedData(m)}
 	if len(who.Info) == 0 {
 		who.Info = m.GetClaims()
 	}

@@ -74,7 +74,7 @@ func (t *translator) FromClient(payload []byte, out *ports.Translation) {
 		t.unsubscribe(decodeArguments(f.data).channel, out)
 	case f.event == "pusher:signin":
 		t.signIn(decodeArguments(f.data), out)
-	case strings.HasPrefix(f.event, "client-"):
+	case strings.HasPrefix(f.event, clientPrefix):
 		t.publish(f, out)
 	default:
 		out.Send(newError(0, fmt.Sprintf(`unknown event %q: the name of a client event must start with "client-"`, names.Clip(f.event))))

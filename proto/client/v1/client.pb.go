@@ -1936,6 +1936,9 @@ type Publication struct {
 	// The session that must not receive the publication. Nodes use this field
 	// internally and never send it to a client. Since 1.4.
 	ExcludeSession string `protobuf:"bytes,8,opt,name=exclude_session,json=excludeSession,proto3" json:"exclude_session,omitempty"`
+	// True if a client has published the message. Nodes use this field internally
+	// and never send it to a client.
+	FromClient bool `protobuf:"varint,9,opt,name=from_client,json=fromClient,proto3" json:"from_client,omitempty"`
 	// The W3C Trace Context of the publisher's span, if the trace is sampled.
 	// Since 1.2.
 	Traceparent string `protobuf:"bytes,15,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
@@ -2029,6 +2032,13 @@ func (x *Publication) GetExcludeSession() string {
 		return x.ExcludeSession
 	}
 	return ""
+}
+
+func (x *Publication) GetFromClient() bool {
+	if x != nil {
+		return x.FromClient
+	}
+	return false
 }
 
 func (x *Publication) GetTraceparent() string {
@@ -2448,7 +2458,10 @@ type Member struct {
 	Claims []byte `protobuf:"bytes,3,opt,name=claims,proto3" json:"claims,omitempty"`
 	// The JSON data that the member has set for this channel. Unlike the claims,
 	// it is chosen by the client. Since 1.4.
-	Data          []byte `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`
+	Data []byte `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`
+	// True if the data does not come from a signature or a subscription token.
+	// Nodes use this field internally and never send it to a client.
+	Unsigned      bool `protobuf:"varint,5,opt,name=unsigned,proto3" json:"unsigned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2509,6 +2522,13 @@ func (x *Member) GetData() []byte {
 		return x.Data
 	}
 	return nil
+}
+
+func (x *Member) GetUnsigned() bool {
+	if x != nil {
+		return x.Unsigned
+	}
+	return false
 }
 
 // SetMember replaces the session's member data in a channel to which the
@@ -3563,7 +3583,7 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"\n" +
 	"expires_ms\x18\x01 \x01(\x04R\texpiresMs\"\x06\n" +
 	"\x04Ping\"\x06\n" +
-	"\x04Pong\"\x8f\x03\n" +
+	"\x04Pong\"\xb0\x03\n" +
 	"\vPublication\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x12\n" +
@@ -3572,7 +3592,9 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"\x04tags\x18\x05 \x03(\v2'.hawser.client.v1.Publication.TagsEntryR\x04tags\x12\x17\n" +
 	"\atime_ms\x18\x06 \x01(\x04R\x06timeMs\x12\x14\n" +
 	"\x05event\x18\a \x01(\tR\x05event\x12'\n" +
-	"\x0fexclude_session\x18\b \x01(\tR\x0eexcludeSession\x12 \n" +
+	"\x0fexclude_session\x18\b \x01(\tR\x0eexcludeSession\x12\x1f\n" +
+	"\vfrom_client\x18\t \x01(\bR\n" +
+	"fromClient\x12 \n" +
 	"\vtraceparent\x18\x0f \x01(\tR\vtraceparent\x12\x1e\n" +
 	"\n" +
 	"tracestate\x18\x10 \x01(\tR\n" +
@@ -3604,12 +3626,13 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1c\n" +
 	"\ttemporary\x18\x03 \x01(\bR\ttemporary\"'\n" +
 	"\vGetPresence\x12\x18\n" +
-	"\achannel\x18\x01 \x01(\tR\achannel\"b\n" +
+	"\achannel\x18\x01 \x01(\tR\achannel\"~\n" +
 	"\x06Member\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x16\n" +
 	"\x06claims\x18\x03 \x01(\fR\x06claims\x12\x12\n" +
-	"\x04data\x18\x04 \x01(\fR\x04data\"9\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\x12\x1a\n" +
+	"\bunsigned\x18\x05 \x01(\bR\bunsigned\"9\n" +
 	"\tSetMember\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\"[\n" +

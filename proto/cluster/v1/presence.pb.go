@@ -251,7 +251,10 @@ type Claim struct {
 	GraceMs uint32 `protobuf:"varint,10,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"`
 	// True if the transfer lists every member of the channel, including all that are in their
 	// grace period. Release 7398eeef and earlier do not set this field.
-	Complete      bool `protobuf:"varint,11,opt,name=complete,proto3" json:"complete,omitempty"`
+	Complete bool `protobuf:"varint,11,opt,name=complete,proto3" json:"complete,omitempty"`
+	// True if the client has chosen the data, and no backend has signed it. Release 7398eeef and
+	// earlier do not set this field.
+	Unsigned      bool `protobuf:"varint,12,opt,name=unsigned,proto3" json:"unsigned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -359,6 +362,13 @@ func (x *Claim) GetGraceMs() uint32 {
 func (x *Claim) GetComplete() bool {
 	if x != nil {
 		return x.Complete
+	}
+	return false
+}
+
+func (x *Claim) GetUnsigned() bool {
+	if x != nil {
+		return x.Unsigned
 	}
 	return false
 }
@@ -703,7 +713,9 @@ type RollMember struct {
 	// Same as Claim.claims. Since 1.4.
 	Claims []byte `protobuf:"bytes,3,opt,name=claims,proto3" json:"claims,omitempty"`
 	// Same as Claim.data. Since 1.5.
-	Data          []byte `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`
+	Data []byte `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`
+	// Same as Claim.unsigned.
+	Unsigned      bool `protobuf:"varint,5,opt,name=unsigned,proto3" json:"unsigned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -764,6 +776,13 @@ func (x *RollMember) GetData() []byte {
 		return x.Data
 	}
 	return nil
+}
+
+func (x *RollMember) GetUnsigned() bool {
+	if x != nil {
+		return x.Unsigned
+	}
+	return false
 }
 
 // RollGet requests a channel's members from its owner. It is sent on _hw.node.<owner>.rollget.
@@ -875,7 +894,7 @@ const file_cluster_v1_presence_proto_rawDesc = "" +
 	"\x03sum\x18\n" +
 	" \x01(\x06R\x03sum\x12\x19\n" +
 	"\bdata_sum\x18\v \x01(\x06R\adataSum\x12:\n" +
-	"\vtransferred\x18\f \x03(\v2\x18.hawser.cluster.v1.ClaimR\vtransferred\"\xba\x02\n" +
+	"\vtransferred\x18\f \x03(\v2\x18.hawser.cluster.v1.ClaimR\vtransferred\"\xd6\x02\n" +
 	"\x05Claim\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\x12\x18\n" +
@@ -890,7 +909,8 @@ const file_cluster_v1_presence_proto_rawDesc = "" +
 	"generation\x12\x19\n" +
 	"\bgrace_ms\x18\n" +
 	" \x01(\rR\agraceMs\x12\x1a\n" +
-	"\bcomplete\x18\v \x01(\bR\bcomplete\"\x90\x01\n" +
+	"\bcomplete\x18\v \x01(\bR\bcomplete\x12\x1a\n" +
+	"\bunsigned\x18\f \x01(\bR\bunsigned\"\x90\x01\n" +
 	"\x05Watch\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\x12\x12\n" +
@@ -920,13 +940,14 @@ const file_cluster_v1_presence_proto_rawDesc = "" +
 	"\x03sum\x18\t \x01(\x06R\x03sum\x12\x19\n" +
 	"\bdata_sum\x18\n" +
 	" \x01(\x06R\adataSum\x12\x14\n" +
-	"\x05users\x18\v \x01(\rR\x05users\"f\n" +
+	"\x05users\x18\v \x01(\rR\x05users\"\x82\x01\n" +
 	"\n" +
 	"RollMember\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x16\n" +
 	"\x06claims\x18\x03 \x01(\fR\x06claims\x12\x12\n" +
-	"\x04data\x18\x04 \x01(\fR\x04data\"\xb1\x01\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\x12\x1a\n" +
+	"\bunsigned\x18\x05 \x01(\bR\bunsigned\"\xb1\x01\n" +
 	"\aRollGet\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +

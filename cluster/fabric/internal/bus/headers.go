@@ -49,6 +49,9 @@ func ReadEvent(h nats.Header, log *conditions.Log) (event, exclude string) {
 	return event, h.Get(HeaderExclude)
 }
 
+// IsFromClient reports whether the headers mark a publication that no backend has sent.
+func IsFromClient(h nats.Header) bool { return h.Get(HeaderOrigin) == originClient }
+
 // WriteTags encodes tags as a header value. It returns "" if there are no tags.
 func WriteTags(all map[string]string) string {
 	if len(all) == 0 {

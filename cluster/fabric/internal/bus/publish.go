@@ -25,7 +25,10 @@ const (
 	HeaderTags       = "Hw-Tags"            // publication tags for filtering; omitted if there are none
 	HeaderEvent      = "Hw-Event"           // the publication's event name; omitted if there is none
 	HeaderExclude    = "Hw-Exclude-Session" // the session that must not receive the publication; omitted if there is none
+	HeaderOrigin     = "Hw-Origin"          // "client" if a client has published directly to subscribers; otherwise omitted
 )
+
+const originClient = "client"
 
 // Outgoing is a message waiting to be sent on the control link.
 type Outgoing struct {
@@ -37,6 +40,7 @@ type Outgoing struct {
 	Path           string      // header value; omitted if empty
 	Trace          string      // encoded trace context for the trace headers; omitted if empty
 	Client         bool        // true if the sender is a client, even an anonymous one
+	FromClient     bool        // true if HeaderOrigin must be sent
 	Header         nats.Header // if not nil, replaces the header fields above
 	Data           []byte      // copied by Publisher.Push
 	Echo           bool        // if true, also send an empty message to the reply subject; see Requests.Deliver
@@ -57,7 +61,7 @@ func (o *Outgoing) AddHeader(name, value string) {
 			}
 		}
 		o.Client, o.User, o.Session, o.Claims, o.Tags, o.Path, o.Trace = false, "", "", "", "", "", ""
-		o.Event, o.Exclude, o.SenderData = "", "", ""
+		o.Event, o.Exclude, o.SenderData, o.FromClient = "", "", "", false
 	}
 	o.Header[name] = []string{value}
 }
@@ -104,16 +108,20 @@ type header struct {
 	always      bool
 }
 
-func (o *Outgoing) buildHeaders() [10]header {
+func (o *Outgoing) buildHeaders() [11]header {
 	parent, state := trace.Split(o.Trace)
+	var origin string
+	if o.FromClient {
+		origin = originClient
+	}
 	return [...]header{{HeaderSession, o.Session, false}, {HeaderUser, o.User, o.Client}, {HeaderClaims, o.Claims, false},
 		{HeaderPath, o.Path, false}, {HeaderTrace, parent, false}, {trace.StateHeader, state, false}, {HeaderTags, o.Tags, false},
-		{HeaderEvent, o.Event, false}, {HeaderExclude, o.Exclude, false}, {HeaderSenderData, o.SenderData, false}}
+		{HeaderEvent, o.Event, false}, {HeaderExclude, o.Exclude, false}, {HeaderSenderData, o.SenderData, false}, {HeaderOrigin, origin, false}}
 }
 
 // isPlain reports whether o has no headers other than those in the o.Header map.
 func (o *Outgoing) isPlain() bool {
-	return o.Session == "" && !o.Client && o.Path == "" && o.Trace == "" && o.Tags == "" && o.Event == "" && o.Exclude == ""
+	return o.Session == "" && !o.Client && !o.FromClient && o.Path == "" && o.Trace == "" && o.Tags == "" && o.Event == "" && o.Exclude == ""
 }
 
 // urgentReserve is the number of urgent messages that fit into a full queue. A flood of

@@ -140,7 +140,7 @@ func (c *historyCommand) appendPage(x *execution, result *historyResult, page *a
 }
 
 func newPublication(p *clientv1.Publication, rule api.Rule) publication {
-	out := publication{Offset: p.GetSeq(), Tags: p.GetTags(), Info: senderInfo(p.GetSender())}
+	out := publication{Offset: p.GetSeq(), Tags: p.GetTags(), Info: senderInfo(p)}
 	switch data := p.GetData(); {
 	case rule.Text:
 		out.Data = codec.EncodeText(data)

@@ -6,6 +6,7 @@ import (
 	"hawser/edge/backend/api"
 	appv1 "hawser/proto/app/v1"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/codec"
 )
 
 // clientInfo describes a member of a channel or the sender of a publication.
@@ -17,12 +18,13 @@ type clientInfo struct {
 }
 
 func memberInfo(m *clientv1.Member) *clientInfo {
-	return &clientInfo{User: m.GetUser(), Client: m.GetSession(), ConnInfo: onlyJSON(m.GetClaims()), ChanInfo: onlyJSON(m.GetData())}
+	return &clientInfo{User: m.GetUser(), Client: m.GetSession(), ConnInfo: onlyJSON(m.GetClaims()), ChanInfo: onlyJSON(codec.SignedData(m))}
 }
 
-// senderInfo returns nil if the publication has no sender.
-func senderInfo(s *clientv1.Sender) *clientInfo {
-	if s == nil {
+// senderInfo returns nil for a backend's publication that names no sender.
+func senderInfo(p *clientv1.Publication) *clientInfo {
+	s := p.GetSender()
+	if s == nil && !p.GetFromClient() {
 		return nil
 	}
 	return &clientInfo{User: s.GetUser(), Client: s.GetSession(), ConnInfo: onlyJSON(s.GetClaims()), ChanInfo: onlyJSON(s.GetData())}
