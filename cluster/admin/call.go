@@ -74,7 +74,7 @@ func (s *Server) handle(o *operation, w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	c.finish(c.run())
+	c.finish(c.runWhileAuthorized())
 }
 
 // awaitsJoinAuth reports whether the operation's handler is responsible for authenticating
@@ -134,25 +134,29 @@ const writeGrace = 5 * time.Second
 // admit authenticates and authorizes the caller. It then validates the query and the media
 // type.
 func (c *call) admit() *api.Error {
-	callers := c.s.callers.Load()
-	if err := c.s.checkOrigin(c.r, callers.Open); err != nil {
-		return err
-	}
-	actor, err := callers.Identify(c.r, c.r.Header.Get(headerForwarded) != "", c.s.isMember)
-	c.actor = actor
+	err := c.s.checkOrigin(c.r, c.s.callers.Load().Open)
 	if err != nil {
 		return err
 	}
-	if actor.Role < c.op.role {
-		if actor.Role == access.None {
-			return api.Errorf(api.ReasonUnauthorized, "this operation requires the %s role; send the header Authorization: Bearer <token>", c.op.role)
-		}
-		return api.Errorf(api.ReasonForbidden, "%s has the %s role, but this operation requires the %s role", actor.Name, actor.Role, c.op.role)
+	if c.actor, err = c.s.authorize(c.r, c.op.role); err != nil {
+		return err
 	}
 	if err := c.op.checkQuery(c.r); err != nil {
 		return err
 	}
 	return c.checkMedia()
+}
+
+// authorize identifies the caller of r, and returns an error unless the caller has the given role.
+func (s *Server) authorize(r *http.Request, role access.Role) (access.Actor, *api.Error) {
+	actor, err := s.callers.Load().Identify(r, r.Header.Get(headerForwarded) != "", s.isMember)
+	switch {
+	case err != nil || actor.Role >= role:
+		return actor, err
+	case actor.Role == access.None:
+		return actor, api.Errorf(api.ReasonUnauthorized, "this operation requires the %s role; send the header Authorization: Bearer <token>", role)
+	}
+	return actor, api.Errorf(api.ReasonForbidden, "%s has the %s role, but this operation requires the %s role", actor.Name, actor.Role, role)
 }
 
 // checkMedia verifies that the body has the media type that the operation accepts. The

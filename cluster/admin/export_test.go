@@ -61,3 +61,6 @@ func (g *gate) fill(t *testing.T) (leave func()) {
 	}
 	return func() { g.open.Add(-g.limit) }
 }
+
+// IsStreaming reports whether s is serving an event stream or a long poll.
+func IsStreaming(s *Server) bool { return s.streams.Load()+s.waits.Load() > 0 }

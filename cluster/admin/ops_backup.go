@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net/http"
@@ -93,6 +94,11 @@ func (c *call) beginTransfer() *transfer {
 	return t
 }
 
+// stopped returns an error if the server is closed, or the caller has left or lost its access.
+func (t *transfer) stopped() error {
+	return cmp.Or(context.Cause(t.c.s.lifetime), context.Cause(t.c.r.Context()))
+}
+
 func (t *transfer) Read(p []byte) (n int, err error) {
 	if t.failed != nil {
 		return 0, t.failed
@@ -103,7 +109,7 @@ func (t *transfer) Read(p []byte) (n int, err error) {
 			_ = t.control.SetReadDeadline(time.Time{})
 		}
 	}()
-	if t.failed = context.Cause(t.c.s.lifetime); t.failed == nil {
+	if t.failed = t.stopped(); t.failed == nil {
 		n, t.failed = t.c.r.Body.Read(p)
 	}
 	return n, t.failed
@@ -117,7 +123,7 @@ func (t *transfer) Write(p []byte) (int, error) {
 	}
 	_ = t.control.SetWriteDeadline(time.Now().Add(transferPatience))
 	defer func() { _ = t.control.SetWriteDeadline(time.Time{}) }()
-	if err := context.Cause(t.c.s.lifetime); err != nil {
+	if err := t.stopped(); err != nil {
 		return 0, err
 	}
 	return t.c.w.Write(p)

@@ -25,6 +25,8 @@ type Tenants interface {
 	Ready() error
 	// Check reports the settings that the node cannot use, in addition to Tenant.Validate.
 	Check(t *tenants.Tenant) error
+	// Warnings describes the settings of a new tenant that Check accepts although they have no effect.
+	Warnings(t *tenants.Tenant) []string
 	// Usage returns a tenant's use of the whole cluster, from memory.
 	Usage(name string) tenants.Usage
 	// Release deletes what remains of a removed tenant's data. It returns an *api.Error if a purge

@@ -17,6 +17,7 @@ func (n *Node) reportSettings(c config.Config, restart []string) {
 		Digests:        digests,
 		KeyedBy:        keyedBy,
 		PendingRestart: slices.DeleteFunc(slices.Clone(restart), config.IsJoinKey),
+		BackendPorts:   &clusterv1.BackendPorts{Api: c.Applications.Listen != "", Nats: c.NATS.URL == "" && c.NATS.Listen != "", NatsChecksTenants: c.NATS.UsesTLS()},
 	})
 }
 

@@ -23,5 +23,13 @@ func (a tenantAdmin) Check(t *tenants.Tenant) error {
 	return a.node.checkTenant(t)
 }
 
+// Warnings implements admin.Tenants.
+func (a tenantAdmin) Warnings(t *tenants.Tenant) []string {
+	if err := a.node.backendPorts().CheckAPI(t.Name); err != nil && len(t.APIKeys) > 0 {
+		return []string{"the tenant's API keys have no effect yet: " + err.Error()}
+	}
+	return nil
+}
+
 // Usage implements admin.Tenants.
 func (a tenantAdmin) Usage(name string) tenants.Usage { return a.node.tenantUsage(name) }

@@ -9,7 +9,7 @@ import (
 )
 
 // enforceTenants closes the connections of tenants that have been suspended or removed or that have received
-// their first keys. It also releases what the node has cached for them.
+// their first keys or revoked their secret. It also releases what the node has cached for them.
 func (n *Node) enforceTenants(old, next *tenants.Set) {
 	for before, after := range tenants.Changes(old, next) {
 		if before == nil {

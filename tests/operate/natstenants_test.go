@@ -84,3 +84,28 @@ func TestTenantNATSCredentials(t *testing.T) {
 	tenant("suspend", "acme")
 	testkit.Eventually(t, "the suspended tenant is disconnected", second.IsClosed)
 }
+
+// TestCredentialsWithoutEffect uses a node without nats.tls and without the application API.
+func TestCredentialsWithoutEffect(t *testing.T) {
+	t.Parallel()
+	node := harness.Start(t, harness.Setup{Config: harness.ClusterConfig})
+	for _, c := range []struct {
+		command string
+		code    int
+		want    string
+	}{
+		{"tenant add acme", 0, "API keys have no effect yet"},
+		{"tenant nats add acme shop", 1, "nats.tls is off"},
+		{"tenant key create acme billing", 1, "applications.listen"},
+		{"tenant set acme --origin https://acme.example", 0, "acme"},
+	} {
+		stdout, stderr, code := harness.Run(t, nil, append(strings.Fields(c.command), "--admin=http://"+node.Admin)...)
+		if code != c.code || !strings.Contains(stdout+stderr, c.want) || strings.Contains(stdout, "hwnats_") {
+			t.Errorf("%s: got exit code %d and %s%s, want %d and %q", c.command, code, stdout, stderr, c.code, c.want)
+		}
+	}
+	testkit.Eventually(t, "doctor reports the key", func() bool {
+		stdout, _, _ := harness.Run(t, nil, "doctor", "--admin=http://"+node.Admin)
+		return strings.Contains(stdout, "the API keys of acme have no effect")
+	})
+}

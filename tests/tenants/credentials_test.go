@@ -189,6 +189,10 @@ func testRotation(t *testing.T, n credentialsNode) {
 	wantText(t, s.ask(harness.PingCommand), `"pong"`)
 	_, got = n.connect(t, "rotating", signAs(t, auth.MintOptions{Secret: second.Secret}, "rotating", ""), resume)
 	wantText(t, got, `"resumed":true`)
+
+	s, _ = n.open(t, "rotating", signAs(t, auth.MintOptions{Secret: second.Secret}, "rotating", ""))
+	n.tenant(t, "rotate-secret", "rotating", "--revoke")
+	wantText(t, s.next()+s.next(), "token_expired", "close 4401")
 }
 
 // testFirstKey verifies that a client that was admitted with a node-wide key cannot stay connected.

@@ -56,17 +56,16 @@ func (s storageSite) retry(what string, call func(context.Context) error) {
 	s.T.Fatalf("%s: %v", what, err)
 }
 
-// register returns a backend that uses the tenant's NATS credentials on the node n.
+// register adds a tenant and returns a backend that uses NATS on the node n.
 func (s storageSite) register(name string, limits tenants.Limits, n *harness.Node) jetstream.JetStream {
 	s.T.Helper()
-	credential, password := tenants.NewNATSCredential("backend")
-	settings := tenants.Settings{Limits: limits, NATS: tenants.NATS{Credentials: []tenants.NATSCredential{credential}}}
+	settings := tenants.Settings{Limits: limits}
 	if _, err := s.Admin().PutTenant(testkit.Context(s.T), name, settings); err != nil {
 		s.T.Fatal(err)
 	}
 	var js jetstream.JetStream
 	s.retry("connect to NATS", func(context.Context) error {
-		connection, err := nats.Connect(s.natsURL[n.ID], nats.UserInfo(name, password), nats.CustomInboxPrefix("_INBOX."+name))
+		connection, err := nats.Connect(s.natsURL[n.ID], nats.CustomInboxPrefix("_INBOX."+name))
 		if err == nil {
 			s.T.Cleanup(connection.Close)
 			js, err = jetstream.New(connection)

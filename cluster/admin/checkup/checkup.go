@@ -31,6 +31,9 @@ const NodeLinkRunbook = "the-link-between-two-nodes-is-broken"
 // SharingRunbook is the anchor of the runbook section about regions with different channel rules.
 const SharingRunbook = "regions-share-different-channels"
 
+// CredentialsRunbook is the anchor of the runbook section about credentials that no node checks.
+const CredentialsRunbook = "a-credential-has-no-effect"
+
 // heartbeatLate is the maximum acceptable age of a heartbeat. A node with an older
 // heartbeat is reported, even if the failure detector has not flagged it.
 const heartbeatLate = 10 * time.Second

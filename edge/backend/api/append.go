@@ -66,6 +66,7 @@ func readChunks(body io.Reader, chunks chan<- chunk) {
 // the request uses it.
 type appender struct {
 	server *Server
+	caller *caller
 	appendRequest
 	chunks <-chan chunk
 
@@ -80,6 +81,7 @@ type appender struct {
 	probe     bool               // an append is due even if there is no text
 	ended     bool               // the key has ended, so the request can only repeat stored text
 	finished  bool               // the "end" operation has been confirmed
+	refused   bool               // the caller has lost its access
 
 	bodyErr               error // why the body is no longer read; nil while it is
 	bodyEnded             time.Time
@@ -95,12 +97,13 @@ type pendingAppend struct {
 	done  chan result[*clientv1.Position]
 }
 
-func newAppender(s *Server, q appendRequest, chunks <-chan chunk) *appender {
+func newAppender(s *Server, c *caller, q appendRequest, chunks <-chan chunk) *appender {
 	// The first append creates the key immediately, so that clients can cancel it before it has any text.
-	return &appender{server: s, appendRequest: q, chunks: chunks, confirmed: q.offset, probe: true, lastRead: time.Now(), wasEvacuating: s.isEvacuating()}
+	return &appender{server: s, caller: c, appendRequest: q, chunks: chunks, confirmed: q.offset, probe: true, lastRead: time.Now(), wasEvacuating: s.isEvacuating()}
 }
 
-// run returns when the whole body is stored or the request has failed.
+// run returns when the whole body is stored or the request has failed. It stores nothing more once
+// the API key has been revoked or the tenant has been suspended.
 func (a *appender) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer func() {
@@ -112,6 +115,10 @@ func (a *appender) run(ctx context.Context) error {
 	defer timer.Stop()
 	closing := a.server.serving.Done()
 	for {
+		if _, err := a.server.authorize(a.caller, ScopePublish, a.tenant); err != nil {
+			a.refused = true
+			return err
+		}
 		now := time.Now()
 		a.checkBody(now)
 		if done, err := a.outcome(now); done {
@@ -147,13 +154,11 @@ func (a *appender) run(ctx context.Context) error {
 	}
 }
 
-// checkBody stops reading if the tenant has been suspended, if the body has been silent for too
-// long, or if the node has started to evacuate. A request that arrives during an evacuation is
-// served, because its caller may have no other node.
+// checkBody stops reading if the body has been silent for too long, or if the node has started to
+// evacuate. A request that arrives during an evacuation is served, because its caller may have no
+// other node.
 func (a *appender) checkBody(now time.Time) {
-	switch refusal := a.server.checkTenant(a.tenant); {
-	case refusal != nil:
-		a.stopReading(refusal)
+	switch {
 	case !a.wasEvacuating && a.server.isEvacuating():
 		a.stopReading(errDraining)
 	case now.Sub(a.lastRead) > maxSilence:

@@ -90,7 +90,7 @@ func (s *Server) serveAppend(x *exchange, r *http.Request, carrier string) {
 
 	chunks := make(chan chunk)
 	go readChunks(r.Body, chunks)
-	a := newAppender(s, q, chunks)
+	a := newAppender(s, &x.caller, q, chunks)
 	err = a.run(s.callCtx)
 	began = cmp.Or(a.bodyEnded, time.Now())
 	response := appendResponse{Length: a.storedLength(s.callCtx, err)}
@@ -208,7 +208,7 @@ func (s *Server) respondToAppend(x *exchange, r *http.Request, response appendRe
 // given error. It returns nil if the length is unknown. If the store cannot be read, the result
 // is the length that it has confirmed, from which a retry is equally safe.
 func (a *appender) storedLength(ctx context.Context, err error) *uint64 {
-	if err != nil || !a.end {
+	if (err != nil || !a.end) && !a.refused {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		if length, err := a.readLength(ctx); err == nil {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -281,6 +282,55 @@ func TestAppendSurvivesOutage(t *testing.T) {
 	text := strings.Repeat("0123456789abcdé", 5*appendBytes/16)
 	s.post(toKeyA, text, 200, "")
 	s.holds(text, "done")
+}
+
+func TestAppendEndsWithItsKey(t *testing.T) {
+	forBothProtocols(t, Config{}, func(t *testing.T, s *appendServer) {
+		valid := *s.access.Load()
+		readOnly, moved := valid.Keys[0], valid.Keys[0]
+		readOnly.Scopes, moved.Tenant = []Scope{ScopeRead}, "other"
+		stored := ""
+		for _, c := range []struct {
+			keys    []Key
+			status  int
+			message string
+		}{{nil, 401, "revoked"}, {[]Key{moved}, 401, "revoked"}, {[]Key{readOnly}, 403, "scope"}} {
+			s.Reload(valid)
+			u := s.start(toKeyA)
+			stored += "a"
+			u.write(stored)
+			s.holds(stored, "streaming")
+			s.Reload(Access{Keys: c.keys, Rules: valid.Rules})
+			_, _ = io.WriteString(u, "late") // fails if the request has already ended
+			u.wants(c.status, c.message)
+			s.holds(stored, "streaming")
+		}
+	})
+}
+
+// TestSlowCallEndsWithItsKey removes a key after the headers of a call have been accepted.
+func TestSlowCallEndsWithItsKey(t *testing.T) {
+	t.Parallel()
+	bearer, key := newKey(t, "demo")
+	broker, rules := new(cluster), []Rule{{Pattern: "news"}}
+	s := New(Config{}, depsOf(broker), Access{Keys: []Key{key}, Rules: rules})
+	defer s.Close(t.Context())
+	front := httptest.NewUnstartedServer(s)
+	front.Config.ConnContext, front.Config.ConnState = s.http.ConnContext, s.http.ConnState
+	front.Start()
+	t.Cleanup(front.Close)
+	caller := &appendServer{t: t, client: front.Client(), url: front.URL + "/v1/publish?", bearer: bearer}
+	u := caller.start("")
+	u.write(`{"channel":"news",`)
+	testkit.Eventually(t, "the call is admitted", func() bool {
+		s.slots.mu.Lock()
+		defer s.slots.mu.Unlock()
+		return s.slots.used == 1
+	})
+	s.Reload(Access{Rules: rules})
+	u.write(`"data":1}`)
+	u.Close()
+	u.wants(401, "revoked")
 }
 
 func TestAppendDuringDrain(t *testing.T) {

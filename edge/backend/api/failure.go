@@ -26,11 +26,14 @@ const (
 
 // caller identifies the origin of a call in failure reports.
 type caller struct {
-	method     string
-	source     string // an IP address, or "NATS"
-	key        *Key   // nil if the caller did not present a valid key
-	plainJSON  bool   // the request was decoded as plainJSON; set before the request starts
-	viaGateway bool   // the call was made to a Gateway
+	method string
+	source string // an IP address, or "NATS"
+	key    *Key   // nil if the caller did not present a valid key
+	// currentKey authenticates the request again, and returns nil if its key has been revoked. The
+	// field is nil for a call over NATS.
+	currentKey func() *Key
+	plainJSON  bool // the request was decoded as plainJSON; set before the request starts
+	viaGateway bool // the call was made to a Gateway
 }
 
 type callerKey struct{}

@@ -52,7 +52,7 @@ func (c *Call) Context() context.Context { return c.ctx }
 // Start begins to execute a request from proto/app/v1 with the call's key. The returned function
 // waits for the response. Publications that are started in order are published in order.
 func (c *Call) Start(q proto.Message) (wait func() (proto.Message, error)) {
-	result := c.server.startRequest(c.ctx, c.Key, q)
+	result := c.server.startRequest(c.ctx, q)
 	return func() (proto.Message, error) { return result(c.ctx) }
 }
 
@@ -117,17 +117,19 @@ func (s *Server) authenticateWith(g Gateway, r *http.Request) (*Key, error) {
 	return g.Authenticate(r, s.lookUpKey)
 }
 
+// currentGatewayKey authenticates r with the current gateways. It returns nil if that fails.
+func (s *Server) currentGatewayKey(r *http.Request) *Key {
+	if g, _ := s.access.Load().findGateway(r); g != nil {
+		if k, err := s.authenticateWith(g, r); err == nil {
+			return k
+		}
+	}
+	return nil
+}
+
 // IsGatewayCall reports whether r is a request to a gateway and has valid credentials. It does not
 // block or read the request's body.
-func (s *Server) IsGatewayCall(r *http.Request) bool {
-	access := s.access.Load()
-	g, _ := access.findGateway(r)
-	if g == nil {
-		return false
-	}
-	_, err := s.authenticateWith(g, r)
-	return err == nil
-}
+func (s *Server) IsGatewayCall(r *http.Request) bool { return s.currentGatewayKey(r) != nil }
 
 // ServeGateway serves r if its path belongs to a gateway, and reports whether it did. The request
 // may come from any HTTP server.
@@ -143,6 +145,7 @@ func (s *Server) ServeGateway(w http.ResponseWriter, r *http.Request) bool {
 	began, carrier, from, code := time.Now(), trace.Extract(r.Header.Values), &caller{method: method, viaGateway: true}, http.StatusOK
 	from.source, _, _ = net.SplitHostPort(r.RemoteAddr)
 	defer func() { s.recorder.AppCallCompleted(method, code, time.Since(began), carrier) }()
+	from.currentKey = func() *Key { return s.currentGatewayKey(r) }
 	var err error
 	if from.key, err = s.authenticateWith(g, r); err == nil {
 		err = s.runGatewayCall(withCaller(trace.With(r.Context(), carrier), from), w, r, g, from.key, &code)
@@ -189,6 +192,9 @@ func (s *Server) runGatewayCall(ctx context.Context, w http.ResponseWriter, r *h
 	body, err := readGatewayBody(w, r)
 	if err != nil {
 		return err
+	}
+	if s.currentGatewayKey(r) == nil { // the body may have taken a long time
+		return errRevoked
 	}
 	if pooledConnection(r) == nil { // s.http does not know about this call
 		if !s.outsideCalls.begin() {

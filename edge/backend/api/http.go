@@ -217,6 +217,7 @@ func (s *Server) authenticate(x *exchange, r *http.Request) error {
 	if x.key = s.lookUpKey(strings.TrimSpace(bearer)); x.key == nil {
 		return unknownKeyError(strings.TrimSpace(bearer))
 	}
+	x.currentKey = func() *Key { return s.findByHash(x.key.Hash) }
 	s.conns.authenticate(connectionOf(r.Context()))
 	return nil
 }
@@ -269,7 +270,7 @@ func (s *Server) execute(ctx context.Context, x *exchange, raw []byte) (*payload
 			return nil, err
 		}
 	}
-	done, err := s.startRequest(ctx, x.key, q)(ctx)
+	done, err := s.startRequest(ctx, q)(ctx)
 	return &payload{message: done, encoding: used}, err
 }
 

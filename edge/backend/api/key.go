@@ -118,8 +118,9 @@ func ReadKeys(path string) (keys []Key, err error) {
 // findKey returns the key that matches the given bearer token, or nil if no key matches. To
 // prevent timing attacks, it compares hashes rather than tokens, uses a constant-time
 // comparison, and always checks every key.
-func findKey(keys []Key, bearer string) (found *Key) {
-	hash := sha256.Sum256([]byte(bearer))
+func findKey(keys []Key, bearer string) *Key { return findHash(keys, sha256.Sum256([]byte(bearer))) }
+
+func findHash(keys []Key, hash [sha256.Size]byte) (found *Key) {
 	for i := range keys {
 		if subtle.ConstantTimeCompare(hash[:], keys[i].Hash[:]) == 1 {
 			found = &keys[i]

@@ -65,14 +65,11 @@ func await[T any](ctx context.Context, done <-chan result[T]) (T, error) {
 // startRequest begins executing a request and returns without waiting for the result. For a
 // publication or a direct message, it may first block until the message fits within the
 // limit on pending bytes (s.pending).
-func (s *Server) startRequest(ctx context.Context, k *Key, q proto.Message) future {
+func (s *Server) startRequest(ctx context.Context, q proto.Message) future {
 	if q, ok := q.(*appv1.BatchRequest); ok {
-		return s.startBatch(ctx, k, q)
+		return s.startBatch(ctx, q)
 	}
-	if err := k.checkScope(scopeOf(q)); err != nil {
-		return failedFuture(err)
-	}
-	tenant, err := s.admitTenant(k, q.(interface{ GetTenant() string }).GetTenant())
+	tenant, err := s.authorize(ctx.Value(callerKey{}).(*caller), scopeOf(q), q.(interface{ GetTenant() string }).GetTenant())
 	if err != nil {
 		return failedFuture(err)
 	}
@@ -266,7 +263,7 @@ func checkItems(name string, n, limit int) error {
 
 // startBatch starts the commands in order. It stops starting commands once ctx is done, so that
 // work does not continue after the response has been sent or the caller has disconnected.
-func (s *Server) startBatch(ctx context.Context, k *Key, q *appv1.BatchRequest) future {
+func (s *Server) startBatch(ctx context.Context, q *appv1.BatchRequest) future {
 	if err := checkItems("commands", len(q.GetCommands()), MaxItems); err != nil {
 		return failedFuture(err)
 	}
@@ -291,7 +288,7 @@ func (s *Server) startBatch(ctx context.Context, k *Key, q *appv1.BatchRequest) 
 		case ctx.Err() != nil:
 			started[i] = failedFuture(errNotStarted)
 		default:
-			started[i] = s.startRequest(ctx, k, body)
+			started[i] = s.startRequest(ctx, body)
 		}
 		if alone {
 			finish(i + 1)
@@ -393,7 +390,13 @@ func (s *Server) presence(tenant, channel string) future {
 	s.cluster.Members(tenant, channel, func(members []*clientv1.Member, total, users int, err error) {
 		done <- result[*appv1.PresenceResponse]{&appv1.PresenceResponse{Members: members, Total: uint32(total), Users: uint32(users)}, err}
 	})
-	return func(ctx context.Context) (proto.Message, error) { return await(ctx, done) }
+	return func(ctx context.Context) (proto.Message, error) {
+		p, err := await(ctx, done)
+		if err == nil && !isViaGateway(ctx) {
+			p.Members = codec.AllWithoutMemberDetails(p.Members)
+		}
+		return p, err
+	}
 }
 
 func (s *Server) count(tenant string, q *appv1.CountRequest) future {

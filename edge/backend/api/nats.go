@@ -38,7 +38,7 @@ func (s *Server) ServeNATS(tenant, method, carrier string, data []byte, reply fu
 	s.natsCalls.Go(func() {
 		ctx, cancel := context.WithTimeout(withCaller(trace.With(s.callCtx, carrier), c), callTimeout)
 		defer cancel()
-		done, err := s.executeJSON(ctx, c.key, request.New().Interface(), data)
+		done, err := s.executeJSON(ctx, request.New().Interface(), data)
 		slot.release() // release the slot before replying, because the caller may send its next request as soon as it has the reply
 		if err != nil {
 			s.recordFailure(c, err)
@@ -51,11 +51,11 @@ func (s *Server) ServeNATS(tenant, method, carrier string, data []byte, reply fu
 }
 
 // executeJSON decodes a JSON request into q and executes it.
-func (s *Server) executeJSON(ctx context.Context, k *Key, q proto.Message, data []byte) (proto.Message, error) {
+func (s *Server) executeJSON(ctx context.Context, q proto.Message, data []byte) (proto.Message, error) {
 	if err := plainJSON.unmarshal(data, q); err != nil {
 		return nil, err
 	}
-	return s.startRequest(ctx, k, q)(ctx)
+	return s.startRequest(ctx, q)(ctx)
 }
 
 // encodeNATSError returns the JSON body of an error response over NATS. The format is the

@@ -204,7 +204,7 @@ func (s *Server) addMethod(m protoreflect.MethodDescriptor) {
 	s.requests[r.method] = request
 }
 
-// Reload replaces the keys and the channel rules. It does not interrupt calls in progress.
+// Reload replaces the keys and the channel rules. A call whose key is removed starts no further operation.
 func (s *Server) Reload(access Access) { s.access.Store(&access) }
 
 // Serve accepts connections on l until Close is called or l fails. It closes l before it

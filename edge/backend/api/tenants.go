@@ -19,13 +19,32 @@ func (e tenantError) Unwrap() error { return e.error }
 
 // lookUpKey returns the key for a bearer token, or nil. The keys of tenants are found by their
 // hash in a map. The time that this takes cannot reveal a key, because SHA-256 is one-way.
-func (s *Server) lookUpKey(bearer string) *Key {
+func (s *Server) lookUpKey(bearer string) *Key { return s.findByHash(sha256.Sum256([]byte(bearer))) }
+
+func (s *Server) findByHash(hash [sha256.Size]byte) *Key {
 	if s.tenants != nil {
-		if k := s.tenants.FindKey(sha256.Sum256([]byte(bearer))); k != nil {
+		if k := s.tenants.FindKey(hash); k != nil {
 			return k
 		}
 	}
-	return findKey(s.access.Load().Keys, bearer)
+	return findHash(s.access.Load().Keys, hash)
+}
+
+var errRevoked = newError(401, "the API key was revoked while the request was in progress")
+
+// authorize checks that the caller may start an operation now, and returns the operation's tenant.
+// A request can outlive its key while its body arrives or its earlier operations run.
+func (s *Server) authorize(c *caller, scope Scope, requested string) (tenant string, err error) {
+	k := c.key
+	if c.currentKey != nil {
+		if k = c.currentKey(); k == nil || k.Tenant != c.key.Tenant {
+			return "", errRevoked
+		}
+	}
+	if err := k.checkScope(scope); err != nil {
+		return "", err
+	}
+	return s.admitTenant(k, requested)
 }
 
 // admitTenant is like Key.resolveTenant, but also rejects a tenant that is suspended or removed.

@@ -178,7 +178,8 @@ func refusalIn(set *tenants.Set, tenant string) cause.Code {
 
 // Closures returns the tenants whose connections must be closed after a change, and the cause for
 // each of them. This includes a tenant that gets its first keys, because its clients were admitted
-// under the node-wide settings and could otherwise stay connected forever.
+// under the node-wide settings and could otherwise stay connected forever. It also includes a tenant
+// whose signing secret has been revoked.
 func Closures(old, next *tenants.Set) map[string]cause.Code {
 	causes := make(map[string]cause.Code)
 	for before, after := range tenants.Changes(old, next) {
@@ -189,6 +190,8 @@ func Closures(old, next *tenants.Set) map[string]cause.Code {
 			causes[after.Name] = cause.TenantSuspended
 		case old.Known() && after.Auth.HasKeys() && (before == nil || !before.Auth.HasKeys()) && causes[after.Name] == 0:
 			causes[after.Name] = cause.TokenExpired
+		case before != nil && revokesSecret(before.Auth, after.Auth) && causes[after.Name] == 0:
+			causes[after.Name] = cause.TokenExpired
 		}
 	}
 	for removed := range next.Tombstones() { // this node may have missed the tenant's whole life
@@ -197,6 +200,11 @@ func Closures(old, next *tenants.Set) map[string]cause.Code {
 		}
 	}
 	return causes
+}
+
+// revokesSecret reports whether the current signing secret has become invalid without a rotation.
+func revokesSecret(before, after tenants.Auth) bool {
+	return before.HMACSecret != "" && before.HMACSecret != after.HMACSecret && before.HMACSecret != after.HMACPrevious
 }
 
 // FindKey implements api.Tenants.

@@ -85,14 +85,16 @@ func TestClosures(t *testing.T) {
 	}
 }
 
-func TestFirstKeysCloseConnections(t *testing.T) {
+func TestFirstKeysAndRevocationCloseConnections(t *testing.T) {
 	keyless := tenants.Settings{}
 	keyed := func() tenants.Settings {
 		return tenants.Settings{Auth: tenants.Auth{HMACSecret: tenants.NewSigningSecret()}}
 	}
-	old := tenants.NewSet(newTenant("gained", 1, keyless), newTenant("rotated", 1, keyed()))
-	next := old.With(newTenant("gained", 1, keyed()), newTenant("rotated", 1, keyed()), newTenant("new", 1, keyed()))
-	if got, want := Closures(old, next), (map[string]cause.Code{"gained": cause.TokenExpired, "new": cause.TokenExpired}); !maps.Equal(got, want) {
+	first, second := keyed(), keyed()
+	second.Auth.HMACPrevious = first.Auth.HMACSecret
+	old := tenants.NewSet(newTenant("gained", 1, keyless), newTenant("rotated", 1, first), newTenant("revoked", 1, keyed()))
+	next := old.With(newTenant("gained", 1, keyed()), newTenant("rotated", 1, second), newTenant("revoked", 1, keyed()), newTenant("new", 1, keyed()))
+	if got, want := Closures(old, next), (map[string]cause.Code{"gained": cause.TokenExpired, "revoked": cause.TokenExpired, "new": cause.TokenExpired}); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	if got := Closures(new(tenants.Registry).Current(), next); len(got) > 0 {

@@ -313,8 +313,10 @@ type Settings struct {
 	KeyedBy string `protobuf:"bytes,2,opt,name=keyed_by,json=keyedBy,proto3" json:"keyed_by,omitempty"`
 	// Configuration keys that a reload could not apply, because they require a restart.
 	PendingRestart []string `protobuf:"bytes,3,rep,name=pending_restart,json=pendingRestart,proto3" json:"pending_restart,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Release 7398eeef and earlier do not set this field.
+	BackendPorts  *BackendPorts `protobuf:"bytes,4,opt,name=backend_ports,json=backendPorts,proto3" json:"backend_ports,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Settings) Reset() {
@@ -368,6 +370,77 @@ func (x *Settings) GetPendingRestart() []string {
 	return nil
 }
 
+func (x *Settings) GetBackendPorts() *BackendPorts {
+	if x != nil {
+		return x.BackendPorts
+	}
+	return nil
+}
+
+// BackendPorts describes the ports on which a node receives the credentials of tenants' backends.
+type BackendPorts struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The node serves the application API.
+	Api bool `protobuf:"varint,1,opt,name=api,proto3" json:"api,omitempty"`
+	// The node's embedded NATS server listens for backends.
+	Nats bool `protobuf:"varint,2,opt,name=nats,proto3" json:"nats,omitempty"`
+	// That server checks the NATS passwords of tenants.
+	NatsChecksTenants bool `protobuf:"varint,3,opt,name=nats_checks_tenants,json=natsChecksTenants,proto3" json:"nats_checks_tenants,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *BackendPorts) Reset() {
+	*x = BackendPorts{}
+	mi := &file_cluster_v1_feed_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackendPorts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackendPorts) ProtoMessage() {}
+
+func (x *BackendPorts) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_feed_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackendPorts.ProtoReflect.Descriptor instead.
+func (*BackendPorts) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *BackendPorts) GetApi() bool {
+	if x != nil {
+		return x.Api
+	}
+	return false
+}
+
+func (x *BackendPorts) GetNats() bool {
+	if x != nil {
+		return x.Nats
+	}
+	return false
+}
+
+func (x *BackendPorts) GetNatsChecksTenants() bool {
+	if x != nil {
+		return x.NatsChecksTenants
+	}
+	return false
+}
+
 // MoveStatus explains why sessions have not moved.
 type MoveStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -385,7 +458,7 @@ type MoveStatus struct {
 
 func (x *MoveStatus) Reset() {
 	*x = MoveStatus{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[2]
+	mi := &file_cluster_v1_feed_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -397,7 +470,7 @@ func (x *MoveStatus) String() string {
 func (*MoveStatus) ProtoMessage() {}
 
 func (x *MoveStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[2]
+	mi := &file_cluster_v1_feed_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -410,7 +483,7 @@ func (x *MoveStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveStatus.ProtoReflect.Descriptor instead.
 func (*MoveStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{2}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *MoveStatus) GetWaiting() uint32 {
@@ -456,7 +529,7 @@ type RoundTrips struct {
 
 func (x *RoundTrips) Reset() {
 	*x = RoundTrips{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[3]
+	mi := &file_cluster_v1_feed_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -468,7 +541,7 @@ func (x *RoundTrips) String() string {
 func (*RoundTrips) ProtoMessage() {}
 
 func (x *RoundTrips) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[3]
+	mi := &file_cluster_v1_feed_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -481,7 +554,7 @@ func (x *RoundTrips) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundTrips.ProtoReflect.Descriptor instead.
 func (*RoundTrips) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{3}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RoundTrips) GetTenant() string {
@@ -518,7 +591,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[4]
+	mi := &file_cluster_v1_feed_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -530,7 +603,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[4]
+	mi := &file_cluster_v1_feed_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -543,7 +616,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{4}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Trouble) GetWhat() string {
@@ -572,7 +645,7 @@ type PeerSeen struct {
 
 func (x *PeerSeen) Reset() {
 	*x = PeerSeen{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[5]
+	mi := &file_cluster_v1_feed_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -584,7 +657,7 @@ func (x *PeerSeen) String() string {
 func (*PeerSeen) ProtoMessage() {}
 
 func (x *PeerSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[5]
+	mi := &file_cluster_v1_feed_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -597,7 +670,7 @@ func (x *PeerSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerSeen.ProtoReflect.Descriptor instead.
 func (*PeerSeen) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{5}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PeerSeen) GetNode() string {
@@ -639,7 +712,7 @@ type HeartbeatAck struct {
 
 func (x *HeartbeatAck) Reset() {
 	*x = HeartbeatAck{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[6]
+	mi := &file_cluster_v1_feed_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -651,7 +724,7 @@ func (x *HeartbeatAck) String() string {
 func (*HeartbeatAck) ProtoMessage() {}
 
 func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[6]
+	mi := &file_cluster_v1_feed_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -664,7 +737,7 @@ func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatAck.ProtoReflect.Descriptor instead.
 func (*HeartbeatAck) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{6}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *HeartbeatAck) GetVersion() uint64 {
@@ -726,7 +799,7 @@ type RingUpdate struct {
 
 func (x *RingUpdate) Reset() {
 	*x = RingUpdate{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[7]
+	mi := &file_cluster_v1_feed_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -738,7 +811,7 @@ func (x *RingUpdate) String() string {
 func (*RingUpdate) ProtoMessage() {}
 
 func (x *RingUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[7]
+	mi := &file_cluster_v1_feed_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -751,7 +824,7 @@ func (x *RingUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingUpdate.ProtoReflect.Descriptor instead.
 func (*RingUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{7}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RingUpdate) GetClusterId() string {
@@ -801,7 +874,7 @@ type RingGet struct {
 
 func (x *RingGet) Reset() {
 	*x = RingGet{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[8]
+	mi := &file_cluster_v1_feed_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -813,7 +886,7 @@ func (x *RingGet) String() string {
 func (*RingGet) ProtoMessage() {}
 
 func (x *RingGet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[8]
+	mi := &file_cluster_v1_feed_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -826,7 +899,7 @@ func (x *RingGet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingGet.ProtoReflect.Descriptor instead.
 func (*RingGet) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{8}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RingGet) GetClusterId() string {
@@ -857,7 +930,7 @@ type Confirm struct {
 
 func (x *Confirm) Reset() {
 	*x = Confirm{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[9]
+	mi := &file_cluster_v1_feed_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -869,7 +942,7 @@ func (x *Confirm) String() string {
 func (*Confirm) ProtoMessage() {}
 
 func (x *Confirm) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[9]
+	mi := &file_cluster_v1_feed_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -882,7 +955,7 @@ func (x *Confirm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirm.ProtoReflect.Descriptor instead.
 func (*Confirm) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{9}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Confirm) GetClusterId() string {
@@ -926,7 +999,7 @@ type Confirmed struct {
 
 func (x *Confirmed) Reset() {
 	*x = Confirmed{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[10]
+	mi := &file_cluster_v1_feed_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -938,7 +1011,7 @@ func (x *Confirmed) String() string {
 func (*Confirmed) ProtoMessage() {}
 
 func (x *Confirmed) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[10]
+	mi := &file_cluster_v1_feed_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -951,7 +1024,7 @@ func (x *Confirmed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmed.ProtoReflect.Descriptor instead.
 func (*Confirmed) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{10}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Confirmed) GetVoter() string {
@@ -992,7 +1065,7 @@ type PeerHello struct {
 
 func (x *PeerHello) Reset() {
 	*x = PeerHello{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[11]
+	mi := &file_cluster_v1_feed_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1004,7 +1077,7 @@ func (x *PeerHello) String() string {
 func (*PeerHello) ProtoMessage() {}
 
 func (x *PeerHello) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[11]
+	mi := &file_cluster_v1_feed_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1017,7 +1090,7 @@ func (x *PeerHello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerHello.ProtoReflect.Descriptor instead.
 func (*PeerHello) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{11}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PeerHello) GetClusterId() string {
@@ -1074,7 +1147,7 @@ type PeerWelcome struct {
 
 func (x *PeerWelcome) Reset() {
 	*x = PeerWelcome{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[12]
+	mi := &file_cluster_v1_feed_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1086,7 +1159,7 @@ func (x *PeerWelcome) String() string {
 func (*PeerWelcome) ProtoMessage() {}
 
 func (x *PeerWelcome) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[12]
+	mi := &file_cluster_v1_feed_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1099,7 +1172,7 @@ func (x *PeerWelcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerWelcome.ProtoReflect.Descriptor instead.
 func (*PeerWelcome) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{12}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PeerWelcome) GetClusterId() string {
@@ -1149,7 +1222,7 @@ type Probe struct {
 
 func (x *Probe) Reset() {
 	*x = Probe{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[13]
+	mi := &file_cluster_v1_feed_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1161,7 +1234,7 @@ func (x *Probe) String() string {
 func (*Probe) ProtoMessage() {}
 
 func (x *Probe) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[13]
+	mi := &file_cluster_v1_feed_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1174,7 +1247,7 @@ func (x *Probe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probe.ProtoReflect.Descriptor instead.
 func (*Probe) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{13}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Probe) GetNumber() uint64 {
@@ -1237,7 +1310,7 @@ type RelayOpen struct {
 
 func (x *RelayOpen) Reset() {
 	*x = RelayOpen{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[14]
+	mi := &file_cluster_v1_feed_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1249,7 +1322,7 @@ func (x *RelayOpen) String() string {
 func (*RelayOpen) ProtoMessage() {}
 
 func (x *RelayOpen) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[14]
+	mi := &file_cluster_v1_feed_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1262,7 +1335,7 @@ func (x *RelayOpen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayOpen.ProtoReflect.Descriptor instead.
 func (*RelayOpen) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{14}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RelayOpen) GetClusterId() string {
@@ -1376,7 +1449,7 @@ type RelayAnswer struct {
 
 func (x *RelayAnswer) Reset() {
 	*x = RelayAnswer{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[15]
+	mi := &file_cluster_v1_feed_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1388,7 +1461,7 @@ func (x *RelayAnswer) String() string {
 func (*RelayAnswer) ProtoMessage() {}
 
 func (x *RelayAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[15]
+	mi := &file_cluster_v1_feed_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1401,7 +1474,7 @@ func (x *RelayAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayAnswer.ProtoReflect.Descriptor instead.
 func (*RelayAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{15}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RelayAnswer) GetAccepted() bool {
@@ -1441,7 +1514,7 @@ type Takeover struct {
 
 func (x *Takeover) Reset() {
 	*x = Takeover{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[16]
+	mi := &file_cluster_v1_feed_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1453,7 +1526,7 @@ func (x *Takeover) String() string {
 func (*Takeover) ProtoMessage() {}
 
 func (x *Takeover) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[16]
+	mi := &file_cluster_v1_feed_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1466,7 +1539,7 @@ func (x *Takeover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Takeover.ProtoReflect.Descriptor instead.
 func (*Takeover) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{16}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Takeover) GetTenant() string {
@@ -1540,7 +1613,7 @@ type Loads struct {
 
 func (x *Loads) Reset() {
 	*x = Loads{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[17]
+	mi := &file_cluster_v1_feed_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1552,7 +1625,7 @@ func (x *Loads) String() string {
 func (*Loads) ProtoMessage() {}
 
 func (x *Loads) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[17]
+	mi := &file_cluster_v1_feed_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1565,7 +1638,7 @@ func (x *Loads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loads.ProtoReflect.Descriptor instead.
 func (*Loads) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{17}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Loads) GetClusterId() string {
@@ -1614,7 +1687,7 @@ type NodeLoad struct {
 
 func (x *NodeLoad) Reset() {
 	*x = NodeLoad{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[18]
+	mi := &file_cluster_v1_feed_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1626,7 +1699,7 @@ func (x *NodeLoad) String() string {
 func (*NodeLoad) ProtoMessage() {}
 
 func (x *NodeLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[18]
+	mi := &file_cluster_v1_feed_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1639,7 +1712,7 @@ func (x *NodeLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLoad.ProtoReflect.Descriptor instead.
 func (*NodeLoad) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{18}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *NodeLoad) GetNode() string {
@@ -1696,7 +1769,7 @@ type ClusterEvent struct {
 
 func (x *ClusterEvent) Reset() {
 	*x = ClusterEvent{}
-	mi := &file_cluster_v1_feed_proto_msgTypes[19]
+	mi := &file_cluster_v1_feed_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1708,7 +1781,7 @@ func (x *ClusterEvent) String() string {
 func (*ClusterEvent) ProtoMessage() {}
 
 func (x *ClusterEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_feed_proto_msgTypes[19]
+	mi := &file_cluster_v1_feed_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1721,7 +1794,7 @@ func (x *ClusterEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterEvent.ProtoReflect.Descriptor instead.
 func (*ClusterEvent) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{19}
+	return file_cluster_v1_feed_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ClusterEvent) GetClusterId() string {
@@ -1796,14 +1869,19 @@ const file_cluster_v1_feed_proto_rawDesc = "" +
 	"\vmove_status\x18\x19 \x01(\v2\x1d.hawser.cluster.v1.MoveStatusR\n" +
 	"moveStatus\x12\x1c\n" +
 	"\tsaturated\x18\x1a \x01(\bR\tsaturated\x127\n" +
-	"\bsettings\x18\x1b \x01(\v2\x1b.hawser.cluster.v1.SettingsR\bsettings\"\xce\x01\n" +
+	"\bsettings\x18\x1b \x01(\v2\x1b.hawser.cluster.v1.SettingsR\bsettings\"\x94\x02\n" +
 	"\bSettings\x12B\n" +
 	"\adigests\x18\x01 \x03(\v2(.hawser.cluster.v1.Settings.DigestsEntryR\adigests\x12\x19\n" +
 	"\bkeyed_by\x18\x02 \x01(\tR\akeyedBy\x12'\n" +
-	"\x0fpending_restart\x18\x03 \x03(\tR\x0ependingRestart\x1a:\n" +
+	"\x0fpending_restart\x18\x03 \x03(\tR\x0ependingRestart\x12D\n" +
+	"\rbackend_ports\x18\x04 \x01(\v2\x1f.hawser.cluster.v1.BackendPortsR\fbackendPorts\x1a:\n" +
 	"\fDigestsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x06R\x05value:\x028\x01\"{\n" +
+	"\x05value\x18\x02 \x01(\x06R\x05value:\x028\x01\"d\n" +
+	"\fBackendPorts\x12\x10\n" +
+	"\x03api\x18\x01 \x01(\bR\x03api\x12\x12\n" +
+	"\x04nats\x18\x02 \x01(\bR\x04nats\x12.\n" +
+	"\x13nats_checks_tenants\x18\x03 \x01(\bR\x11natsChecksTenants\"{\n" +
 	"\n" +
 	"MoveStatus\x12\x18\n" +
 	"\awaiting\x18\x01 \x01(\rR\awaiting\x12\x17\n" +
@@ -1936,47 +2014,49 @@ func file_cluster_v1_feed_proto_rawDescGZIP() []byte {
 	return file_cluster_v1_feed_proto_rawDescData
 }
 
-var file_cluster_v1_feed_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_cluster_v1_feed_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_cluster_v1_feed_proto_goTypes = []any{
 	(*Heartbeat)(nil),    // 0: hawser.cluster.v1.Heartbeat
 	(*Settings)(nil),     // 1: hawser.cluster.v1.Settings
-	(*MoveStatus)(nil),   // 2: hawser.cluster.v1.MoveStatus
-	(*RoundTrips)(nil),   // 3: hawser.cluster.v1.RoundTrips
-	(*Trouble)(nil),      // 4: hawser.cluster.v1.Trouble
-	(*PeerSeen)(nil),     // 5: hawser.cluster.v1.PeerSeen
-	(*HeartbeatAck)(nil), // 6: hawser.cluster.v1.HeartbeatAck
-	(*RingUpdate)(nil),   // 7: hawser.cluster.v1.RingUpdate
-	(*RingGet)(nil),      // 8: hawser.cluster.v1.RingGet
-	(*Confirm)(nil),      // 9: hawser.cluster.v1.Confirm
-	(*Confirmed)(nil),    // 10: hawser.cluster.v1.Confirmed
-	(*PeerHello)(nil),    // 11: hawser.cluster.v1.PeerHello
-	(*PeerWelcome)(nil),  // 12: hawser.cluster.v1.PeerWelcome
-	(*Probe)(nil),        // 13: hawser.cluster.v1.Probe
-	(*RelayOpen)(nil),    // 14: hawser.cluster.v1.RelayOpen
-	(*RelayAnswer)(nil),  // 15: hawser.cluster.v1.RelayAnswer
-	(*Takeover)(nil),     // 16: hawser.cluster.v1.Takeover
-	(*Loads)(nil),        // 17: hawser.cluster.v1.Loads
-	(*NodeLoad)(nil),     // 18: hawser.cluster.v1.NodeLoad
-	(*ClusterEvent)(nil), // 19: hawser.cluster.v1.ClusterEvent
-	nil,                  // 20: hawser.cluster.v1.Settings.DigestsEntry
-	nil,                  // 21: hawser.cluster.v1.RelayOpen.HeaderEntry
-	(*State)(nil),        // 22: hawser.cluster.v1.State
+	(*BackendPorts)(nil), // 2: hawser.cluster.v1.BackendPorts
+	(*MoveStatus)(nil),   // 3: hawser.cluster.v1.MoveStatus
+	(*RoundTrips)(nil),   // 4: hawser.cluster.v1.RoundTrips
+	(*Trouble)(nil),      // 5: hawser.cluster.v1.Trouble
+	(*PeerSeen)(nil),     // 6: hawser.cluster.v1.PeerSeen
+	(*HeartbeatAck)(nil), // 7: hawser.cluster.v1.HeartbeatAck
+	(*RingUpdate)(nil),   // 8: hawser.cluster.v1.RingUpdate
+	(*RingGet)(nil),      // 9: hawser.cluster.v1.RingGet
+	(*Confirm)(nil),      // 10: hawser.cluster.v1.Confirm
+	(*Confirmed)(nil),    // 11: hawser.cluster.v1.Confirmed
+	(*PeerHello)(nil),    // 12: hawser.cluster.v1.PeerHello
+	(*PeerWelcome)(nil),  // 13: hawser.cluster.v1.PeerWelcome
+	(*Probe)(nil),        // 14: hawser.cluster.v1.Probe
+	(*RelayOpen)(nil),    // 15: hawser.cluster.v1.RelayOpen
+	(*RelayAnswer)(nil),  // 16: hawser.cluster.v1.RelayAnswer
+	(*Takeover)(nil),     // 17: hawser.cluster.v1.Takeover
+	(*Loads)(nil),        // 18: hawser.cluster.v1.Loads
+	(*NodeLoad)(nil),     // 19: hawser.cluster.v1.NodeLoad
+	(*ClusterEvent)(nil), // 20: hawser.cluster.v1.ClusterEvent
+	nil,                  // 21: hawser.cluster.v1.Settings.DigestsEntry
+	nil,                  // 22: hawser.cluster.v1.RelayOpen.HeaderEntry
+	(*State)(nil),        // 23: hawser.cluster.v1.State
 }
 var file_cluster_v1_feed_proto_depIdxs = []int32{
-	5,  // 0: hawser.cluster.v1.Heartbeat.peers:type_name -> hawser.cluster.v1.PeerSeen
-	4,  // 1: hawser.cluster.v1.Heartbeat.troubles:type_name -> hawser.cluster.v1.Trouble
-	3,  // 2: hawser.cluster.v1.Heartbeat.round_trips:type_name -> hawser.cluster.v1.RoundTrips
-	2,  // 3: hawser.cluster.v1.Heartbeat.move_status:type_name -> hawser.cluster.v1.MoveStatus
+	6,  // 0: hawser.cluster.v1.Heartbeat.peers:type_name -> hawser.cluster.v1.PeerSeen
+	5,  // 1: hawser.cluster.v1.Heartbeat.troubles:type_name -> hawser.cluster.v1.Trouble
+	4,  // 2: hawser.cluster.v1.Heartbeat.round_trips:type_name -> hawser.cluster.v1.RoundTrips
+	3,  // 3: hawser.cluster.v1.Heartbeat.move_status:type_name -> hawser.cluster.v1.MoveStatus
 	1,  // 4: hawser.cluster.v1.Heartbeat.settings:type_name -> hawser.cluster.v1.Settings
-	20, // 5: hawser.cluster.v1.Settings.digests:type_name -> hawser.cluster.v1.Settings.DigestsEntry
-	22, // 6: hawser.cluster.v1.RingUpdate.state:type_name -> hawser.cluster.v1.State
-	21, // 7: hawser.cluster.v1.RelayOpen.header:type_name -> hawser.cluster.v1.RelayOpen.HeaderEntry
-	18, // 8: hawser.cluster.v1.Loads.nodes:type_name -> hawser.cluster.v1.NodeLoad
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	21, // 5: hawser.cluster.v1.Settings.digests:type_name -> hawser.cluster.v1.Settings.DigestsEntry
+	2,  // 6: hawser.cluster.v1.Settings.backend_ports:type_name -> hawser.cluster.v1.BackendPorts
+	23, // 7: hawser.cluster.v1.RingUpdate.state:type_name -> hawser.cluster.v1.State
+	22, // 8: hawser.cluster.v1.RelayOpen.header:type_name -> hawser.cluster.v1.RelayOpen.HeaderEntry
+	19, // 9: hawser.cluster.v1.Loads.nodes:type_name -> hawser.cluster.v1.NodeLoad
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_cluster_v1_feed_proto_init() }
@@ -1985,14 +2065,14 @@ func file_cluster_v1_feed_proto_init() {
 		return
 	}
 	file_cluster_v1_ring_proto_init()
-	file_cluster_v1_feed_proto_msgTypes[6].OneofWrappers = []any{}
+	file_cluster_v1_feed_proto_msgTypes[7].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_v1_feed_proto_rawDesc), len(file_cluster_v1_feed_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   22,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

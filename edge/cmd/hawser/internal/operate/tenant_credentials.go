@@ -53,10 +53,10 @@ func newTenantRotateSecret(p command.Process) *cobra.Command {
 		Use:   "rotate-secret NAME",
 		Short: "Generate a new secret for signing the tokens of a tenant's clients",
 		Long: "Generate a new signing secret and print it once. The current secret stays valid as auth.hmac_previous until you remove it " +
-			"with \"hawser tenant set NAME --unset auth.hmac_previous\". Open connections are not closed.",
+			"with \"hawser tenant set NAME --unset auth.hmac_previous\". Open connections are closed only with --revoke.",
 		Example: "  hawser tenant rotate-secret acme\n  hawser tenant rotate-secret acme --revoke",
 	}
-	cmd.Flags().BoolVar(&revoke, "revoke", false, "stop accepting all earlier secrets at once, for example after a leak")
+	cmd.Flags().BoolVar(&revoke, "revoke", false, "stop accepting all earlier secrets at once and close the connections, for example after a leak")
 	return newTenantEdit(p, cmd, "has a new signing secret", func(name string, s tenants.Settings, change *tenantChange) (api.TenantSettings, error) {
 		change.SigningSecret = tenants.NewSigningSecret().Reveal()
 		auth := map[string]any{"hmac_secret": change.SigningSecret, "hmac_previous": nil}

@@ -27,7 +27,7 @@ func newTenantNATSAdd(p command.Process) *cobra.Command {
 		Use:   "add TENANT NAME",
 		Short: "Generate a NATS password that is limited to a tenant",
 		Long: "Generate a password for the embedded NATS servers, and print it once. The user name is the name of the tenant. " +
-			"NAME identifies the password when you remove it. The password works only on nodes that have nats.tls set to accept or required.",
+			"NAME identifies the password when you remove it. The command fails unless nats.tls is accept or required on every node that has an embedded server.",
 		Example: "  hawser tenant nats add acme shop",
 	}
 	return newTenantChange(p, cmd, "has a new NATS credential", func(ctx context.Context, c *adminclient.Client, tenant string, opts []adminclient.Option) (change tenantChange, err error) {
