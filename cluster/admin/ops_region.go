@@ -14,6 +14,7 @@ import (
 // Regions manages the links to other regions. Invite, Link and Unlink are called on the leader, and
 // their errors are of type *api.Error.
 type Regions interface {
+	RegionTenants
 	// Self returns the name of this cluster's region.
 	Self() string
 	// Describe returns the linked regions as this node sees them, from memory.

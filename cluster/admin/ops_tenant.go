@@ -73,6 +73,9 @@ var tenantOperations = []operation{
 	{id: "purgeTenant", method: http.MethodPost, path: "/v1/tenants/{tenant}/purge", role: access.Admin, place: onLeader, tag: "tenants",
 		summary: "Delete the record of a removed tenant. The node-wide settings then apply to its name.",
 		output:  api.TenantOutcome{}, command: true, serve: (*Server).purgeTenant},
+	{id: "matchTenant", method: http.MethodPost, path: "/v1/tenants/{tenant}/match", role: access.Admin, place: onLeader, tag: "tenants",
+		summary: "Declare that a tenant is the same customer as the tenant of that name in a linked region, so that the regions share its data.",
+		input:   api.MatchTenant{}, output: api.TenantOutcome{}, command: true, serve: (*Server).matchTenant},
 	{id: "exportTenants", method: http.MethodPost, path: "/v1/tenants-export", role: access.Admin, place: onLeader, tag: "tenants",
 		summary: "Download all tenants for a backup. The response contains their secrets, so the request is recorded in the audit log.",
 		query:   []parameter{{name: "tenant", kind: "string", text: "Export only this tenant."}},
@@ -156,11 +159,12 @@ func stateOf(r *clusterv1.TenantRecord) string {
 // describeTenant converts a record to its API form, which has no secrets.
 func (s *Server) describeTenant(r *clusterv1.TenantRecord) *api.Tenant {
 	t := &api.Tenant{Name: r.GetName(), State: stateOf(r), Created: time.UnixMilli(r.GetCreatedMs()).UTC(), ModifyIndex: r.GetModifyIndex(),
-		Settings: api.TenantSettings{}}
+		Settings: api.TenantSettings{}, Differences: s.findDifferences(r)}
 	if r.GetRemoved() {
 		return t
 	}
 	convertJSON(tenants.FromRecord(r).Redact(r.GetSalt()), &t.Settings)
+	delete(t.Settings, identityKey)
 	if s.deps.Tenants != nil {
 		convertJSON(s.deps.Tenants.Usage(r.GetName()), &t.Usage)
 	}

@@ -112,8 +112,8 @@ func TestEveryOperation(t *testing.T) {
 	into[api.RaftDone](t, restored)
 	data := g.ask(at, "POST", "/v1/backup", nil)
 	into[api.Restored](t, g.ask(at, "POST", "/v1/restore?overwrite=1", data.body, "Content-Type", "application/octet-stream"))
-	for _, id := range []string{"getEvents", "watchMessages", "trace", "listRegions", "inviteRegion", "linkRegion", "unlinkRegion"} {
-		g.seen[id] = true // covered by TestEvents, TestLive and TestRegions
+	for _, id := range []string{"getEvents", "watchMessages", "trace", "listRegions", "inviteRegion", "linkRegion", "unlinkRegion", "matchTenant"} {
+		g.seen[id] = true // covered by TestEvents, TestLive, TestRegions and TestMatchTenant
 	}
 	for _, id := range admin.OperationIDs() {
 		if !g.seen[id] {

@@ -10,12 +10,21 @@ import (
 	"hawser/cluster/admin"
 	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
+	"hawser/cluster/tenants"
 )
 
 // fakeRegions is the region east, which is linked to west. It returns its arguments in its results.
 type fakeRegions struct{}
 
 func (fakeRegions) Self() string { return "east" }
+
+func (fakeRegions) Remotes(string) []tenants.Remote {
+	return []tenants.Remote{{Region: "west", Knowledge: tenants.Reported, Registration: tenants.Registration{Created: 1, Identity: tenants.FirstIdentity}}}
+}
+
+func (fakeRegions) Refresh(context.Context) {}
+
+func (fakeRegions) Announce(context.Context) {}
 
 func (fakeRegions) Describe() []api.Region {
 	return []api.Region{{Name: "west", Link: &api.RegionLink{State: api.LinkUp, Reachable: []string{"n1"}}}}
@@ -56,5 +65,29 @@ func TestRegions(t *testing.T) {
 	}
 	if got, err := c.UnlinkRegion(ctx, "west"); err != nil || got.Region != "west" {
 		t.Errorf("unlink: got %+v, %v", got, err)
+	}
+}
+
+func TestMatchTenant(t *testing.T) {
+	g := newRig(t, func(_ *admin.Config, deps *admin.Deps) { deps.Regions = fakeRegions{} }, "n1")
+	for _, step := range []struct {
+		method, path string
+		body         any
+		differences  int
+	}{
+		{"POST", "/v1/tenants", api.AddTenant{Name: "acme"}, 0},
+		{"DELETE", "/v1/tenants/acme", nil, 1},
+		{"POST", "/v1/tenants", api.AddTenant{Name: "acme"}, 1},
+		{"PUT", "/v1/tenants/acme", api.TenantSettings{"pool": "large"}, 1},
+		{"POST", "/v1/tenants/acme/match", api.MatchTenant{Region: "west"}, 0},
+		{"PUT", "/v1/tenants/acme", api.TenantSettings{}, 0},
+	} {
+		got := into[api.TenantOutcome](t, g.ask("n1", step.method, step.path, step.body)).Tenant
+		if len(got.Differences) != step.differences || got.Settings["identity"] != nil {
+			t.Errorf("%s %s: got %+v, want %d differences and no identity", step.method, step.path, got, step.differences)
+		}
+	}
+	if a := g.ask("n1", "POST", "/v1/tenants/acme/match", api.MatchTenant{Region: "north"}); a.status != http.StatusNotFound {
+		t.Errorf("a match with a region that is not linked: got %d %s", a.status, a.body)
 	}
 }

@@ -42,8 +42,12 @@ func (s *Server) addTenant(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.changeTenant(input.Name, func(*clusterv1.TenantRecord) (*clusterv1.Command, error) {
-		return s.putCommand(input.Name, settings, nil)
+	c.refreshRegions()
+	return c.changeTenant(input.Name, func(old *clusterv1.TenantRecord) (*clusterv1.Command, error) {
+		if ring.IsRegistered(old) {
+			old = nil // the state machine then reports the conflict
+		}
+		return s.putCommand(input.Name, settings, old)
 	})
 }
 
@@ -55,6 +59,9 @@ func (s *Server) putTenant(c *call) (any, error) {
 	}
 	var given struct{ Suspended *bool }
 	_ = json.Unmarshal(body, &given) // readSettings has decoded the body
+	if !ring.IsRegistered(ring.FindTenant(c.view.State.GetTenants(), name)) {
+		c.refreshRegions()
+	}
 	return c.changeTenant(name, func(old *clusterv1.TenantRecord) (*clusterv1.Command, error) {
 		if ring.IsRegistered(old) && given.Suspended == nil {
 			stored := tenants.FromRecord(old)
@@ -123,9 +130,15 @@ func (s *Server) purgeTenant(c *call) (any, error) { return c.removeTenant(true)
 
 func (c *call) removeTenant(purge bool) (any, error) {
 	name := c.r.PathValue("tenant")
+	c.refreshRegions()
 	return c.changeTenant(name, func(old *clusterv1.TenantRecord) (*clusterv1.Command, error) {
 		if c.view.State.GetCommandSet() < ring.TenantSet {
 			return nil, tenantNotFound(name)
+		}
+		if purge && old.GetRemoved() {
+			if err := c.s.checkPurge(old); err != nil {
+				return nil, err
+			}
 		}
 		if local := c.s.deps.Tenants; purge && old.GetRemoved() && local != nil && !c.dryRun() {
 			if err := local.Release(c.r.Context(), name); err != nil {
@@ -159,7 +172,7 @@ func (c *call) parseSettings(name string, body []byte) (tenants.Settings, error)
 	}
 	keys := dottedKeys("", fields)
 	// Package json matches keys in any case, but a merge patch does not.
-	if i := slices.IndexFunc(keys, func(key string) bool { return key != strings.ToLower(key) }); i >= 0 {
+	if i := slices.IndexFunc(keys, func(key string) bool { return key != strings.ToLower(key) || key == identityKey }); i >= 0 {
 		return settings, api.Errorf(api.ReasonInvalid, "unknown setting %q", keys[i])
 	}
 	c.detail = tenantAudit{Tenant: name[:min(len(name), ring.MaxKeyBytes)], Changed: keys, Settings: settings.Redact(nil)}
@@ -200,6 +213,9 @@ func (s *Server) putCommand(name string, settings tenants.Settings, old *cluster
 	if err != nil {
 		return nil, invalidSettings(err)
 	}
+	if settings.Identity = stored.Identity; !ring.IsRegistered(old) {
+		settings.Identity = s.chooseIdentity(name, old)
+	}
 	document := settings.Encode()
 	if len(document) > tenants.MaxSettingsBytes {
 		return nil, settingsTooLarge(len(document))
@@ -238,8 +254,9 @@ func settingsTooLarge(size int) error {
 // waits until the change is in effect.
 func (c *call) changeTenant(name string, build func(old *clusterv1.TenantRecord) (*clusterv1.Command, error)) (any, error) {
 	var result *api.TenantOutcome
+	var old *clusterv1.TenantRecord
 	err := c.withTenantLock(func() error {
-		old := ring.FindTenant(c.view.State.GetTenants(), name)
+		old = ring.FindTenant(c.view.State.GetTenants(), name)
 		cmd, err := build(old)
 		if err != nil {
 			return err
@@ -270,9 +287,15 @@ func (c *call) changeTenant(name string, build func(old *clusterv1.TenantRecord)
 		return nil, err
 	}
 	result.Pending = c.distributeTenants()
-	if r := ring.FindTenant(c.view.State.GetTenants(), name); r != nil {
+	r := ring.FindTenant(c.view.State.GetTenants(), name)
+	if r != nil {
 		result.Tenant = c.s.describeTenant(r)
 	}
+	if registrationOf(r) != registrationOf(old) {
+		c.announceToRegions()
+	}
+	isNew := r.GetCreatedMs() != old.GetCreatedMs() || r.GetRemoved() != old.GetRemoved()
+	result.Warnings = append(result.Warnings, c.s.warnOfRegions(name, r, isNew)...)
 	return result, nil
 }
 

@@ -72,6 +72,7 @@ func (s *Server) importTenants(c *call) (any, error) {
 		return nil, err
 	}
 	result.Pending = c.distributeTenants()
+	c.announceToRegions()
 	return result, nil
 }
 

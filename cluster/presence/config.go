@@ -46,6 +46,10 @@ type Config struct {
 	// Deps.Links, and must always return the same result for a channel. If it is nil, no channel is
 	// shared.
 	Shared func(channel string) bool
+	// Withholds reports whether a tenant's members must not be exchanged with a linked region. It must
+	// not block. Call Service.RecheckTenants when its results change. If it is nil, all tenants are
+	// exchanged.
+	Withholds func(region, tenant string) bool
 	// RegionTimeout is how long a node of another region may be silent before its members start their
 	// grace period. The default is 15s, the longest pause for an in-place upgrade.
 	RegionTimeout time.Duration
@@ -92,6 +96,10 @@ func (c Config) lease(node string) time.Duration {
 		return c.RegionTimeout
 	}
 	return 3 * c.Refresh
+}
+
+func (c Config) withholds(region, tenant string) bool {
+	return c.Withholds != nil && c.Withholds(region, tenant)
 }
 
 func (c Config) isShared(channel string) bool {

@@ -29,6 +29,8 @@ type local struct {
 
 	shared  map[entry]*localClaim // the elements of held that belong to shared channels
 	regions map[string]*local     // the feeds to each linked region whose ring is known; each uses "shared" as its "held" map
+	// withheld is set only in an element of regions. It holds the elements of held that the feeds omit.
+	withheld map[entry]bool
 }
 
 // A localClaim records one membership of a local session and the connections that hold that
@@ -76,6 +78,9 @@ func (l *local) setOwnership(ch *ownership) {
 		}
 	}
 	for e, h := range l.held {
+		if l.withheld[e] {
+			continue
+		}
 		s := l.feedFor(e.key)
 		s.add(e.digest(h.since))
 		s.data += h.dataDigest(e)
@@ -104,7 +109,7 @@ func (l *local) addClaim(e entry, id identity, generation uint64, now time.Time)
 		h = &localClaim{identity: id}
 		l.held[e] = h
 		if l.config.isShared(e.channel) {
-			l.shared[e] = h
+			l.addShared(e, h)
 		}
 		l.feedsFor(e, func(s *feed) { s.data += id.dataDigest(e) })
 	case e.channel != "": // the order of a channel's members does not matter
@@ -147,7 +152,7 @@ func (l *local) removeClaim(e entry, generation uint64, state clusterv1.ClaimSta
 		s.remove(e.digest(h.since))
 		s.queueClaim(c)
 	})
-	delete(l.shared, e)
+	l.removeShared(e)
 }
 
 // watch adds a local watcher for the channel k and reports whether it is the first watcher.
@@ -268,7 +273,7 @@ func (l *local) fullState() map[string]*feed {
 		return nil
 	}
 	for e, h := range l.held {
-		if s := all[l.owners.owner(e.key)]; s != nil {
+		if s := all[l.owners.owner(e.key)]; s != nil && !l.withheld[e] {
 			s.claims = append(s.claims, claimOf(e, h, clusterv1.ClaimState_CLAIM_STATE_UNSPECIFIED))
 		}
 	}

@@ -82,6 +82,8 @@ type Service struct {
 	watchTimeouts      atomic.Uint64 // counter for Stats.WatchTimeouts
 	waiting            atomic.Int64  // number of pending Members requests, including those in newRequests
 
+	recheck atomic.Bool // see RecheckTenants
+
 	// Owned by loop.
 	registry  *registry
 	view      *ring.View

@@ -52,7 +52,7 @@ type region struct {
 type RegionStats struct {
 	Region   string
 	Members  int    // memberships that the region's nodes have reported to this node
-	Rejected uint64 // messages and memberships that were invalid or not for a shared channel
+	Rejected uint64 // messages and memberships that were invalid, or not for a shared channel and tenant
 	Repairs  uint64 // requests to resend the full state
 }
 
@@ -92,6 +92,9 @@ func (s *Service) listenToRegions(ctx context.Context) (stop func()) {
 func (s *Service) followRegions(now time.Time) {
 	if s.deps.Links == nil {
 		return
+	}
+	if s.recheck.Swap(false) {
+		s.applyWithholding()
 	}
 	peers := s.deps.Links.Peers()
 	for name := range s.regions {
@@ -287,12 +290,12 @@ func (s *Service) RegionStats() []RegionStats {
 
 // admitsRemote reports whether a claim from another region may become a member. A rejected claim
 // still counts toward its source's checksum, because the source would otherwise resend it forever.
-func (r *registry) admitsRemote(c *clusterv1.Claim) bool {
+func (r *registry) admitsRemote(source string, c *clusterv1.Claim) bool {
 	_, dataErr := codec.CompactMemberData(c.GetData())
 	valid := names.CheckTenant(c.GetTenant()) == nil && names.CheckChannel(c.GetChannel()) == nil &&
 		apilimits.IsSessionID(c.GetSession()) && (c.GetUser() == "" || names.CheckUser(c.GetUser()) == nil) &&
 		codec.CheckClaims(c.GetClaims()) == nil && dataErr == nil && len(c.GetData()) <= codec.MaxMemberDataBytes
-	if valid && r.config.isShared(c.GetChannel()) {
+	if valid && r.config.isShared(c.GetChannel()) && !r.isWithheld(source, c.GetTenant()) {
 		return true
 	}
 	r.rejected++

@@ -62,7 +62,7 @@ func remoteOwnership(before *ownership, state *clusterv1.State) (*ownership, err
 // setRegionOwnership starts or continues reporting to the owners in another region.
 func (l *local) setRegionOwnership(region string, owners *ownership) {
 	if l.regions[region] == nil {
-		l.regions[region] = &local{config: l.config, held: l.shared}
+		l.regions[region] = &local{config: l.config, held: l.shared, withheld: l.findWithheld(region)}
 		l.regions[region].config.Refresh = regionRefresh
 	}
 	l.regions[region].setOwnership(owners)
@@ -74,7 +74,9 @@ func (l *local) feedsFor(e entry, f func(*feed)) {
 	f(l.feedFor(e.key))
 	if len(l.regions) > 0 && l.shared[e] != nil {
 		for _, region := range l.regions { // the feeds are independent
-			f(region.feedFor(e.key))
+			if !region.withheld[e] {
+				f(region.feedFor(e.key))
+			}
 		}
 	}
 }

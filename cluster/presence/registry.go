@@ -219,7 +219,7 @@ func (r *registry) applyClaim(now time.Time, node string, s *source, c *clusterv
 			rank = int64(c.GetGeneration())
 		}
 		s.setDataDigest(e, id.dataDigest(e))
-		if !isRemote(node) || r.admitsRemote(c) {
+		if !isRemote(node) || r.admitsRemote(node, c) {
 			r.addClaim(node, e, id, rank)
 		}
 		return

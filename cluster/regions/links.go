@@ -22,6 +22,10 @@ var (
 	ErrTooLarge   = errors.New("the message is too large for a link")
 )
 
+// ErrTenantDiffers means that a tenant's data must not cross a link, because the name does not belong
+// to the same tenant in both regions. See package identity.
+var ErrTenantDiffers = errors.New("the regions have different tenants with this name")
+
 // Address identifies the sender or the recipients of a message.
 type Address struct {
 	Region string

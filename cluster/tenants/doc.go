@@ -6,6 +6,7 @@
 //   - Tenant: a registered name with its Settings. A name that is not registered is served by
 //     the node-wide configuration.
 //   - Tombstone: the record of a removed tenant. Clients of a removed tenant are rejected.
+//   - Registration: the part of a tenant or tombstone that linked regions compare.
 //   - Set: all tenants and tombstones at one point in time. A Set is immutable.
 //   - Registry: holds a node's current Set and reports changes to it.
 //

@@ -43,6 +43,9 @@ type Settings struct {
 	Hooks    Hooks     `json:"hooks,omitzero"`
 	Webhooks []Webhook `json:"webhooks,omitempty"`
 	Limits   Limits    `json:"limits,omitzero"`
+	// Identity is set if the name has belonged to another tenant; see Registration. The cluster
+	// assigns it, and the admin API neither shows nor accepts it.
+	Identity int64 `json:"identity,omitempty"`
 }
 
 // Validate reports the settings that cannot work.

@@ -30,6 +30,7 @@ func (n *Node) registerGauges(r prometheus.Registerer, cfg config.Config) {
 	r.MustRegister(n.tenantMetrics)
 	if n.regions != nil {
 		metrics.RegisterRegions(r, n.regions.Stats, n.pairing.Rejected)
+		metrics.RegisterRegionTenants(r, n.identities.Stats)
 		metrics.RegisterRegionUsers(r, n.users.Stats)
 		n.registerSharingMetrics(r)
 	}

@@ -10,6 +10,7 @@ import (
 	"hawser/cluster/admin"
 	"hawser/cluster/admin/api"
 	"hawser/cluster/admin/checkup"
+	"hawser/cluster/regions/identity"
 	"hawser/cluster/regions/mesh"
 	"hawser/cluster/regions/pairing"
 	"hawser/cluster/regions/users"
@@ -25,9 +26,12 @@ const (
 // unless region.name is set.
 type regionParts struct {
 	pairing *pairing.Service
-	regions *mesh.Mesh     // implements regions.Links
+	regions *mesh.Mesh     // components use identities.Links instead
 	users   *users.Service // created by openUsers
 	linking sync.WaitGroup
+
+	identities     *identity.Service
+	stopIdentities func()
 }
 
 // createRegions runs before the node has joined its cluster, so that every later component can
@@ -47,6 +51,7 @@ func (n *Node) createRegions(s *startup) error {
 		}})
 	n.regions = mesh.New(mesh.Deps{Region: region.Name, Node: self, Pairing: n.pairing, Listener: s.listeners.region, Sockets: n.host.Links, Log: n.conditions,
 		Changed: func() <-chan struct{} { return n.member.Changed() }, Leads: n.leader.IsLocal, Summarize: n.summarizeRegion})
+	n.createIdentities()
 	return nil
 }
 
@@ -59,6 +64,7 @@ func (n *Node) startRegions(ctx context.Context) {
 		defer cancel()
 		return n.pairing.Redeem(ctx, request)
 	})
+	n.loops.Go(func() { n.identities.Run(ctx) })
 	n.loops.Go(func() { n.users.Run(ctx) })
 	n.linking.Go(func() { n.regions.Run(ctx) })
 }
@@ -69,6 +75,9 @@ func (n *Node) startRegions(ctx context.Context) {
 func (n *Node) closeRegions() {
 	if n.upgrades.departure == nil {
 		n.linking.Wait()
+		if n.identities != nil {
+			n.stopIdentities()
+		}
 	}
 }
 
@@ -98,14 +107,15 @@ func (n *Node) regionAdmin() admin.Regions {
 	return struct {
 		*pairing.Service
 		*mesh.Mesh
-	}{n.pairing, n.regions}
+		admin.RegionTenants
+	}{n.pairing, n.regions, n.identities}
 }
 
 func (n *Node) regionGoroutines() int {
 	if n.regions == nil {
 		return 0
 	}
-	return n.regions.Goroutines() + n.users.Goroutines()
+	return n.regions.Goroutines() + n.users.Goroutines() + n.identities.Goroutines()
 }
 
 // regionTroubles reports the links that do not work. They never affect readiness.

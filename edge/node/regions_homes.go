@@ -7,10 +7,8 @@ import (
 	"sync"
 
 	"hawser/cluster/fabric"
-	"hawser/cluster/fabric/status"
 	"hawser/cluster/regions/homes"
 	"hawser/edge/node/config"
-	"hawser/proto/cause"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
@@ -28,7 +26,7 @@ func (n *Node) createHomes(s *startup, f *fabric.Config) {
 	if n.regions == nil {
 		return
 	}
-	n.homes = homes.New(homes.Deps{Node: s.cfg.Node.ID, Links: n.regions, Classes: f.Classes, File: filepath.Join(s.cfg.Node.DataDir, "homes.json"),
+	n.homes = homes.New(homes.Deps{Node: s.cfg.Node.ID, Links: n.identities.Links(), Classes: f.Classes, File: filepath.Join(s.cfg.Node.DataDir, "homes.json"),
 		Log: n.conditions, Receiver: s.inbox, Admit: n.admitToLink, Ready: n.checkHomeReady, Outage: n.historyOutage,
 		CheckRoute: func(channel string) error { return n.fabric.CheckRoute(channel) },
 		Changed:    func() { n.system.RecheckChannels() }, MaxChannels: f.MaxInterests, MaxStateBytes: f.StateLimits.MemoryBytes})
@@ -69,24 +67,6 @@ func (n *Node) startHomes() (stop func()) {
 		cancel()
 		running.Wait()
 	}
-}
-
-var (
-	errTenantSuspended = &status.Error{Code: status.CodeForbidden, Message: "the tenant is suspended"}
-	errTenantsUnknown  = status.Unavailable("the node has not received the list of tenants yet")
-)
-
-// admitToLink implements homes.Deps.Admit.
-func (n *Node) admitToLink(tenant string) error {
-	switch n.credentials.Refusal(tenant) {
-	case 0:
-		return nil
-	case cause.TenantSuspended:
-		return errTenantSuspended
-	case cause.TenantRemoved:
-		return status.ErrTenantRemoved
-	}
-	return errTenantsUnknown
 }
 
 // checkHomeReady implements homes.Deps.Ready.

@@ -33,7 +33,7 @@ func (n *Node) createBroadcast() *fabric.Export {
 	if n.regions == nil || len(patterns) == 0 {
 		return nil
 	}
-	n.broadcast = broadcast.New(broadcast.Deps{Links: n.regions,
+	n.broadcast = broadcast.New(broadcast.Deps{Links: n.identities.Links(), CheckTenant: n.identities.Check,
 		Deliver: func(imports []fabric.Import) int { return n.fabric.DeliverImports(imports) },
 		Admits:  func(tenant string) bool { return n.credentials.Refusal(tenant) == 0 },
 		Changed: func() { n.system.RecheckChannels() }})
@@ -82,7 +82,7 @@ func (n *Node) sharingTroubles() (all []*clusterv1.Trouble) {
 // sharePresence makes the presence service exchange the members of shared channels, if there are any.
 func (n *Node) sharePresence(c *presence.Config, d *presence.Deps) {
 	if n.regions != nil && len(n.sharing) > 0 {
-		c.Shared, d.Links = n.sharing.IsShared, n.regions
+		c.Shared, c.Withholds, d.Links = n.sharing.IsShared, n.withholdsMembers, n.identities.Links()
 	}
 }
 

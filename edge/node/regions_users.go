@@ -26,7 +26,7 @@ func (n *Node) openUsers(cfg config.Config) {
 	}
 	// The application API can use half of nats.max_requests. Direct messages from other regions get a
 	// quarter, which leaves the last quarter for clients.
-	n.users = users.New(users.Deps{Links: n.regions, Region: ownRegion{n}, Blocks: n.access, MaxDirects: max(cfg.NATS.MaxRequests/4, 1)})
+	n.users = users.New(users.Deps{Links: n.identities.Links(), CheckTenant: n.identities.Check, Region: ownRegion{n}, Blocks: n.access, MaxDirects: max(cfg.NATS.MaxRequests/4, 1)})
 	n.fabric.RelayDirects(n.users)
 }
 

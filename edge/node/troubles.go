@@ -23,7 +23,7 @@ func (n *Node) collectProblems(now time.Time, unready error) []*clusterv1.Troubl
 	if err := n.hookTrouble(now); err != nil {
 		all = append(all, &clusterv1.Trouble{What: "hook requests are failing: " + err.Error(), Runbook: "the-application-does-not-decide"})
 	}
-	return slices.Concat(all, n.linkTroubles(), n.routeTroubles(), n.appTroubles(), n.balancerTroubles(now), n.poolTroubles(), n.filterFailures.Troubles(now), n.renewalTroubles(), n.certificates.Troubles(now), n.acmeTroubles(), n.natsTLSTroubles(), n.credentialTroubles(), n.clock.Troubles(), n.fileTroubles(), n.disks.Troubles(), n.goroutines.Troubles(), n.regionTroubles(), n.sharingTroubles(), n.homeTroubles(), n.limitTroubles(), n.storageTroubles(), n.clientTroubles(), n.anomalyTroubles())
+	return slices.Concat(all, n.linkTroubles(), n.routeTroubles(), n.appTroubles(), n.balancerTroubles(now), n.poolTroubles(), n.filterFailures.Troubles(now), n.renewalTroubles(), n.certificates.Troubles(now), n.acmeTroubles(), n.natsTLSTroubles(), n.credentialTroubles(), n.clock.Troubles(), n.fileTroubles(), n.disks.Troubles(), n.goroutines.Troubles(), n.regionTroubles(), n.sharingTroubles(), n.identityTroubles(), n.homeTroubles(), n.limitTroubles(), n.storageTroubles(), n.clientTroubles(), n.anomalyTroubles())
 }
 
 // newGoroutineBudget returns the monitor that detects goroutine leaks. The budget includes

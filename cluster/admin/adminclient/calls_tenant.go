@@ -79,6 +79,11 @@ func (c *Client) PurgeTenant(ctx context.Context, name string, opts ...Option) (
 	return call[api.TenantOutcome](ctx, c, post, tenantPath(name, "/purge"), nil, nil, opts)
 }
 
+// MatchTenant declares that a tenant is the same as the tenant of that name in a linked region.
+func (c *Client) MatchTenant(ctx context.Context, name, region string, opts ...Option) (*api.TenantOutcome, error) {
+	return call[api.TenantOutcome](ctx, c, post, tenantPath(name, "/match"), nil, api.MatchTenant{Region: region}, opts)
+}
+
 // ExportTenants returns all tenants, including their secrets, for ImportTenants.
 func (c *Client) ExportTenants(ctx context.Context) ([]byte, error) { return c.exportTenants(ctx, nil) }
 

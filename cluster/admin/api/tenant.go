@@ -55,6 +55,23 @@ type Tenant struct {
 	Settings TenantSettings `json:"settings"`
 	// Usage is the tenant's current use of the whole cluster.
 	Usage TenantUsage `json:"usage"`
+	// Differences lists the linked regions in which the name does not belong to the same tenant.
+	// None of the tenant's data crosses the links to these regions.
+	Differences []TenantDifference `json:"differences,omitempty"`
+}
+
+// TenantDifference describes how a tenant's registration differs in a linked region.
+type TenantDifference struct {
+	// Region is the name of the linked region.
+	Region string `json:"region"`
+	// Message explains the difference and how to resolve it.
+	Message string `json:"message"`
+}
+
+// MatchTenant is a request to declare that a tenant is the same as a linked region's tenant of that name.
+type MatchTenant struct {
+	// Region is the name of the linked region.
+	Region string `json:"region"`
 }
 
 // Tenants is one page of tenants, sorted by name.

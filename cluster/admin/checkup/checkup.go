@@ -34,6 +34,9 @@ const SharingRunbook = "regions-share-different-channels"
 // CredentialsRunbook is the anchor of the runbook section about credentials that no node checks.
 const CredentialsRunbook = "a-credential-has-no-effect"
 
+// TenantsRunbook is the anchor of the runbook section about regions with different tenants.
+const TenantsRunbook = "regions-have-different-tenants"
+
 // heartbeatLate is the maximum acceptable age of a heartbeat. A node with an older
 // heartbeat is reported, even if the failure detector has not flagged it.
 const heartbeatLate = 10 * time.Second
@@ -62,6 +65,7 @@ func (s State) Findings() []api.Finding {
 	all.mergeShared(LinkRunbook)
 	all.mergeShared(NodeLinkRunbook)
 	all.mergeShared(SharingRunbook)
+	all.mergeShared(TenantsRunbook)
 	Sort(*all)
 	return *all
 }

@@ -34,6 +34,8 @@ type Deps struct {
 	Deliver func([]fabric.Import) (rejected int)
 	// Admits reports whether a tenant's publications may cross a link. It must not block.
 	Admits func(tenant string) bool
+	// CheckTenant returns an error unless a region has the same tenant as this region. It must not block.
+	CheckTenant func(region, tenant string) error
 	// Changed is called when an interruption starts or ends for any tenant. See Service.Interrupted.
 	Changed func()
 }
@@ -136,6 +138,9 @@ func (s *Service) Send(tenant string, p *clientv1.Publication) {
 		add(s.early)
 	}
 	for _, o := range s.outlets {
+		if s.deps.CheckTenant(o.to.Region, tenant) != nil {
+			continue
+		}
 		if !add(&o.queue) {
 			o.stats.Dropped++
 		}

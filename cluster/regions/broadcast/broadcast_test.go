@@ -36,7 +36,8 @@ type node struct {
 func startNode(t *testing.T, w *regionstest.Network, region, id string, beforeOpen ...func(*Service)) *node {
 	n := &node{links: w.Add(region, id)}
 	n.Service = New(Deps{Links: n.links, Deliver: n.record, Changed: func() { n.changes.Add(1) },
-		Admits: func(tenant string) bool { return tenant != "suspended-in-"+region }})
+		CheckTenant: func(_, _ string) error { return nil },
+		Admits:      func(tenant string) bool { return tenant != "suspended-in-"+region }})
 	for _, prepare := range beforeOpen {
 		prepare(n.Service)
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -133,6 +134,10 @@ func (o *outlet) nextBatch() *clusterv1.BroadcastBatch {
 		return nil
 	}
 	batch := o.queue.nextBatch()
+	// The queue can hold publications from before the link was up, or from before a tenant changed.
+	batch.Publications = slices.DeleteFunc(batch.Publications, func(p *clusterv1.BroadcastPublication) bool {
+		return o.service.deps.CheckTenant(o.to.Region, p.Tenant) != nil
+	})
 	batch.Last = o.service.closing && o.queue.isIdle()
 	o.stats.Sent += uint64(len(batch.Publications))
 	return batch

@@ -42,7 +42,7 @@ func (s *Service) receiveLoop(from regions.Address, stream net.Conn) {
 func (s *Service) deliver(region string, items []*clusterv1.BroadcastPublication) {
 	imports := make([]fabric.Import, 0, len(items))
 	for _, item := range items {
-		if p := new(clientv1.Publication); s.deps.Admits(item.Tenant) && proto.Unmarshal(item.Publication, p) == nil {
+		if p := new(clientv1.Publication); s.deps.Admits(item.Tenant) && s.deps.CheckTenant(region, item.Tenant) == nil && proto.Unmarshal(item.Publication, p) == nil {
 			imports = append(imports, fabric.Import{Tenant: item.Tenant, Publication: p})
 		}
 	}

@@ -47,10 +47,11 @@ func (u *uplink) follow(r *rule, key channelKey, ready func(*clientv1.Position, 
 	u.mu.Lock()
 	defer u.unlock()
 	f := u.followers[key]
-	var err error
+	err := u.service.deps.Admit(u.region, key.tenant)
 	switch {
 	case u.down != nil:
 		err = u.unreachable
+	case err != nil:
 	case f != nil && f.position != nil:
 		at := f.position
 		f.refs++
@@ -171,6 +172,17 @@ func (u *uplink) interrupt(f *follower, now time.Time) {
 	f.id, f.live, f.staleSince, f.retryAt = 0, false, now, time.Time{}
 	u.stale[f] = true
 	f.wakeWaiters()
+}
+
+// interruptIfRefused ends a live subscription whose tenant must not use the link, and reports whether
+// it did so.
+func (u *uplink) interruptIfRefused(f *follower) bool {
+	if !f.live || u.service.deps.Admit(u.region, f.key.tenant) == nil {
+		return false
+	}
+	u.unsubscribe(f)
+	u.interrupt(f, time.Now())
+	return true
 }
 
 // restoreFollowers subscribes the stale followers again, and marks a follower as cut off if it has

@@ -133,7 +133,7 @@ func (n *node) awaitHome() *node {
 	return n
 }
 
-func (n *node) admit(string) error {
+func (n *node) admit(_, _ string) error {
 	if n.suspended.Load() {
 		return status.ErrTenantRemoved
 	}

@@ -75,7 +75,7 @@ func TestOnlyWritesHaveAnUnknownOutcome(t *testing.T) {
 		methodUpdate:     "; the update may or may not have been stored",
 		methodPurge:      "; the channel may or may not have been purged",
 	} {
-		u := newUplink(&Service{deps: Deps{Admit: func(string) error { return nil }}}, "east")
+		u := newUplink(&Service{deps: Deps{Admit: func(_, _ string) error { return nil }}}, "east")
 		var got error
 		u.call(new(rule), &clusterv1.HomeRequest{Method: method, Tenant: "acme"}, func(_ *clusterv1.HomeEvent, err error) { got = err })
 		u.reset(nil, errInterrupted)

@@ -63,8 +63,8 @@ type Deps struct {
 	Log     *conditions.Log
 	// Receiver gets the events of the channels whose home is another region.
 	Receiver Receiver
-	// Admit returns an error if a tenant must not use the links.
-	Admit func(tenant string) error
+	// Admit returns an error if a tenant must not use the link to a region. See also RecheckTenants.
+	Admit func(region, tenant string) error
 	// Ready returns an error if other regions should use another node of this region.
 	Ready func() error
 	// Outage returns an error while some of this region's streams are unavailable.
@@ -96,6 +96,7 @@ type Service struct {
 
 	sessions, workers  atomic.Int64
 	refused, overflows atomic.Uint64
+	recheck            atomic.Bool // see RecheckTenants
 }
 
 // New returns a Service. Only Divert and the methods of Receiver may be called before Attach.
@@ -128,7 +129,7 @@ func (s *Service) Run(ctx context.Context) {
 	var loops sync.WaitGroup
 	defer loops.Wait()
 	defer links.Listen(rulesSubject, s.receiveRules)()
-	defer links.Accept(streamService, func(_ regions.Address, conn net.Conn) { s.serve(ctx, conn) })()
+	defer links.Accept(streamService, func(from regions.Address, conn net.Conn) { s.serve(ctx, from.Region, conn) })()
 	for _, u := range s.uplinks {
 		loops.Go(func() { u.run(ctx) })
 	}
@@ -141,6 +142,9 @@ func (s *Service) Run(ctx context.Context) {
 	troubled := s.deps.Log.New(conditions.Kind{Began: "some shared channels do not work", Over: "shared channels work again", Grace: conditions.DefaultGrace})
 	for now := range ticks.Each(ctx, tickInterval) {
 		changed := s.tickClaims(now)
+		if s.recheck.Swap(false) {
+			s.endRefusedTenants()
+		}
 		for _, u := range s.uplinks {
 			changed = u.tick(now) || changed
 		}
@@ -148,6 +152,21 @@ func (s *Service) Run(ctx context.Context) {
 			s.deps.Changed()
 		}
 		troubled.Report(s.problem(now, 0))
+	}
+}
+
+// RecheckTenants ends the subscriptions of the tenants that Deps.Admit no longer accepts, in both
+// directions. It does not block.
+func (s *Service) RecheckTenants() { s.recheck.Store(true) }
+
+func (s *Service) endRefusedTenants() {
+	s.endSubscriptions(func(sub *subscription) error { return s.deps.Admit(sub.session.region, sub.key.tenant) })
+	for _, u := range s.uplinks {
+		u.mu.Lock()
+		for _, f := range u.followers {
+			u.interruptIfRefused(f)
+		}
+		u.unlock()
 	}
 }
 

@@ -37,6 +37,7 @@ var (
 type session struct {
 	// Immutable.
 	service *Service
+	region  string
 	out     *queue
 	ctx     context.Context // done when the stream has ended
 	workers sync.WaitGroup
@@ -49,14 +50,14 @@ type session struct {
 
 // serve runs a session until its stream ends. Closing the stream makes the other node try the next
 // node of this region.
-func (s *Service) serve(ctx context.Context, conn net.Conn) {
+func (s *Service) serve(ctx context.Context, region string, conn net.Conn) {
 	if s.deps.Ready() != nil {
 		return
 	}
 	s.sessions.Add(1)
 	defer s.sessions.Add(-1)
 	ctx, cancel := context.WithCancel(ctx)
-	c := &session{service: s, out: newQueue(), ctx: ctx, subscriptions: map[uint64]*subscription{}, byTenant: map[string]int{}}
+	c := &session{service: s, region: region, out: newQueue(), ctx: ctx, subscriptions: map[uint64]*subscription{}, byTenant: map[string]int{}}
 	outage := s.deps.Outage() != nil
 	c.sendStatus(outage)
 	c.workers.Go(func() { writeFrames(conn, c.out) })
@@ -149,8 +150,8 @@ func (d disagreement) Error() string { return d.why.Error() }
 func (d disagreement) Unwrap() error { return d.why }
 
 // checkRequest returns an error unless this region is the home of the request's channel, in the
-// generation that the sender expects.
-func (s *Service) checkRequest(q *clusterv1.HomeRequest) error {
+// generation that the sender expects, and the sender's region may use the tenant.
+func (s *Service) checkRequest(region string, q *clusterv1.HomeRequest) error {
 	if err := errors.Join(names.CheckTenant(q.Tenant), names.CheckChannel(q.Channel)); err != nil {
 		return status.BadName(err)
 	}
@@ -162,7 +163,7 @@ func (s *Service) checkRequest(q *clusterv1.HomeRequest) error {
 	case r.isDisputed(q.Channel):
 		return disagreement{errDisputed}
 	}
-	return s.deps.Admit(q.Tenant)
+	return s.deps.Admit(region, q.Tenant)
 }
 
 // countRequest adds n to the requests in flight, and reports whether they are within the limits.
@@ -195,7 +196,7 @@ func (c *session) handle(id uint64, q *clusterv1.HomeRequest) {
 		c.countRequest(tenant, -1)
 		return c.sendResult(tenant, id, e, err)
 	}
-	err := c.service.checkRequest(q)
+	err := c.service.checkRequest(c.region, q)
 	if !c.countRequest(tenant, 1) {
 		c.service.refused.Add(1)
 		err = errBusy

@@ -1,6 +1,7 @@
 package homes
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -89,12 +90,9 @@ func (s *Service) StateChanged(tenant string, change *clientv1.State) {
 // fanOut queues an event for each subscription. A subscription that cannot take the event is
 // ended, so that its follower catches up from the stream or reports a gap.
 func (s *Service) fanOut(subs []*subscription, e *clusterv1.HomeEvent) {
-	body, err := encode(e)
-	if err == nil {
-		err = s.deps.Admit(subs[0].key.tenant)
-	}
+	body, invalid := encode(e)
 	for _, sub := range subs {
-		if err != nil {
+		if err := cmp.Or(invalid, s.deps.Admit(sub.session.region, sub.key.tenant)); err != nil {
 			sub.end(err)
 		} else if !sub.offer(body) {
 			s.overflows.Add(1)
@@ -104,16 +102,26 @@ func (s *Service) fanOut(subs []*subscription, e *clusterv1.HomeEvent) {
 }
 
 func (s *Service) endDisputedSubscriptions() {
-	var disputed []*subscription
-	s.served.mu.RLock()
-	for key, subs := range s.served.all {
-		if s.find(key.channel).isDisputed(key.channel) {
-			disputed = append(disputed, subs...)
+	s.endSubscriptions(func(sub *subscription) error {
+		if s.find(sub.key.channel).isDisputed(sub.key.channel) {
+			return errDisputed
 		}
+		return nil
+	})
+}
+
+// endSubscriptions ends each subscription for which check returns an error.
+func (s *Service) endSubscriptions(check func(*subscription) error) {
+	var all []*subscription
+	s.served.mu.RLock()
+	for _, subs := range s.served.all {
+		all = append(all, subs...)
 	}
 	s.served.mu.RUnlock()
-	for _, sub := range disputed {
-		sub.end(errDisputed)
+	for _, sub := range all {
+		if err := check(sub); err != nil {
+			sub.end(err)
+		}
 	}
 }
 

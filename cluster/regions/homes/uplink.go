@@ -224,12 +224,12 @@ func (u *uplink) handle(id uint64, e *clusterv1.HomeEvent) {
 		delete(u.calls, id)
 		u.out.finish(c.tenant)
 		u.recordVerdict(c, e, time.Now())
-		if err := errorOf(e); err != nil {
+		if err := cmp.Or(errorOf(e), u.service.deps.Admit(u.region, c.tenant)); err != nil {
 			u.fail(c, err)
 		} else if c.done != nil {
 			u.later(func() { c.done(e, nil) })
 		}
-	case f != nil && f.live:
+	case f != nil && f.live && !u.interruptIfRefused(f):
 		u.applyEvent(f, e)
 	}
 }
@@ -254,7 +254,7 @@ func (u *uplink) enqueue(r *rule, q *clusterv1.HomeRequest, body []byte, done fu
 	if u.down != nil {
 		return 0, u.unreachable
 	}
-	if err := u.service.deps.Admit(q.Tenant); err != nil {
+	if err := u.service.deps.Admit(u.region, q.Tenant); err != nil {
 		return 0, err
 	}
 	if u.lastID++; !u.out.push(q.Tenant, frame{id: u.lastID, body: body, request: true}, normal) {

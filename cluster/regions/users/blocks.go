@@ -3,6 +3,7 @@ package users
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"slices"
 	"time"
@@ -48,26 +49,38 @@ func (s *Service) IsSettled() bool {
 		!slices.ContainsFunc(s.deps.Links.Peers(), func(p regions.Peer) bool { return !p.Up || time.Since(p.Since) < settleTime })
 }
 
+// RecheckTenants fetches the blocks that were withheld while the regions had different tenants. Call
+// it when the results of Deps.CheckTenant may have changed. It does not block.
+func (s *Service) RecheckTenants() {
+	s.rechecks.Add(1)
+	signal(s.syncNow)
+}
+
 // syncLoop merges the lists of the linked regions into this node's list until ctx is done.
-func (s *Service) syncLoop(ctx context.Context, changed <-chan struct{}) {
+func (s *Service) syncLoop(ctx context.Context) {
 	// The lists can differ permanently, because each region drops the blocks of its removed
 	// tenants. The digest of the last merged list prevents fetching the same list again.
 	merged := map[string][]byte{}
 	timer := time.NewTimer(syncInterval)
 	defer timer.Stop()
-	for {
+	for rechecks := uint64(0); ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-changed:
+		case <-s.syncNow:
 		case <-timer.C:
 		}
-		up, _ := s.splitPeers()
 		before, delay := merged, syncInterval
-		merged = make(map[string][]byte, len(up))
-		for _, region := range up {
-			digest, err := s.fetchBlocks(ctx, region, before[region])
-			if merged[region] = digest; err != nil && ctx.Err() == nil {
+		if now := s.rechecks.Load(); now != rechecks { // the second round covers a region that learns of the change later
+			before, delay, rechecks = nil, syncRetryDelay, now
+		}
+		merged = map[string][]byte{}
+		for _, p := range s.deps.Links.Peers() {
+			if !p.Up {
+				continue
+			}
+			digest, err := s.fetchBlocks(ctx, p.Region, before[p.Region])
+			if merged[p.Region] = digest; err != nil && ctx.Err() == nil {
 				s.counts.blockSyncErrors.Add(1)
 				delay = syncRetryDelay
 			}
@@ -90,7 +103,7 @@ func (s *Service) fetchBlocks(ctx context.Context, region string, known []byte) 
 		now, received := time.Now(), len(page.GetBlocks())
 		if blocks := slices.DeleteFunc(page.GetBlocks(), func(b *clusterv1.Block) bool { return !isValidBlock(b, now) }); received > 0 {
 			s.counts.invalid.Add(uint64(received - len(blocks)))
-			merged, ok := s.deps.Blocks.MergeBlocks(blocks)
+			merged, ok := s.deps.Blocks.MergeBlocks(s.keepSharedBlocks(region, blocks))
 			if !ok {
 				break
 			}
@@ -111,10 +124,22 @@ func (s *Service) handleBlocksAsk(m regions.Message) {
 		return
 	}
 	page := &clusterv1.RegionBlocksPage{Digest: s.deps.Blocks.BlockDigest()}
-	if !slices.ContainsFunc(ask.GetKnown(), func(known []byte) bool { return bytes.Equal(known, page.GetDigest()) }) {
+	isKnown := func() bool {
+		return slices.ContainsFunc(ask.GetKnown(), func(known []byte) bool { return bytes.Equal(known, page.GetDigest()) })
+	}
+	if !isKnown() { // the lists differ, so the result also depends on which tenants are shared
+		page.Digest = binary.AppendUvarint(slices.Clip(page.Digest), s.rechecks.Load())
+	}
+	if !isKnown() {
 		page.Blocks, page.Next = s.deps.Blocks.BlockPage(ask.GetAfter())
+		page.Blocks = s.keepSharedBlocks(m.From.Region, page.Blocks)
 	}
 	reply(m, page)
+}
+
+// keepSharedBlocks removes the entries of the tenants that are not the same in a region.
+func (s *Service) keepSharedBlocks(region string, blocks []*clusterv1.Block) []*clusterv1.Block {
+	return slices.DeleteFunc(blocks, func(b *clusterv1.Block) bool { return s.deps.CheckTenant(region, b.GetTenant()) != nil })
 }
 
 func isValidBlock(b *clusterv1.Block, now time.Time) bool {

@@ -42,14 +42,14 @@ func (r Results) Sessions() (n int) {
 // runs on the caller's goroutine while the regions execute the call. Call does not wait for a region whose
 // link is down, and does not repeat the call later.
 func (s *Service) Call(ctx context.Context, call *clusterv1.RegionCall, meanwhile func()) Results {
-	up, down := s.splitPeers()
+	up, down := s.splitPeers(call.GetTenant())
 	responses := make([]*clusterv1.RegionCallResult, len(up))
 	var asking sync.WaitGroup
 	s.goroutines.Add(int64(len(up)))
 	for i, region := range up {
 		asking.Go(func() {
 			defer s.goroutines.Add(-1)
-			if result := new(clusterv1.RegionCallResult); s.ask(ctx, regions.Address{Region: region}, callSubject, call, result) == nil {
+			if result := new(clusterv1.RegionCallResult); s.ask(ctx, regions.Address{Region: region}, callSubject, call, result) == nil && s.deps.CheckTenant(region, call.GetTenant()) == nil {
 				responses[i] = result
 			}
 		})
@@ -78,6 +78,10 @@ func (s *Service) handleCall(ctx context.Context, running *sync.WaitGroup, m reg
 	call := new(clusterv1.RegionCall)
 	if proto.Unmarshal(m.Data, call) != nil || !isValidCall(call, time.Now()) {
 		s.counts.invalid.Add(1)
+		reply(m, &clusterv1.RegionCallResult{Incomplete: true})
+		return
+	}
+	if s.deps.CheckTenant(m.From.Region, call.GetTenant()) != nil { // the sender does not know of the difference yet
 		reply(m, &clusterv1.RegionCallResult{Incomplete: true})
 		return
 	}

@@ -42,7 +42,7 @@ func (s *Service) Send(d fabric.Direct, done func(delivered bool, unreached []st
 		case d.Session != "": // a session exists in only one region
 			done(true, nil, nil)
 		default:
-			_, down := s.splitPeers()
+			_, down := s.splitPeers(d.Tenant)
 			done(true, union(down, missed), nil)
 		}
 	}
@@ -59,7 +59,7 @@ func (s *Service) Send(d fabric.Direct, done func(delivered bool, unreached []st
 
 // Relay implements fabric.DirectRelay. Messages that are sent by the same goroutine arrive in order.
 func (s *Service) Relay(d fabric.Direct, done func(sessions int, unreached []string)) {
-	up, down := s.splitPeers()
+	up, down := s.splitPeers(d.Tenant)
 	s.counts.directsUnreached.Add(uint64(len(down)))
 	m := &clusterv1.RegionDirect{Tenant: d.Tenant, User: d.User, Session: d.Session, Data: d.Data}
 	if done != nil && len(up) > 0 {
@@ -88,6 +88,10 @@ func (s *Service) handleDirect(message regions.Message) {
 	}
 	if proto.Unmarshal(message.Data, m) != nil || !isValidTarget(m.GetTenant(), m.GetUser(), m.GetSession()) {
 		s.counts.invalid.Add(1)
+		respond(0, true)
+		return
+	}
+	if s.deps.CheckTenant(message.From.Region, m.GetTenant()) != nil { // the sender does not know of the difference yet
 		respond(0, true)
 		return
 	}

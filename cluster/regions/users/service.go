@@ -2,6 +2,7 @@ package users
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -48,6 +49,9 @@ type Deps struct {
 	Links  regions.Links
 	Region Region
 	Blocks BlockList
+	// CheckTenant returns regions.ErrTenantDiffers if a region does not have the same tenant as this
+	// region, and another error if it cannot tell. It must not block. See also RecheckTenants.
+	CheckTenant func(region, tenant string) error
 	// MaxDirects limits the concurrent NATS requests that deliver messages from other regions.
 	MaxDirects int
 }
@@ -61,6 +65,9 @@ type Service struct {
 	delivering *shares // messages from other regions
 	executing  *shares // calls from other regions
 
+	syncNow chan struct{} // capacity 1; signals syncLoop
+
+	rechecks   atomic.Uint64 // number of calls to RecheckTenants
 	linked     atomic.Bool
 	goroutines atomic.Int64 // started for calls
 	awaited    awaitedDirects
@@ -70,14 +77,14 @@ type Service struct {
 
 // New returns a Service. Call Run to start it.
 func New(d Deps) *Service {
-	return &Service{deps: d, created: time.Now(), delivering: newShares(d.MaxDirects), executing: newShares(maxCalls),
+	return &Service{deps: d, created: time.Now(), syncNow: make(chan struct{}, 1), delivering: newShares(d.MaxDirects), executing: newShares(maxCalls),
 		awaited:    awaitedDirects{shares: newShares(maxAwaited), byID: map[uint64]*awaitedDirect{}, lastID: uint64(time.Now().UnixNano())},
 		superseded: supersededTokens{shares: newShares(maxSuperseded), byNode: map[regions.Address][]supersededToken{}, wake: make(chan struct{}, 1)}}
 }
 
 // Run serves the other regions until ctx is done.
 func (s *Service) Run(ctx context.Context) {
-	links, changed := s.deps.Links, make(chan struct{}, 1)
+	links := s.deps.Links
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer s.abandonDirects()
@@ -88,10 +95,10 @@ func (s *Service) Run(ctx context.Context) {
 	defer links.Listen(supersededSubject, s.handleSuperseded)()
 	defer links.Watch(func(regions.Peer) {
 		s.linked.Store(len(links.Peers()) > 0)
-		signal(changed)
+		signal(s.syncNow)
 		signal(s.superseded.wake)
 	})()
-	running.Go(func() { s.syncLoop(ctx, changed) })
+	running.Go(func() { s.syncLoop(ctx) })
 	running.Go(func() { s.supersedeLoop(ctx) })
 	<-ctx.Done()
 }
@@ -105,13 +112,15 @@ func (s *Service) Goroutines() int {
 	return fixed + int(s.goroutines.Load())
 }
 
-// splitPeers returns the sorted names of the linked regions, by the state of their links.
-func (s *Service) splitPeers() (up, down []string) {
+// splitPeers returns the sorted names of the linked regions, by the state of their links. It omits the
+// regions that do not have the same tenant, because their users are not this tenant's users.
+func (s *Service) splitPeers(tenant string) (up, down []string) {
 	for _, p := range s.deps.Links.Peers() {
-		if p.Up {
-			up = append(up, p.Region)
-		} else {
+		switch err := s.deps.CheckTenant(p.Region, tenant); {
+		case !p.Up || err != nil && !errors.Is(err, regions.ErrTenantDiffers): // the region may have changed during the outage
 			down = append(down, p.Region)
+		case err == nil:
+			up = append(up, p.Region)
 		}
 	}
 	return up, down

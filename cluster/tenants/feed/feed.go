@@ -89,6 +89,14 @@ func (f *Feed) Close() {
 // Records returns the node's copy of the records, sorted by name. The caller must not modify them.
 func (f *Feed) Records() []*clusterv1.TenantRecord { return f.copy.Load().GetTenants() }
 
+// Copy returns the node's copy, or nil. It waits for a change that is being applied, so a watcher of the
+// registry must not call it. The caller must not modify the result.
+func (f *Feed) Copy() *clusterv1.TenantsCopy {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.copy.Load()
+}
+
 // Outdated reports whether the ring shows a change that the node has not applied yet.
 func (f *Feed) Outdated() bool { return !f.covers(headerOf(f.deps.View().State)) }
 

@@ -26,6 +26,7 @@ import (
 	"hawser/cluster/presence"
 	"hawser/cluster/regions/broadcast"
 	"hawser/cluster/regions/homes"
+	"hawser/cluster/regions/identity"
 	"hawser/cluster/regions/mesh"
 	"hawser/cluster/regions/users"
 	"hawser/edge/auth"
@@ -162,6 +163,7 @@ func regionMetrics() string {
 	registry, response := prometheus.NewRegistry(), httptest.NewRecorder()
 	metrics.RegisterHomes(registry, func() homes.Stats { return homes.Stats{Homes: []homes.HomeStats{{Region: "west"}}} })
 	metrics.RegisterRegionUsers(registry, func() users.Stats { return users.Stats{} })
+	metrics.RegisterRegionTenants(registry, func() []identity.Stats { return []identity.Stats{{Region: "west"}} })
 	metrics.RegisterRegions(registry, func() []mesh.Stats { return []mesh.Stats{{Region: "west"}} }, func() uint64 { return 0 })
 	metrics.RegisterRegionBroadcast(registry, func() []broadcast.Stats { return []broadcast.Stats{{Region: "west"}} })
 	metrics.RegisterRegionPresence(registry, func() []presence.RegionStats { return []presence.RegionStats{{Region: "west"}} })

@@ -3,6 +3,7 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
+	"hawser/cluster/regions/identity"
 	"hawser/cluster/regions/mesh"
 )
 
@@ -66,4 +67,14 @@ func RegisterRegions(r prometheus.Registerer, stats func() []mesh.Stats, rejecte
 	r.MustRegister(c, prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "hawser_region_rejected_total",
 		Help: "Number of connections to region.listen that were rejected because of a failed handshake, an unknown link or an invalid token."},
 		func() float64 { return float64(rejected()) }))
+}
+
+// RegisterRegionTenants registers the metrics of the comparison of tenants with the linked regions.
+func RegisterRegionTenants(r prometheus.Registerer, stats func() []identity.Stats) {
+	c := &linkCollector[identity.Stats]{stats: stats, region: func(s identity.Stats) string { return s.Region }}
+	c.add(prometheus.GaugeValue, "tenants_differing", "Number of tenants that are not shared with a linked region because their registrations differ.",
+		func(s identity.Stats) float64 { return float64(s.Differing) })
+	c.add(prometheus.CounterValue, "tenants_fetch_errors_total", "Number of failed attempts to fetch the registered tenants of a reachable region.",
+		func(s identity.Stats) float64 { return float64(s.FetchErrors) })
+	r.MustRegister(c)
 }

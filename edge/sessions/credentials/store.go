@@ -1,6 +1,7 @@
 package credentials
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"maps"
@@ -156,7 +157,7 @@ func (s *Store) BlockCutoff(tenant string) int64 {
 		return math.MaxInt64
 	}
 	if t := set.Get(tenant); t != nil && t.Successor {
-		return t.Created
+		return cmp.Or(t.Identity, t.Created) // a linked region may have registered the tenant and blocked its users earlier
 	}
 	return 0
 }

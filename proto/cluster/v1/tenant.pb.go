@@ -153,6 +153,202 @@ func (x *TenantsCopy) GetTenants() []*TenantRecord {
 	return nil
 }
 
+// RegistrationsAsk asks a node of a linked region which tenants its region has. The response is a
+// Registrations message. Unlike the messages above, these two contain no secrets and cross a link.
+type RegistrationsAsk struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The list that the sender already has, without its entries.
+	Known         *Registrations `protobuf:"bytes,1,opt,name=known,proto3" json:"known,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RegistrationsAsk) Reset() {
+	*x = RegistrationsAsk{}
+	mi := &file_cluster_v1_tenant_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RegistrationsAsk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RegistrationsAsk) ProtoMessage() {}
+
+func (x *RegistrationsAsk) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_tenant_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RegistrationsAsk.ProtoReflect.Descriptor instead.
+func (*RegistrationsAsk) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_tenant_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *RegistrationsAsk) GetKnown() *Registrations {
+	if x != nil {
+		return x.Known
+	}
+	return nil
+}
+
+// Registrations lists the tenants and tombstones of a region.
+type Registrations struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// These three fields order the lists of one region. They have the values of a TenantsCopy.
+	ClusterId   string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	Term        uint64 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	ModifyIndex uint64 `protobuf:"varint,3,opt,name=modify_index,json=modifyIndex,proto3" json:"modify_index,omitempty"`
+	// SHA-256 hash of the entries.
+	Digest []byte `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`
+	// Omitted if the request names the same digest or a later list.
+	Entries       []*Registration `protobuf:"bytes,5,rep,name=entries,proto3" json:"entries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Registrations) Reset() {
+	*x = Registrations{}
+	mi := &file_cluster_v1_tenant_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Registrations) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Registrations) ProtoMessage() {}
+
+func (x *Registrations) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_tenant_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Registrations.ProtoReflect.Descriptor instead.
+func (*Registrations) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_tenant_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Registrations) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
+	}
+	return ""
+}
+
+func (x *Registrations) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *Registrations) GetModifyIndex() uint64 {
+	if x != nil {
+		return x.ModifyIndex
+	}
+	return 0
+}
+
+func (x *Registrations) GetDigest() []byte {
+	if x != nil {
+		return x.Digest
+	}
+	return nil
+}
+
+func (x *Registrations) GetEntries() []*Registration {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+// Registration is the encoding of a name and its tenants.Registration.
+type Registration struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	CreatedMs     int64                  `protobuf:"varint,2,opt,name=created_ms,json=createdMs,proto3" json:"created_ms,omitempty"`
+	Removed       bool                   `protobuf:"varint,3,opt,name=removed,proto3" json:"removed,omitempty"`
+	Identity      int64                  `protobuf:"varint,4,opt,name=identity,proto3" json:"identity,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Registration) Reset() {
+	*x = Registration{}
+	mi := &file_cluster_v1_tenant_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Registration) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Registration) ProtoMessage() {}
+
+func (x *Registration) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_tenant_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Registration.ProtoReflect.Descriptor instead.
+func (*Registration) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_tenant_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Registration) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Registration) GetCreatedMs() int64 {
+	if x != nil {
+		return x.CreatedMs
+	}
+	return 0
+}
+
+func (x *Registration) GetRemoved() bool {
+	if x != nil {
+		return x.Removed
+	}
+	return false
+}
+
+func (x *Registration) GetIdentity() int64 {
+	if x != nil {
+		return x.Identity
+	}
+	return 0
+}
+
 var File_cluster_v1_tenant_proto protoreflect.FileDescriptor
 
 const file_cluster_v1_tenant_proto_rawDesc = "" +
@@ -168,7 +364,22 @@ const file_cluster_v1_tenant_proto_rawDesc = "" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12!\n" +
 	"\fmodify_index\x18\x03 \x01(\x04R\vmodifyIndex\x12!\n" +
 	"\ftenants_hash\x18\x04 \x01(\x06R\vtenantsHash\x129\n" +
-	"\atenants\x18\x05 \x03(\v2\x1f.hawser.cluster.v1.TenantRecordR\atenantsB#Z!hawser/proto/cluster/v1;clusterv1b\x06proto3"
+	"\atenants\x18\x05 \x03(\v2\x1f.hawser.cluster.v1.TenantRecordR\atenants\"J\n" +
+	"\x10RegistrationsAsk\x126\n" +
+	"\x05known\x18\x01 \x01(\v2 .hawser.cluster.v1.RegistrationsR\x05known\"\xb8\x01\n" +
+	"\rRegistrations\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\x12!\n" +
+	"\fmodify_index\x18\x03 \x01(\x04R\vmodifyIndex\x12\x16\n" +
+	"\x06digest\x18\x04 \x01(\fR\x06digest\x129\n" +
+	"\aentries\x18\x05 \x03(\v2\x1f.hawser.cluster.v1.RegistrationR\aentries\"w\n" +
+	"\fRegistration\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
+	"\n" +
+	"created_ms\x18\x02 \x01(\x03R\tcreatedMs\x12\x18\n" +
+	"\aremoved\x18\x03 \x01(\bR\aremoved\x12\x1a\n" +
+	"\bidentity\x18\x04 \x01(\x03R\bidentityB#Z!hawser/proto/cluster/v1;clusterv1b\x06proto3"
 
 var (
 	file_cluster_v1_tenant_proto_rawDescOnce sync.Once
@@ -182,19 +393,24 @@ func file_cluster_v1_tenant_proto_rawDescGZIP() []byte {
 	return file_cluster_v1_tenant_proto_rawDescData
 }
 
-var file_cluster_v1_tenant_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_cluster_v1_tenant_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_cluster_v1_tenant_proto_goTypes = []any{
-	(*TenantsAsk)(nil),   // 0: hawser.cluster.v1.TenantsAsk
-	(*TenantsCopy)(nil),  // 1: hawser.cluster.v1.TenantsCopy
-	(*TenantRecord)(nil), // 2: hawser.cluster.v1.TenantRecord
+	(*TenantsAsk)(nil),       // 0: hawser.cluster.v1.TenantsAsk
+	(*TenantsCopy)(nil),      // 1: hawser.cluster.v1.TenantsCopy
+	(*RegistrationsAsk)(nil), // 2: hawser.cluster.v1.RegistrationsAsk
+	(*Registrations)(nil),    // 3: hawser.cluster.v1.Registrations
+	(*Registration)(nil),     // 4: hawser.cluster.v1.Registration
+	(*TenantRecord)(nil),     // 5: hawser.cluster.v1.TenantRecord
 }
 var file_cluster_v1_tenant_proto_depIdxs = []int32{
-	2, // 0: hawser.cluster.v1.TenantsCopy.tenants:type_name -> hawser.cluster.v1.TenantRecord
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	5, // 0: hawser.cluster.v1.TenantsCopy.tenants:type_name -> hawser.cluster.v1.TenantRecord
+	3, // 1: hawser.cluster.v1.RegistrationsAsk.known:type_name -> hawser.cluster.v1.Registrations
+	4, // 2: hawser.cluster.v1.Registrations.entries:type_name -> hawser.cluster.v1.Registration
+	3, // [3:3] is the sub-list for method output_type
+	3, // [3:3] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_cluster_v1_tenant_proto_init() }
@@ -209,7 +425,7 @@ func file_cluster_v1_tenant_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_v1_tenant_proto_rawDesc), len(file_cluster_v1_tenant_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -25,17 +25,17 @@ function makeRow(t) {
   return element("tr", {}, name, element("td"), element("td", { class: "text" }), ...numbers);
 }
 
-function updateRow(row, { state, settings, usage }) {
+function updateRow(row, { state, settings, usage, differences }) {
   const atLimit = usage.at_limit?.length > 0;
   const cells = [
-    state === "active" && atLimit ? "at limit" : state,
+    (state === "active" && atLimit ? "at limit" : state) + (differences ? `, differs in ${differences.map((d) => d.region).join(", ")}` : ""),
     settings.pool ?? "–",
     ofLimit(usage.connections, settings.limits?.connections),
     ofLimit(usage.messages_per_second, settings.limits?.messages_per_second),
     bytes(usage.history_bytes + usage.state_bytes),
   ];
   cells.forEach((text, i) => put(row.children[i + 1], text));
-  row.children[1].classList.toggle("bad", state !== "active" || atLimit);
+  row.children[1].classList.toggle("bad", state !== "active" || atLimit || Boolean(differences));
 }
 
 async function readList() {
@@ -58,7 +58,7 @@ function flatten(key, value) {
   return Object.entries(value).flatMap(([name, item]) => flatten(key ? `${key}.${name}` : name, item));
 }
 
-function showTenant({ state, created, settings, usage }) {
+function showTenant({ state, created, settings, usage, differences = [] }) {
   const removed = state === "removed";
   const refusals = Object.entries(usage.refused ?? {}).map(([limit, n]) => `${limit}: ${number(n)}`);
   const figures = {
@@ -70,7 +70,8 @@ function showTenant({ state, created, settings, usage }) {
     "At limit": usage.at_limit?.join(", "),
     Refusals: refusals.join(", "),
   };
-  facts($("tenant-facts"), { State: state, Reason: settings.reason, Created: created.slice(0, 10), ...(removed ? {} : figures) });
+  const regions = Object.fromEntries(differences.map((d) => [`Region ${d.region}`, d.message]));
+  facts($("tenant-facts"), { State: state, Reason: settings.reason, Created: created.slice(0, 10), ...regions, ...(removed ? {} : figures) });
   facts($("tenant-settings"), Object.fromEntries(flatten("", { ...settings, suspended: {}, reason: {} })));
   $("tenant-suspend").hidden = state !== "active";
   $("tenant-resume").hidden = state !== "suspended";

@@ -21,7 +21,7 @@ func newTenantCommand(p command.Process) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "tenant",
 		Short: "Manage tenants that have their own keys, backends and limits",
-	}, newTenantAdd(p), newTenantSet(p), newTenantShow(p), newTenantList(p), newTenantUsage(p), newTenantSuspend(p), newTenantResume(p), newTenantRemove(p), newTenantPurge(p), newTenantNATS(p),
+	}, newTenantAdd(p), newTenantSet(p), newTenantShow(p), newTenantList(p), newTenantUsage(p), newTenantSuspend(p), newTenantResume(p), newTenantRemove(p), newTenantPurge(p), newTenantMatch(p), newTenantNATS(p),
 		newTenantRotateSecret(p), newTenantKey(p), newTenantWebhook(p))
 }
 
@@ -224,6 +224,21 @@ func newTenantPurge(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{Use: "purge NAME", Short: "Forget a removed tenant, so that the node-wide settings apply to its name again"}
 	return newTenantChange(p, cmd, "purged", func(ctx context.Context, c *adminclient.Client, name string, opts []adminclient.Option) (change tenantChange, err error) {
 		change.TenantOutcome, err = c.PurgeTenant(ctx, name, opts...)
+		return change, err
+	})
+}
+
+func newTenantMatch(p command.Process) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "match NAME REGION",
+		Short: "Declare that a tenant is the same customer as in a linked region",
+		Long: "Declare that this region's tenant is the same customer as the tenant of that name in a linked region. The regions then share its data. " +
+			"You need this command only if a name was removed and added again, and hawser doctor reports that the regions differ. " +
+			"Run it in the region that has the later registration.",
+		Example: "  hawser tenant match acme east",
+	}
+	return newTenantChange(p, cmd, "matched", func(ctx context.Context, c *adminclient.Client, name string, opts []adminclient.Option) (change tenantChange, err error) {
+		change.TenantOutcome, err = c.MatchTenant(ctx, name, cmd.Flags().Arg(1), opts...)
 		return change, err
 	})
 }

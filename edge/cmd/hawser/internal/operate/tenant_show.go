@@ -35,6 +35,9 @@ func tenantTable(w io.Writer, t *api.Tenant) {
 	command.Row(w, "state", t.State)
 	command.Row(w, "created", command.Instant(t.Created))
 	command.Row(w, "modify index", fmt.Sprint(t.ModifyIndex))
+	for _, d := range t.Differences {
+		command.Row(w, "region "+d.Region, d.Message)
+	}
 	if t.State == api.TenantRemoved {
 		return
 	}
@@ -130,6 +133,11 @@ func tenantsTable(w io.Writer, all *api.Tenants) {
 		s, u := typedSettings(t.Settings), t.Usage
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", t.Name, t.State, command.Dash(s.Pool), ofLimit(u.Connections, s.Limits.Connections),
 			ofLimit(int64(u.MessagesPerSecond+0.5), s.Limits.MessagesPerSecond), formatBytes(u.HistoryBytes+u.StateBytes), command.Dash(strings.Join(u.AtLimit, ", ")))
+	}
+	for _, t := range all.Tenants {
+		for _, d := range t.Differences {
+			fmt.Fprintf(w, "\n! %s\n", command.Printable(d.Message))
+		}
 	}
 }
 
