@@ -31,7 +31,7 @@ func RegisterTLS(r prometheus.Registerer, read func() transport.TLSStats) {
 			prometheus.Labels{"kind": string(path)}, func(s transport.TLSStats) uint64 { return s.Paths[path] })
 	}
 	for _, err := range tlsrecord.Errors {
-		counter("tls_record_errors_total", "Number of connections that the poll engine closed because of a TLS record. The reason is \"bad_mac\", \"oversized\", \"malformed\", \"flood\" (too many key updates or empty records) or \"peer_alert\" (the client reported an error).",
+		counter("tls_record_errors_total", "Number of connections that the poll engine closed because of a TLS record. The reason is \"bad_mac\", \"oversized\", \"malformed\", \"bad_key_update\", \"flood\" (too many key updates or empty records) or \"peer_alert\" (the client reported an error).",
 			prometheus.Labels{"reason": err.Reason}, func(s transport.TLSStats) uint64 { return s.RecordErrors[err.Reason] })
 	}
 }

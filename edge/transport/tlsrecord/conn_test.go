@@ -82,7 +82,7 @@ func TestOpen_Violations(t *testing.T) {
 		"17 updates":         {repeat(17, update), ErrFlood},
 		"two updates in one": {inner(keyUpdatePrefix + "\x00" + keyUpdatePrefix + "\x00\x16"), ErrMalformed},
 		"interrupted update": {inner("\x18\x00\x16", "x\x17"), ErrMalformed},
-		"invalid request":    {inner(keyUpdatePrefix + "\x02\x16"), ErrMalformed},
+		"invalid request":    {inner(keyUpdatePrefix + "\x02\x16"), ErrKeyUpdate},
 		"other message":      {inner("\x01\x16"), ErrMalformed},
 		"empty handshake":    {inner("\x16"), ErrMalformed},
 		"a fragmented update": {func(c *Conn) []byte {

@@ -14,6 +14,7 @@ const (
 	unexpectedMessage Alert = 10
 	badRecordMAC      Alert = 20
 	recordOverflow    Alert = 22
+	illegalParameter  Alert = 47
 	userCanceled      Alert = 90
 )
 
@@ -32,9 +33,10 @@ var (
 	ErrForged    = &Error{"bad_mac", badRecordMAC, "a record failed authentication"}
 	ErrOversized = &Error{"oversized", recordOverflow, "a record exceeds the size limit"}
 	ErrMalformed = &Error{"malformed", unexpectedMessage, "a record has an invalid header or unexpected content"}
+	ErrKeyUpdate = &Error{"bad_key_update", illegalParameter, "a key update has an invalid value"} // RFC 8446 §4.6.3
 	ErrFlood     = &Error{"flood", unexpectedMessage, "too many key updates or records without data"}
 	ErrPeerAlert = &Error{"peer_alert", CloseNotify, "the peer sent a fatal alert"}
 )
 
 // Errors lists all values of Error.
-var Errors = [...]*Error{ErrForged, ErrOversized, ErrMalformed, ErrFlood, ErrPeerAlert}
+var Errors = [...]*Error{ErrForged, ErrOversized, ErrMalformed, ErrKeyUpdate, ErrFlood, ErrPeerAlert}

@@ -165,7 +165,7 @@ func (c *Conn) handleHandshake(fragment []byte) error {
 // peer that does not read cannot make the server queue responses (RFC 8446 §4.6.3).
 func (c *Conn) handleKeyUpdate(requested byte) error {
 	if requested > 1 {
-		return ErrMalformed
+		return ErrKeyUpdate
 	}
 	if epoch := c.cache.epoch.Load(); epoch != c.updatesEpoch {
 		c.updatesEpoch, c.updates = epoch, 0
