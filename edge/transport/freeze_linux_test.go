@@ -1,11 +1,15 @@
 package transport
 
 import (
+	"errors"
+	"syscall"
 	"testing"
 	"time"
 
 	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/proto/cause"
+	handoverv1 "hawser/proto/support/handover/v1"
 	"hawser/tests/testkit"
 )
 
@@ -53,5 +57,26 @@ func TestFreeze_Thaw(t *testing.T) {
 				t.Errorf("got %v, want the message that was queued after the export", m)
 			}
 		})
+	}
+}
+
+// Serving such a socket would send the client's messages in clear text.
+func TestAdopt_RejectsSocketWithoutTLSState(t *testing.T) {
+	carrier, err := newRig(t, overTLS, rigOptions{}).server.Carrier()
+	if err != nil {
+		t.Fatal(err)
+	}
+	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_NONBLOCK|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Close(pair[1])
+	frozen, carried := carrier.Adopt([]*handoverv1.Socket{{Fd: int32(pair[0]), Record: new(uint32)}}, func(uint32, ports.Transport, string, func(*actors.Conn)) error {
+		t.Error("the socket was attached to a connection")
+		return errors.ErrUnsupported
+	})
+	frozen.Thaw()
+	if n, err := syscall.Read(pair[1], make([]byte, 1)); carried != 0 || n != 0 || err != nil {
+		t.Errorf("carried %d connections and read %d bytes with %v, want a closed socket", carried, n, err)
 	}
 }

@@ -109,6 +109,9 @@ func (f *inheritedLoops) adoptConn(l *pollLoop, state *handoverv1.Socket, attach
 
 // newInheritedSocket returns a plain socket, or a TLS socket with its record layer restored.
 func (e *pollEngine) newInheritedSocket(state *handoverv1.Socket) (*pollSocket, error) {
+	if state.GetTls() == nil && e.config.TLS != nil {
+		return nil, errors.New("transport: this node uses TLS, but the connection has no TLS state")
+	}
 	if state.GetTls() == nil {
 		return new(pollSocket), nil
 	}
