@@ -16,7 +16,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/mholt/acmez/v3"
 	protocol "github.com/mholt/acmez/v3/acme"
 )
 
@@ -33,6 +32,10 @@ type authority struct {
 	client     *protocol.Client
 	transport  *http.Transport
 	retryAfter time.Time // set if the CA has asked the client to stop sending requests
+
+	// The last response.
+	status int           // 0 if the request has failed or none has been sent
+	delay  time.Duration // from the Retry-After header
 }
 
 func newAuthority(c Config, now func() time.Time) *authority {
@@ -54,13 +57,22 @@ func (a *authority) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	response, err := a.transport.RoundTrip(r)
 	if err != nil {
+		a.status = 0
 		return nil, err
 	}
-	if response.StatusCode == http.StatusTooManyRequests || response.StatusCode == http.StatusServiceUnavailable {
-		a.retryAfter = a.now().Add(parseRetryAfter(response.Header.Get("Retry-After"), a.now()))
+	a.status, a.delay = response.StatusCode, parseRetryAfter(response.Header.Get("Retry-After"), a.now())
+	if a.isRateLimited() || a.status == http.StatusServiceUnavailable {
+		a.retryAfter = a.now().Add(a.delay)
 	}
 	response.Body = http.MaxBytesReader(nil, response.Body, maxResponseBytes)
 	return response, nil
+}
+
+func (a *authority) isRateLimited() bool { return a.status == http.StatusTooManyRequests }
+
+// isUnavailable reports whether the last request has failed for a reason that may pass.
+func (a *authority) isUnavailable() bool {
+	return a.status == 0 || a.isRateLimited() || a.status >= http.StatusInternalServerError
 }
 
 // parseRetryAfter returns the delay in a Retry-After header, or 0 if the header is invalid.
@@ -89,11 +101,18 @@ func generateKey() (privateKey, error) {
 	return privateKey{key, der}, err
 }
 
-// accountKey decodes the stored account key. It generates a key if none is stored.
-func accountKey(der []byte) (privateKey, error) {
+func parseKey(der []byte) (privateKey, error) {
 	parsed, _ := x509.ParsePKCS8PrivateKey(der)
 	if signer, ok := parsed.(crypto.Signer); ok {
 		return privateKey{signer, der}, nil
+	}
+	return privateKey{}, errors.New("the stored key is invalid")
+}
+
+// accountKey decodes the stored account key. It generates a key if none is stored.
+func accountKey(der []byte) (privateKey, error) {
+	if key, err := parseKey(der); err == nil {
+		return key, nil
 	}
 	return generateKey()
 }
@@ -119,43 +138,6 @@ func (a *authority) openAccount(ctx context.Context, key crypto.Signer) (protoco
 		}
 	}
 	return a.client.NewAccount(ctx, account)
-}
-
-// obtain orders a certificate with a new key. The "old" certificate may be empty.
-func (a *authority) obtain(ctx context.Context, accountKey crypto.Signer, names []string, old certificate, s *solver) (certificate, error) {
-	account, err := a.openAccount(ctx, accountKey)
-	if err != nil {
-		return certificate{}, fmt.Errorf("account: %w", err)
-	}
-	key, err := generateKey()
-	if err != nil {
-		return certificate{}, err
-	}
-	request, err := acmez.NewCSR(key.signer, names)
-	if err != nil {
-		return certificate{}, err
-	}
-	order, err := acmez.OrderParametersFromCSR(account, request)
-	if err != nil {
-		return certificate{}, err
-	}
-	if covered, _ := old.splitNames(names); len(covered) > 0 && old.Directory == a.config.Directory {
-		order.Replaces = old.pair.Leaf // a CA may exempt a replacement from its rate limits
-	}
-	kind := protocol.ChallengeTypeTLSALPN01
-	if a.config.HTTPChallenge {
-		kind = protocol.ChallengeTypeHTTP01
-	}
-	client := acmez.Client{Client: a.client, ChallengeSolvers: map[string]acmez.Solver{kind: s}}
-	chains, err := client.ObtainCertificate(ctx, order)
-	if problem, ok := errors.AsType[protocol.Problem](err); ok && order.Replaces != nil && !s.used && problem.Status != http.StatusTooManyRequests {
-		order.Replaces = nil // the CA may have forgotten the old certificate, or issued it to another account
-		chains, err = client.ObtainCertificate(ctx, order)
-	}
-	if err != nil {
-		return certificate{}, err
-	}
-	return a.acceptChain(chains, key, names)
 }
 
 // acceptChain checks that the CA's default chain matches the key and the names. It schedules

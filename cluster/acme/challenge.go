@@ -30,41 +30,31 @@ const (
 	httpTimeout  = 3 * time.Second
 )
 
-// solver publishes the challenges of one order to all nodes.
-type solver struct {
-	keeper   *Keeper
-	used     bool // whether the order has reached its challenges
-	unshared bool // whether a challenge has not been sent to the other nodes yet
-}
-
-var _ acmez.Waiter = (*solver)(nil)
-
-// Present implements acmez.Solver.
-func (s *solver) Present(_ context.Context, c protocol.Challenge) error {
-	s.used, s.unshared = true, true
-	s.keeper.updateOrders(func(o *orders) {
-		o.Challenges = append(o.Challenges, challenge{c.Identifier.Value, c.Token, c.KeyAuthorization})
-	})
-	return nil
-}
-
-// Wait implements acmez.Waiter. The library calls it after it has presented all challenges,
-// and before it asks the CA to validate them.
-func (s *solver) Wait(ctx context.Context, _ protocol.Challenge) error {
-	if s.unshared {
-		s.unshared = false
-		s.keeper.exchangeWithAll(ctx)
+func (c Config) challengeType() string {
+	if c.HTTPChallenge {
+		return protocol.ChallengeTypeHTTP01
 	}
-	return ctx.Err()
+	return protocol.ChallengeTypeTLSALPN01
 }
 
-// CleanUp implements acmez.Solver. It does nothing, because the end of an order removes all
-// of its challenges.
-func (s *solver) CleanUp(context.Context, protocol.Challenge) error { return nil }
+// present makes all nodes respond to the given challenges. It returns the result of shareWithRegions.
+func (k *Keeper) present(ctx context.Context, chosen []protocol.Challenge) (problem string) {
+	k.updateOrders(func(o *orders) {
+		o.Challenges = nil
+		for _, c := range chosen {
+			o.Challenges = append(o.Challenges, challenge{c.Identifier.Value, c.Token, c.KeyAuthorization})
+		}
+	})
+	k.exchangeWithAll(ctx)
+	if problem = k.shareWithRegions(ctx); problem != "" {
+		k.deps.Log.Warn("the ACME validation fails if the CA connects to another region", "node", k.deps.Self, "err", problem)
+	}
+	return problem
+}
 
-// pendingChallenges returns the challenges of the running order.
-func (k *Keeper) pendingChallenges() []challenge {
-	if o := k.state.Load().Orders; o.isRunning(k.now()) {
+// ownChallenges returns the challenges of this cluster's unfinished order.
+func (k *Keeper) ownChallenges() []challenge {
+	if o, now := k.state.Load().Orders, k.now(); o.isRunning(now) || o.isOpen(now) {
 		return o.Challenges
 	}
 	return nil

@@ -7,11 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"hawser/cluster/regions"
 	"hawser/proto/support/conditions"
 	"hawser/proto/support/ticks"
 )
@@ -25,7 +25,7 @@ const (
 	startWait = 15 * time.Second
 )
 
-// Deps holds the dependencies of a Keeper. Only Call may block.
+// Deps holds the dependencies of a Keeper. Only Call and Links may block.
 type Deps struct {
 	// Self is this node's ID.
 	Self string
@@ -40,6 +40,8 @@ type Deps struct {
 	Nodes func() []string
 	// Call passes a request to Keeper.Exchange on another node and returns the response.
 	Call func(ctx context.Context, node string, request []byte) ([]byte, error)
+	// Links reaches the linked regions. It is nil if the cluster is not a named region.
+	Links regions.Links
 	// Ready returns nil if load balancers send connections to this node.
 	Ready func() error
 	// Fallback provides the certificate until the CA has issued one. If it is nil, a
@@ -58,6 +60,8 @@ type Keeper struct {
 	problem *conditions.Condition
 	expired *conditions.Condition
 
+	limitAttempt func(context.Context) (context.Context, context.CancelFunc)
+
 	state            atomic.Pointer[state] // replaced while holding saving, never modified
 	started          atomic.Bool           // see Ready
 	issued, failed   atomic.Uint64         // orders by this node
@@ -65,12 +69,13 @@ type Keeper struct {
 	saving           sync.Mutex            // serializes changes of the state and its file
 
 	mu          sync.Mutex
-	config      Config           // guarded by mu
-	peers       map[string]needs // guarded by mu; the needs of other nodes, by node ID
-	retry       time.Time        // guarded by mu; start time of the last order before the last SetConfig
-	exchangeAt  time.Time        // guarded by mu; time of the next exchange with the leader
-	exchangeErr error            // guarded by mu; set if exchanges with the leader keep failing
-	saveErr     error            // guarded by mu; set if the state file is out of date
+	config      Config                      // guarded by mu
+	peers       map[string]needs            // guarded by mu; the needs of other nodes, by node ID
+	foreign     map[string]regionChallenges // guarded by mu; by region
+	retry       time.Time                   // guarded by mu; start time of the last order before the last SetConfig
+	exchangeAt  time.Time                   // guarded by mu; time of the next exchange with the leader
+	exchangeErr error                       // guarded by mu; set if exchanges with the leader keep failing
+	saveErr     error                       // guarded by mu; set if the state file is out of date
 
 	// Owned by Run.
 	firstStep    time.Time
@@ -89,6 +94,7 @@ func New(c Config, d Deps) (*Keeper, error) {
 		return nil, fmt.Errorf("acme: %w", err)
 	}
 	k := &Keeper{deps: d, sealing: sealing, now: time.Now, config: c, peers: map[string]needs{},
+		foreign: map[string]regionChallenges{}, limitAttempt: limitAttempt,
 		problem: d.Log.New(conditions.Kind{Began: "the ACME certificate needs attention", Over: "the ACME certificate is up to date"}, "node", d.Self)}
 	k.expired = d.Log.New(conditions.Kind{Began: "the ACME certificate has expired, so clients cannot connect", Over: "the expired ACME certificate has been replaced", Level: slog.LevelError}, "node", d.Self)
 	s, err := loadState(d.File)
@@ -128,6 +134,9 @@ func (k *Keeper) Ready() error {
 
 // Run keeps the certificate up to date until ctx is done.
 func (k *Keeper) Run(ctx context.Context) {
+	if k.deps.Links != nil {
+		defer k.deps.Links.Listen(challengesSubject, k.receiveChallenges)()
+	}
 	for range ticks.Each(ctx, stepInterval) {
 		if k.step(ctx); ctx.Err() == nil {
 			k.logProblems()
@@ -180,7 +189,6 @@ func (k *Keeper) update(change func(*state)) {
 	k.saving.Lock()
 	defer k.saving.Unlock()
 	next := *k.state.Load()
-	next.Orders.Challenges = slices.Clone(next.Orders.Challenges)
 	change(&next)
 	err := saveState(k.deps.File, next)
 	k.state.Store(&next)

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"slices"
 	"time"
+
+	protocol "github.com/mholt/acmez/v3/acme"
 )
 
 const (
@@ -51,7 +53,8 @@ func (k *Keeper) dueNames() ([]string, bool) {
 	if s.Certificate.pair == nil && (k.readySince.IsZero() || now.Sub(k.readySince) < balancerWait) {
 		return nil, false
 	}
-	return names, err == nil && s.needsOrder(c.Directory, names, now) && !now.Before(s.Orders.nextOrderAt(c.Directory, c.digest(names)))
+	return names, err == nil && s.needsOrder(c.Directory, names, now) && !now.Before(s.Orders.nextOrderAt(c.Directory, c.digest(names))) &&
+		s.planOrder(c, names, k.servedLeaf(), now) != nil
 }
 
 // isCheckDue reports whether the renewal information should be requested now.
@@ -63,22 +66,22 @@ func (k *Keeper) isCheckDue() bool {
 
 // clearObsoleteError ends the alert for a failed order that is no longer needed, for example
 // because a misspelled name was removed. It keeps the backoff, because the name may return.
+// It also drops an unfinished order that is no longer needed.
 func (k *Keeper) clearObsoleteError() {
 	s, now := k.state.Load(), k.now()
-	if s.Orders.Error == "" || s.Orders.isRunning(now) {
+	if s.Orders.Error == "" && s.Orders.Open == nil || s.Orders.isRunning(now) {
 		return
 	}
 	k.mu.Lock()
 	known := len(k.peers) + 1
 	k.mu.Unlock()
 	if names, err := k.clusterNames(); err == nil && known >= len(k.deps.Nodes()) && !s.needsOrder(k.currentConfig().Directory, names, now) {
-		k.updateOrders(func(o *orders) { o.Error = "" })
+		k.updateOrders(func(o *orders) { o.Error, o.Open, o.Challenges = "", nil, nil })
 	}
 }
 
-// order runs one order and shares its outcome. It continues if this node loses the leadership,
-// because the new leader waits for the outcome, and an abandoned order may count toward the
-// CA's rate limits.
+// order runs one attempt and shares its outcome. It continues if this node loses the leadership,
+// because the new leader waits for the outcome.
 func (k *Keeper) order(ctx context.Context, names []string) {
 	c, before := k.currentConfig(), *k.state.Load()
 	account, err := accountKey(before.Orders.AccountKey)
@@ -86,46 +89,78 @@ func (k *Keeper) order(ctx context.Context, names []string) {
 		k.deps.Log.Warn("cannot create an ACME account key", "err", err)
 		return
 	}
-	limited, cancel := context.WithTimeout(ctx, orderTimeout-exchangeTimeout)
-	defer cancel()
-	ordered := before.namesToOrder(c.Directory, names, k.servedLeaf(), k.now())
-	omitted := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(ordered, name) })
-	k.updateOrders(func(o *orders) {
-		*o = orders{Version: o.Version, AccountKey: account.der, Directory: c.Directory, Request: c.digest(names), StartedAt: k.now(),
-			Pending: true, Attempts: o.Attempts + 1, Error: o.Error, Rejected: omitted, RefilledAt: o.takeToken(c.Directory, k.now())}
-	})
-	k.exchangeWithAll(limited)
-
-	k.deps.Log.Info("ordering an ACME certificate", "node", k.deps.Self, "names", ordered, "omitted", omitted, "directory", c.Directory)
-	ca, challenges := newAuthority(c, k.now), &solver{keeper: k}
-	defer ca.close()
-	issued, err := ca.obtain(limited, account.signer, ordered, before.Certificate, challenges)
-	if err != nil && ctx.Err() != nil {
-		return // the node is stopping; the next leader retries when the order has timed out
+	a := &attempt{keeper: k, ca: newAuthority(c, k.now), names: before.planOrder(c, names, k.servedLeaf(), k.now())}
+	defer a.ca.close()
+	if a.names == nil {
+		return // the configuration has just changed
 	}
+	limited, cancel := k.limitAttempt(ctx)
+	defer cancel()
+	k.recordStart(a, account, names)
+	k.exchangeWithAll(limited)
+	issued, err := a.run(limited, account.signer, before.Certificate)
+	if err != nil && ctx.Err() != nil {
+		return // the node is stopping; the next leader continues when the attempt has timed out
+	}
+	slow := err != nil && limited.Err() != nil && a.open != nil
 	k.update(func(s *state) {
 		o := &s.Orders
-		o.Version, o.Pending, o.Challenges, o.RetryAfter = nextVersion(o.Version, k.now()), false, nil, ca.retryAfter
-		if err == nil || !challenges.used {
+		o.Version, o.Pending = nextVersion(o.Version, k.now()), false
+		if err == nil || !slow && !a.ca.isUnavailable() || o.Open == nil {
+			o.Open, o.Challenges = nil, nil
+		}
+		if err == nil || o.Open != nil || !a.validated {
 			o.RefilledAt = o.RefilledAt.Add(-failureInterval) // no validation has failed
 		}
-		if err != nil {
-			k.recordFailure(s, names, ordered, err)
-		} else {
-			k.recordSuccess(s, issued, len(omitted) == 0)
+		switch {
+		case slow:
+			o.Attempts, o.Expedited = o.Attempts-1, true
+		case err != nil:
+			k.recordFailure(s, a, names, err)
+		default:
+			k.recordSuccess(s, issued, len(a.names) == len(names))
 		}
 	})
 	k.exchangeWithAll(ctx)
+	k.shareWithRegions(ctx)
 }
 
-// recordFailure records that an order for some or all of the cluster's names has failed.
-func (k *Keeper) recordFailure(s *state, names, ordered []string, err error) {
+// limitAttempt leaves time to share the outcome of an attempt within orderTimeout.
+func limitAttempt(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, orderTimeout-exchangeTimeout)
+}
+
+// recordStart records that an attempt starts, and gives it the order that it continues, if any.
+func (k *Keeper) recordStart(a *attempt, account privateKey, names []string) {
+	c, message := a.ca.config, "ordering an ACME certificate"
+	omitted := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(a.names, name) })
+	k.updateOrders(func(o *orders) {
+		last := *o
+		*o = orders{Version: o.Version, AccountKey: account.der, Directory: c.Directory, Request: c.digest(names), StartedAt: k.now(), Names: a.names,
+			Pending: true, Attempts: o.Attempts + 1, Error: o.Error, Rejected: omitted, RefilledAt: o.takeToken(c.Directory, k.now()), Limits: o.Limits}
+		if last.canResume(o.Request, k.now()) && slices.Equal(last.Names, a.names) {
+			a.open, o.Open, o.Challenges, message = last.Open, last.Open, last.Challenges, "continuing an unfinished ACME order"
+		}
+	})
+	k.deps.Log.Info(message, "node", k.deps.Self, "names", a.names, "omitted", omitted, "directory", c.Directory)
+}
+
+// recordFailure records that an attempt for some or all of the cluster's names has failed.
+func (k *Keeper) recordFailure(s *state, a *attempt, names []string, err error) {
 	k.failed.Add(1)
 	o := &s.Orders
-	o.Error, o.Rejected = describeFailure(err), slices.Concat(o.Rejected, rejectedNames(err, ordered))
-	o.Expedited = o.Attempts <= maxExpedited && len(s.namesToOrder(o.Directory, names, k.servedLeaf(), k.now())) < len(ordered)
-	k.deps.Log.Log(slog.LevelWarn, "an ACME order failed", "node", k.deps.Self, "names", ordered, "err", o.Error,
-		"next_attempt", o.nextOrderAt(o.Directory, o.Request))
+	if a.ca.isRateLimited() && a.account.Status == protocol.StatusValid {
+		o.Limits = o.withLimit(a.ca.retryAfter, k.now())
+	} else {
+		o.RetryAfter = a.ca.retryAfter // the CA is down, or has refused a request that has no names
+	}
+	rejected := rejectedNames(err, a.names)
+	o.Error, o.Rejected = describeFailure(err), slices.Concat(o.Rejected, rejected)
+	if a.deaf != "" && len(rejected) > 0 {
+		o.Error += "; " + a.deaf
+	}
+	o.Expedited = o.Attempts <= maxExpedited && len(s.namesToOrder(o.Directory, names, k.servedLeaf(), k.now())) < len(a.names)
+	k.deps.Log.Log(slog.LevelWarn, "an ACME order failed", "node", k.deps.Self, "names", a.names, "err", o.Error, "next_attempt", o.retryAt())
 }
 
 // recordSuccess installs a new certificate. If the order has omitted names, the error and the

@@ -7,9 +7,15 @@ import (
 )
 
 const (
-	// orderTimeout limits the duration of an order. If a node fails during an order, the next
-	// order starts after this time.
+	// orderTimeout limits the duration of one attempt at an order. If a node fails during an
+	// attempt, the next attempt starts after this time.
 	orderTimeout = 3 * time.Minute
+	// slowOrderAge is the age at which an unfinished order is reported as a problem, and
+	// maxOrderAge is the age at which a new order replaces it.
+	slowOrderAge = 15 * time.Minute
+	maxOrderAge  = 6 * time.Hour
+	// maxLimits is the number of rate limits that the state remembers.
+	maxLimits = 8
 	// firstBackoff is the usual minimum time between two orders. It doubles with each failure.
 	firstBackoff = time.Minute
 	// maxBackoff limits the backoff for the first persistentFailures attempts, which take about
@@ -55,6 +61,40 @@ func (o orders) nextOrderAt(directory, request string) time.Time {
 	return latest(at, o.RetryAfter, o.RefilledAt.Add(-(failureBurst-1)*failureInterval))
 }
 
+// limitedUntil returns the time before which the CA refuses an order for exactly the given names.
+// Let's Encrypt limits each set of names separately. If the CA's limit is wider, each new set costs
+// one refused request, which the backoff spaces out.
+func (o orders) limitedUntil(directory string, names []string) (until time.Time) {
+	for _, l := range o.Limits {
+		if l.Directory == directory && slices.Equal(l.Names, names) {
+			until = latest(until, l.Until)
+		}
+	}
+	return until
+}
+
+// withLimit returns the limits that still apply, followed by one for the names of the last order.
+func (o orders) withLimit(until, now time.Time) []rateLimit {
+	limits := append(slices.Clone(o.Limits), rateLimit{o.Directory, o.Names, until})
+	limits = slices.DeleteFunc(limits, func(l rateLimit) bool { return !l.Until.After(now) })
+	return limits[max(len(limits)-maxLimits, 0):]
+}
+
+// retryAt returns the earliest time at which the last order is tried again.
+func (o orders) retryAt() time.Time {
+	return latest(o.nextOrderAt(o.Directory, o.Request), o.limitedUntil(o.Directory, o.Names))
+}
+
+// isOpen reports whether the last order is unfinished and still worth waiting for.
+func (o orders) isOpen(now time.Time) bool {
+	return o.Open != nil && now.Sub(o.Open.CreatedAt) < maxOrderAge
+}
+
+// canResume reports whether an attempt with the given digest continues the last order.
+func (o orders) canResume(request string, now time.Time) bool {
+	return o.isOpen(now) && o.Request == request
+}
+
 // takeToken returns the value of RefilledAt after an order has started at the given time.
 func (o orders) takeToken(directory string, now time.Time) time.Time {
 	if directory == o.Directory {
@@ -84,7 +124,26 @@ func (s state) needsOrder(directory string, names []string, now time.Time) bool 
 	return len(missing) > 0 || s.Certificate.Directory != directory || s.Certificate.isDue(now)
 }
 
-// namesToOrder returns the names for the next order. It omits the names that the CA has
+// planOrder returns the names for the next attempt, or nil if the CA would refuse the attempt
+// because of a rate limit. A limit on the set with a new name does not delay the renewal of the
+// current names.
+func (s state) planOrder(c Config, names []string, served *x509.Certificate, now time.Time) []string {
+	sets := [][]string{s.namesToOrder(c.Directory, names, served, now), names}
+	if s.Orders.canResume(c.digest(names), now) {
+		sets = [][]string{s.Orders.Names}
+	}
+	if covered, _ := s.Certificate.splitNames(names); len(covered) > 0 && s.Certificate.isDue(now) {
+		sets = append(sets, covered)
+	}
+	for _, set := range sets {
+		if !now.Before(s.Orders.limitedUntil(c.Directory, set)) {
+			return set
+		}
+	}
+	return nil
+}
+
+// namesToOrder returns the preferred names for a new order. It omits the names that the CA has
 // rejected if the other names need a certificate, so that one name cannot block the others.
 // It keeps the names that are in use in the served certificate, which may be nil.
 //

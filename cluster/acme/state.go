@@ -40,15 +40,33 @@ type orders struct {
 	Directory  string      `json:"directory"`
 	Request    string      `json:"request"` // see Config.digest
 	StartedAt  time.Time   `json:"started_at"`
-	Pending    bool        `json:"pending"`  // true until the outcome is known
-	Attempts   int         `json:"attempts"` // number of orders since the last successful order for all names
-	Error      string      `json:"error"`    // why the last failed order failed; empty once all names are issued
-	RetryAfter time.Time   `json:"retry_after"`
+	Pending    bool        `json:"pending"`     // true until the outcome is known
+	Attempts   int         `json:"attempts"`    // number of orders since the last successful order for all names
+	Error      string      `json:"error"`       // why the last failed order failed; empty once all names are issued
+	RetryAfter time.Time   `json:"retry_after"` // the CA accepts no request before this time; see also Limits
 	Challenges []challenge `json:"challenges"`
 
 	Rejected   []string  `json:"rejected"`    // names that the last order omitted, or that made it fail
 	Expedited  bool      `json:"expedited"`   // whether the next order skips the backoff
 	RefilledAt time.Time `json:"refilled_at"` // when the token bucket is full again; see failureBurst
+
+	Names  []string    `json:"names"`  // the names in the last order
+	Open   *openOrder  `json:"open"`   // nil unless a later attempt can continue the last order; never modified
+	Limits []rateLimit `json:"limits"` // at most maxLimits; never modified
+}
+
+// openOrder is an order that the CA has created and that has not ended.
+type openOrder struct {
+	URL       string    `json:"url"`
+	Key       []byte    `json:"key"` // the key of the new certificate, in PKCS #8 format
+	CreatedAt time.Time `json:"created_at"`
+}
+
+// rateLimit records that the CA refuses orders for one set of names.
+type rateLimit struct {
+	Directory string    `json:"directory"`
+	Names     []string  `json:"names"` // sorted
+	Until     time.Time `json:"until"`
 }
 
 // challenge holds the data that a node needs to respond to the CA.

@@ -48,7 +48,9 @@ func (k *Keeper) findProblem(s *state) error {
 		return exchangeErr
 	case o.Error != "":
 		return fmt.Errorf("an order failed: %s; %s; the next attempt is at %s", o.Error, c.describeExpiry(k.now()),
-			o.nextOrderAt(o.Directory, o.Request).UTC().Format(timeLayout))
+			o.retryAt().UTC().Format(timeLayout))
+	case o.isOpen(k.now()) && k.now().Sub(o.Open.CreatedAt) > slowOrderAge:
+		return fmt.Errorf("the CA has not finished the order of %s; %s", o.Open.CreatedAt.UTC().Format(timeLayout), c.describeExpiry(k.now()))
 	case saveErr != nil:
 		return fmt.Errorf("cannot save the certificate: %w", saveErr)
 	case c.pair != nil && c.pair.Leaf.NotAfter.Sub(k.now()) < c.lifetime()/8:

@@ -41,12 +41,15 @@ func (n *Node) openACME(cfg config.Config, c *tls.Config) error {
 	if err != nil {
 		return err
 	}
-	n.acme, err = acme.New(settings, acme.Deps{Self: n.member.Self, File: filepath.Join(cfg.Node.DataDir, acmeFile), Secret: cfg.Auth.ResumeSecret.Reveal(),
+	deps := acme.Deps{Self: n.member.Self, File: filepath.Join(cfg.Node.DataDir, acmeFile), Secret: cfg.Auth.ResumeSecret.Reveal(),
 		Leader: n.leader.ID, Nodes: n.runningNodes, Ready: n.Ready, Fallback: c.GetCertificate, Log: n.conditions,
 		Call: func(ctx context.Context, node string, request []byte) ([]byte, error) {
 			return n.member.CallPeer(ctx, node, pathACME, request)
-		}})
-	if err != nil {
+		}}
+	if n.regions != nil {
+		deps.Links = n.regions
+	}
+	if n.acme, err = acme.New(settings, deps); err != nil {
 		return err
 	}
 	n.member.HandleCalls(pathACME, n.acme.Exchange)

@@ -39,6 +39,7 @@ type CA struct {
 	ServerFile  string         // the certificate in ServerRoots, as a PEM file
 	IssuedRoots *x509.CertPool // verifies the certificates that the CA issues
 	Store       *db.MemoryStore
+	Handler     http.Handler // Pebble itself, for use in Intercept
 
 	// Orders counts the requests to create an order.
 	Orders atomic.Int64
@@ -62,13 +63,13 @@ func Start(t *testing.T, requireEAB bool) *CA {
 	quiet, port := log.New(io.Discard, "", 0), c.startBalancer(t)
 	issuer := ca.New(quiet, c.Store, "", "ecdsa", 0, 1, map[string]ca.Profile{"default": {ValidityPeriod: 90 * 24 * 3600}})
 	front := wfe.New(quiet, c.Store, va.New(quiet, port, port, false, startDNS(t), c.Store), issuer, []string{"ca.test"}, false, requireEAB, 0, 0)
-	pebble := front.Handler()
+	c.Handler = front.Handler()
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if IsOrder(r) {
 			c.Orders.Add(1)
 		}
 		if intercept := c.Intercept.Load(); intercept == nil || !(*intercept)(w, r) {
-			pebble.ServeHTTP(w, r)
+			c.Handler.ServeHTTP(w, r)
 		}
 	}))
 	t.Cleanup(server.Close)
