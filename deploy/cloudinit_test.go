@@ -123,8 +123,8 @@ func TestUserDataFindsItsFiles(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if installed != 4 {
-		t.Errorf("%d files are installed, want 4", installed)
+	if installed != 5 {
+		t.Errorf("%d files are installed, want 5", installed)
 	}
 	for _, target := range []string{"/usr/local/bin/hawser", "/etc/hawser/hawser.yml", "/etc/systemd/system/hawser.service"} {
 		if !strings.Contains(script, target) {

@@ -158,7 +158,8 @@ install_on() {
   root "$n" rm -rf "$stage"
   on "$n" mkdir -m 700 "$stage"
   scp -q -o BatchMode=yes "$(command -v "$HAWSER")" "$CONFIG" "$DIR/node-$n.env" "$DIR/pki/ca.crt" "$DIR/pki/node-$n.crt" "$DIR/pki/node-$n.key" \
-    "$DIR"/secrets/{hmac,resume,nats}.secret "$here/systemd/hawser.service" "$here/sysctl.d/90-hawser.conf" "$at:$stage/"
+    "$DIR"/secrets/{hmac,resume,nats}.secret "$here/systemd/hawser.service" "$here/sysctl.d/90-hawser.conf" \
+    "$here/packages/needrestart.conf" "$at:$stage/"
   root "$n" sh -euc "
     id hawser >/dev/null 2>&1 || useradd --system --home-dir /var/lib/hawser --shell /usr/sbin/nologin hawser
     cd $stage
@@ -172,6 +173,7 @@ install_on() {
     install -m 640 -g hawser *.secret /etc/hawser/secrets/
     install -m 644 hawser.service /etc/systemd/system/hawser.service
     install -m 644 90-hawser.conf /etc/sysctl.d/90-hawser.conf
+    install -D -m 644 needrestart.conf /etc/needrestart/conf.d/hawser.conf
     cd /
     rm -rf $stage
     sysctl --system >/dev/null

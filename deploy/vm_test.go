@@ -44,7 +44,7 @@ func TestVMsBySSH(t *testing.T) {
 	}
 	text := read(t, log)
 	for _, want := range []string{
-		"node-1.key", "node-2.env", "node-3.crt", "ops@192.0.2.3:", "hmac.secret", "resume.secret", "nats.secret", "90-hawser.conf",
+		"node-1.key", "node-2.env", "node-3.crt", "ops@192.0.2.3:", "hmac.secret", "resume.secret", "nats.secret", "90-hawser.conf", "/etc/needrestart/conf.d/hawser.conf",
 		"hawser.service", "hawser-cluster.yml", "systemctl enable hawser", "ops@192.0.2.2 'sudo' 'systemctl' 'restart' 'hawser'",
 	} {
 		if !strings.Contains(text, want) {

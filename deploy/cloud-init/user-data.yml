@@ -88,6 +88,7 @@ runcmd:
       install -m 640 $share/deploy/hawser-cluster.yml /etc/hawser/hawser.yml
       install -m 644 $share/deploy/sysctl.d/90-hawser.conf /etc/sysctl.d/90-hawser.conf
       install -m 644 $share/deploy/systemd/hawser.service /etc/systemd/system/hawser.service
+      install -D -m 644 $share/deploy/packages/needrestart.conf /etc/needrestart/conf.d/hawser.conf
       chmod 750 /etc/hawser /etc/hawser/secrets /etc/hawser/tls
       chgrp -R hawser /etc/hawser
       sysctl --system

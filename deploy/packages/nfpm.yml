@@ -16,6 +16,7 @@ recommends: [ca-certificates]
 contents:
   - {src: hawser, dst: /usr/bin/hawser}
   - {src: deploy/systemd/hawser.service, dst: /usr/lib/systemd/system/hawser.service}
+  - {src: deploy/packages/needrestart.conf, dst: /etc/needrestart/conf.d/hawser.conf, type: config|noreplace}
   - {src: LICENSE, dst: /usr/share/hawser/LICENSE}
   - {src: LICENSES-THIRD-PARTY.txt, dst: /usr/share/hawser/LICENSES-THIRD-PARTY.txt}
   - {src: README.md, dst: /usr/share/hawser/README.md}

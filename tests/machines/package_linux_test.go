@@ -53,6 +53,7 @@ func TestPackages(t *testing.T) {
 			if out := first.on(t, "dpkg -i /var/tmp/hawser.deb"); !strings.Contains(out, "still runs the previous version") {
 				t.Errorf("dpkg printed no advice:\n%s", out)
 			}
+			first.on(t, "grep override_rc /etc/needrestart/conf.d/hawser.conf")
 			first.on(t, "hawser node upgrade "+first.network())
 			if after := first.on(t, showProcess); after != before {
 				t.Errorf("the service was restarted:\n%s\n%s", before, after)
