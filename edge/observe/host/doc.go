@@ -13,6 +13,7 @@
 //     on this one.
 //   - [Losses] scans the session journal for many connections lost with the same cause.
 //   - [TrimMemory] returns unused memory to the operating system after a burst of activity.
+//   - [DisableCoreDumps] keeps keys out of core dumps.
 //
 // Most monitors log a message when a problem starts and when it ends, and some export
 // metrics. Their Troubles methods return the current problems, which heartbeats carry to

@@ -24,8 +24,10 @@ type supervisor struct {
 	watchdog *time.Ticker // nil unless the unit sets WatchdogSec
 
 	// Owned by service.run.
-	stopped bool // whether the STOPPING notification has been sent to systemd
-	failed  bool // whether a failure to send a notification has been logged
+	starting  *time.Ticker // nil once READY has been sent
+	bytesRead uint64       // at the last call of notifyProgress
+	stopped   bool         // whether the STOPPING notification has been sent to systemd
+	failed    bool         // whether a failure to send a notification has been logged
 }
 
 // livenessReporter is a server that can detect that it is stuck.
@@ -47,7 +49,7 @@ func findSupervisor(environ []string, log *slog.Logger) *supervisor {
 		log.Error("cannot connect to the systemd notification socket", "err", err)
 		return nil
 	}
-	s := &supervisor{conn: conn, log: log}
+	s := &supervisor{conn: conn, log: log, starting: time.NewTicker(progressInterval)}
 	if every := watchdogEvery(environ, os.Getpid()); every > 0 {
 		s.watchdog = time.NewTicker(every)
 	}
@@ -100,10 +102,43 @@ func (s *supervisor) notifyWatchdog(n server) {
 	s.send("WATCHDOG=1")
 }
 
+// A start makes progress if the process reads minProgressBytes within progressInterval. Opening
+// the streams takes most of a slow start, and a node that only waits or retries reads far less.
+const (
+	progressInterval = 2 * time.Second
+	minProgressBytes = 128 << 10
+	startExtension   = 90 * time.Second // TimeoutStartSec in hawser.service
+)
+
+// startTicks returns a channel that fires when notifyProgress is due, or nil after the start.
+func (s *supervisor) startTicks() <-chan time.Time {
+	if s == nil || s.starting == nil {
+		return nil
+	}
+	return s.starting.C
+}
+
+// notifyProgress extends the start timeout if the start makes progress. Otherwise, systemd would
+// kill a node with a large store during every start. The argument is the total that the process has read.
+func (s *supervisor) notifyProgress(bytesRead uint64) {
+	if bytesRead >= s.bytesRead+minProgressBytes {
+		s.send(fmt.Sprint("EXTEND_TIMEOUT_USEC=", startExtension.Microseconds()), fmt.Sprintf("STATUS=Starting: read %d MiB", bytesRead>>20))
+	}
+	s.bytesRead = bytesRead
+}
+
+func (s *supervisor) endStart() {
+	if s.starting != nil {
+		s.starting.Stop()
+		s.starting = nil
+	}
+}
+
 // notifyReady notifies systemd that the node is listening, unless the node is already stopping.
 // Full readiness is reported on /readyz.
 func (s *supervisor) notifyReady(n server) {
 	if s != nil && !s.stopped {
+		s.endStart()
 		a := n.Addrs()
 		s.send("READY=1", fmt.Sprintf("STATUS=Serving clients on %s, admin on %s", a.Edge, a.Admin))
 	}
@@ -129,6 +164,7 @@ func (s *supervisor) notifyPause(n server, paused bool) {
 func (s *supervisor) notifyStopping() {
 	if s != nil {
 		s.stopped = true
+		s.endStart()
 		s.send("STOPPING=1", "STATUS=Draining: moving clients to other nodes")
 	}
 }
@@ -150,6 +186,7 @@ func (s *supervisor) close() {
 	if s == nil {
 		return
 	}
+	s.endStart()
 	if s.watchdog != nil {
 		s.watchdog.Stop()
 	}

@@ -169,3 +169,16 @@ func TestUnderSystemd(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyProgressExtendsStart(t *testing.T) {
+	s, environ := listenNotify(t)
+	boss := findSupervisor([]string{environ}, slog.New(slog.DiscardHandler))
+	defer boss.close()
+	for _, total := range []uint64{5 << 20, 5 << 20, 5<<20 + minProgressBytes/2, 5<<20 + minProgressBytes} {
+		boss.notifyProgress(total)
+	}
+	boss.notifyReady(newFakeNode())
+	if before := s.want(t, "READY=1"); len(before) != 1 || !strings.HasSuffix(before[0], "read 5 MiB") || boss.startTicks() != nil {
+		t.Errorf("got %q, want one extension, and none after the start", before)
+	}
+}

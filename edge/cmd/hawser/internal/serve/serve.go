@@ -15,6 +15,7 @@ import (
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/node"
 	"hawser/edge/node/config"
+	"hawser/edge/observe/host"
 	"hawser/edge/transport/handover"
 )
 
@@ -138,6 +139,9 @@ func (s *service) run(ctx context.Context, started func(server) bool) error {
 	for _, warning := range s.sources.Warnings(s.cfg) {
 		s.log.Warn("configuration", "warning", warning)
 	}
+	if err := host.DisableCoreDumps(); err != nil {
+		s.log.Warn("cannot disable core dumps, so a crash may write keys to the disk", "err", err)
+	}
 	n, err := s.open(s.cfg, s.log)
 	if err != nil {
 		return err
@@ -188,6 +192,8 @@ func (s *service) run(ctx context.Context, started func(server) bool) error {
 				defer ticker.Stop()
 				poll = ticker.C
 			}
+		case <-s.supervisor.startTicks():
+			s.supervisor.notifyProgress(host.BytesRead())
 		case <-poll:
 			if ctx.Err() != nil || started(n) {
 				poll = nil
