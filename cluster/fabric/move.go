@@ -27,3 +27,6 @@ func (f *Fabric) CancelMove(ctx context.Context, stream string) error {
 
 // RefreshStreams schedules an immediate check of all history streams. It does not block.
 func (f *Fabric) RefreshStreams() { f.history.Wake() }
+
+// ReplicasCurrent returns an error if a stream replica on this node is behind its leader or is broken.
+func (f *Fabric) ReplicasCurrent() error { return f.server.ReplicasCurrent() }

@@ -11,12 +11,16 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"hawser/cluster/rollout"
 )
 
 // adminServer returns the HTTP server for admin.listen. It serves these paths:
 //
 //	GET /livez           200 as long as the process responds
 //	GET /readyz          200 if the node can deliver messages and is not draining, otherwise 503
+//	GET /readyz?rollout  for Kubernetes: like /readyz, but 503 while no other pod may stop (see package rollout)
+//	GET /readyz/replicas for other nodes: 200 if the node is ready and its stream replicas are up to date
 //	GET /readyz/history  for other nodes: 200 if the node is ready and a given JetStream stream works
 //	GET /drainz          503 while the node is draining, for load balancers that check only that
 //	GET /metrics         Prometheus metrics
@@ -25,7 +29,8 @@ import (
 func (n *Node) adminServer(cfg config.Config, registry *prometheus.Registry) *http.Server {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { writeHealth(w, nil) })
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { writeHealth(w, n.Ready()) })
+	mux.HandleFunc("GET /readyz", n.serveReady)
+	mux.HandleFunc("GET "+rollout.Path, n.serveReplicasReady)
 	mux.HandleFunc("GET "+pathHistoryReady, n.serveHistoryReady)
 	mux.HandleFunc("GET /drainz", func(w http.ResponseWriter, _ *http.Request) { writeHealth(w, n.drainErr()) })
 	// Exemplars require the OpenMetrics format.

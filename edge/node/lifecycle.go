@@ -329,6 +329,7 @@ func (n *Node) startLoops(running, serving context.Context, s *startup) {
 		start(running, n.keeper.Run)
 	}
 	n.startACME(running, s.listeners)
+	n.startRolloutGate(running)
 	n.startRegions(running)
 	if n.tickets != nil {
 		start(running, n.tickets.Run)

@@ -25,6 +25,7 @@ import (
 	"hawser/cluster/forecast"
 	"hawser/cluster/membership"
 	"hawser/cluster/presence"
+	"hawser/cluster/rollout"
 	"hawser/cluster/tenants"
 	"hawser/cluster/tenants/feed"
 	"hawser/cluster/tickets"
@@ -84,9 +85,11 @@ type Node struct {
 	tenants    *tenants.Registry
 
 	// Optionally set before Run.
-	supervised bool
-	sources    *config.Sources            // nil unless ShareConfig was called
-	localNodes map[string]place.Listeners // listeners of all nodes that run in this process; nil if this is the only one
+	supervised  bool
+	podRevision string                     // empty unless RunsInPod was called
+	rollout     *rollout.Gate              // created by Run if podRevision is set
+	sources     *config.Sources            // nil unless ShareConfig was called
+	localNodes  map[string]place.Listeners // listeners of all nodes that run in this process; nil if this is the only one
 
 	lifecycle
 	pause    pause

@@ -1,156 +1,237 @@
 package machines
 
 import (
-	"crypto/rand"
-	"crypto/tls"
-	"encoding/base64"
-	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 )
 
-// TestChart installs the Helm chart in a real Kubernetes API server, which validates every
-// resource. There is no kubelet, so the test then runs the pods itself: each pod is a process
-// with the address, host names, files, environment and user that Kubernetes would give it.
+// chart is the release "demo" of the Helm chart.
+type chart struct {
+	*kubelet
+	dir string
+}
+
+// TestChart operates the Helm chart in a real Kubernetes control plane.
 func TestChart(t *testing.T) {
 	if unable != "" {
 		t.Skip(unable)
 	}
-	for _, program := range []string{"helm", "etcd", "kube-apiserver"} {
+	for _, program := range []string{"helm", "etcd", "kube-apiserver", "kube-controller-manager"} {
 		if _, err := exec.LookPath(program); err != nil && os.Getenv("CI") == "" {
 			t.Skipf("%v; .ci/run installs the program", err)
 		}
 	}
-	c := newSite(t, "chart")
-	k := startKubernetes(t)
-	chart := c.deploy("helm/hawser")
-	k.helm(t, "lint", "--strict", chart, "--set=image.repository=example")
-	k.helm(t, "install", "demo", chart, "--set=image.repository=example")
-	var secret, kept struct{ Data map[string]string }
-	k.get(t, "api/v1", "secrets", &secret)
-	k.helm(t, "upgrade", "demo", chart, "--reuse-values", "--set=replicas=4,drainSeconds=20", "--set-json=config.edge.max_connections=1000000")
-	if k.get(t, "api/v1", "secrets", &kept); fmt.Sprint(kept) != fmt.Sprint(secret) {
-		t.Fatal("helm upgrade has replaced the keys")
+	site := newSite(t, "chart")
+	c := chart{newKubelet(t, site, startKubernetes(t)), site.deploy("helm/hawser")}
+	for _, step := range []struct {
+		name string
+		run  func(t *testing.T)
+	}{
+		{"Install", c.install},
+		{"BadConfiguration", c.badConfiguration},
+		{"PodIsDown", c.podIsDown},
+		{"PodFailsDuringRollout", c.podFailsDuringRollout},
+		{"Storage", c.storage},
+		{"Scale", c.scale},
+		{"ReleasedChart", c.releasedChart},
+	} {
+		if !t.Run(step.name, step.run) {
+			return
+		}
 	}
-	var config struct{ Data map[string]string }
-	var set struct {
-		Spec struct{ Template podTemplate }
-	}
-	k.get(t, "api/v1", "configmaps", &config)
-	k.get(t, "apis/apps/v1", "statefulsets", &set)
-	if grace := set.Spec.Template.Spec.TerminationGracePeriodSeconds; grace != 65 || !strings.Contains(config.Data["hawser.yml"], "drain_timeout: 20s") {
-		t.Errorf("the grace period is %d s for this configuration:\n%s", grace, config.Data["hawser.yml"])
-	}
-	for key, value := range secret.Data {
-		text, err := base64.StdEncoding.DecodeString(value)
-		must(t, err)
-		secret.Data[key] = string(text)
-	}
+}
 
-	pods := &podRunner{cluster: c, template: set.Spec.Template, config: config.Data, secret: secret.Data}
-	for _, ordinals := range [][]int{{0, 1, 2}, {3}} { // the fourth pod joins a running cluster
-		for _, ordinal := range ordinals {
-			pods.start(t, ordinal)
-		}
-		for _, ordinal := range ordinals {
-			pods.awaitProbes(t, ordinal)
-		}
+func (c chart) upgrade(t *testing.T, values ...string) {
+	t.Helper()
+	c.stopped = nil
+	finish(t, c.helm(append([]string{"upgrade", "demo", c.dir, "--reuse-values"}, values...)...))
+}
+
+// wantRefused verifies that an upgrade fails with the given text before it changes any resource.
+func (c chart) wantRefused(t *testing.T, text string, values ...string) {
+	t.Helper()
+	before := finish(t, c.helm("history", "demo"))
+	out, err := c.helm(append([]string{"upgrade", "demo", c.dir, "--reuse-values"}, values...)...).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), text) {
+		t.Fatalf("helm upgrade %s: got %v, want %q:\n%s", values, err, text, out)
 	}
-	eventually(t, "the command line in a pod shows four active nodes", func() bool {
-		out, err := pods.command(3, "node", "ls").Output()
-		return err == nil && strings.Count(string(out), " active ") == 4
-	})
-	eventually(t, "the generated API key can publish", func() bool {
-		status, _ := request(http.MethodPost, "http://"+podAddress(3)+":8060/v1/publish", secret.Data["api.key"], `{"tenant":"demo","channel":"chat","data":1}`)
+	if after := finish(t, c.helm("history", "demo")); after != before { // Helm records a revision before it applies it
+		t.Errorf("the refused upgrade has created a revision:\n%s", after)
+	}
+}
+
+func (c chart) wantStopped(t *testing.T, want ...int) {
+	t.Helper()
+	if !slices.Equal(c.stopped, want) {
+		t.Fatalf("Kubernetes has stopped the running pods %v, want %v", c.stopped, want)
+	}
+}
+
+func (c chart) publish(t *testing.T, ordinal int) {
+	t.Helper()
+	key := string(c.secret(t, "demo-hawser")["api.key"])
+	c.await(t, "the generated API key can publish with history", func() bool {
+		status, _ := request(http.MethodPost, "http://"+podAddress(ordinal)+":8060/v1/publish", key, `{"tenant":"demo","channel":"chat","data":1}`)
 		return status == http.StatusOK
 	})
 }
 
-// request returns the status and the body of a response, or 0 if the request has failed.
-func request(method, url, token, body string) (int, []byte) {
-	r, err := http.NewRequest(method, url, strings.NewReader(body))
-	if err != nil {
-		return 0, nil
+func (c chart) install(t *testing.T) {
+	finish(t, c.helm("lint", "--strict", c.dir, "--set=image.repository=example"))
+	finish(t, c.helm("install", "demo", c.dir, "--set=image.repository=example,drainSeconds=20,storage.className=fast"))
+	c.awaitRollout(t, 3)
+	c.publish(t, 0)
+	p := c.containers[0].pod
+	if grace, config := p.Spec.TerminationGracePeriodSeconds, c.data(t, p.configMap())["hawser.yml"]; grace != 65 || !strings.Contains(config, "drain_timeout: 20s") {
+		t.Errorf("the grace period is %d s for this configuration:\n%s", grace, config)
 	}
-	if token != "" {
-		r.Header.Set("Authorization", "Bearer "+token)
-	}
-	// Like the kubelet's probes, this client does not verify certificates.
-	web := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}}
-	response, err := web.Do(r)
-	if err != nil {
-		return 0, nil
-	}
-	defer response.Body.Close()
-	text, _ := io.ReadAll(response.Body) // the caller rejects an incomplete body
-	return response.StatusCode, text
 }
 
-// background runs a command until the test ends, and logs its output if the test fails.
-func background(t *testing.T, command *exec.Cmd) {
-	t.Helper()
-	log := new(strings.Builder)
-	command.Stdout, command.Stderr = log, log
-	must(t, command.Start())
-	t.Cleanup(func() {
-		_ = command.Process.Kill()
-		_ = command.Wait() // the process was killed
-		if text := log.String(); t.Failed() {
-			t.Logf("%v:\n%s", command.Args, text[max(0, len(text)-4000):])
+func (c chart) badConfiguration(t *testing.T) {
+	c.upgrade(t, "--set=config.edge.max_connections=many")
+	c.await(t, "the first pod rejects the configuration", func() bool {
+		top := c.containers[2]
+		return !top.running() && strings.Contains(top.output.String(), "max_connections")
+	})
+	c.crash(t, 0)
+	delete(c.broken, 0)
+	c.await(t, "another pod restarts with its own configuration", func() bool { return c.containers[0].ready && c.containers[1].ready })
+	c.wantStopped(t, 2)
+
+	// The rollback runs the check Job, and replaces only the failed pod.
+	rollback := background(t, c.helm("rollback", "demo"))
+	c.await(t, "the rollback ends", func() bool { return !rollback.running() })
+	if job := c.containers[maxPods]; !rollback.ProcessState.Success() || job.process == nil {
+		t.Fatal("the rollback has failed or has not run the Job")
+	}
+	c.awaitRollout(t, 3)
+	c.wantStopped(t, 2)
+}
+
+func (c chart) podIsDown(t *testing.T) {
+	c.crash(t, 0)
+	c.await(t, "the other pods serve", func() bool { return c.containers[1].ready && c.containers[2].ready })
+	c.wantRefused(t, "would stop demo-hawser-2 while demo-hawser-0 is not ready", "--set=image.tag=next")
+	c.upgrade(t, "--set=service.port=80") // restarts no pod
+
+	earlier := c.containers[maxPods].Metadata.UID
+	rollback := background(t, c.helm("rollback", "demo", "2"))
+	c.await(t, "the Job refuses the rollback", func() bool {
+		job := c.containers[maxPods]
+		return job.Metadata.UID != earlier && !job.running() && strings.Contains(job.output.String(), "the cluster cannot spare")
+	})
+	c.call(t, http.MethodPatch, "/apis/batch/v1/namespaces/default/jobs/demo-hawser-check", `{"spec": {"activeDeadlineSeconds": 1}}`) // skips the retries
+	c.await(t, "the rollback ends", func() bool { return !rollback.running() })
+	if rollback.ProcessState.Success() {
+		t.Error("the rollback has succeeded")
+	}
+	finish(t, c.helm("rollback", "demo", "--no-hooks")) // ends the status pending-rollback
+	c.wantStopped(t)
+
+	// The manual's way to give the failed pod a new template first.
+	c.call(t, http.MethodPatch, setsAPI+"demo-hawser", `{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null}}}`)
+	c.upgrade(t, "--set=resources.requests.memory=2Gi")
+	c.await(t, "the controller has seen the upgrade", func() bool { return c.set(t).isObserved() })
+	c.call(t, http.MethodDelete, coreAPI+"pods/"+podName(0), "")
+	delete(c.broken, 0)
+	c.await(t, "the new pod is ready", func() bool {
+		return c.containers[0].revision() != c.containers[1].revision() && c.containers[0].ready
+	})
+	c.wantStopped(t)
+	c.call(t, http.MethodPatch, setsAPI+"demo-hawser", `{"spec":{"updateStrategy":{"type":"RollingUpdate","rollingUpdate":{"partition":0}}}}`)
+	c.awaitRollout(t, 3)
+	c.wantStopped(t, 2, 1)
+}
+
+func (c chart) podFailsDuringRollout(t *testing.T) {
+	keys, old := c.secret(t, "demo-hawser"), c.containers[2].revision()
+	c.upgrade(t, "--set-json=config.edge.max_connections=1000000")
+	c.await(t, "the first pod is replaced", func() bool { return c.containers[2].revision() != old })
+	c.crash(t, 0)
+	var since time.Time
+	c.await(t, "the new pod delays the rollout", func() bool {
+		if !strings.Contains(c.containers[2].reason, "cannot spare demo-hawser-1, because demo-hawser-0") || since.IsZero() {
+			since = time.Now()
 		}
+		return len(c.stopped) > 1 || time.Since(since) > 2*time.Second
 	})
-}
+	c.wantStopped(t, 2)
+	c.publish(t, 1)
+	c.wantRefused(t, "would stop demo-hawser-2 while demo-hawser-0 is not ready", "--set=image.tag=next")
 
-const kubernetesURL = "https://127.0.0.1:6443"
-
-// kubernetes is an API server without controllers or nodes.
-type kubernetes struct{ dir, token string }
-
-func startKubernetes(t *testing.T) *kubernetes {
-	k := &kubernetes{dir: "/run/kubernetes", token: rand.Text()}
-	must(t, os.Mkdir(k.dir, 0o700))
-	must(t, os.WriteFile(k.dir+"/tokens", []byte(k.token+",admin,admin,system:masters\n"), 0o600))
-	run(t, "openssl", "ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", k.dir+"/key")
-	background(t, exec.Command("etcd", "--data-dir="+k.dir+"/etcd", "--log-level=error"))
-	background(t, exec.Command("kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", "--cert-dir="+k.dir, "--token-auth-file="+k.dir+"/tokens",
-		"--watch-cache=false", "--bind-address=127.0.0.1", "--advertise-address="+operator, "--service-cluster-ip-range=10.96.0.0/24",
-		"--service-account-issuer="+kubernetesURL, "--service-account-key-file="+k.dir+"/key", "--service-account-signing-key-file="+k.dir+"/key"))
-	eventually(t, "the API server is ready", func() bool {
-		ready, _ := request(http.MethodGet, kubernetesURL+"/readyz", k.token, "")
-		namespace, _ := request(http.MethodGet, kubernetesURL+"/api/v1/namespaces/default", k.token, "")
-		return ready == http.StatusOK && namespace == http.StatusOK
-	})
-	return k
-}
-
-// helm runs helm against the API server.
-func (k *kubernetes) helm(t *testing.T, args ...string) {
-	t.Helper()
-	command := exec.Command("helm", args...)
-	command.Env = []string{"HOME=" + k.dir, "HELM_KUBEAPISERVER=" + kubernetesURL, "HELM_KUBETOKEN=" + k.token, "HELM_KUBEINSECURE_SKIP_TLS_VERIFY=true"}
-	finish(t, command)
-}
-
-// get reads the release's resource of the given kind.
-func (k *kubernetes) get(t *testing.T, group, kind string, into any) {
-	t.Helper()
-	status, body := request(http.MethodGet, fmt.Sprintf("%s/%s/namespaces/default/%s/demo-hawser", kubernetesURL, group, kind), k.token, "")
-	if err := json.Unmarshal(body, into); err != nil || status != http.StatusOK {
-		t.Fatalf("%s: status %d, %v: %s", kind, status, err, body)
+	delete(c.broken, 0)
+	c.awaitRollout(t, 3)
+	c.wantStopped(t, 2, 1, 0)
+	if !reflect.DeepEqual(c.secret(t, "demo-hawser"), keys) {
+		t.Error("helm upgrade has replaced the keys")
 	}
 }
 
-// podFile writes a file below a pod's root directory.
-func podFile(t *testing.T, root, name, text string) {
-	t.Helper()
-	path := filepath.Join(root, name)
-	must(t, os.MkdirAll(filepath.Dir(path), 0o755))
-	must(t, os.WriteFile(path, []byte(text), 0o440))
+// storage follows "Expand the volumes" in the manual.
+func (c chart) storage(t *testing.T) {
+	c.wantRefused(t, "storage.size cannot change from 16Gi to 64Gi", "--set=storage.size=64Gi,config.nats.max_store=50GiB")
+	c.wantRefused(t, "storage.className cannot change", "--set=storage.className=slow")
+	c.upgrade(t, "--set=storage.size=16384Mi") // the same size
+
+	c.call(t, http.MethodDelete, setsAPI+"demo-hawser", `{"propagationPolicy": "Orphan"}`)
+	c.await(t, "the StatefulSet is deleted", func() bool {
+		status, _ := request(http.MethodGet, kubernetesURL+setsAPI+"demo-hawser", c.token, "")
+		return status == http.StatusNotFound
+	})
+	c.wantRefused(t, "the claim data-demo-hawser-0 requests only 16Gi", "--set=storage.size=64Gi")
+	c.call(t, http.MethodPost, "/apis/storage.k8s.io/v1/storageclasses", `{"metadata": {"name": "fast"}, "provisioner": "example.org/disks", "allowVolumeExpansion": true}`)
+	for i := range 3 {
+		claim := coreAPI + "persistentvolumeclaims/data-" + podName(i)
+		c.call(t, http.MethodPatch, claim+"/status", `{"status": {"phase": "Bound"}}`)
+		c.await(t, "the claim is expanded", func() bool {
+			status, _ := request(http.MethodPatch, kubernetesURL+claim, c.token, `{"spec": {"resources": {"requests": {"storage": "64Gi"}}}}`)
+			return status == http.StatusOK
+		})
+	}
+	c.upgrade(t, "--set=storage.size=64Gi")
+	c.awaitRollout(t, 3)
+	c.wantStopped(t)
+}
+
+func (c chart) scale(t *testing.T) {
+	c.upgrade(t, "--set=replicas=4")
+	c.awaitRollout(t, 4)
+	c.await(t, "the command line in a pod shows four active nodes", func() bool {
+		out, err := c.command(t, c.containers[3].pod, "node", "ls").Output()
+		return err == nil && strings.Count(string(out), " active ") == 4
+	})
+	c.publish(t, 3)
+	c.wantRefused(t, "would stop demo-hawser-2 and demo-hawser-3 at the same time", "--set=replicas=3,image.tag=next")
+	c.wantStopped(t)
+	var maps struct{ Items []any }
+	if c.get(t, coreAPI+"configmaps?labelSelector=app.kubernetes.io/instance=demo", &maps); len(maps.Items) != 1 {
+		t.Errorf("got %d ConfigMaps, want only the one in use", len(maps.Items))
+	}
+}
+
+// releasedChart upgrades a second release, whose pods do not run, from the chart of release 7398eeef.
+func (c chart) releasedChart(t *testing.T) {
+	old := t.TempDir()
+	if out, err := exec.Command("sh", "-c", `git -C ../.. archive 7398eeef deploy/helm | tar -x -C "$0"`, old).CombinedOutput(); err != nil {
+		t.Skipf("the checkout lacks the release: %v: %s", err, out)
+	}
+	finish(t, c.helm("install", "old", old+"/deploy/helm/hawser", "--set=image.repository=example,storage.size=1.5Gi"))
+	c.await(t, "the pods exist", func() bool { return len(c.pods(t, "old")) == 3 })
+	before := c.data(t, "old-hawser")
+	finish(t, c.helm("upgrade", "old", c.dir, "--reuse-values", "--set=config.nats.max_store=1GiB"))
+	c.await(t, "the first pod has the new configuration", func() bool {
+		pods := c.pods(t, "old")
+		return len(pods) == 3 && strings.Contains(c.data(t, pods[2].configMap())["hawser.yml"], "max_store: 1GiB")
+	})
+	if after := c.data(t, c.pods(t, "old")[0].configMap()); fmt.Sprint(after) != fmt.Sprint(before) {
+		t.Errorf("the configuration of the old pods has changed to %v", after)
+	}
+	finish(t, c.helm("rollback", "old"))
 }

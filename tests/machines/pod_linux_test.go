@@ -7,13 +7,19 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 )
 
-// podTemplate holds the parts of a Kubernetes PodTemplateSpec that podRunner implements.
-type podTemplate struct {
+// pod holds the parts of a Kubernetes Pod that kubelet implements.
+type pod struct {
+	Metadata struct {
+		Name, UID, DeletionTimestamp string
+		Labels                       map[string]string
+	}
 	Spec struct {
+		NodeName                      string
 		TerminationGracePeriodSeconds int
 		SecurityContext               struct{ RunAsUser, RunAsGroup int }
 		Containers                    []struct {
@@ -22,7 +28,7 @@ type podTemplate struct {
 				Name, Value string
 				ValueFrom   struct {
 					FieldRef     struct{ FieldPath string }
-					SecretKeyRef struct{ Key string }
+					SecretKeyRef struct{ Name, Key string }
 				}
 			}
 			Ports []struct {
@@ -30,16 +36,14 @@ type podTemplate struct {
 				ContainerPort int
 			}
 			VolumeMounts                                []struct{ Name, MountPath, SubPath string }
-			StartupProbe, LivenessProbe, ReadinessProbe struct {
-				HTTPGet struct{ Path, Port, Scheme string }
-			}
+			StartupProbe, LivenessProbe, ReadinessProbe probe
 		}
 		Volumes []struct {
 			Name      string
 			Secret    *secretVolume
 			Projected struct {
 				Sources []struct {
-					ConfigMap *struct{}
+					ConfigMap *struct{ Name string }
 					Secret    *secretVolume
 				}
 			}
@@ -47,31 +51,65 @@ type podTemplate struct {
 	}
 }
 
-type secretVolume struct{ Items []struct{ Key, Path string } }
-
-// podRunner runs the pods of the chart's StatefulSet.
-type podRunner struct {
-	*cluster
-	template       podTemplate
-	config, secret map[string]string
+type probe struct {
+	HTTPGet struct{ Path, Port, Scheme string }
 }
 
+type secretVolume struct {
+	Name, SecretName string
+	Items            []struct{ Key, Path string }
+}
+
+// maxPods is the number of addresses for the pods of the StatefulSet. The pods of Jobs use the next address.
 const maxPods = 4
 
 func podName(ordinal int) string    { return fmt.Sprint("demo-hawser-", ordinal) }
 func podAddress(ordinal int) string { return fmt.Sprint("10.0.0.", 21+ordinal) }
 
-func (p *podRunner) root(ordinal int) string { return filepath.Join(p.dir, podName(ordinal)) }
+// ordinal returns maxPods for the pod of a Job.
+func (p pod) ordinal() int {
+	if n, err := strconv.Atoi(strings.TrimPrefix(p.Metadata.Name, "demo-hawser-")); err == nil {
+		return n
+	}
+	return maxPods
+}
 
-func (p *podRunner) start(t *testing.T, ordinal int) {
-	root, hosts := p.root(ordinal), "127.0.0.1 localhost\n"
+func (p pod) revision() string { return p.Metadata.Labels["controller-revision-hash"] }
+
+// configMap returns the name of the ConfigMap that the pod mounts.
+func (p pod) configMap() string {
+	for _, v := range p.Spec.Volumes {
+		for _, source := range v.Projected.Sources {
+			if source.ConfigMap != nil {
+				return source.ConfigMap.Name
+			}
+		}
+	}
+	return ""
+}
+
+// check sends the request of a probe.
+func (p pod) check(probe probe) (ok bool, body string) {
+	for _, port := range p.Spec.Containers[0].Ports {
+		if get := probe.HTTPGet; port.Name == get.Port {
+			status, body := request(http.MethodGet, fmt.Sprintf("%s://%s:%d%s", strings.ToLower(get.Scheme), podAddress(p.ordinal()), port.ContainerPort, get.Path), "", "")
+			return status == http.StatusOK, string(body)
+		}
+	}
+	return false, "the probe has no port"
+}
+
+func (l *kubelet) root(ordinal int) string { return filepath.Join(l.site.dir, podName(ordinal)) }
+
+// startContainer mounts the current contents of a pod's volumes, and starts its process.
+func (l *kubelet) startContainer(t *testing.T, p pod) *process {
+	root, hosts := l.root(p.ordinal()), "127.0.0.1 localhost\n"
 	for i := range maxPods {
 		hosts += fmt.Sprintf("%s %s.demo-hawser-nodes.default.svc.cluster.local\n", podAddress(i), podName(i))
 	}
 	podFile(t, root, "etc/hosts", hosts)
-	run(t, "install", "-D", p.hawser, root+"/usr/local/bin/hawser")
-	for _, mount := range p.template.Spec.Containers[0].VolumeMounts {
-		files := p.volumeFiles(mount.Name)
+	for _, mount := range p.Spec.Containers[0].VolumeMounts {
+		files := l.volumeFiles(t, p, mount.Name)
 		if mount.SubPath != "" {
 			podFile(t, root, mount.MountPath, files[mount.SubPath])
 			continue
@@ -84,66 +122,62 @@ func (p *podRunner) start(t *testing.T, ordinal int) {
 			must(t, os.Chmod(filepath.Join(root, mount.MountPath), 0o770))
 		}
 	}
-	run(t, "chgrp", "-R", fmt.Sprint(p.template.Spec.SecurityContext.RunAsGroup), root)
-	plugIn(t, podName(ordinal), fmt.Sprint("pod-", ordinal), podAddress(ordinal))
-	background(t, p.command(ordinal, p.template.Spec.Containers[0].Args...))
+	run(t, "chgrp", "-R", fmt.Sprint(p.Spec.SecurityContext.RunAsGroup), root)
+	return background(t, l.command(t, p, p.Spec.Containers[0].Args...))
 }
 
-// volumeFiles returns the files that a volume gets from the ConfigMap and the Secret.
-func (p *podRunner) volumeFiles(name string) map[string]string {
+// volumeFiles returns the files that a volume gets from ConfigMaps and Secrets.
+func (l *kubelet) volumeFiles(t *testing.T, p pod, name string) map[string]string {
 	files := map[string]string{}
 	addSecret := func(v *secretVolume) {
 		if v != nil {
+			secret := l.secret(t, v.Name+v.SecretName)
 			for _, item := range v.Items {
-				files[item.Path] = p.secret[item.Key]
+				files[item.Path] = string(secret[item.Key])
 			}
 		}
 	}
-	for _, v := range p.template.Spec.Volumes {
+	for _, v := range p.Spec.Volumes {
 		if v.Name != name {
 			continue
 		}
 		addSecret(v.Secret)
 		for _, source := range v.Projected.Sources {
 			if addSecret(source.Secret); source.ConfigMap != nil {
-				files["hawser.yml"] = p.config["hawser.yml"]
+				files["hawser.yml"] = l.data(t, source.ConfigMap.Name)["hawser.yml"]
 			}
 		}
 	}
 	return files
 }
 
+// podFile writes a file below a pod's root directory.
+func podFile(t *testing.T, root, name, text string) {
+	t.Helper()
+	path := filepath.Join(root, name)
+	must(t, os.MkdirAll(filepath.Dir(path), 0o755))
+	must(t, os.WriteFile(path, []byte(text), 0o440))
+}
+
 var variableReference = regexp.MustCompile(`\$\(\w+\)`)
 
 // command returns a command that runs hawser in a pod, like "kubectl exec".
-func (p *podRunner) command(ordinal int, args ...string) *exec.Cmd {
-	user := p.template.Spec.SecurityContext
-	command := exec.Command("nsenter", append([]string{"--net=/run/netns/" + podName(ordinal), "--root=" + p.root(ordinal), "--wd=" + p.root(ordinal) + "/data",
+func (l *kubelet) command(t *testing.T, p pod, args ...string) *exec.Cmd {
+	user, root := p.Spec.SecurityContext, l.root(p.ordinal())
+	command := exec.Command("nsenter", append([]string{"--net=/run/netns/" + podName(p.ordinal()), "--root=" + root, "--wd=" + root,
 		fmt.Sprint("--setuid=", user.RunAsUser), fmt.Sprint("--setgid=", user.RunAsGroup), "/usr/local/bin/hawser"}, args...)...)
-	values := map[string]string{}
-	for _, v := range p.template.Spec.Containers[0].Env {
-		value := variableReference.ReplaceAllStringFunc(v.Value, func(reference string) string { return values[reference] }) + p.secret[v.ValueFrom.SecretKeyRef.Key]
-		if v.ValueFrom.FieldRef.FieldPath == "metadata.name" {
-			value = podName(ordinal)
+	values, fields := map[string]string{}, map[string]string{"metadata.name": p.Metadata.Name}
+	for label, value := range p.Metadata.Labels {
+		fields["metadata.labels['"+label+"']"] = value
+	}
+	command.Env = []string{}
+	for _, v := range p.Spec.Containers[0].Env {
+		value := variableReference.ReplaceAllStringFunc(v.Value, func(reference string) string { return values[reference] }) + fields[v.ValueFrom.FieldRef.FieldPath]
+		if key := v.ValueFrom.SecretKeyRef; key.Name != "" {
+			value = string(l.secret(t, key.Name)[key.Key])
 		}
 		values["$("+v.Name+")"] = value
 		command.Env = append(command.Env, v.Name+"="+value)
 	}
 	return command
-}
-
-// awaitProbes waits until all probes of a pod succeed.
-func (p *podRunner) awaitProbes(t *testing.T, ordinal int) {
-	t.Helper()
-	container, ports := p.template.Spec.Containers[0], map[string]int{}
-	for _, port := range container.Ports {
-		ports[port.Name] = port.ContainerPort
-	}
-	for _, probe := range []struct{ Path, Port, Scheme string }{container.StartupProbe.HTTPGet, container.LivenessProbe.HTTPGet, container.ReadinessProbe.HTTPGet} {
-		url := fmt.Sprintf("%s://%s:%d%s", strings.ToLower(probe.Scheme), podAddress(ordinal), ports[probe.Port], probe.Path)
-		eventually(t, url+" succeeds", func() bool {
-			status, _ := request(http.MethodGet, url, "", "")
-			return status == http.StatusOK
-		})
-	}
 }

@@ -106,3 +106,18 @@ func (e *Server) requestMove(ctx context.Context, subjectFormat, stream string, 
 	err = requestJetStream(ctx, system, fmt.Sprintf(subjectFormat, server.DEFAULT_GLOBAL_ACCOUNT, stream), request, &response)
 	return response.Error, err
 }
+
+// ReplicasCurrent returns an error if a stream replica on this server is behind its leader or is
+// broken. It does not send a request, and returns nil unless the server is clustered.
+func (e *Server) ReplicasCurrent() error {
+	if e == nil || !e.clustered {
+		return nil
+	}
+	if !e.running.Load() {
+		return errors.New("fabric: embedded NATS has not started yet")
+	}
+	if health := e.server.Healthz(nil); health.Status != "ok" {
+		return fmt.Errorf("fabric: %s", health.Error)
+	}
+	return nil
+}

@@ -7,6 +7,39 @@
 {{- .Values.existingSecret | default (include "hawser.name" .) -}}
 {{- end }}
 
+{{/* Each configuration has its own ConfigMap, so that a pod never reads that of a later revision. */}}
+{{- define "hawser.configMap" -}}
+{{- printf "%s-%s" (include "hawser.name" .) (include "hawser.config" . | sha256sum | trunc 10) -}}
+{{- end }}
+
+{{/*
+The existing pods, as a JSON object with the member "pods". The list is empty if the chart is
+rendered without access to the cluster.
+*/}}
+{{- define "hawser.livePods" -}}
+{{- $name := include "hawser.name" . }}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $pods := list }}
+{{- range $ordinal := until (max .Values.replicas (dig "spec" "replicas" 0 $set) | int) }}
+{{- with lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name $ordinal) }}
+{{- $pod := dict "name" .metadata.name "ordinal" $ordinal "ready" false "started" false }}
+{{- if not .metadata.deletionTimestamp }}
+{{- range dig "status" "conditions" list . }}
+{{- if and (eq .type "Ready") (eq .status "True") }}{{ $_ := set $pod "ready" true }}{{ end }}
+{{- end }}
+{{- range dig "status" "containerStatuses" list . }}
+{{- if and (eq .name "hawser") .started }}{{ $_ := set $pod "started" true }}{{ end }}
+{{- end }}
+{{- end }}
+{{- range .spec.volumes }}
+{{- if eq .name "config" }}{{ $_ := set $pod "configMap" (first .projected.sources).configMap.name }}{{ end }}
+{{- end }}
+{{- $pods = append $pods $pod }}
+{{- end }}
+{{- end }}
+{{- dict "pods" $pods | toJson }}
+{{- end }}
+
 {{/* The DNS domain in which each pod has a name. */}}
 {{- define "hawser.domain" -}}
 {{- printf "%s-nodes.%s.svc.%s" (include "hawser.name" .) .Release.Namespace .Values.clusterDomain -}}

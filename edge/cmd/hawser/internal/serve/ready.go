@@ -11,11 +11,13 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"hawser/cluster/rollout"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/node/config"
 )
@@ -28,6 +30,7 @@ func newReady(p command.Process) *cobra.Command {
 	s := &command.Sources{Base: config.Default(), Environ: p.Environ, Flags: map[string]string{}}
 	listen, path := "", "/readyz"
 	live := false
+	var pods []string
 	cmd := &cobra.Command{
 		Use:   "ready",
 		Short: "Check whether the local node is ready",
@@ -37,10 +40,15 @@ func newReady(p command.Process) *cobra.Command {
 			"curl.\n\n" +
 			"While NATS is unavailable, a node reports that it is not ready, although its clients stay\n" +
 			"connected. Some orchestrators, such as Docker Swarm, replace a container that fails its health\n" +
-			"check. Use --live with those orchestrators.",
+			"check. Use --live with those orchestrators.\n\n" +
+			"With --rollout, the command instead checks whether a Kubernetes rollout may stop its first pod.\n" +
+			"The Helm chart runs this check before a rollback.",
 		Example: "  hawser ready --config /etc/hawser/hawser.yml",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if len(pods) > 0 {
+				return checkRollout(cmd.Context(), pods)
+			}
 			if listen != "" {
 				s.Flags["admin.listen"] = listen
 			}
@@ -63,7 +71,26 @@ func newReady(p command.Process) *cobra.Command {
 	s.AddFileFlag(cmd)
 	cmd.Flags().StringVar(&listen, "admin.listen", "", "admin `address` of the node; required if \"hawser serve\" was started with --admin.listen")
 	cmd.Flags().BoolVar(&live, "live", false, "check only that the process responds (/livez)")
+	cmd.Flags().StringSliceVar(&pods, "rollout", nil, "admin `URLs` of all pods of a StatefulSet, in the order of their ordinals")
 	return cmd
+}
+
+func checkRollout(ctx context.Context, urls []string) error {
+	var pods []rollout.Peer
+	for _, url := range urls {
+		if !strings.HasPrefix(url, "https://") && !strings.HasPrefix(url, "http://") {
+			return command.Usagef("--rollout %q: must be an admin URL, such as https://hawser-0.hawser-nodes:8090", url)
+		}
+		pods = append(pods, rollout.Peer{ID: url, AdminURL: url})
+	}
+	return rollout.CheckFirstStop(ctx, newHealthClient(), pods)
+}
+
+// newHealthClient returns a client that, like the kubelet's probes, uses no proxy and does not verify
+// certificates. A node's certificate is issued for its external name, and a health request does
+// not contain any secrets.
+func newHealthClient() *http.Client {
+	return &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}}
 }
 
 // ownAdmin returns the local URL of the node's admin endpoint.
@@ -91,11 +118,7 @@ func checkHealth(ctx context.Context, url string) error {
 	if err != nil {
 		return err
 	}
-	// Skip certificate verification, because the certificate is issued for the node's
-	// external name and the request does not contain any secrets. No proxy is used, because
-	// the node is local.
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}}
-	answer, err := client.Do(request)
+	answer, err := newHealthClient().Do(request)
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return fmt.Errorf("not ready: cannot connect to %s; specify the node's configuration with --config, or its address with --admin.listen", url)
 	}

@@ -149,6 +149,9 @@ func (s *service) run(ctx context.Context, started func(server) bool) error {
 	if restarting, ok := n.(interface{ Supervised() }); ok && underSystemd(s.process.Environ, os.Getpid()) {
 		restarting.Supervised()
 	}
+	if pod, ok := n.(interface{ RunsInPod(string) }); ok {
+		pod.RunsInPod(command.Getenv(s.process.Environ, "STATEFULSET_REVISION")) // set by the Helm chart
+	}
 	if sharing, ok := n.(interface{ ShareConfig(config.Sources) }); ok {
 		sources := s.sources.Settings()
 		sources.Warn = nil // the node reads the sources concurrently with a reload

@@ -1,0 +1,139 @@
+package rollout
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"hawser/proto/support/conditions"
+)
+
+// pods serves the admin ports of a cluster. Each state is a list of words: the revision, which is
+// "released" for a release without Path, and optionally "unready". A pod that does not respond has
+// the state "silent", or "down" if the cluster knows it.
+type pods []string
+
+func (p pods) RoundTrip(r *http.Request) (*http.Response, error) {
+	state := p[r.URL.Host[len("pod-")]-'0']
+	revision, problem, _ := strings.Cut(state, " ")
+	w := httptest.NewRecorder()
+	switch {
+	case state == "silent" || state == "down":
+		return nil, errors.New("connection refused")
+	case revision == "released" && r.URL.Path == Path:
+		w.WriteHeader(http.StatusNotFound)
+	case revision != "released":
+		w.Header().Set(RevisionHeader, revision)
+	}
+	if problem != "" {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}
+	return w.Result(), nil
+}
+
+func (p pods) peers(except int) (all []Peer) {
+	for i, state := range p {
+		if id := fmt.Sprint("pod-", i); i != except {
+			all = append(all, Peer{ID: id, AdminURL: "http://" + id, Down: state == "down"})
+		}
+	}
+	return all
+}
+
+// newGate returns the Gate of the pod whose state is "self". Its revision is "new".
+func newGate(p pods, lag *error) *Gate {
+	self := 0
+	for p[self] != "self" {
+		self++
+	}
+	return NewGate(Deps{Self: fmt.Sprint("pod-", self), Revision: "new", Ready: func() error { return nil }, Current: func() error { return *lag },
+		Peers: func() []Peer { return p.peers(self) }, Web: &http.Client{Transport: p}, Log: conditions.NewLog(slog.New(slog.DiscardHandler))})
+}
+
+func wantErr(t *testing.T, p pods, got error, want string) {
+	t.Helper()
+	if (got == nil) != (want == "") || got != nil && !strings.Contains(got.Error(), want) {
+		t.Errorf("%q: got %v, want %q", p, got, want)
+	}
+}
+
+func TestGate(t *testing.T) {
+	for _, test := range []struct {
+		pods pods
+		want string
+	}{
+		{pods{"old", "old", "self"}, ""},
+		{pods{"released", "released", "self"}, ""},
+		{pods{"down", "old", "self"}, "cannot spare pod-1, because pod-0 does not respond"},
+		{pods{"old unready", "old", "self"}, "pod-0 is not ready"},
+		{pods{"released unready", "released", "self"}, "pod-0 is not ready"},
+		{pods{"down", "silent", "self"}, "cannot spare pod-1"}, // pod-1 may be running
+		{pods{"old", "self", "new unready"}, "cannot spare pod-0"},
+		{pods{"old", "old unready", "self"}, ""}, // replacing pod-1 may repair it
+		{pods{"down", "new", "self"}, ""},        // no rollout needs this pod to wait
+		{pods{"down", "down", "self", "new", "new"}, ""},
+		{pods{"self", "down", "new"}, ""},
+	} {
+		g := newGate(test.pods, new(error))
+		wantErr(t, test.pods, g.Err(), "not been checked")
+		g.step(t.Context(), time.Now())
+		wantErr(t, test.pods, g.Err(), test.want)
+	}
+}
+
+func TestGateFollowsClusterUntilRolloutHasPassed(t *testing.T) {
+	p := pods{"old", "old", "self"}
+	g := newGate(p, new(error))
+	for _, step := range []struct {
+		pods  pods
+		want  string
+		final bool
+	}{
+		{pods{"old", "old"}, "", false},
+		{pods{"silent", "old"}, "cannot spare pod-1", false},
+		{pods{"old", "down"}, "", false},
+		{pods{"old", "new unready"}, "", true},
+	} {
+		copy(p, step.pods)
+		if final := g.step(t.Context(), time.Now()); final != step.final {
+			t.Errorf("%q: final is %v, want %v", p, final, step.final)
+		}
+		wantErr(t, p, g.Err(), step.want)
+	}
+}
+
+func TestGateWaitsForOwnReplicas(t *testing.T) {
+	for revision, afterLimit := range map[string]string{"new": "", "old": "catching up"} {
+		p, lag, now := pods{revision, revision, "self"}, errors.New("catching up"), time.Now()
+		g := newGate(p, &lag)
+		g.step(t.Context(), now)
+		wantErr(t, p, g.Err(), "catching up")
+		g.step(t.Context(), now.Add(maxCatchUp))
+		wantErr(t, p, g.Err(), afterLimit)
+		lag = nil
+		g.step(t.Context(), now.Add(maxCatchUp))
+		wantErr(t, p, g.Err(), "")
+	}
+}
+
+func TestCheckFirstStop(t *testing.T) {
+	for _, test := range []struct {
+		pods pods
+		want string
+	}{
+		{pods{"old"}, ""},
+		{pods{"old", "released", "old"}, ""},
+		{pods{"silent", "old", "old"}, "cannot spare pod-2"},
+		{pods{"old", "old unready", "old unready"}, "pod-1 is not ready"},
+		{pods{"old", "old", "silent"}, ""},
+		{pods{"silent", "old unready", "old unready"}, ""},
+		{pods{"silent", "silent", "silent"}, ""},
+	} {
+		wantErr(t, test.pods, CheckFirstStop(t.Context(), &http.Client{Transport: test.pods}, test.pods.peers(-1)), test.want)
+	}
+}

@@ -1,0 +1,108 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	// Path is the admin path that responds with status 200 if the node is ready and its stream
+	// replicas are up to date.
+	Path = "/readyz/replicas"
+	// RevisionHeader is the response header of Path that holds the revision of the node's pod.
+	RevisionHeader = "Hawser-Revision"
+
+	requestTimeout = 2 * time.Second
+	maxRequests    = 32 // concurrent requests to other nodes
+)
+
+// Peer is a node whose health matters for a rollout.
+type Peer struct {
+	ID       string
+	AdminURL string
+	Down     bool // whether the cluster knows that the node is not running
+}
+
+// status is a node's response to a request for Path.
+type status struct {
+	Peer
+	responds bool
+	revision string // empty for an older release
+	err      error  // nil if the node is ready and its replicas are up to date
+}
+
+func fetchStatus(ctx context.Context, web *http.Client, p Peer) status {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	s := status{Peer: p}
+	for _, path := range []string{Path, "/readyz"} { // older releases lack Path
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(p.AdminURL, "/")+path, nil)
+		var response *http.Response
+		if err == nil {
+			response, err = web.Do(request)
+		}
+		if err != nil {
+			return status{Peer: p, err: fmt.Errorf("%s does not respond: %w", p.ID, err)}
+		}
+		var health struct{ Reason string }
+		body, _ := io.ReadAll(io.LimitReader(response.Body, 4096))
+		response.Body.Close()
+		_ = json.Unmarshal(body, &health) // without a reason, the HTTP status is reported
+		s.responds, s.revision, s.err = true, response.Header.Get(RevisionHeader), nil
+		if response.StatusCode != http.StatusOK {
+			s.err = fmt.Errorf("%s is not ready: %q", p.ID, cmp.Or(health.Reason, response.Status))
+		}
+		if response.StatusCode != http.StatusNotFound {
+			break
+		}
+	}
+	return s
+}
+
+func fetchAll(ctx context.Context, web *http.Client, peers []Peer) []status {
+	all, slots := make([]status, len(peers)), make(chan struct{}, maxRequests)
+	var requests sync.WaitGroup
+	for i, p := range peers {
+		slots <- struct{}{}
+		requests.Go(func() {
+			all[i] = fetchStatus(ctx, web, p)
+			<-slots
+		})
+	}
+	requests.Wait()
+	return all
+}
+
+// checkOthers returns an error if the node with the given ID must not stop because of another node.
+func checkOthers(id string, others []status) error {
+	for _, s := range others {
+		if s.err != nil {
+			return fmt.Errorf("the cluster cannot spare %s, because %w", id, s.err)
+		}
+	}
+	return nil
+}
+
+// CheckFirstStop returns an error if a rollout must not start, because the cluster cannot spare
+// the last of the given pods. A rollout may start if that pod is not running or if no pod is ready,
+// because it cannot cause an outage then, and may be the repair.
+func CheckFirstStop(ctx context.Context, web *http.Client, pods []Peer) error {
+	if len(pods) == 0 {
+		return errors.New("no pods were given")
+	}
+	all := fetchAll(ctx, web, pods)
+	last := all[len(all)-1]
+	if !last.responds || !slices.ContainsFunc(all, func(s status) bool { return s.err == nil }) {
+		return nil
+	}
+	return checkOthers(last.ID, all[:len(all)-1])
+}
