@@ -2,10 +2,10 @@ package stack
 
 import (
 	"errors"
+	"io"
 	"net"
 	"sync"
 	"time"
-	_ "unsafe" // for linkname
 
 	"github.com/nats-io/nats-server/v2/server"
 
@@ -22,6 +22,7 @@ type broker struct {
 	server    *server.Server // nil while the server is stopped
 	listener  net.Listener
 	accepting sync.WaitGroup
+	relaying  sync.WaitGroup
 	outages   int // number of active faults that stop the server
 }
 
@@ -53,7 +54,7 @@ func (b *broker) start() error {
 			if err != nil {
 				return
 			}
-			createClient(running, conn)
+			b.relay(running, conn)
 		}
 	})
 	deadline := time.Now().Add(10 * time.Second)
@@ -77,6 +78,7 @@ func (b *broker) stop() {
 	b.accepting.Wait()
 	b.server.Shutdown()
 	b.server.WaitForShutdown()
+	b.relaying.Wait()
 	b.server, b.listener = nil, nil
 }
 
@@ -93,7 +95,17 @@ func (b *broker) endOutage() error {
 	return b.start()
 }
 
-// createClient is the private nats-server method that handles an accepted connection.
-//
-//go:linkname createClient github.com/nats-io/nats-server/v2/server.(*Server).createClient
-func createClient(s *server.Server, conn net.Conn) *struct{}
+// relay connects an accepted connection to the server until either side closes it.
+func (b *broker) relay(s *server.Server, conn net.Conn) {
+	inner, err := s.InProcessConn()
+	if err != nil {
+		_ = conn.Close()
+		return
+	}
+	for _, ends := range [][2]net.Conn{{conn, inner}, {inner, conn}} {
+		b.relaying.Go(func() {
+			_, _ = io.Copy(ends[0], ends[1])
+			_, _ = conn.Close(), inner.Close()
+		})
+	}
+}

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-	_ "unsafe" // for linkname
 
 	"github.com/nats-io/nats-server/v2/server/ats"
 )
@@ -32,7 +31,6 @@ func inBubble(f func()) (err error) {
 	done := false
 	m := testing.MainStart(standIn{}, []testing.InternalTest{{Name: "Run", F: func(t *testing.T) {
 		synctest.Test(t, func(*testing.T) {
-			ageClock = make(chan struct{}, 1)
 			ats.Register()
 			defer ats.Unregister()
 			f()
@@ -57,13 +55,6 @@ func inBubble(f func()) (err error) {
 	}
 	return nil
 }
-
-// ageClock is the channel that stops nats-server's access time service. nats-server creates
-// this channel at program start, outside the synctest bubble. Virtual time cannot advance
-// while a goroutine waits on a channel from outside the bubble.
-//
-//go:linkname ageClock github.com/nats-io/nats-server/v2/server/ats.done
-var ageClock chan struct{}
 
 // standIn is a stub for the dependencies that go test normally passes to testing.MainStart.
 type standIn struct{}

@@ -1,1 +1,1 @@
-// This file lets broker.go declare a function without a body.
+// This file lets leaf.go declare a function without a body.

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"strings"
 	"sync"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -16,57 +17,79 @@ import (
 	"hawser/proto/textfile"
 )
 
-// This file contains the only code that depends on unexported parts of nats-server: the map
-// of a server's Raft groups, and the file that lists the members of a group. TestSoleServer
-// and TestJoinersDoNotElect fail if a new version of nats-server changes either. It also reads a
-// group's list of removed members, which only shortens a delay (see Readmitter).
+// This file contains the only code that depends on unexported parts of nats-server: the map of a
+// server's Raft groups, a group's list of removed members, and the file that lists its members.
+// nats-server has no public way to request an election, to add a member or to start a cluster of
+// one. Code that only reads the state of a group uses the public Raftz.
 
 // metaGroup is the name of the Raft group that decides which streams exist.
 const metaGroup = "_meta_"
 
+// checkedRelease is the release series of nats-server whose peers.idx format setFirstMember writes.
+// Before changing it, compare that function with encodePeerState in the new raft.go.
+const checkedRelease = "2.15."
+
+// errInternals is returned if hawser was built with a nats-server whose internals it does not know.
+var errInternals = errors.New("fabric: this binary was built with nats-server " + server.VERSION + ", which hawser cannot run in a cluster; build it with the version in hawser's go.mod")
+
+// checkInternals returns an error unless the nats-server of the given version and type has the
+// internals that this file uses. Without them, a cluster would start and then never elect a leader.
+func checkInternals(version string, serverType reflect.Type) error {
+	if !strings.HasPrefix(version, checkedRelease) {
+		return fmt.Errorf("%w: the format of peers.idx is known only for %sx", errInternals, checkedRelease)
+	}
+	for name, want := range map[string]reflect.Type{"rnMu": reflect.TypeFor[sync.RWMutex](), "raftNodes": reflect.TypeFor[map[string]server.RaftNode]()} {
+		if field, found := serverType.FieldByName(name); !found || field.Type != want {
+			return fmt.Errorf("%w: Server has no field %s of type %v", errInternals, name, want)
+		}
+	}
+	return nil
+}
+
+// checkGroupInternals is like checkInternals for the type of a Raft group, which is known only from
+// a running group.
+func checkGroupInternals(group any) error {
+	_, locks := group.(readLocker)
+	field, found := reflect.TypeOf(group).Elem().FieldByName("removed")
+	if !locks || !found || field.Type.Kind() != reflect.Map || field.Type.Key().Kind() != reflect.String {
+		return fmt.Errorf("%w: a Raft group has no map named removed", errInternals)
+	}
+	return nil
+}
+
+type readLocker interface {
+	RLock()
+	RUnlock()
+}
+
 // raftGroups returns the server's Raft groups by name. nats-server exports the type of a
-// group but no way to obtain one. The result is empty if the fields have changed.
+// group but no way to obtain one.
 func raftGroups(s *server.Server) map[string]server.RaftNode {
 	mu, groups := fieldOf[sync.RWMutex](s, "rnMu"), fieldOf[map[string]server.RaftNode](s, "raftNodes")
-	if mu == nil || groups == nil {
-		return nil
-	}
 	mu.RLock()
 	defer mu.RUnlock()
 	return maps.Clone(*groups)
 }
 
-// fieldOf returns a pointer to a field of s, or nil if s has no such field of type T.
+// fieldOf returns a pointer to a field of s whose type checkInternals has verified.
 func fieldOf[T any](s *server.Server, name string) *T {
-	field := reflect.ValueOf(s).Elem().FieldByName(name)
-	if !field.IsValid() || field.Type() != reflect.TypeFor[T]() {
-		return nil
-	}
-	return (*T)(field.Addr().UnsafePointer())
+	return (*T)(reflect.ValueOf(s).Elem().FieldByName(name).Addr().UnsafePointer())
 }
 
-// removedPeers returns the peers that a group remembers as removed. The result is empty if the
-// field has changed.
+// removedPeers returns the peers that a group remembers as removed.
 func removedPeers(group server.RaftNode) (peers []string) {
-	mu, ok := group.(interface {
-		RLock()
-		RUnlock()
-	})
-	field := reflect.ValueOf(group).Elem().FieldByName("removed")
-	if !ok || field.Kind() != reflect.Map {
-		return nil
-	}
+	mu := group.(readLocker)
 	mu.RLock()
 	defer mu.RUnlock()
-	for _, key := range field.MapKeys() {
+	for _, key := range reflect.ValueOf(group).Elem().FieldByName("removed").MapKeys() {
 		peers = append(peers, key.String())
 	}
 	return peers
 }
 
-// isOnlyMember reports whether the local server is the only member of a group, which may be nil.
+// isOnlyMember reports whether the local server is the only member of a group.
 func isOnlyMember(group server.RaftNode) bool {
-	if group == nil || group.ClusterSize() != 1 {
+	if group.ClusterSize() != 1 {
 		return false
 	}
 	peers := group.PeerNames()

@@ -8,6 +8,7 @@ import (
 	"math"
 	"net"
 	"net/url"
+	"reflect"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -70,6 +71,9 @@ type Options struct {
 // the server later.
 func Start(ctx context.Context, cfg Options, log *conditions.Log) (*Server, error) {
 	e := &Server{cfg: cfg, log: log, clustered: cfg.Cluster.Name != "", secret: rand.Text()}
+	if err := checkInternals(server.VERSION, reflect.TypeFor[server.Server]()); err != nil && e.clustered {
+		return nil, err
+	}
 	e.SetAccepting(!cfg.HoldsBackends)
 	if cfg.JetStream {
 		err := convertStore(ctx, cfg, log)
@@ -168,6 +172,11 @@ func (e *Server) run(ctx context.Context) (*server.Server, error) {
 	}
 	if e.cfg.JetStream && !s.JetStreamEnabled() {
 		return s, errors.New("fabric: embedded NATS started without JetStream; see the preceding log messages for the cause")
+	}
+	if e.clustered {
+		if meta := raftGroups(s)[metaGroup]; meta != nil {
+			return s, checkGroupInternals(meta)
+		}
 	}
 	return s, nil
 }

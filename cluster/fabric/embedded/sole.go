@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net"
 	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
 )
 
 // A sole server is a clustered server that is the only member of its JetStream cluster. The
@@ -15,7 +17,15 @@ import (
 
 // IsSole reports whether this server is the only member of its JetStream cluster.
 func (e *Server) IsSole() bool {
-	return e != nil && e.clustered && e.running.Load() && isOnlyMember(raftGroups(e.server)[metaGroup])
+	if e == nil || !e.clustered || !e.running.Load() {
+		return false
+	}
+	groups := e.server.Raftz(&server.RaftzOptions{GroupFilter: metaGroup})
+	if groups == nil {
+		return false
+	}
+	meta := (*groups)[server.DEFAULT_SYSTEM_ACCOUNT][metaGroup]
+	return meta.Size == 1 && len(meta.Peers) == 0 // Peers omits this server
 }
 
 // name returns the server's name in the NATS cluster.
