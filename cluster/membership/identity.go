@@ -112,6 +112,16 @@ func readIdentity(dir, node string) (Identity, error) {
 	return id, nil
 }
 
+// CheckIdentity returns an error unless dir holds the identity of the node. A process that
+// continues an earlier one (see Config.Continues) needs it.
+func CheckIdentity(dir, node string) error {
+	id, err := readIdentity(dir, node)
+	if err == nil && id.Incarnation == 0 {
+		return fmt.Errorf("node: %s is missing", filepath.Join(dir, identityFile))
+	}
+	return err
+}
+
 // Next starts a new incarnation, then saves and returns the identity. The new incarnation
 // number is greater than both the current number and the "last" argument.
 func (id Identity) Next(dir string, last uint64) (Identity, error) {

@@ -87,7 +87,10 @@ func (n *Node) depart(ctx context.Context, l listeners, d *departure) (err error
 	resumeAccepting := d.carrier.PauseAccepting()
 	defer resumeAccepting()
 	closed := n.closeUncarriable(ctx, d.carrier)
-	if err = n.stopSessionChanges(ctx); err == nil {
+	if err = n.checkRollback(); err == nil { // the steps since the first check may have taken minutes
+		err = n.stopSessionChanges(ctx)
+	}
+	if err == nil {
 		err = n.freeze(ctx, d, closed)
 	}
 	if err != nil {

@@ -124,7 +124,7 @@ func (h Host) listen(cfg config.Config, key, address string, inherited []*handov
 	if key == keyEdgeListen {
 		lc = tcp.ListenConfig(cfg.Edge.PingInterval + cfg.Edge.PongTimeout)
 	}
-	l, err := inheritedListener(inherited, key, lc)
+	l, err := inheritedListener(inherited, key, address, lc)
 	isInherited := l != nil
 	if err == nil && !isInherited {
 		l, err = listen(lc, key, address)

@@ -29,24 +29,24 @@ func (n *Node) inheritState(cfg config.Config) (inherited *handoverv1.Process, e
 		endStep(state, "exec")
 		n.upgrades.resumeSecret = state.GetResumeSecret()
 		maps.Copy(n.upgrades.outcomes, state.GetOutcomes())
-		// Close the listeners whose address has changed, because a new listener may need the port.
+		// A listener whose address has changed stays open for a rollback, unless a new listener needs its port.
 		addresses := cfg.ListenAddresses()
 		state.Listeners = slices.DeleteFunc(state.Listeners, func(l *handoverv1.Listener) bool {
-			changed := addresses[l.GetKey()] != l.GetAddress()
-			if changed {
+			conflicts := addresses[l.GetKey()] != l.GetAddress() && usesPortOf(slices.Collect(maps.Values(addresses)), l.GetAddress())
+			if conflicts {
 				handover.Close(l.GetFd())
 			}
-			return changed
+			return conflicts
 		})
 		err = n.inheritCluster(state.GetCluster())
 	})
 	return inherited, err
 }
 
-// inheritedListener returns the previous binary's listener for a configuration key, or nil if there
-// is none. It applies the socket options of lc.
-func inheritedListener(inherited []*handoverv1.Listener, key string, lc *net.ListenConfig) (net.Listener, error) {
-	i := slices.IndexFunc(inherited, func(l *handoverv1.Listener) bool { return l.GetKey() == key })
+// inheritedListener returns the previous binary's listener for a configuration key and an address,
+// or nil if there is none. It applies the socket options of lc.
+func inheritedListener(inherited []*handoverv1.Listener, key, address string, lc *net.ListenConfig) (net.Listener, error) {
+	i := slices.IndexFunc(inherited, func(l *handoverv1.Listener) bool { return l.GetKey() == key && l.GetAddress() == address })
 	if i < 0 {
 		return nil, nil
 	}

@@ -2,18 +2,22 @@ package node
 
 import (
 	"bytes"
+	"context"
 	"encoding/gob"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"runtime/debug"
 	"sync"
+	"time"
 
 	"hawser/cluster/admin/api"
 	"hawser/edge/node/config"
 	"hawser/edge/transport/handover"
 	handoverv1 "hawser/proto/support/handover/v1"
+	"hawser/proto/support/ticks"
 )
 
 // ErrHandover is returned by Run when the node has closed its components for an in-place upgrade.
@@ -118,6 +122,28 @@ func (p *Process) RollBack(cause error) error {
 	p.state.Upgrade, _ = json.Marshal(u)
 	p.state.PreviousProgram = 0 // never roll back twice
 	return fmt.Errorf("%w; cannot return to the previous binary: %w", cause, handover.Exec(handover.PathOf(previous), p.program, p.state))
+}
+
+const (
+	// retryPeriod is how long after the start of the pause a failed rollback is tried again. By
+	// then, the clients have given up on their connections.
+	retryPeriod   = 30 * time.Second
+	retryInterval = 500 * time.Millisecond
+)
+
+// RetryRollback runs this binary again if it has failed to take the sockets back, because the cause
+// may be brief: another program may have taken a port or the last disk space during the pause. It
+// returns if no rollback is in progress, if ctx is done, or if retryPeriod has elapsed.
+func (p *Process) RetryRollback(ctx context.Context, cause error, log *slog.Logger) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.state == nil || p.state.GetPreviousProgram() != 0 || time.Since(time.Unix(0, p.state.GetPausedAt())) > retryPeriod {
+		return
+	}
+	log.Warn("cannot start after the rollback; trying again", "err", cause)
+	if ticks.Sleep(ctx, retryInterval) {
+		_ = handover.Exec("/proc/self/exe", p.program, p.state) // the caller reports the cause
+	}
 }
 
 // withState calls f with the waiting state, which is nil if there is none or if p is nil. No

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"encoding/gob"
 	"errors"
+	"strings"
 	"testing"
 
+	"hawser/cluster/membership"
 	"hawser/edge/node/config"
 	"hawser/edge/transport/handover"
 )
@@ -29,12 +31,28 @@ func TestEncodeConfig(t *testing.T) {
 
 func TestCheckUpgrade_StateVersion(t *testing.T) {
 	cfg := config.Dev().Resolve()
+	cfg.Node.DataDir = t.TempDir()
+	if _, err := membership.NextIncarnation(cfg.Node.DataDir, cfg.Node.ID); err != nil {
+		t.Fatal(err)
+	}
 	running := upgradeCheckOf(cfg)
-	if err := CheckUpgrade(cfg, running); err != nil {
+	if err := CheckUpgrade(cfg, running); err != nil && handover.Supported {
 		t.Errorf("same version: %v", err)
 	}
 	running.Versions = map[string]int{"process": handover.Version + 1}
 	if err := CheckUpgrade(cfg, running); !errors.Is(err, handover.ErrUnsupported) {
 		t.Errorf("another version: got %v, want ErrUnsupported", err)
+	}
+}
+
+// The NATS ports are closed during an upgrade, so their address must still belong to the machine.
+func TestCheckReopenedAddresses(t *testing.T) {
+	cfg := config.Dev().Resolve()
+	if err := checkReopenedAddresses(cfg); err != nil {
+		t.Errorf("loopback addresses: %v", err)
+	}
+	cfg.NATS.Listen = "192.0.2.1:4222" // reserved for documentation, RFC 5737
+	if err := checkReopenedAddresses(cfg); err == nil || !strings.Contains(err.Error(), "nats.listen") {
+		t.Errorf("an address of another machine: got %v, want an error about nats.listen", err)
 	}
 }

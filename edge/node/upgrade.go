@@ -86,6 +86,9 @@ func (n *Node) checkUpgrade(ctx context.Context) (u api.Upgrade, checked handove
 	if err != nil {
 		return u, checked, err
 	}
+	if err := n.checkRollback(); err != nil {
+		return u, checked, err
+	}
 	if err := n.checkPause(); err != nil {
 		return u, checked, fmt.Errorf("%w: %w", handover.ErrUnsupported, err)
 	}

@@ -3,14 +3,20 @@ package node
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 
 	"hawser/actors"
+	"hawser/cluster/fabric/embedded"
+	"hawser/cluster/membership"
 	"hawser/edge/node/config"
+	"hawser/edge/observe/host"
 	"hawser/edge/transport/handover"
 )
 
@@ -24,7 +30,8 @@ func upgradeCheckOf(cfg config.Config) handover.Request {
 
 // CheckUpgrade returns nil if this binary can take over from the running node with the given
 // configuration. It runs in a child process of that node, so it must not change any files except
-// the cache of compiled filters.
+// the cache of compiled filters. It repeats the checks of the machine, because the running node may
+// be a release that does not make them.
 func CheckUpgrade(cfg config.Config, running handover.Request) error {
 	if !maps.Equal(running.Versions, stateVersions) {
 		return fmt.Errorf("%w: the running release writes its state in format %v, but version %s reads format %v",
@@ -47,7 +54,87 @@ func CheckUpgrade(cfg config.Config, running handover.Request) error {
 	if err := checkNewListeners(cfg, running.Listening); err != nil {
 		return err
 	}
+	if err := checkMachine(cfg, 0); err != nil {
+		return err
+	}
 	return precompileFilters(cfg)
+}
+
+// checkRollback returns an error unless this binary could start again with its current
+// configuration. A rollback is the only remedy once the sockets have been released, so it must not
+// depend on anything that has disappeared since the node was started.
+func (n *Node) checkRollback() error {
+	cfg := n.currentConfig()
+	if err := checkMachine(cfg, host.LiveHeap()); err != nil { // the state is a copy of a part of the heap
+		return err
+	}
+	if err := cfg.CheckFiles(); err != nil {
+		return fmt.Errorf("a rollback needs the files of the running configuration; keep them until the upgrade is done: %w", err)
+	}
+	audit, err := os.OpenFile(adminConfig(cfg, "").AuditFile, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	if err != nil {
+		return fmt.Errorf("admin.audit_file: %w", err)
+	}
+	return audit.Close()
+}
+
+// checkMachine verifies the resources that any binary needs to take over with this configuration.
+func checkMachine(cfg config.Config, stateBytes uint64) error {
+	// A restart would not help with the first two, so their errors take precedence over ErrUnsupported.
+	if err := checkDataDir(cfg.Node.DataDir, cfg.Node.ID); err != nil {
+		return fmt.Errorf("node.data_dir: %w", err)
+	}
+	if err := checkReopenedAddresses(cfg); err != nil {
+		return err
+	}
+	return handover.CheckResources(stateBytes)
+}
+
+// checkDataDir verifies that a node could start in the data directory, which requires writing to it.
+func checkDataDir(dir, node string) error {
+	if space, err := embedded.SpaceOf(dir); err == nil && space.Full(true) {
+		return fmt.Errorf("the disk has only %d of %d MiB free, so the node might not start again; free some space first", space.Free>>20, space.Total>>20)
+	}
+	for _, sub := range slices.Concat([]string{".", membership.RaftDir}, embedded.StoreDirs()) {
+		err := probeWrite(filepath.Join(dir, sub))
+		if err != nil && (sub == "." || !errors.Is(err, fs.ErrNotExist)) {
+			return fmt.Errorf("the node could not start again, because it cannot write: %w", err)
+		}
+	}
+	return membership.CheckIdentity(dir, node)
+}
+
+// probeWrite writes and removes a file. This detects what the free space does not show, such as a
+// read-only file system, a quota or a lack of inodes.
+func probeWrite(dir string) error {
+	file, err := os.CreateTemp(dir, ".upgrade-check-*")
+	if err != nil {
+		return err
+	}
+	_, err = file.Write(make([]byte, os.Getpagesize()))
+	return errors.Join(err, file.Close(), os.Remove(file.Name()))
+}
+
+// checkReopenedAddresses verifies that the machine still has the addresses of the ports that are
+// closed during an upgrade and opened again afterward.
+func checkReopenedAddresses(cfg config.Config) error {
+	keys := []string{"cluster.listen", "nats.listen", "nats.cluster_listen"}
+	if cfg.Edge.HTTP3 == "on" {
+		keys = append(keys, keyEdgeListen)
+	}
+	addresses := cfg.ListenAddresses()
+	for _, key := range keys {
+		name, _, err := net.SplitHostPort(addresses[key])
+		if err != nil {
+			continue // the port is not configured
+		}
+		l, err := net.Listen("tcp", net.JoinHostPort(name, "0"))
+		if err != nil {
+			return fmt.Errorf("%s: the node could not listen on %s again: %w", key, addresses[key], err)
+		}
+		_ = l.Close()
+	}
+	return nil
 }
 
 // checkNewListeners verifies that the node can listen on each address that it does not use yet.

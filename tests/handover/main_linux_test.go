@@ -1,6 +1,7 @@
 package handover
 
 import (
+	"cmp"
 	"crypto/tls"
 	"encoding/json"
 	"os"
@@ -42,10 +43,10 @@ type node struct {
 
 func startNode(t *testing.T, secure bool, s harness.Setup) *node {
 	t.Helper()
-	n := &node{t: t, program: filepath.Join(t.TempDir(), "hawser"), dataDir: filepath.Join(t.TempDir(), "data")}
+	n := &node{t: t, program: filepath.Join(t.TempDir(), "hawser"), dataDir: cmp.Or(s.DataDir, filepath.Join(t.TempDir(), "data"))}
 	n.install(harness.HawserBinary(t))
 	s.Binary, s.DataDir = n.program, n.dataDir
-	s.Args = append(s.Args, "--edge.ebpf=off", "--edge.accept_rate=0", "--nats.listen="+freeAddress(t), "--edge.header_timeout=1m")
+	s.Args = append([]string{"--edge.ebpf=off", "--edge.accept_rate=0", "--nats.listen=" + freeAddress(t), "--edge.header_timeout=1m"}, s.Args...)
 	if secure {
 		files := peertest.NewCA(t).Files(t, "edge")
 		s.Args = append(s.Args, "--edge.tls_cert_file="+files.Cert, "--edge.tls_key_file="+files.Key)

@@ -20,6 +20,9 @@ const (
 	lockFile      = "hawser.lock"
 )
 
+// StoreDirs returns the names of the directories that a server may create in Config.StoreDir.
+func StoreDirs() []string { return []string{dirStandalone, dirCluster} }
+
 // Modes in the stamp file.
 const (
 	modeStandalone = "standalone"

@@ -78,6 +78,9 @@ func readHeap() heap {
 		unused: samples[2].Value.Uint64(), allocated: samples[3].Value.Uint64()}
 }
 
+// LiveHeap returns the size of the objects that survived the last garbage collection, in bytes.
+func LiveHeap() uint64 { return readHeap().live }
+
 // isWasteful reports whether a forced collection would free enough memory to be worthwhile.
 func (m heap) isWasteful() bool {
 	garbage := m.objects - min(m.objects, m.live)

@@ -16,6 +16,9 @@ const Supported = false
 // Signal is nil, because no signal starts an upgrade on this system.
 var Signal os.Signal
 
+// CheckResources returns ErrUnsupported.
+func CheckResources(uint64) error { return ErrUnsupported }
+
 // OpenRunning returns ErrUnsupported.
 func OpenRunning() (int32, error) { return 0, ErrUnsupported }
 

@@ -122,8 +122,10 @@ func awaitNodeUpgrade(ctx context.Context, r *remote.Access, running *api.Upgrad
 	switch {
 	case errors.Is(err, adminclient.ErrUpgradeLost):
 		return nil, fmt.Errorf("%s has no record of the upgrade; its process has probably exited and was started again, which closed its connections; check its log", running.Node)
+	case errors.Is(err, adminclient.ErrNodeExited):
+		return nil, fmt.Errorf("%w\ncheck the node's log", err)
 	case err != nil:
-		return nil, fmt.Errorf("the upgrade of %s has started, but its result is unknown: %w\nif the admin address or the admin tokens have changed, this is expected; check the node's log", running.Node, r.Explain(err))
+		return nil, fmt.Errorf("the upgrade of %s has started, but its result is unknown: %w\nif the admin tokens have changed, this is expected; check the node's log", running.Node, r.Explain(err))
 	}
 	return u, nil
 }

@@ -51,6 +51,9 @@ func serveInProcess(ctx context.Context, p command.Process, s *command.Sources, 
 			timer.Stop() // it would otherwise roll back the next upgrade
 			return true
 		})
+		if err != nil && !errors.Is(err, errKilled) && !errors.Is(err, node.ErrHandover) {
+			process.RetryRollback(ctx, err, service.log)
+		}
 	}
 	switch {
 	case err == nil, errors.Is(err, errKilled):
