@@ -2,6 +2,7 @@ package auth
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,6 +27,12 @@ type Inspection struct {
 	Subscribe []string   `json:"subscribe,omitempty"`
 	Publish   []string   `json:"publish,omitempty"`
 	Channel   string     `json:"channel,omitempty"` // set only for a subscription token
+
+	// PublicClaims and AppClaims are the claims that auth.public_claims and auth.app_claims pass on.
+	// OmittedClaims lists the configured claims that are missing from the token or are too large.
+	PublicClaims  json.RawMessage `json:"public_claims,omitempty"`
+	AppClaims     json.RawMessage `json:"app_claims,omitempty"`
+	OmittedClaims []string        `json:"omitted_claims,omitempty"`
 
 	// Verified is true if the token was checked against keys. Only Verifier.Inspect
 	// performs that check. If Verified is false, Accepted is false and Message describes
@@ -116,10 +123,23 @@ func describeToken(text string, cfg Config) (Inspection, error) {
 	in.Tenants = cfg.tenantsOf(c)
 	in.IssuedAt, in.NotBefore, in.Expires = timeOrNil(c.issuedAt), timeOrNil(c.notBefore), timeOrNil(c.expires)
 	in.Subscribe, in.Publish, in.Channel, in.ignored = c.subscribe, c.publish, c.channel, c.ignored
+	in.PublicClaims, in.AppClaims = in.passOn(cfg.PublicClaims, t.payload), in.passOn(cfg.AppClaims, t.payload)
 	if in.ignored == nil && c.unknownField != "" {
 		in.ignored = fmt.Errorf(`the %q claim contains the unknown field %q; use "sub" or "pub"`, cfg.claimNames().permissions, names.Clip(c.unknownField))
 	}
 	return in, nil
+}
+
+// passOn returns the named claims of a token, and adds the others to OmittedClaims.
+func (in *Inspection) passOn(names []string, payload []byte) json.RawMessage {
+	claims, _ := selectClaims(names, payload)
+	selected, _ := parseObject(claims) // nil if no claim is selected
+	for _, name := range names {
+		if selected[name] == nil && !slices.Contains(in.OmittedClaims, name) {
+			in.OmittedClaims = append(in.OmittedClaims, name)
+		}
+	}
+	return claims
 }
 
 // tenantsOf returns the tenants that the token may be valid for. An audience without the

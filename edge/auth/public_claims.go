@@ -5,7 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"maps"
+	"slices"
 
 	"hawser/actors"
 	"hawser/actors/ports"
@@ -62,7 +62,7 @@ func selectClaims(names []string, payload []byte) (claims []byte, omitted int) {
 	if err != nil {
 		return nil, 0 // cannot happen, because the payload was parsed earlier
 	}
-	return all.extractClaims(names)
+	return extractClaims(names, all.valueOf)
 }
 
 var _ actors.ClaimFilter = (*Verifier)(nil)
@@ -74,31 +74,48 @@ func (v *Verifier) FiltersClaims() bool {
 }
 
 // SplitClaims implements actors.ClaimFilter. If a field of the "claims" argument is null,
-// the private claim with the same name is removed.
+// the private claim with the same name is removed. A field replaces the claims that are nested in it.
 func (v *Verifier) SplitClaims(claims, private []byte) (public, updated []byte) {
 	r := v.rules.Load()
 	public, omitted := selectClaims(r.PublicClaims, claims)
-	merged := make(object)
-	for _, raw := range [][]byte{private, claims} {
-		members, _ := parseObject(raw) // raw is nil if there are no private claims
-		maps.Copy(merged, members)
-	}
-	updated, more := merged.extractClaims(r.AppClaims)
+	given, _ := parseObject(claims)
+	kept, _ := parseObject(private) // nil if there are no private claims
+	updated, more := extractClaims(r.AppClaims, func(name string) json.RawMessage {
+		if given.hasParentOf(name) {
+			return given.valueOf(name)
+		}
+		return kept[name]
+	})
 	if omitted+more > 0 {
 		v.omitted(omitted + more)
 	}
 	return public, updated
 }
 
-// extractClaims is like selectClaims, but for a parsed object. It removes the selected fields
-// from o.
-func (o object) extractClaims(names []string) (claims []byte, omitted int) {
-	for _, name := range names {
-		value, found := o[name]
-		if !found || isNull(value) {
+// valueOf returns the claim at a path (see lookup), or nil.
+func (o object) valueOf(path string) json.RawMessage {
+	within, last := o.lookup(path)
+	return within[last]
+}
+
+// hasParentOf reports whether o has the claim at a path, or a field in which that claim would be nested.
+func (o object) hasParentOf(path string) bool {
+	for i := range len(path) {
+		if path[i] == '.' && o[path[:i]] != nil {
+			return true
+		}
+	}
+	return o[path] != nil
+}
+
+// extractClaims is like selectClaims, but gets each claim from a function. A nested claim has its
+// whole path as its name.
+func extractClaims(names []string, valueOf func(string) json.RawMessage) (claims []byte, omitted int) {
+	for i, name := range names {
+		value := valueOf(name)
+		if value == nil || isNull(value) || slices.Contains(names[:i], name) {
 			continue
 		}
-		delete(o, name) // the names list may contain duplicates
 		member, ok := encodeMember(name, value)
 		if !ok || len("{}")+len(claims)+len(member) > MaxPublicBytes {
 			omitted++

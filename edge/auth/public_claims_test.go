@@ -29,6 +29,10 @@ func TestPublicClaims(t *testing.T) {
 		"the longest":      {[]string{"a"}, fields{"a": long[:MaxPublicBytes-len(`{"a":""}`)]}, `{"a":"` + long[:MaxPublicBytes-len(`{"a":""}`)] + `"}`, 0},
 		"one byte more":    {[]string{"a"}, fields{"a": long[:MaxPublicBytes-len(`{"a":""}`)+1]}, "", 1},
 		"nested too deep":  {[]string{"a", "name"}, fields{"a": json.RawMessage(strings.Repeat("[", 100) + strings.Repeat("]", 100)), "name": "Ann"}, `{"name":"Ann"}`, 1},
+		"nested":           {[]string{"realm.roles"}, fields{"realm": fields{"roles": []any{"a"}, "secret": 1}}, `{"realm.roles":["a"]}`, 0},
+		"nested in a URL":  {[]string{"https://a.example/x.name"}, fields{"https://a.example/x": fields{"name": "Ann", "email": "a"}}, `{"https://a.example/x.name":"Ann"}`, 0},
+		"a dot in a name":  {[]string{"a.b"}, fields{"a.b": 1, "a": fields{"b": 2}}, `{"a.b":1}`, 0},
+		"not an object":    {[]string{"name.first"}, fields{"name": "Ann"}, "", 0},
 		"line breaks":      {[]string{"name"}, fields{"name": "A\r\nHw-User: root"}, `{"name":"A\r\nHw-User: root"}`, 0},
 		"name with quotes": {[]string{`a"b`}, fields{`a"b`: 1}, `{"a\"b":1}`, 0},
 	} {
@@ -73,5 +77,33 @@ func TestPublicClaimsConfig(t *testing.T) {
 		if cfg.PublicClaims = bad; cfg.Validate() == nil {
 			t.Errorf("PublicClaims %.40q: got no error", bad)
 		}
+	}
+}
+
+// A backend's claims replace the nested claims of the token in either notation.
+func TestSplitNestedClaims(t *testing.T) {
+	cfg := secretConfig()
+	cfg.AppClaims = []string{"realm.roles"}
+	v := newVerifier(t, cfg, Options{})
+	for given, want := range map[string]string{
+		`{"other":1}`:                     `{"realm.roles":"old"}`,
+		`{"realm":{"roles":"new","x":1}}`: `{"realm.roles":"new"}`,
+		`{"realm.roles":"new"}`:           `{"realm.roles":"new"}`,
+		`{"realm":{"roles":null}}`:        "",
+		`{"realm":null}`:                  "",
+	} {
+		if _, got := v.SplitClaims([]byte(given), []byte(`{"realm.roles":"old"}`)); string(got) != want {
+			t.Errorf("%s: got %s, want %s", given, got, want)
+		}
+	}
+}
+
+func TestInspectShowsClaims(t *testing.T) {
+	cfg := secretConfig()
+	cfg.PublicClaims, cfg.AppClaims = []string{"name", "nmae"}, []string{"realm.roles"}
+	token := signSecret(t, nil, goodClaims().with(fields{"name": "Ann", "realm": fields{"roles": "a"}}))
+	in := newVerifier(t, cfg, Options{}).Inspect(t.Context(), "demo", token)
+	if string(in.PublicClaims) != `{"name":"Ann"}` || string(in.AppClaims) != `{"realm.roles":"a"}` || strings.Join(in.OmittedClaims, ",") != "nmae" {
+		t.Errorf("got %s and %s, omitted %v", in.PublicClaims, in.AppClaims, in.OmittedClaims)
 	}
 }

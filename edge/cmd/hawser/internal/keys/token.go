@@ -281,6 +281,11 @@ func inspectionTable(w io.Writer, in auth.Inspection) {
 	command.Row(w, "expires", timeText(in.Expires))
 	command.Row(w, "subscribe", strings.Join(in.Subscribe, ", "))
 	command.Row(w, "publish", strings.Join(in.Publish, ", "))
+	command.Row(w, "public claims", string(in.PublicClaims))
+	command.Row(w, "app claims", string(in.AppClaims))
+	if len(in.OmittedClaims) > 0 {
+		command.Row(w, "not passed on", strings.Join(in.OmittedClaims, ", ")+" (missing from the token, or too large)")
+	}
 	if in.Channel != "" {
 		command.Row(w, "channel", in.Channel+" (subscription token)")
 	} else if isUsable(in) && len(in.Subscribe)+len(in.Publish) == 0 {
