@@ -20,6 +20,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
 	"hawser/proto/support/conditions"
+	"hawser/proto/textfile"
 	pausev1 "hawser/proto/support/pause/v1"
 )
 
@@ -339,7 +340,7 @@ func (c Config) validateExternal() error {
 	case c.Password != "" && c.User == "":
 		return errors.New("fabric: User is required when Password is set")
 	case (c.TLS.CertFile == "") != (c.TLS.KeyFile == ""):
-		return fmt.Errorf("fabric: TLS.CertFile %q and TLS.KeyFile %q must be set together", c.TLS.CertFile, c.TLS.KeyFile)
+		return fmt.Errorf("fabric: TLS.CertFile %q and TLS.KeyFile %q must be set together", textfile.Name(c.TLS.CertFile), textfile.Name(c.TLS.KeyFile))
 	}
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"sync"
 	"time"
 
@@ -85,11 +84,9 @@ func (v *certStore) get() *credentials {
 // modTimes returns the modification times of the CA, Cert and Key files, in that order.
 func (f Files) modTimes() (times [3]time.Time, err error) {
 	for i, name := range []string{f.CA, f.Cert, f.Key} {
-		info, err := os.Stat(name)
-		if err != nil {
+		if times[i], err = textfile.ModTime(name); err != nil {
 			return times, err
 		}
-		times[i] = info.ModTime()
 	}
 	return times, nil
 }
@@ -102,17 +99,17 @@ func (f Files) read(want Identity) (*credentials, error) {
 	}
 	m := &credentials{roots: x509.NewCertPool()}
 	if !m.roots.AppendCertsFromPEM([]byte(text)) {
-		return nil, fmt.Errorf("%s does not contain a PEM certificate", f.CA)
+		return nil, fmt.Errorf("%s does not contain a PEM certificate", textfile.Name(f.CA))
 	}
 	if m.pair, err = textfile.KeyPair(f.Cert, f.Key); err != nil {
-		return nil, fmt.Errorf("%s, %s: %w", f.Cert, f.Key, err)
+		return nil, fmt.Errorf("%s, %s: %w", textfile.Name(f.Cert), textfile.Name(f.Key), err)
 	}
 	got, err := identityOf(m.pair.Leaf)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", f.Cert, err)
+		return nil, fmt.Errorf("%s: %w", textfile.Name(f.Cert), err)
 	}
 	if got != want {
-		return nil, fmt.Errorf("%s is a certificate for %v, but this node is %v", f.Cert, got, want)
+		return nil, fmt.Errorf("%s is a certificate for %v, but this node is %v", textfile.Name(f.Cert), got, want)
 	}
 	return m, nil
 }

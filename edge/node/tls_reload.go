@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"log/slog"
-	"os"
 	"sync"
 	"time"
 
@@ -40,8 +39,8 @@ func (c *certificateReloader) get(*tls.ClientHelloInfo) (*tls.Certificate, error
 		return c.loaded, nil
 	}
 	c.checkedAt = time.Now()
-	info, err := os.Stat(c.certFile)
-	if err == nil && c.loaded != nil && info.ModTime().Equal(c.modTime) {
+	modTime, err := textfile.ModTime(c.certFile)
+	if err == nil && c.loaded != nil && modTime.Equal(c.modTime) {
 		return c.loaded, nil
 	}
 	var pair tls.Certificate
@@ -55,7 +54,7 @@ func (c *certificateReloader) get(*tls.ClientHelloInfo) (*tls.Certificate, error
 		}
 		return nil, fmt.Errorf("%s.tls_cert_file: %w", c.section, err)
 	}
-	c.loaded, c.modTime, c.failure = &pair, info.ModTime(), ""
+	c.loaded, c.modTime, c.failure = &pair, modTime, ""
 	return c.loaded, nil
 }
 
@@ -67,5 +66,5 @@ func (c *certificateReloader) logReloadFailure(err error) {
 	}
 	c.failure = err.Error()
 	c.log.Warn("cannot load the new certificate, so the old one is still in use; make sure that both the certificate file and the key file have been replaced", "section", c.section,
-		"cert", c.certFile, "key", c.keyFile, "err", err)
+		"cert", c.certFile, "key", textfile.Name(c.keyFile), "err", err)
 }

@@ -42,6 +42,12 @@ func ParseRule(s string) (Rule, error) {
 	case Null.String():
 		return Rule{origin: Null}, nil
 	}
+	if strings.ContainsAny(s, `"'`) {
+		return Rule{}, errors.New("an origin without quotes")
+	}
+	if strings.Count(s, "://") > 1 {
+		return Rule{}, errors.New("a single origin; separate several origins with commas")
+	}
 	scheme, rest, found := strings.Cut(s, "://")
 	if !found {
 		return Rule{}, fmt.Errorf("scheme://host[:port], such as %s", suggestRule(s))

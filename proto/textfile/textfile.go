@@ -3,7 +3,7 @@
 // Secrets, certificates and configuration files are often saved with these tools. An
 // unnoticed byte order mark would change the value of a secret.
 //
-// The package can also replace a file atomically.
+// The package also accepts PEM text in place of a path, and can replace a file atomically.
 package textfile
 
 import (
@@ -18,8 +18,12 @@ import (
 	"unicode/utf16"
 )
 
-// Read returns the contents of a file, decoded as described for Decode.
+// Read returns the contents of a file, decoded as described for Decode. If the path is PEM text (see
+// IsPEM), Read returns that text.
 func Read(path string) (string, error) {
+	if IsPEM(path) {
+		return restorePEM(path), nil
+	}
 	raw, err := os.ReadFile(path)
 	if err != nil {
 		return "", err // the error already includes the path
@@ -78,7 +82,7 @@ func AddAuthorities(file string, pools ...*x509.CertPool) error {
 	}
 	for _, pool := range pools {
 		if !pool.AppendCertsFromPEM([]byte(text)) {
-			return fmt.Errorf("%s does not contain any PEM certificates", file)
+			return fmt.Errorf("%s does not contain any PEM certificates", Name(file))
 		}
 	}
 	return nil

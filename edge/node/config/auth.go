@@ -20,7 +20,7 @@ type Auth struct {
 	HMACPrevious Secret `yaml:"hmac_previous" reload:"live"`
 	// PublicKeys are PEM files that contain the public keys for verifying tokens. Use RSA
 	// keys for the RS and PS algorithms (RS256 to PS512), EC keys for ES256 to ES512, and
-	// Ed25519 keys for EdDSA. Each entry is a file path. If the tokens include a key ID, write the
+	// Ed25519 keys for EdDSA. Each entry is a file path, or the PEM text itself. If the tokens include a key ID, write the
 	// entry as KID=FILE, where KID is the key ID. If jwks_url is also set, every entry must
 	// specify a key ID.
 	PublicKeys []string `yaml:"public_keys" reload:"live"`
@@ -72,7 +72,9 @@ type Auth struct {
 	// claims. Default 30s.
 	Leeway time.Duration `yaml:"leeway" range:"0s..5m" reload:"live"`
 	// PublicClaims are the token claims that other clients may see, such as "name" and
-	// "picture". These claims appear in presence lists. If the channel rule sets "sender:
+	// "picture". Write each name in the same way as for tenant_claim. A nested claim such as
+	// "profile.name" is passed on under that whole name, without the rest of "profile".
+	// These claims appear in presence lists. If the channel rule sets "sender:
 	// true", they are also attached to the user's publications. Their total size is limited
 	// to 1KiB per token. Claims that do not fit are omitted, and a metric records the
 	// omission.
@@ -80,8 +82,8 @@ type Auth struct {
 	// AppClaims are the token claims that are passed to the backend but never to other
 	// clients. Hooks, webhooks and events carry these claims in the app_claims field, and gRPC
 	// calls carry them in metadata. NATS messages carry each claim in a header, such as
-	// Hw-Claim-role for the "role" claim. As with public_claims, the total size of these claims is
-	// limited to 1KiB per token.
+	// Hw-Claim-role for the "role" claim. As with public_claims, a claim may be nested, such as
+	// "realm_access.roles", and the total size of these claims is limited to 1KiB per token.
 	AppClaims []string `yaml:"app_claims" reload:"live"`
 	// AllowAnonymous allows clients to connect without a token. Default false. The "hawser
 	// dev" command enables this setting. If a client does send a token, the token must be
@@ -144,7 +146,7 @@ func (c Auth) readPublicKeys() ([]auth.PublicKey, error) {
 // (=).
 func cutKeyID(entry string) (id, path string) {
 	id, path, named := strings.Cut(entry, "=")
-	if !named {
+	if !named || textfile.IsPEM(id) { // PEM text has base64 padding too
 		return "", entry
 	}
 	bare := strings.TrimLeft(path, "=")

@@ -110,8 +110,10 @@ func decodeList(n *yaml.Node, v reflect.Value) error {
 			}
 			items = append(items, item.Value)
 		}
+	case n.Kind == yaml.ScalarNode && n.Tag != "!!null" && v.Type() == reflect.TypeFor[[]Secret]():
+		items = splitList(n.Value) // quotes and brackets may be part of a secret
 	case n.Kind == yaml.ScalarNode && n.Tag != "!!null":
-		items = splitList(n.Value)
+		items = parseList(n.Value)
 	default:
 		return fmt.Errorf("expected a list such as [a, b], found %s", kindName(n))
 	}
@@ -120,17 +122,6 @@ func decodeList(n *yaml.Node, v reflect.Value) error {
 		v.Set(reflect.Append(v, reflect.ValueOf(item).Convert(v.Type().Elem())))
 	}
 	return nil
-}
-
-// splitList splits a comma-separated list and drops empty items.
-func splitList(text string) []string {
-	var items []string
-	for item := range strings.SplitSeq(text, ",") {
-		if item = strings.TrimSpace(item); item != "" {
-			items = append(items, item)
-		}
-	}
-	return items
 }
 
 // decodeItems decodes a list of mappings. It also accepts a string that contains the list

@@ -70,7 +70,7 @@ func TestEveryFileIsReadForDigests(t *testing.T) {
 			}
 		}
 	}
-	want := []string{"applications.keys_file", "webhooks[].secrets_file", "routes[].descriptor_file", "filters[].file", "filters[].settings_file",
+	want := []string{"applications.keys_file", "webhooks[].secrets_file", "routes[].descriptor_file", "routes[].token_file", "filters[].file", "filters[].settings_file",
 		"pusher.apps[].secret_file", "centrifugo.token_public_key_file"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v; read each new file in Config.effective", got, want)

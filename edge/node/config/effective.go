@@ -50,7 +50,8 @@ func (f Filter) effective() Filter {
 }
 
 func (r Route) effective() Route {
-	r.DescriptorFile = hashFile(r.DescriptorFile)
+	token, _ := r.Token.orFile(r.TokenFile)
+	r.DescriptorFile, r.Token, r.TokenFile = hashFile(r.DescriptorFile), Secret(token), ""
 	return r
 }
 
@@ -61,7 +62,7 @@ func (w Webhook) effective() Webhook {
 }
 
 func (a PusherApp) effective() PusherApp {
-	secret, _ := a.readSecret()
+	secret, _ := a.Secret.orFile(a.SecretFile)
 	a.Secret, a.SecretFile = Secret(secret), ""
 	return a
 }

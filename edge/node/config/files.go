@@ -24,6 +24,9 @@ func (k Key) readsFile() bool {
 // find resolves a relative path. It looks in the working directory first, and then in the
 // directory of the configuration file.
 func (l *loader) find(path string) (found string, err error) {
+	if textfile.IsPEM(path) {
+		return path, nil
+	}
 	defer func() {
 		if found != "" {
 			l.found[l.applying] = append(l.found[l.applying], found)
@@ -76,6 +79,7 @@ func (l *loader) findFiles(s setting, field reflect.Value) {
 	case s.key.Path == "routes":
 		for i := range field.Len() {
 			l.findIn(s, field.Index(i).FieldByName("DescriptorFile"))
+			l.findIn(s, field.Index(i).FieldByName("TokenFile"))
 		}
 	case s.key.Path == "filters":
 		for i := range field.Len() {
@@ -114,6 +118,19 @@ func (l *loader) readSecret(key, path string) (string, error) {
 		l.warn(fmt.Sprintf("%s: %s is readable by all users; restrict it with chmod 600", key, path))
 	}
 	return secret, nil
+}
+
+// orFile returns the secret, or the contents of a file if the path is not empty. It is for the
+// secrets inside a list, whose files the loader does not read.
+func (s Secret) orFile(path string) (string, error) {
+	if path == "" {
+		return s.Reveal(), nil
+	}
+	text, err := textfile.Read(path)
+	if text = strings.TrimSpace(text); err == nil && text == "" {
+		err = fmt.Errorf("%s is empty", path)
+	}
+	return text, err
 }
 
 // isWorldReadable reports whether all users can read the file. It ignores Docker secrets,

@@ -202,13 +202,13 @@ func format(v reflect.Value) string {
 	case bool:
 		return strconv.FormatBool(x)
 	case []string:
-		return strings.Join(x, ",")
+		return strings.Join(mapItems(x, textfile.Name), ",")
 	case []Secret:
 		return strings.Trim(fmt.Sprint(x), "[]")
 	case []ChannelRule, []PathRule, []Webhook, []Route, []Filter, []PusherApp:
 		return formatItems(x)
 	}
-	return v.String()
+	return textfile.Name(v.String())
 }
 
 // formatItems returns a list of mappings as one line of YAML.

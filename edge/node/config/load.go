@@ -379,6 +379,7 @@ func (l *loader) apply(base Config) Config {
 }
 
 func (l *loader) set(s setting, field reflect.Value) error {
+	s.value = l.removeQuotes(s, field)
 	if !s.key.file {
 		return decode(s.value, field)
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
@@ -131,7 +130,7 @@ func (c Config) pusherWarnings() (all []string) {
 		if c.NATS.URL == "" && app.MaxEventBytes > natsPayload {
 			all = append(all, fmt.Sprintf("pusher.apps[%d].max_event_bytes %s: the embedded NATS server accepts messages up to %s, so larger events fail with status 413", i, app.MaxEventBytes, natsPayload))
 		}
-		secret, err := app.readSecret()
+		secret, err := app.Secret.orFile(app.SecretFile)
 		if err == nil && len(secret) < minPusherSecretBytes && !(app.IsDev() && IsLocal(c.Edge.Listen)) {
 			all = append(all, fmt.Sprintf("pusher.apps[%d].secret: the secret is shorter than %d bytes, so a client could guess it from a signature; generate a secret with hawser token keygen", i, minPusherSecretBytes))
 		}
@@ -145,23 +144,12 @@ func (c Config) PusherApps() (all []pusher.App, err error) {
 		a = a.resolve()
 		app := pusher.App{ID: a.ID, Key: a.Key, Tenant: a.Tenant, ClientEvents: a.ClientEvents, MaxEventBytes: int(a.MaxEventBytes),
 			SubscriptionCount: a.SubscriptionCount}
-		if app.Secret, err = a.readSecret(); err != nil {
+		if app.Secret, err = a.Secret.orFile(a.SecretFile); err != nil {
 			return nil, fmt.Errorf("pusher.apps[%d].secret_file: %w", i, err)
 		}
 		all = append(all, app)
 	}
 	return all, nil
-}
-
-func (a PusherApp) readSecret() (string, error) {
-	if a.SecretFile == "" {
-		return a.Secret.Reveal(), nil
-	}
-	text, err := textfile.Read(a.SecretFile)
-	if text = strings.TrimSpace(text); err == nil && text == "" {
-		err = fmt.Errorf("%s is empty", a.SecretFile)
-	}
-	return text, err
 }
 
 // hasOwnPusherApp reports whether there is an app other than that of "hawser dev".

@@ -38,6 +38,8 @@ type Route struct {
 	// Token is a bearer token that the node sends in the authorization metadata, so that
 	// the service can authenticate the node.
 	Token Secret `yaml:"token,omitempty"`
+	// TokenFile is a file that contains the token. The node rereads the file on SIGHUP.
+	TokenFile string `yaml:"token_file,omitempty"`
 	// Timeout is the time limit for a unary call. Default 5s. Streaming RPCs have no
 	// timeout.
 	Timeout time.Duration `yaml:"timeout,omitempty" range:"10ms..5m"`
@@ -89,6 +91,9 @@ func (k *checker) checkRoutes(c Config) {
 		} else if err := route.CheckService(r.GRPC); err != nil {
 			k.fail(path("grpc"), r.GRPC, "must be a URL such as grpc://127.0.0.1:9000/shop.v1.Shop (%v)", err)
 		}
+		if r.Token != "" && r.TokenFile != "" {
+			k.fail(path("token"), r.Token, "set either token or token_file")
+		}
 		k.checkTags(reflect.ValueOf(r.resolve()), path(""))
 	}
 }
@@ -132,7 +137,11 @@ func (c Config) RouteTable() (all []route.Route, err error) {
 		if r.NATS == "" {
 			r = r.resolve()
 		}
-		one := route.Route{RPC: r.RPC, Subject: r.NATS, Service: r.GRPC, Descriptors: r.DescriptorFile, Token: r.Token.Reveal(), Timeout: r.Timeout,
+		token, err := r.Token.orFile(r.TokenFile)
+		if err != nil {
+			return nil, fmt.Errorf("route %s: token_file: %w", r.RPC, err)
+		}
+		one := route.Route{RPC: r.RPC, Subject: r.NATS, Service: r.GRPC, Descriptors: r.DescriptorFile, Token: token, Timeout: r.Timeout,
 			MaxInFlight: r.MaxInFlight, Authenticates: r.Authenticates}
 		if err := one.Check(); err != nil {
 			return nil, fmt.Errorf("route %s: %w", r.RPC, err)

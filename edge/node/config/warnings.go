@@ -86,7 +86,7 @@ func (c Config) certificateWarnings() []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("cluster.tls_cert_file %s: the certificate was not issued for this node (%s), so the node will not start; use this node's own certificate, or correct node.id or cluster.name",
-		c.Cluster.TLSCertFile, want)}
+		textfile.Name(c.Cluster.TLSCertFile), want)}
 }
 
 func isEverywhere(network string) bool {

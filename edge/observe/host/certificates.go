@@ -134,7 +134,7 @@ func (f *certificateState) read() (validity, error) {
 		}
 	}
 	if v.end.IsZero() {
-		return v, fmt.Errorf("%s does not contain a certificate", f.Path)
+		return v, fmt.Errorf("%s does not contain a certificate", textfile.Name(f.Path))
 	}
 	return v, nil
 }

@@ -1,11 +1,14 @@
 package bus
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"net"
 
 	"github.com/nats-io/nats.go"
 
 	"hawser/cluster/fabric/embedded"
+	"hawser/proto/textfile"
 )
 
 // Access describes how a node connects to NATS, either to an embedded Server or to an
@@ -59,18 +62,35 @@ func (a Access) natsOptions() []nats.Option {
 		// by at most milliseconds (stalledWait). Verify both assumptions when upgrading NATS.
 		return append(options, nats.InProcessServer(a.Server))
 	}
-	if a.CredentialsFile != "" {
+	if textfile.IsPEM(a.CredentialsFile) {
+		text, _ := textfile.Read(a.CredentialsFile) // cannot fail for PEM text
+		options = append(options, nats.UserCredentialBytes([]byte(text)))
+	} else if a.CredentialsFile != "" {
 		options = append(options, nats.UserCredentials(a.CredentialsFile))
 	}
-	if a.TLS.CAFile != "" {
-		options = append(options, nats.RootCAs(a.TLS.CAFile))
-	}
-	if a.TLS.CertFile != "" {
-		options = append(options, nats.ClientCert(a.TLS.CertFile, a.TLS.KeyFile))
+	if a.TLS.CAFile != "" || a.TLS.CertFile != "" {
+		options = append(options, a.TLS.option())
 	}
 	var dialer nats.CustomDialer = &net.Dialer{Timeout: DialTimeout}
 	if a.Dialer != nil {
 		dialer = a.Dialer
 	}
 	return append(options, nats.SetCustomDialer(abortingDialer{dialer}))
+}
+
+// option returns a NATS option that reads the files for each connection, so that renewed
+// certificates take effect.
+func (t TLS) option() nats.Option {
+	var certificate nats.TLSCertHandler
+	var authorities nats.RootCAsHandler
+	if t.CertFile != "" {
+		certificate = func() (tls.Certificate, error) { return textfile.KeyPair(t.CertFile, t.KeyFile) }
+	}
+	if t.CAFile != "" {
+		authorities = func() (*x509.CertPool, error) {
+			pool := x509.NewCertPool()
+			return pool, textfile.AddAuthorities(t.CAFile, pool)
+		}
+	}
+	return nats.ClientTLSConfig(certificate, authorities)
 }

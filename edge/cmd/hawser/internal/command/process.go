@@ -7,6 +7,8 @@ import (
 	"os"
 	"strings"
 	"syscall"
+
+	"hawser/edge/node/config"
 )
 
 // Process holds a command's arguments, environment, standard streams and signals. Commands
@@ -21,11 +23,15 @@ type Process struct {
 	Notify func(chan<- os.Signal, ...os.Signal)
 }
 
-// Getenv returns the value of a variable in environ, or "" if it is not set.
+// Getenv returns the value of a variable in environ without any quotes that enclose it, or "" if
+// the variable is not set.
 func Getenv(environ []string, name string) string {
 	for _, entry := range environ {
 		if value, ok := strings.CutPrefix(entry, name+"="); ok {
-			return value
+			if name == config.AdminTokenEnv {
+				return value // quotes may be part of a secret
+			}
+			return config.Unquote(value)
 		}
 	}
 	return ""

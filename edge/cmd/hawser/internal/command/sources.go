@@ -90,12 +90,7 @@ func (s *Sources) Path() string {
 	if s.File != "" {
 		return s.File
 	}
-	for _, entry := range s.Environ {
-		if path, ok := strings.CutPrefix(entry, config.FileEnv+"="); ok {
-			return path
-		}
-	}
-	return ""
+	return Getenv(s.Environ, config.FileEnv)
 }
 
 // Replay returns a shell command line that runs hawser with the given arguments and the

@@ -164,7 +164,7 @@ func newTenantWebhookRemove(p command.Process) *cobra.Command {
 func parsePublicKey(path string) (any, error) {
 	text, err := textfile.Read(path)
 	if err == nil && strings.Contains(text, "PRIVATE KEY") { // it must not be sent to the cluster
-		err = fmt.Errorf("%s contains a private key; use the public key", path)
+		err = fmt.Errorf("%s contains a private key; use the public key", textfile.Name(path))
 	}
 	return []tenants.PublicKey{{PEM: text}}, err
 }

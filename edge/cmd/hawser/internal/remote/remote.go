@@ -185,7 +185,7 @@ func (r *Access) Transport() (*http.Transport, error) {
 	}
 	tlsConfig.RootCAs = x509.NewCertPool()
 	if !tlsConfig.RootCAs.AppendCertsFromPEM([]byte(text)) {
-		return nil, fmt.Errorf("--ca: %s does not contain a PEM certificate", caFile)
+		return nil, fmt.Errorf("--ca: %s does not contain a PEM certificate", textfile.Name(caFile))
 	}
 	return transport, nil
 }
@@ -197,7 +197,7 @@ func clientPair(certFile, keyFile string) (tls.Certificate, error) {
 	}
 	pair, err := textfile.KeyPair(certFile, keyFile)
 	if err != nil {
-		return pair, fmt.Errorf("--cert %s, --key %s: %w", certFile, keyFile, err)
+		return pair, fmt.Errorf("--cert %s, --key %s: %w", textfile.Name(certFile), textfile.Name(keyFile), err)
 	}
 	return pair, nil
 }

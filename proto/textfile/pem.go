@@ -1,0 +1,48 @@
+package textfile
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"time"
+)
+
+// IsPEM reports whether a setting that usually holds the path of a PEM file holds the text itself.
+// Some platforms can pass environment variables to a process, but cannot mount files.
+func IsPEM(path string) bool { return strings.Contains(path, "-----BEGIN ") }
+
+// Name returns a path for use in a message. It hides PEM text, which may be a private key.
+func Name(path string) string {
+	if IsPEM(path) {
+		return "[PEM text]"
+	}
+	return path
+}
+
+// ModTime returns when a file was last modified, or the zero time for PEM text.
+func ModTime(path string) (time.Time, error) {
+	if IsPEM(path) {
+		return time.Time{}, nil
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return time.Time{}, err
+	}
+	return info.ModTime(), nil
+}
+
+// pemBlock matches a block whose line breaks may be missing. NATS credentials end with six dashes.
+var pemBlock = regexp.MustCompile(`(-{5,}BEGIN [A-Z0-9 ]+-{5,})([\sA-Za-z0-9+/=._-]*?)(-{5,}END [A-Z0-9 ]+-{5,})`)
+
+// restorePEM repairs PEM text whose line breaks have become spaces or the characters \n, as happens
+// in environment variables. It drops everything between the blocks.
+func restorePEM(text string) string {
+	var b strings.Builder
+	for _, block := range pemBlock.FindAllStringSubmatch(strings.NewReplacer(`\n`, "\n", `\r`, "").Replace(text), -1) {
+		b.WriteString(block[1] + "\n" + strings.Join(strings.Fields(block[2]), "") + "\n" + block[3] + "\n")
+	}
+	if b.Len() == 0 {
+		return text // the parser of the caller explains what is wrong
+	}
+	return b.String()
+}
