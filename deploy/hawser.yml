@@ -314,9 +314,9 @@ auth:
   hmac_previous_file: ""
   # PEM files that contain the public keys for verifying tokens. Use RSA keys for the RS
   # and PS algorithms (RS256 to PS512), EC keys for ES256 to ES512, and Ed25519 keys for
-  # EdDSA. Each entry is a file path. If the tokens include a key ID, write the entry as
-  # KID=FILE, where KID is the key ID. If jwks_url is also set, every entry must specify
-  # a key ID. (live)
+  # EdDSA. Each entry is a file path, or the PEM text itself. If the tokens include a
+  # key ID, write the entry as KID=FILE, where KID is the key ID. If jwks_url is also
+  # set, every entry must specify a key ID. (live)
   public_keys: []
   # The URL of an identity provider's signing keys (RFC 7517). The URL must use HTTPS
   # unless its host is a loopback address. You can find the URL in the jwks_uri field of
@@ -365,16 +365,19 @@ auth:
   # The clock skew that is tolerated when checking the "exp", "nbf" and "iat" claims.
   # Default 30s. Accepts 0s to 5m. (live)
   leeway: 30s
-  # The token claims that other clients may see, such as "name" and "picture". These
-  # claims appear in presence lists. If the channel rule sets "sender: true", they are
-  # also attached to the user's publications. Their total size is limited to 1KiB per
-  # token. Claims that do not fit are omitted, and a metric records the omission. (live)
+  # The token claims that other clients may see, such as "name" and "picture". Write
+  # each name in the same way as for tenant_claim. A nested claim such as "profile.name"
+  # is passed on under that whole name, without the rest of "profile". These claims
+  # appear in presence lists. If the channel rule sets "sender: true", they are also
+  # attached to the user's publications. Their total size is limited to 1KiB per token.
+  # Claims that do not fit are omitted, and a metric records the omission. (live)
   public_claims: []
   # The token claims that are passed to the backend but never to other clients. Hooks,
   # webhooks and events carry these claims in the app_claims field, and gRPC calls carry
   # them in metadata. NATS messages carry each claim in a header, such as Hw-Claim-role
-  # for the "role" claim. As with public_claims, the total size of these claims is
-  # limited to 1KiB per token. (live)
+  # for the "role" claim. As with public_claims, a claim may be nested, such as
+  # "realm_access.roles", and the total size of these claims is limited to 1KiB per
+  # token. (live)
   app_claims: []
   # Allows clients to connect without a token. Default false. The "hawser dev" command
   # enables this setting. If a client does send a token, the token must be valid. (live)
@@ -1001,6 +1004,8 @@ routes:
   # this key is empty, the node loads the schema through gRPC reflection. (live)
   # token: A bearer token that the node sends in the authorization metadata, so that the
   # service can authenticate the node. (live)
+  # token_file: A file that contains the token. The node rereads the file on SIGHUP.
+  # (live)
   # timeout: The time limit for a unary call. Default 5s. Streaming RPCs have no
   # timeout. Accepts 10ms to 5m. (live)
   # max_in_flight: The maximum number of concurrent calls from this node, including
