@@ -69,6 +69,15 @@ func TestHandoverReportsGap(t *testing.T) {
 	p.wants(`{"subscribed":{"channel":"kept","recoverable":true,"position":{"incarnation":"e","seq":3}}}`, keptFrame(4))
 }
 
+// The publications during the pause cannot be recovered if the new rules remove the history.
+func TestHandoverReportsRemovedHistory(t *testing.T) {
+	l := newPlainLineage(t, nil)
+	l.publish()
+	p := l.dial("ann", "kept")
+	l.handOver(func() { delete(l.w.broker.streams, "kept") })
+	p.wants(`{"unsubscribed":{"channel":"kept","error":{"code":409,"message":"the channel's class has changed; subscribe again","temporary":true}}}`)
+}
+
 func TestHandoverWithLatest(t *testing.T) {
 	l := newPlainLineage(t, nil)
 	l.publish()

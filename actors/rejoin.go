@@ -170,7 +170,7 @@ func (c *Conn) continueRejoin(event session.Event) bool {
 			return false
 		case e.Err != nil:
 			c.failRejoin(r, e.Err)
-		case r.Live && r.State != (c.held[c.findHeld(e.Channel)].state != nil):
+		case r.Live && r.changesClass(c.held[c.findHeld(e.Channel)]):
 			c.step(session.Terminate{Channel: e.Channel, Err: errClassChanged})
 		default:
 			r.stage = rejoinJoining
@@ -188,6 +188,12 @@ func (c *Conn) continueRejoin(event session.Event) bool {
 		return false
 	}
 	return false
+}
+
+// changesClass reports whether the channel has become or ceased to be a state channel, or has lost
+// its history. In the last case, the publications during the pause cannot be recovered.
+func (r *rejoin) changesClass(t *topic) bool {
+	return r.State != (t.state != nil) || !r.State && r.Since != nil && t.tail.Load() == nil
 }
 
 // failRejoin schedules another attempt if the client has been subscribed and the error is
