@@ -24,6 +24,7 @@ type Candidate struct {
 	Target      uint32
 	Score       float64
 	Reason      string
+	Idle        bool // the node has stopped serving, so removing its weight shifts no further load
 }
 
 // effectiveWeight returns the node's effective weight at the given health.
@@ -48,8 +49,8 @@ type reduction struct {
 
 // Plan selects the health changes to apply now. It selects all increases and then adds
 // reductions, starting with the node that has the worst score. Two limits apply to
-// reductions: how fast weight is removed, and how many nodes have a reduced weight. Plan
-// never reduces the weight of the last node that has any weight. The candidates may be in
+// reductions: how fast weight is removed, and how many nodes have a reduced weight. They do not
+// apply to idle nodes. Plan never reduces the weight of the last node that has any weight. The candidates may be in
 // any order.
 func (b *Budget) Plan(now time.Time, candidates []Candidate) []Change {
 	b.spent = slices.DeleteFunc(b.spent, func(s reduction) bool { return now.Sub(s.at) > budgetWindow })
@@ -68,7 +69,7 @@ func (b *Budget) Plan(now time.Time, candidates []Candidate) []Change {
 	}
 	p := b.newAllowance(sorted)
 	for _, c := range sorted {
-		if c.Target >= c.Current || c.Current == Full && lowered >= b.maxReduced(len(sorted)) {
+		if c.Target >= c.Current || !c.Idle && c.Current == Full && lowered >= b.maxReduced(len(sorted)) {
 			continue
 		}
 		health := p.reduceHealth(c)
@@ -129,7 +130,7 @@ func (p *allowance) reduceHealth(c Candidate) (health uint32) {
 		step := c.effectiveWeight(health) - c.effectiveWeight(next)
 		// The first weight reduction in each budgetWindow is always allowed. In a small
 		// cluster, lowering one node by a single level would already exceed the budget.
-		if p.spent > 0 && p.spent+step > p.limit {
+		if !c.Idle && p.spent > 0 && p.spent+step > p.limit {
 			break
 		}
 		health = next

@@ -57,7 +57,8 @@ func NewDetector(now time.Time) *Detector {
 // node, an earlier incarnation or a second process with the same node ID.
 func (d *Detector) RecordHeartbeat(now time.Time, b *clusterv1.Heartbeat) bool {
 	for _, p := range b.GetPeers() {
-		d.recordSighting(now, b.GetNode(), p.GetNode(), p.GetReachable())
+		// The other end of a broken link keeps serving, so it must not be penalized too.
+		d.recordSighting(now, b.GetNode(), p.GetNode(), p.GetReachable() || b.GetStandsAside())
 	}
 	m := d.members[b.GetNode()]
 	if m == nil {
@@ -389,7 +390,7 @@ func (d *Detector) planHealthChanges(now time.Time) []Effect {
 		candidates = append(candidates, Candidate{
 			Node: m.record.GetId(), Incarnation: m.record.GetIncarnation(),
 			Weight: m.record.GetWeight(), Current: m.record.GetHealthPermille(),
-			Target: want, Score: m.score.Value(), Reason: reason,
+			Target: want, Score: m.score.Value(), Reason: reason, Idle: m.beat.GetStandsAside(),
 		})
 	}
 	changes := d.budget.Plan(now, candidates)

@@ -548,6 +548,37 @@ func TestDetectorObservers(t *testing.T) {
 	}
 }
 
+// TestDetectorBrokenLink verifies that the end of a broken link that stops serving loses all of its
+// weight at once, even if another node is already penalized, and that the other end loses none.
+func TestDetectorBrokenLink(t *testing.T) {
+	f := newFleet(t, 4)
+	isBroken := false
+	f.change = func(b *clusterv1.Heartbeat) {
+		switch b.GetNode() {
+		case "n0":
+			b.ErrorsPermille = 500
+		case "n3":
+			b.Ready, b.StandsAside = !isBroken, isBroken
+			b.Peers = []*clusterv1.PeerSeen{{Node: "n2", Reachable: !isBroken}}
+		}
+	}
+	f.run(time.Minute)
+	isBroken = true
+	f.run(healthInterval + 2*time.Second)
+	if got := f.node("n3").GetHealthPermille(); got != 0 || f.node("n0").GetHealthPermille() == Full {
+		t.Errorf("got the health %d for n3 and %d for n0, want 0 and a penalty", got, f.node("n0").GetHealthPermille())
+	}
+	f.run(time.Minute)
+	if got := f.status("n2").Level; got != Full {
+		t.Errorf("the end that keeps serving has the level %d, want 1000", got)
+	}
+	isBroken = false
+	f.run(3 * time.Minute)
+	if got := f.node("n3").GetHealthPermille(); got != Full {
+		t.Errorf("health %d after the repair, want 1000", got)
+	}
+}
+
 // TestDetectorJitter verifies that increased round-trip times cost a node half of its
 // weight, unless the policy disables jitter detection.
 func TestDetectorJitter(t *testing.T) {

@@ -39,8 +39,8 @@
 // This package does not evict nodes itself. It only requests confirmation of a failure, and
 // cluster/detector collects the votes. It does not request confirmation while the voter's
 // own problems could explain the missing heartbeats (see Gate). Health scoring reduces the
-// weight of at most a third of the nodes, and it never affects the last node that accepts
-// sessions.
+// weight of at most a third of the nodes, apart from those that have stopped serving because of a
+// broken link. It never affects the last node that accepts sessions.
 //
 // # Concurrency
 //

@@ -66,6 +66,9 @@ func (d *Detector) targetHealth(m *member) (health uint32, cause string) {
 	if limit := d.releases.Cap(m.record.GetId()); d.policy.Jitter && limit < health {
 		health, cause = limit, "jitter in client round trips, caused by the hawser release that it runs"
 	}
+	if m.beat.GetStandsAside() { // presence lists follow the ring, and the node cannot keep them correct
+		health, cause = 0, "a broken link to another node"
+	}
 	if health == Full {
 		cause = "recovery"
 	}

@@ -19,6 +19,7 @@ type HeartbeatStats struct {
 	MoveStatus              *clusterv1.MoveStatus
 	Ready                   bool
 	Saturated               bool // the node is at its connection limit or exceeds its accept rate limit
+	StandsAside             bool // the node has stopped serving because of a broken link
 	Troubles                []*clusterv1.Trouble
 	TicketGeneration        uint64 // generation number of the TLS session ticket keys in use
 	RoundTrips              []*clusterv1.RoundTrips
@@ -94,7 +95,7 @@ func (m *Member) heartbeat(figures func() HeartbeatStats) *clusterv1.Heartbeat {
 	}
 	f := figures()
 	b := &clusterv1.Heartbeat{ClusterId: m.ClusterID(), Node: m.Self, Incarnation: m.Incarnation(),
-		Sessions: uint32(f.Sessions), Connections: uint32(f.Connections), Ready: f.Ready, Saturated: f.Saturated,
+		Sessions: uint32(f.Sessions), Connections: uint32(f.Connections), Ready: f.Ready, Saturated: f.Saturated, StandsAside: f.StandsAside,
 		MovesPending: uint32(f.MovesPending), MovesDone: uint64(f.MovesDone), MoveStatus: f.MoveStatus, Reports: true, Troubles: f.Troubles,
 		TicketGeneration: f.TicketGeneration, RoundTrips: f.RoundTrips, Opened: f.Opened, Release: f.Release, Settings: f.Settings}
 	m.usage.fillHeartbeat(b, time.Now(), m.fabric.Stats())

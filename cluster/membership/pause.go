@@ -63,7 +63,7 @@ func (m *Member) announceInTurn(ctx context.Context) error {
 		if ticks.Await(ctx, pausePoll, func() bool { other = m.earlierPause(); return other == nil }) != nil {
 			return fmt.Errorf("node %s is being upgraded; try again when it has finished", other.GetId())
 		}
-		if err := m.resignLeadership(ctx); err != nil {
+		if err := m.ResignLeadership(ctx); err != nil {
 			return fmt.Errorf("cannot transfer the Raft leadership: %w", err)
 		}
 		if err := m.announce(ctx, time.Now().UnixMilli()); err != nil {
@@ -104,13 +104,13 @@ func (m *Member) earlierPause() *clusterv1.Node {
 	return nil
 }
 
-// resignLeadership transfers the leadership if this node is the leader. The only voter of a
-// cluster remains its leader, because no node can be evicted without it.
-func (m *Member) resignLeadership(ctx context.Context) error {
+// ResignLeadership transfers the leadership, if this node has it, to a node that is not excluded.
+// The only voter of a cluster remains its leader, because no node can be evicted without it.
+func (m *Member) ResignLeadership(ctx context.Context, excluded ...string) error {
 	if !m.leader.IsLocal() || len(raftPlacement{m.Group}.Voters()) < 2 {
 		return nil
 	}
-	_, err := m.Group.HandOver(ctx, false)
+	_, err := m.Group.HandOverExcept(ctx, false, excluded)
 	return err
 }
 

@@ -30,6 +30,11 @@ const handOverPoll = 20 * time.Millisecond
 // HandOver blocks until this node follows the new leader or ctx is done. It can fail with
 // ErrNoSuccessor or with any error that Propose returns.
 func (g *Group) HandOver(ctx context.Context, dry bool) (leader string, err error) {
+	return g.HandOverExcept(ctx, dry, nil)
+}
+
+// HandOverExcept is like HandOver, but never chooses one of the excluded nodes.
+func (g *Group) HandOverExcept(ctx context.Context, dry bool, excluded []string) (leader string, err error) {
 	if !g.autopilot.acquire(ctx) {
 		return "", context.Cause(ctx)
 	}
@@ -42,7 +47,7 @@ func (g *Group) HandOver(ctx context.Context, dry bool) (leader string, err erro
 		return "", err
 	}
 	members, reasons := g.checkMembers(ctx, servers)
-	members = slices.DeleteFunc(members, func(m member) bool { return reasons[m.ID] == reasonSilent })
+	members = slices.DeleteFunc(members, func(m member) bool { return reasons[m.ID] == reasonSilent || slices.Contains(excluded, m.ID) })
 	next, found := chooseSuccessor(members, g.View())
 	switch {
 	case !found:

@@ -24,6 +24,9 @@ const (
 	lossSpread = 4
 	// standAsideInterval is how often a node checks for broken links.
 	standAsideInterval = time.Second
+	// resignWait limits a transfer of the Raft leadership, which first waits for the status of the
+	// unreachable node.
+	resignWait = 10 * time.Second
 )
 
 // links gives the fabric access to the placement ring, which is opened after the fabric.
@@ -66,19 +69,27 @@ func (n *Node) lossLoop(ctx context.Context) {
 
 // standAsideLoop logs broken links. If this node has stopped serving because of one, the loop hands
 // its JetStream leader roles to other servers. The node at the other end would otherwise lose its
-// history too.
+// history too. Either end gives up the Raft leadership, because the leader must hear both ends to
+// take the right one out of the ring.
 func (n *Node) standAsideLoop(ctx context.Context) {
 	broken := n.conditions.New(conditions.Kind{
 		Began: "this node cannot reach a running node through NATS; check the network between them",
 		Over:  "this node can reach all running nodes through NATS again",
 	}, "node", n.member.Self)
+	resigned := false // only once per failure, because every successor may have a broken link too
 	for range ticks.Each(ctx, standAsideInterval) {
 		others := n.fabric.BrokenLinks()
 		if len(others) == 0 {
 			broken.Report(nil)
+			resigned = false
 			continue
 		}
 		broken.Report(peers.LinkError(n.member.Self, others[0]), "unreachable", others)
+		if !resigned && n.leader.IsLocal() {
+			resign, cancel := context.WithTimeout(ctx, resignWait)
+			resigned = n.member.ResignLeadership(resign, others...) == nil // otherwise the next tick tries again
+			cancel()
+		}
 		if n.fabric.StandsAside() {
 			stepDown, cancel := context.WithTimeout(ctx, stepDownWait)
 			_ = n.fabric.StepDown(stepDown) // the next tick tries again

@@ -48,7 +48,7 @@ func (n *Node) openControl() (err error) {
 func (n *Node) heartbeatStats() membership.HeartbeatStats {
 	unready, stats := n.deliveryErr(), n.system.Stats()
 	trips, opened := n.roundTrips.Report()
-	return membership.HeartbeatStats{Sessions: stats.Sessions, Connections: stats.Conns, Ready: unready == nil, Saturated: n.edge.Saturated(time.Now()),
+	return membership.HeartbeatStats{Sessions: stats.Sessions, Connections: stats.Conns, Ready: unready == nil, Saturated: n.edge.Saturated(time.Now()), StandsAside: n.fabric.StandsAside(),
 		MovesPending: n.mover.Pending.Load(), MovesDone: n.mover.Drained.Load(), MoveStatus: n.mover.Status.Load(), Troubles: n.collectProblems(time.Now(), unready),
 		TicketGeneration: n.tickets.Generation(), RoundTrips: trips, Opened: opened, Release: n.currentConfig().Node.Release, Settings: n.settings.Load()}
 }

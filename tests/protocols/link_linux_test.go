@@ -74,7 +74,8 @@ func isReady(node *harness.Process) bool {
 }
 
 // TestBrokenLink drops all packets between two of three nodes. The subscribers at both ends must be
-// told in every protocol, and the other clients must not be disturbed. One end must stop serving.
+// told in every protocol, and the other clients must not be disturbed. One end must stop serving,
+// and presence must work between the other two nodes.
 func TestBrokenLink(t *testing.T) {
 	t.Parallel()
 	if testkit.Sampled() {
@@ -84,6 +85,7 @@ func TestBrokenLink(t *testing.T) {
 		"HAWSER_EDGE_PING_INTERVAL=1m", "HAWSER_NODE_DRAIN_TIMEOUT=2s", "HAWSER_CENTRIFUGO_TENANT=demo",
 		`HAWSER_PUSHER_APPS=[{id: demo, key: key, secret: key`+pusherSecretSuffix+`}]`,
 		`HAWSER_CHANNELS=[{pattern: "kept:*", subscribe: allow, publish: allow, publish_to: channel, class: history},`+
+			` {pattern: "room:*", subscribe: allow, presence: true},`+
 			` {pattern: news, subscribe: allow, publish: allow, publish_to: channel}]`)
 	var nodes [3]linkClients
 	for i := range nodes {
@@ -96,6 +98,17 @@ func TestBrokenLink(t *testing.T) {
 		v.Run("exec", "2", "ip", "route", verb, "blackhole", v.Subnet+".3")
 		v.Run("exec", "3", "ip", "route", verb, "blackhole", v.Subnet+".2")
 	}
+
+	// The rooms are spread over all three nodes, and the end that must stop serving is the leader.
+	const rooms = 12
+	watcher := harness.First(harness.ConnectRaw(t, bystander.node, ""))
+	for i := range rooms {
+		watcher.Send(`{"id":%d,"subscribe":{"channel":"room:%d","presence":true}}`, i+2, i)
+	}
+	testkit.Eventually(t, "node-3 is the leader", func() bool {
+		_, _ = v.Try("hawser", "raft", "transfer", "node-3") // fails until node-3 is a voter
+		return v.Leader() == 3
+	})
 
 	route("add")
 	cut := time.Now()
@@ -137,6 +150,20 @@ func TestBrokenLink(t *testing.T) {
 	stays.centrifugoKept.want(`…stored…`)
 	if got := nextText(t, bystander.stored); !strings.Contains(got, "stored") {
 		t.Errorf("got %s, want the publication", got)
+	}
+
+	joiner, connected := harness.ConnectRaw(t, stays.node, "")
+	for i := range rooms {
+		joiner.Send(`{"id":%d,"subscribe":{"channel":"room:%d"}}`, i+2, i)
+	}
+	for joins := 0; joins < rooms; {
+		if got := nextText(t, watcher); strings.Contains(got, `"join"`) && strings.Contains(got, connected.Connected.Session) {
+			joins++
+		}
+	}
+	t.Logf("the joins in all rooms had arrived after %.1fs", time.Since(cut).Seconds())
+	if leader := v.Leader(); leader != 1 {
+		t.Errorf("node-%d is the leader, want the node that reaches both ends", leader)
 	}
 
 	route("del")

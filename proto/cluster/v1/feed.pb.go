@@ -79,7 +79,9 @@ type Heartbeat struct {
 	// True if the node has reached its connection limit or exceeded its accept rate.
 	Saturated bool `protobuf:"varint,26,opt,name=saturated,proto3" json:"saturated,omitempty"`
 	// Summary of the node's configuration. Older nodes omit this field.
-	Settings      *Settings `protobuf:"bytes,27,opt,name=settings,proto3" json:"settings,omitempty"`
+	Settings *Settings `protobuf:"bytes,27,opt,name=settings,proto3" json:"settings,omitempty"`
+	// True if the node has stopped serving because its link to another node is broken.
+	StandsAside   bool `protobuf:"varint,28,opt,name=stands_aside,json=standsAside,proto3" json:"stands_aside,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -301,6 +303,13 @@ func (x *Heartbeat) GetSettings() *Settings {
 		return x.Settings
 	}
 	return nil
+}
+
+func (x *Heartbeat) GetStandsAside() bool {
+	if x != nil {
+		return x.StandsAside
+	}
+	return false
 }
 
 // Settings lets the leader compare the configurations of nodes without learning their values.
@@ -1836,7 +1845,7 @@ var File_cluster_v1_feed_proto protoreflect.FileDescriptor
 
 const file_cluster_v1_feed_proto_rawDesc = "" +
 	"\n" +
-	"\x15cluster/v1/feed.proto\x12\x11hawser.cluster.v1\x1a\x15cluster/v1/ring.proto\"\xc0\a\n" +
+	"\x15cluster/v1/feed.proto\x12\x11hawser.cluster.v1\x1a\x15cluster/v1/ring.proto\"\xe3\a\n" +
 	"\tHeartbeat\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -1869,7 +1878,8 @@ const file_cluster_v1_feed_proto_rawDesc = "" +
 	"\vmove_status\x18\x19 \x01(\v2\x1d.hawser.cluster.v1.MoveStatusR\n" +
 	"moveStatus\x12\x1c\n" +
 	"\tsaturated\x18\x1a \x01(\bR\tsaturated\x127\n" +
-	"\bsettings\x18\x1b \x01(\v2\x1b.hawser.cluster.v1.SettingsR\bsettings\"\x94\x02\n" +
+	"\bsettings\x18\x1b \x01(\v2\x1b.hawser.cluster.v1.SettingsR\bsettings\x12!\n" +
+	"\fstands_aside\x18\x1c \x01(\bR\vstandsAside\"\x94\x02\n" +
 	"\bSettings\x12B\n" +
 	"\adigests\x18\x01 \x03(\v2(.hawser.cluster.v1.Settings.DigestsEntryR\adigests\x12\x19\n" +
 	"\bkeyed_by\x18\x02 \x01(\tR\akeyedBy\x12'\n" +
