@@ -3,6 +3,7 @@ package gate
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
@@ -13,10 +14,12 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"hawser/cluster/tenants"
 	"hawser/proto/names"
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/ticks"
 )
 
 // MaxTenantConnections is the number of connections that a tenant can have to one server.
@@ -132,6 +135,7 @@ func (g *Clients) handle(raw net.Conn) {
 		}
 		return
 	}
+	g.awaitTenants()
 	c := newTenantConn(g, login, client, server, maxPayload)
 	if response, err := g.register(c); err != nil {
 		g.recordRefusal(raw, err, "tenant", names.Clip(login.User))
@@ -194,6 +198,20 @@ func parseTenantLogin(line []byte) (o connectOptions, ok bool) {
 		return o, false
 	}
 	return o, strings.HasPrefix(o.Password, tenants.NATSPasswordPrefix)
+}
+
+const (
+	// tenantsWait is shorter than the 2s in which the server expects a login.
+	tenantsWait = 1500 * time.Millisecond
+	tenantsPoll = 10 * time.Millisecond
+)
+
+// awaitTenants delays a login until a starting node has loaded its tenants. If its connection were
+// closed instead, nats.js would wait for its timeout of 20s before it tries again.
+func (g *Clients) awaitTenants() {
+	ctx, cancel := context.WithTimeout(g.ctx, tenantsWait)
+	defer cancel()
+	_ = ticks.Await(ctx, tenantsPoll, func() bool { return g.cfg.Tenants.Current().Known() }) // register checks again
 }
 
 // register authenticates c and adds it to its tenant's connections. If it returns an error, it

@@ -245,6 +245,24 @@ func TestLossOfAccessDisconnects(t *testing.T) {
 	}
 }
 
+// A backend that reconnects during an upgrade arrives before the node has loaded its tenants.
+func TestLoginWaitsForTenants(t *testing.T) {
+	f := newFixture(t, false)
+	loaded := f.registry.Current()
+	f.registry.Store(new(tenants.Set))
+	conn, r := f.raw("a")
+	io.WriteString(conn, "PING\r\n")
+	conn.SetReadDeadline(time.Now().Add(tenantsWait / 15))
+	if got, err := r.ReadString('\n'); !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Fatalf("without tenants: got %q, %v; want no response yet", got, err)
+	}
+	f.registry.Store(loaded)
+	conn.SetReadDeadline(time.Now().Add(testkit.Patience))
+	if got, err := r.ReadString('\n'); got != "PONG\r\n" {
+		t.Errorf("with tenants: got %q, %v; want PONG", got, err)
+	}
+}
+
 func TestClearTextIsRefusedIfTLSIsRequired(t *testing.T) {
 	_, r := newFixture(t, true).raw("operator")
 	if got := must(r.ReadString('\n')); !strings.Contains(got, "TLS Required") {
