@@ -93,14 +93,15 @@ type Service struct {
 	next      uint64             // ID of the most recent request
 	regions   map[string]*region // by name
 
-	mu          sync.Mutex
-	local       *local            // guarded by mu
-	mirror      *mirror           // guarded by mu
-	newRequests []*membersRequest // requests that the loop has not picked up yet; guarded by mu
-	inherited   inheritance       // guarded by mu
-	sizes       Stats             // guarded by mu
-	regionStats []RegionStats     // guarded by mu
-	closed      bool              // guarded by mu
+	mu           sync.Mutex
+	local        *local            // guarded by mu
+	mirror       *mirror           // guarded by mu
+	newRequests  []*membersRequest // requests that the loop has not picked up yet; guarded by mu
+	endedTenants map[string]bool   // calls to EndGrace that the loop has not applied yet; guarded by mu
+	inherited    inheritance       // guarded by mu
+	sizes        Stats             // guarded by mu
+	regionStats  []RegionStats     // guarded by mu
+	closed       bool              // guarded by mu
 
 	addedWatches int // number of watches since the last call to flushWatches; guarded by mu
 }

@@ -117,6 +117,28 @@ func TestLimitOfReturningSession(t *testing.T) {
 	}
 }
 
+// TestEndGrace verifies that the lost members of a removed tenant leave at once.
+func TestEndGrace(t *testing.T) {
+	bubble(t, nil, func(w *world) {
+		other := key{tenant: "other", channel: "room"}
+		w.enter("n1", entry{room, "connected"})
+		for _, k := range []key{room, other} {
+			w.enter("n1", entry{k, "lost"})
+			w.watch("n2", k)
+			pass(time.Second)
+		}
+		w.leave("n1", entry{room, "lost"}, false, false)
+		w.leave("n1", entry{other, "lost"}, false, false)
+		pass(DefaultGrace / 10)
+		for _, n := range w.nodes {
+			n.service.EndGrace(room.tenant)
+		}
+		pass(DefaultGrace / 10)
+		w.has("n2", room, "connected")
+		w.has("n2", other, "lost")
+	})
+}
+
 // TestGrace verifies when leaves are reported. A lost session leaves after the grace
 // period, and an unsubscribed session leaves immediately. A session that reconnects in time
 // does not leave.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"slices"
 
 	"hawser/cluster/tenants"
@@ -12,6 +13,9 @@ import (
 // their first keys or revoked their secret. It also releases what the node has cached for them.
 func (n *Node) enforceTenants(old, next *tenants.Set) {
 	for before, after := range tenants.Changes(old, next) {
+		if after == nil || before == nil && after.Successor && old.Known() { // members can lose their connections around the time of the removal
+			n.presence.EndGrace(cmp.Or(before, after).Name)
+		}
 		if before == nil {
 			continue
 		}

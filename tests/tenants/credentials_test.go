@@ -20,6 +20,7 @@ import (
 	"hawser/edge/protocols/pusher"
 	appv1 "hawser/proto/app/v1"
 	"hawser/tests/harness"
+	"hawser/tests/testkit"
 )
 
 // The operator's connect hook identifies every client, even one without a token.
@@ -332,6 +333,33 @@ func testRemoval(t *testing.T, n credentialsNode, operatorKey string) {
 	if _, got := n.connect(t, "leaving", token, resume); !strings.Contains(got, `"connected"`) || strings.Contains(got, `"resumed":true`) {
 		t.Errorf("resume token of the earlier tenant: got %s, want a new session", got)
 	}
+}
+
+// TestNewTenantHasNoMembers removes a tenant while one of its members is in its grace period.
+func TestNewTenantHasNoMembers(t *testing.T) {
+	t.Parallel()
+	n := credentialsNode{Process: harness.Start(t, harness.Setup{Config: fmt.Sprintf(`
+auth: {hmac_secret: %q}
+edge: {presence_grace: 1h}
+channels: [{pattern: room, subscribe: allow, presence: true}]
+`, harness.Secret)})}
+	n.admin = harness.NewAdmin(t, adminclient.Config{URLs: []string{"http://" + n.Admin}})
+	const members = `{"id":3,"presence":{"channel":"room"}}`
+	token := signAs(t, auth.MintOptions{Secret: harness.Secret}, "acme", "")
+	n.put(t, "acme", "{}")
+	lost, _ := n.open(t, "acme", token)
+	wantText(t, lost.ask(`{"id":2,"subscribe":{"channel":"room"}}`), `"subscribed"`)
+	testkit.Eventually(t, "the member is listed", func() bool { return strings.Contains(lost.ask(members), `"session"`) })
+	n.tenant(t, "suspend", "acme")
+	wantText(t, lost.next(), "tenant_suspended")
+	n.tenant(t, "remove", "acme", "--yes")
+
+	n.put(t, "acme", "{}")
+	s, _ := n.open(t, "acme", token)
+	testkit.Eventually(t, "the member is gone", func() bool {
+		got := s.ask(members)
+		return strings.Contains(got, `"presence"`) && !strings.Contains(got, `"session"`)
+	})
 }
 
 // testPusherTenant verifies that an app keeps working for a tenant that has its own keys, and that
