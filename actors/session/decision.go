@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/trace"
 )
 
 // pendingDecision is a command that is waiting for the backend's authorization.
@@ -100,6 +101,10 @@ func (s *Session) applyDecision(q pendingDecision, out []Effect) []Effect {
 	if q.subscribe == nil {
 		if data := q.decision.Data; data != nil {
 			q.publish.setData(data)
+		}
+		if q.publish.Destination == ToChannel { // neither a filter nor the hook can redact the free text in tracestate
+			parent, _ := trace.Split(q.publish.Trace)
+			q.publish.Trace = trace.Join(parent, "")
 		}
 		q.publish.Approved = true
 		return append(out, q.publish)

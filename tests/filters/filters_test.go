@@ -103,6 +103,14 @@ func TestFilters(t *testing.T) {
 			t.Errorf("the hook received %s", body)
 		}
 	})
+	t.Run("tracestate", func(t *testing.T) {
+		raw, _ := harness.ConnectRaw(t, h, "")
+		raw.Subscribe("chat")
+		raw.Send(`{"traceparent":"00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01","tracestate":"a=ann@example.org","publish":{"channel":"chat","data":1}}`)
+		if got := raw.Next().Text; !strings.Contains(got, "0af7651916cd43dd") || strings.Contains(got, "example.org") {
+			t.Errorf("got %s, want traceparent without tracestate", got)
+		}
+	})
 	t.Run("rpc", func(t *testing.T) {
 		backend, err := nats.Connect(h.NATS)
 		must(t, err)

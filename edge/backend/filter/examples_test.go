@@ -57,6 +57,11 @@ func TestExamples(t *testing.T) {
 			}
 		}
 	}
+	named := chat
+	named.Event, named.Data = "ann@example.org", []byte(`{"text":"hello"}`)
+	if got := publish(r, named); !strings.HasPrefix(got, "400 the event name") {
+		t.Errorf("an address in the event name: got %q, want a refusal", got)
+	}
 	redact.Connect = true
 	if err := redact.Check(); err == nil || !strings.Contains(err.Error(), "no connect handler") {
 		t.Errorf("got %v for a missing handler", err)

@@ -1,6 +1,6 @@
 // Command redact is a filter that hides email addresses in the strings of a JSON publication.
-// To hide other text, pass a regular expression as the filter's settings. It refuses updates of
-// state channels, because a filter cannot rewrite them.
+// To hide other text, pass a regular expression as the filter's settings. It refuses event names
+// that contain such text and all updates of state channels, because a filter cannot rewrite them.
 package main
 
 import (
@@ -17,6 +17,9 @@ var secret = regexp.MustCompile(cmp.Or(strings.TrimSpace(filter.Settings()), `[\
 
 func init() {
 	filter.OnPublish(func(p *filter.Publish) (err error) {
+		if secret.MatchString(p.Event) {
+			return filter.Refuse(400, "the event name contains text that must be hidden")
+		}
 		// The payload is decoded, because JSON escapes could otherwise disguise the text.
 		var value any
 		decoder := json.NewDecoder(bytes.NewReader(p.Data))
