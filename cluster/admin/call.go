@@ -18,6 +18,7 @@ import (
 	"hawser/cluster/admin/access"
 	"hawser/cluster/admin/api"
 	"hawser/cluster/ring"
+	"hawser/proto/support/nonnull"
 )
 
 // call holds the state of one request. Only the handler's goroutine uses it.
@@ -255,7 +256,7 @@ func (c *call) fail(e *api.Error) {
 }
 
 func (c *call) write(status int, value any) {
-	body, err := json.Marshal(value)
+	body, err := json.Marshal(nonnull.Lists(value))
 	if err != nil {
 		panic(fmt.Sprintf("admin: %s: cannot encode response of type %T: %v", c.op.id, value, err)) // all response types must be encodable
 	}

@@ -13,6 +13,7 @@ import (
 
 	"hawser/cluster/admin/api"
 	"hawser/cluster/ring"
+	"hawser/proto/support/nonnull"
 )
 
 // events is a buffer of the most recent cluster events. Each event stream reads from the
@@ -40,7 +41,7 @@ func (e *events) formatID(n uint64) string { return e.boot + "-" + strconv.Forma
 
 // add appends an event and drops the oldest event if the buffer is full. It never blocks.
 func (e *events) add(kind string, data any) {
-	body, err := json.Marshal(data)
+	body, err := json.Marshal(nonnull.Lists(data))
 	if err != nil {
 		panic(fmt.Sprintf("admin: cannot encode %s event of type %T: %v", kind, data, err)) // all event types must be encodable
 	}

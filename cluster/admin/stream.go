@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"hawser/cluster/admin/api"
+	"hawser/proto/support/nonnull"
 )
 
 // Timing of event streams.
@@ -183,7 +184,7 @@ func serveLive[E any](c *call, run func(ctx context.Context, show func(E)) error
 			}
 			return err
 		case e := <-waiting:
-			body, err := json.Marshal(e)
+			body, err := json.Marshal(nonnull.Lists(e))
 			if err != nil {
 				return err
 			}

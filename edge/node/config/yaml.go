@@ -20,7 +20,7 @@ func parseYAML(text string) (root *yaml.Node, line int, err error) {
 	if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
 		return nil, 0, nil
 	} else if err != nil {
-		if line, why := findTextMistake(text); line > 0 {
+		if line, why := FindTextMistake(text); line > 0 {
 			return nil, line, errors.New(why)
 		}
 		return nil, 0, err
@@ -31,9 +31,9 @@ func parseYAML(text string) (root *yaml.Node, line int, err error) {
 	return document.Content[0], 0, nil
 }
 
-// findTextMistake returns the first line with a typical copy-and-paste or encoding mistake,
+// FindTextMistake returns the first line with a typical copy-and-paste or encoding mistake,
 // and a description of the mistake. It returns 0 if there is none.
-func findTextMistake(text string) (line int, why string) {
+func FindTextMistake(text string) (line int, why string) {
 	for l := range strings.Lines(text) {
 		line++
 		bare := strings.TrimLeft(l, " \t")

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
+	"hawser/proto/support/nonnull"
 	"hawser/proto/support/spell"
 )
 
@@ -44,14 +45,14 @@ func CheckFormat(format string, known []string) error {
 func (o *Output) Write(w io.Writer, v any, table func(io.Writer)) error {
 	switch o.Format {
 	case "json":
-		text, err := EncodeJSON(v, "  ")
+		text, err := EncodeJSON(nonnull.Lists(v), "  ")
 		if err != nil {
 			return err
 		}
 		_, err = io.WriteString(w, text)
 		return err
 	case "yaml":
-		return WriteYAML(w, v)
+		return WriteYAML(w, nonnull.Lists(v))
 	case "table":
 		aligned := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 		table(Lines(aligned))

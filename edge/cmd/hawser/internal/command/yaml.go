@@ -2,10 +2,13 @@ package command
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"hawser/edge/node/config"
 )
 
 // ParseYAML decodes one YAML or JSON document into maps, slices and scalars.
@@ -13,10 +16,18 @@ func ParseYAML(text string) (any, error) {
 	var value any
 	d := yaml.NewDecoder(strings.NewReader(text))
 	if err := d.Decode(&value); err != nil && err != io.EOF {
-		return nil, err
+		return nil, explainYAML(text, err)
 	}
 	if err := d.Decode(new(any)); err != io.EOF {
-		return nil, errors.New("yaml: unexpected text after the first document")
+		return nil, explainYAML(text, errors.New("yaml: unexpected text after the first document"))
 	}
 	return value, nil
+}
+
+// explainYAML replaces the parser's error if the text has a typical copy-and-paste mistake.
+func explainYAML(text string, err error) error {
+	if line, why := config.FindTextMistake(text); line > 0 {
+		return fmt.Errorf("line %d %s", line, why)
+	}
+	return err
 }

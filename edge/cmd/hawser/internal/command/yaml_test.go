@@ -1,0 +1,21 @@
+package command_test
+
+import (
+	"fmt"
+	"testing"
+
+	"hawser/edge/cmd/hawser/internal/command"
+)
+
+func TestParseYAMLNamesMistakes(t *testing.T) {
+	for text, want := range map[string]string{
+		"limits:\n\tconnections: 5\n":  "line 2 is indented with a tab; use spaces",
+		"```yaml\npool: gold\n```\n":   "line 1 is a Markdown code fence; remove it",
+		"pool: gold\n```\n":            "line 2 is a Markdown code fence; remove it",
+		"{\n\t\"pool\": \"gold\"\n}\n": "<nil>",
+	} {
+		if _, err := command.ParseYAML(text); fmt.Sprint(err) != want {
+			t.Errorf("%q: got %v, want %s", text, err, want)
+		}
+	}
+}
