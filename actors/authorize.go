@@ -8,7 +8,7 @@ import (
 
 // requestDecision asks the backend and the filters to authorize a command. A subscribe command
 // with a valid grant is allowed without asking either. If the command has a subscription token
-// instead, the token takes the place of the backend.
+// instead, the token takes the place of the backend, unless its Permit says otherwise.
 func (c *Conn) requestDecision(e session.RequestDecision) {
 	q := ports.DecisionRequest{Tenant: c.tenant, Session: c.sessionID, User: e.User, Claims: e.Claims, Path: e.Path, Trace: e.Trace, Subscribe: e.Subscribe, Channel: e.Channel, Data: e.Data, Event: e.Event, Ops: e.Ops, Required: e.Required}
 	if !e.Subscribe {
@@ -21,7 +21,20 @@ func (c *Conn) requestDecision(e session.RequestDecision) {
 	}
 	switch d := c.dialect(); {
 	case d != nil && e.Token != "":
-		c.verifyPermit(d, e, authorized)
+		c.verifyPermit(d, e, func(verified session.Decided) {
+			if verified.Err != nil || !verified.Permit.NeedsHook || e.GrantOnly {
+				authorized(verified)
+				return
+			}
+			asMember := q
+			if user := verified.Permit.User; user != "" && user != q.User {
+				asMember.User, asMember.Claims = user, nil
+			}
+			c.system.decider.Decide(asMember, func(_ []byte, err error) {
+				verified.Err = err
+				authorized(verified)
+			})
+		})
 	case e.Grant != "" && c.system.grants != nil && c.system.grants.IsGranted(c.grantScope(e.Channel, e.ByLogin), e.Grant):
 		c.send(session.Decided{Ticket: e.Ticket})
 	case e.Permitted:

@@ -17,6 +17,8 @@ type Change struct {
 	// Exactly one of Subscribe, Unsubscribe and Renew is set.
 	Subscribe, Unsubscribe []string // channel names
 	Renew                  *Renewal
+	// Data accompanies each new subscription if the client's dialect can carry it.
+	Data []byte
 }
 
 // Renewal overrides a token's expiry time and claims until the client sends a new token.
@@ -106,7 +108,7 @@ func (s *System) changeAll(ctx context.Context, conns []*Conn, c Change, channel
 func (c Change) event(ticket uint32, channel string, now time.Time) session.Event {
 	switch {
 	case c.Subscribe != nil:
-		return session.ServerSubscribe{Ticket: ticket, Channel: channel}
+		return session.ServerSubscribe{Ticket: ticket, Channel: channel, Data: c.Data}
 	case c.Unsubscribe != nil:
 		return session.ServerUnsubscribe{Ticket: ticket, Channel: channel}
 	}

@@ -489,6 +489,7 @@ func (c *Conn) join(e session.Join) {
 		return
 	}
 	t.adjustCount(c, 1)
+	c.announceData(e)
 	since := e.Since
 	if tail := t.tail.Load(); e.ByServer && tail != nil {
 		since = tail.SnapshotSince(nil).Position // record the channel's position now, because the backend was guaranteed that all later publications are delivered

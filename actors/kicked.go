@@ -16,7 +16,7 @@ func (s *System) Block(tenant, user string, until time.Time) (sessions int) {
 		sessions++
 	}
 	if until.After(s.clock.Now()) {
-		s.blockMembers(userKey{tenant, user})
+		s.KickMembers(tenant, user, cause.Forbidden)
 	}
 	return sessions
 }

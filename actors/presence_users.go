@@ -84,30 +84,33 @@ func (s *shard) startUserEvents(m *membersRead) {
 	}
 }
 
-// blockMember asks a shard to close the connections that appear as a blocked user in a channel.
-type blockMember userKey
+// kickMember asks a shard to close the connections that appear as a user in a channel.
+type kickMember struct {
+	userKey
+	code cause.Code
+}
 
-// blockMembers closes the connections whose permits name a blocked user. The directory does not
-// list them under that user. Blocks are rare, so a scan is cheaper than an index.
-func (s *System) blockMembers(user userKey) {
+// KickMembers closes the connections whose permits name a user, without waiting. The directory does
+// not list them under that user. Such calls are rare, so a scan is cheaper than an index.
+func (s *System) KickMembers(tenant, user string, code cause.Code) {
 	for _, sh := range s.shards {
 		sh.mu.Lock()
 		needed := sh.protocols[codec.Pusher] > 0
 		sh.mu.Unlock()
 		if needed {
-			sh.send(blockMember(user))
+			sh.send(kickMember{userKey{tenant, user}, code})
 		}
 	}
 }
 
-func (s *shard) blockMember(m blockMember) {
+func (s *shard) kickMember(m kickMember) {
 	for t, users := range s.userWatchers {
 		if t.key.tenant != m.tenant {
 			continue
 		}
 		for c, user := range users {
 			if user == m.user {
-				c.Kick(cause.Forbidden, 0)
+				c.Kick(m.code, 0)
 			}
 		}
 	}

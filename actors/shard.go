@@ -159,8 +159,8 @@ func (s *shard) Receive(ctx actor.Context) {
 		s.join(m)
 	case *presenceChange:
 		s.pushPresence(m)
-	case blockMember:
-		s.blockMember(m)
+	case kickMember:
+		s.kickMember(m)
 	case readUsers:
 		s.requestUsers(m)
 	case sharedFetchResult:

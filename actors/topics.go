@@ -201,7 +201,7 @@ func (ts *topics) create(key channelKey) *topic {
 }
 
 func (t *topic) acquiredEvent(e session.Acquire, err error) session.Acquired {
-	return session.Acquired{Channel: t.key.channel, Attempt: e.Attempt, Since: e.Since, Selection: e.Selection, Err: err}
+	return session.Acquired{Channel: t.key.channel, Attempt: e.Attempt, Since: e.Since, Selection: e.Selection, Data: e.Data, Err: err}
 }
 
 // subscribe starts the broker subscription for a new topic.

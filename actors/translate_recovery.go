@@ -3,6 +3,7 @@ package actors
 import (
 	"hawser/actors/outbox"
 	"hawser/actors/ports"
+	"hawser/actors/session"
 	clientv1 "hawser/proto/client/v1"
 )
 
@@ -16,6 +17,18 @@ func (c *Conn) announceChannels() {
 	c.runTranslator(func(t ports.Translator, _ *ports.Translation) {
 		if r, ok := t.(ports.Recoverer); ok {
 			r.Opening(channels)
+		}
+	})
+}
+
+// announceData passes the data of a server-side subscription to a ports.Recoverer.
+func (c *Conn) announceData(e session.Join) {
+	if len(e.Data) == 0 || !c.wire.Protocol.IsDialect() {
+		return
+	}
+	c.runTranslator(func(t ports.Translator, _ *ports.Translation) {
+		if r, ok := t.(ports.Recoverer); ok {
+			r.Subscribing(e.Channel, e.Data)
 		}
 	})
 }

@@ -91,6 +91,9 @@ type Recoverer interface {
 	// server-side subscriptions. If the translator subscribes to these channels when it translates
 	// that response, its commands replace the server-side subscriptions before they start.
 	Opening(channels []string)
+	// Subscribing is called before the "subscribed" push of a server-side subscription to which the
+	// backend has attached data.
+	Subscribing(channel string, data []byte)
 	// Lost reports that the client has lost the channel's publications up to the given position.
 	// The resulting messages replace the result of Dialect.AppendShared.
 	Lost(channel string, p *clientv1.Position, out *Translation)

@@ -72,8 +72,9 @@ type (
 	Acquire struct {
 		Channel   string
 		Attempt   uint32
-		Since     *clientv1.Position // position to recover from, or nil; Since and Selection are copied into the Acquired event
+		Since     *clientv1.Position // position to recover from, or nil; Since, Selection and Data are copied into the Acquired event
 		Selection Selection
+		Data      []byte // see Join.Data
 	}
 	// Release drops the reference that an Acquire effect took, even if the Acquire failed.
 	Release struct{ Channel string }
@@ -91,6 +92,8 @@ type (
 		// such a subscription. ByLogin is true if the subscription was created as part of
 		// the login.
 		ByServer, ByLogin bool
+		// Data is what the backend has attached to a server-side subscription, if anything.
+		Data []byte
 	}
 	// Leave removes the connection from a channel's subscribers. The shard replies to the
 	// command with an "unsubscribed" message after the last publication.

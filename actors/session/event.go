@@ -61,8 +61,9 @@ type (
 	Acquired struct {
 		Channel   string
 		Attempt   uint32
-		Since     *clientv1.Position // Since and Selection are copied from the Acquire effect
+		Since     *clientv1.Position // Since, Selection and Data are copied from the Acquire effect
 		Selection Selection
+		Data      []byte
 		Err       error
 	}
 	// JoinFailed reports that a Join failed, for example because the missed publications

@@ -20,6 +20,8 @@ type Permit struct {
 	// Publish allows the session to publish to the channel while it is subscribed, if the
 	// channel's rule requires a token for publishing.
 	Publish bool
+	// NeedsHook is true if the token does not replace the subscribe hook of the channel's rule.
+	NeedsHook bool
 }
 
 // check validates p and compacts its data.

@@ -17,6 +17,7 @@ type (
 	ServerSubscribe struct {
 		Ticket  uint32
 		Channel string
+		Data    []byte // see Join.Data
 	}
 	// ServerUnsubscribe unsubscribes the client from a channel.
 	ServerUnsubscribe struct {
@@ -89,7 +90,7 @@ func (s *Session) serverSubscribe(e ServerSubscribe, out []Effect) []Effect {
 	}
 	s.attempts++
 	s.subs = append(s.subs, subscription{channel: e.Channel, attempt: s.attempts, id: e.Ticket, byServer: true, present: rule.Presence})
-	return append(out, Acquire{Channel: e.Channel, Attempt: s.attempts})
+	return append(out, Acquire{Channel: e.Channel, Attempt: s.attempts, Data: e.Data})
 }
 
 // adoptSubscription replaces a server-side subscription with the client's own subscription

@@ -154,7 +154,7 @@ func (s *Session) handleAcquired(e Acquired, out []Effect) []Effect {
 	sub.joined = true
 	sub.channel = e.Channel // share the topic's copy of the channel name instead of keeping one copy per subscriber
 	if sub.byServer {
-		out = append(out, Join{Channel: e.Channel, Attempt: e.Attempt, ByServer: true, ByLogin: sub.id == 0}, ChangeDone{Ticket: sub.id})
+		out = append(out, Join{Channel: e.Channel, Attempt: e.Attempt, ByServer: true, ByLogin: sub.id == 0, Data: e.Data}, ChangeDone{Ticket: sub.id})
 	} else {
 		out = append(out, Join{Channel: e.Channel, Attempt: e.Attempt, ID: sub.id, Since: e.Since, Selection: e.Selection, Watch: sub.watch})
 	}

@@ -41,7 +41,7 @@ func (n *Node) serveApp(cfg config.Config, l net.Listener, m *metrics.Metrics) (
 		}
 		c.TLS.NextProtos = []string{"h2", "http/1.1"} // gRPC requires h2
 	}
-	n.app = appapi.New(c, appapi.Deps{Broker: sharedAppBroker{n.broker, n.usage, n.historyReads}, AdmitMessage: n.usage.AdmitMessage, Cluster: n.sessionCluster(), States: n.stateStore, Tenants: n.credentials, Recorder: m, Logger: n.log, Ready: n.Ready, Evacuating: n.evacuator.Active, Report: n.reportAppFailure}, access)
+	n.app = appapi.New(c, appapi.Deps{Broker: sharedAppBroker{n.broker, n.usage, n.historyReads}, AdmitMessage: n.usage.AdmitMessage, AdmitMessages: n.usage.AdmitMessages, Cluster: n.sessionCluster(), States: n.stateStore, Tenants: n.credentials, Recorder: m, Logger: n.log, Ready: n.Ready, Evacuating: n.evacuator.Active, Report: n.reportAppFailure}, access)
 	silence, err := n.fabric.ServeTraced(appService, n.app.ServeNATS)
 	if err != nil {
 		return nil, err

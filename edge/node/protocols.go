@@ -11,7 +11,7 @@ import (
 // openProtocols creates the endpoints for the client protocols of other products. An endpoint exists
 // even while its protocol is turned off.
 func (n *Node) openProtocols(cfg config.Config) {
-	n.endpoints = []protocols.Endpoint{pusher.New(&n.pusherApps, n.pusherObserver()), centrifugo.NewEndpoint(cfg.Centrifugo.Tenant, n.verifier, cfg.Centrifugo.ForcePushJoinLeave...)}
+	n.endpoints = []protocols.Endpoint{pusher.New(&n.pusherApps, n.pusherObserver()), centrifugo.NewEndpoint(cfg.Centrifugo.Tenant, Version(), n.verifier, cfg.Centrifugo.ForcePushJoinLeave...)}
 }
 
 // dialects returns the dialects of all endpoints.

@@ -12,6 +12,7 @@ import (
 	"hawser/edge/protocols/pusher/pusherapi"
 	"hawser/edge/protocols/pusher/pushercount"
 	"hawser/edge/protocols/pusher/pusherhook"
+	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/codec"
 )
 
@@ -50,6 +51,17 @@ func (c pusherCluster) Subscribers(ctx context.Context, tenant string, channels 
 // Users implements pusherapi.Cluster.
 func (c pusherCluster) Users(ctx context.Context, tenant, channel string) ([]string, error) {
 	return c.node.presence.UserIDs(ctx, tenant, channel)
+}
+
+// Connections implements pusherapi.Cluster.
+func (c pusherCluster) Connections(ctx context.Context, tenant string) (int, error) {
+	return c.node.registry.TenantConnections(ctx, tenant)
+}
+
+// KickMembers implements pusherapi.Cluster.
+func (c pusherCluster) KickMembers(ctx context.Context, tenant, user string) error {
+	_, err := c.node.sessionCluster().Change(ctx, &clusterv1.ChangeAsk{Tenant: tenant, User: user, KickMembers: true})
+	return err
 }
 
 // Count implements pushercount.Cluster.

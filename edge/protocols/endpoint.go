@@ -13,6 +13,9 @@ type Endpoint interface {
 	Match(r *http.Request) (Match, bool)
 	// Dialects returns every dialect that Match can select.
 	Dialects() []ports.Dialect
+	// HealthResponse returns the JSON with which a healthy node responds to a request for path. It
+	// returns false if path is not the protocol's health check or the protocol is not configured.
+	HealthResponse(path string) (body string, ok bool)
 }
 
 // Match is the result of Endpoint.Match.

@@ -69,11 +69,13 @@ func (e *core) handler() http.Handler {
 		next = NotFound
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch {
+		switch healthy, isDialectHealth := e.admission.DialectHealth(r.URL.Path); {
 		case r.URL.Path == placePath && e.placer != nil:
 			e.servePlace(w, r)
 		case r.URL.Path == healthPath:
-			e.serveHTTPHealth(w)
+			e.serveHTTPHealth(w, "text/plain; charset=utf-8", "OK\n")
+		case isDialectHealth:
+			e.serveHTTPHealth(w, "application/json", healthy)
 		case strings.HasPrefix(r.URL.Path, admission.WebSocketPath):
 			e.events.ServeHTTP(w, r)
 		default:
@@ -82,17 +84,18 @@ func (e *core) handler() http.Handler {
 	})
 }
 
-// serveHTTPHealth serves /ws/health for load balancers that use plain HTTP. Pages of any
+// serveHTTPHealth serves a health check for load balancers that use plain HTTP. Pages of any
 // origin may read the response, because the JavaScript SDK uses it to check a preferred region
 // when WebSockets are blocked.
-func (e *core) serveHTTPHealth(w http.ResponseWriter) {
+func (e *core) serveHTTPHealth(w http.ResponseWriter, contentType, body string) {
 	w.Header().Set("Access-Control-Allow-Origin", "*")
 	if refusal := e.healthRefusal(); refusal != nil {
 		refusal.Respond(w)
 		return
 	}
 	w.Header().Set("Cache-Control", "no-store")
-	io.WriteString(w, "OK\n") // fails only if the client has disconnected
+	w.Header().Set("Content-Type", contentType)
+	io.WriteString(w, body) // fails only if the client has disconnected
 }
 
 // placeRequest holds the parameters of a request to /v1/place.

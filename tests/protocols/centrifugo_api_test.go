@@ -167,6 +167,13 @@ func (a serverAPI) checkLimits() {
 	if read, refused := strings.Count(response, `"history":`), strings.Count(response, `"code":106`); read != 9 || refused != 2 {
 		a.t.Errorf("%d reads of 900 KiB succeeded and %d were refused, want 9 and 2", read, refused)
 	}
+	// An empty result would fit, so its refusal shows that the channel was not read.
+	_, response = a.post("/api/batch", batchOf(11, func(i int) string {
+		return fmt.Sprintf(`{"history":{"channel":"kept:%s","limit":1}}`, map[bool]string{true: "large", false: "empty"}[i < 10])
+	}))
+	if refused := strings.Count(response, `"code":106`); refused != 2 {
+		a.t.Errorf("%d reads were refused, want the one that exceeds the limit and the one after it", refused)
+	}
 }
 
 func (a serverAPI) checkKeys(bearers map[string]string) {

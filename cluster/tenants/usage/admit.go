@@ -48,7 +48,11 @@ func (s *state) refuse(limit string, value int64, now time.Time) error {
 }
 
 // AdmitMessage counts a message against the tenant's rate limit, or returns a LimitError.
-func (m *Meter) AdmitMessage(tenant string) error {
+func (m *Meter) AdmitMessage(tenant string) error { return m.AdmitMessages(tenant, 1) }
+
+// AdmitMessages admits all of n messages or none. It admits them if it would admit one, so that a
+// group can exceed the burst size. Later messages are refused until the excess has been repaid.
+func (m *Meter) AdmitMessages(tenant string, n int) error {
 	a := m.account(tenant)
 	if a == nil {
 		return nil
@@ -59,8 +63,9 @@ func (m *Meter) AdmitMessage(tenant string) error {
 		if now := time.Now(); !s.messages.takeToken(now, s.refillRate(limit), float64(limit)) {
 			return s.refuse(tenants.LimitMessages, limit, now)
 		}
+		s.messages.spent += float64(n - 1)
 	}
-	s.local.Messages++
+	s.local.Messages += uint64(n)
 	return nil
 }
 

@@ -69,7 +69,8 @@ func (a *account) apply(p *peer, u *clusterv1.TenantUsage, now time.Time) {
 	s.remote.Add(c)
 	if limit := a.limits.MessagesPerSecond; limit > 0 {
 		s.messages.refill(now, s.refillRate(limit))
-		s.messages.spent = min(s.messages.spent+float64(u.Messages), float64(limit)*float64(len(s.peers)+1)) // the debt is at most one burst for each peer
+		most := max(s.messages.spent, float64(limit)*float64(len(s.peers)+1)) // the peers add a debt of at most one burst each
+		s.messages.spent = min(s.messages.spent+float64(u.Messages), most)
 	}
 }
 

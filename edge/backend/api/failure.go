@@ -31,9 +31,11 @@ type caller struct {
 	key    *Key   // nil if the caller did not present a valid key
 	// currentKey authenticates the request again, and returns nil if its key has been revoked. The
 	// field is nil for a call over NATS.
-	currentKey func() *Key
-	plainJSON  bool // the request was decoded as plainJSON; set before the request starts
-	viaGateway bool // the call was made to a Gateway
+	currentKey    func() *Key
+	plainJSON     bool   // the request was decoded as plainJSON; set before the request starts
+	viaGateway    bool   // the call was made to a Gateway
+	admitted      bool   // the rate limit has admitted all messages of the call; see Call.AdmitMessages
+	subscribeData []byte // see Call.Subscribe
 }
 
 type callerKey struct{}

@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	appv1 "hawser/proto/app/v1"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/trace"
 )
@@ -59,9 +60,32 @@ func (c *Call) Start(q proto.Message) (wait func() (proto.Message, error)) {
 // Do executes a request from proto/app/v1 and waits for the response.
 func (c *Call) Do(q proto.Message) (proto.Message, error) { return c.Start(q)() }
 
+// AdmitMessages applies the tenant's rate limit to all n messages of the call at once. It is for a
+// protocol that cannot report which messages were refused.
+func (c *Call) AdmitMessages(n int) error {
+	if c.server.admitMessages == nil || n == 0 {
+		return nil
+	}
+	err := c.server.admitMessages(c.Key.Tenant, n)
+	c.caller().admitted = err == nil
+	return err
+}
+
+// Subscribe is like Do, but also sends data to those clients whose protocol can attach data to a
+// server-side subscription.
+func (c *Call) Subscribe(q *appv1.SubscribeRequest, data []byte) (*appv1.SubscribeResponse, error) {
+	c.caller().subscribeData = data
+	defer func() { c.caller().subscribeData = nil }()
+	response, err := c.Do(q)
+	subscribed, _ := response.(*appv1.SubscribeResponse)
+	return subscribed, err
+}
+
+func (c *Call) caller() *caller { return c.ctx.Value(callerKey{}).(*caller) }
+
 // UsePlainJSON makes the call treat data as the /v1/ paths do: on a text channel, data is a JSON
 // string. By default, data is passed on unchanged.
-func (c *Call) UsePlainJSON() { c.ctx.Value(callerKey{}).(*caller).plainJSON = true }
+func (c *Call) UsePlainJSON() { c.caller().plainJSON = true }
 
 // RecordItem counts the failure of one item in a call that succeeds as a whole, and returns the
 // item's status. It returns nil if err is nil.
@@ -71,7 +95,7 @@ func (c *Call) RecordItem(err error) *clientv1.Error { return c.server.recordIte
 // failed call itself instead of returning the error.
 func (c *Call) RecordFailure(err error) {
 	*c.status = int(statusOf(err).GetCode())
-	c.server.recordFailure(c.ctx.Value(callerKey{}).(*caller), err)
+	c.server.recordFailure(c.caller(), err)
 }
 
 // Rule returns the rule of a channel in the tenant of the call's key.

@@ -69,7 +69,8 @@ func (s *Server) startRequest(ctx context.Context, q proto.Message) future {
 	if q, ok := q.(*appv1.BatchRequest); ok {
 		return s.startBatch(ctx, q)
 	}
-	tenant, err := s.authorize(ctx.Value(callerKey{}).(*caller), scopeOf(q), q.(interface{ GetTenant() string }).GetTenant())
+	from := ctx.Value(callerKey{}).(*caller)
+	tenant, err := s.authorize(from, scopeOf(q), q.(interface{ GetTenant() string }).GetTenant())
 	if err != nil {
 		return failedFuture(err)
 	}
@@ -97,7 +98,7 @@ func (s *Server) startRequest(ctx context.Context, q proto.Message) future {
 	case *appv1.DisconnectRequest:
 		return s.disconnect(tenant, q)
 	case *appv1.SubscribeRequest:
-		return s.subscribe(tenant, q)
+		return s.subscribe(tenant, q, from.subscribeData)
 	case *appv1.UnsubscribeRequest:
 		return s.unsubscribe(tenant, q)
 	case *appv1.RefreshRequest:

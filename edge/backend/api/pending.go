@@ -60,8 +60,10 @@ func (b *pendingBudget) reserveSend(ctx context.Context, tenant string, size int
 }
 
 func (b *pendingBudget) reserve(ctx context.Context, tenant string, cost int) (release func(), err error) {
-	if err := b.admitMessage(tenant); err != nil {
-		return nil, err
+	if c, _ := ctx.Value(callerKey{}).(*caller); c == nil || !c.admitted {
+		if err := b.admitMessage(tenant); err != nil {
+			return nil, err
+		}
 	}
 	cost = min(cost, b.tenantLimit)
 	b.mu.Lock()

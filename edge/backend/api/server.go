@@ -70,6 +70,8 @@ type Deps struct {
 	// AdmitMessage counts a publication, an update or a direct message toward its tenant's rate
 	// limit, or returns the error for the caller. It must not block. If it is nil, there is no limit.
 	AdmitMessage func(tenant string) error
+	// AdmitMessages is like AdmitMessage for a group of messages, all or none of which are admitted.
+	AdmitMessages func(tenant string, n int) error
 	// Report is called for each failure that may require an operator's attention. The cause
 	// never contains a bearer token. Report must be cheap and safe for concurrent use.
 	Report func(kind Failure, cause error)
@@ -113,18 +115,19 @@ func (a *Access) rule(tenant, channel string) (Rule, error) {
 // Server serves the application API. It is safe for concurrent use.
 type Server struct {
 	// Immutable after New.
-	broker     Broker
-	cluster    Cluster
-	states     States
-	tenants    Tenants // may be nil
-	recorder   Recorder
-	ready      func() error
-	evacuating func() bool // may be nil
-	report     func(Failure, error)
-	routes     map[string]route                    // keyed by path
-	requests   map[string]protoreflect.MessageType // keyed by method
-	errors     *connect.ErrorWriter
-	http       http.Server
+	broker        Broker
+	cluster       Cluster
+	states        States
+	tenants       Tenants // may be nil
+	recorder      Recorder
+	ready         func() error
+	evacuating    func() bool                      // may be nil
+	admitMessages func(tenant string, n int) error // may be nil
+	report        func(Failure, error)
+	routes        map[string]route                    // keyed by path
+	requests      map[string]protoreflect.MessageType // keyed by method
+	errors        *connect.ErrorWriter
+	http          http.Server
 
 	callCtx     context.Context // canceled when Close stops waiting for the calls in progress
 	cancelCalls context.CancelFunc
@@ -146,7 +149,7 @@ type Server struct {
 // HTTP connections.
 func New(cfg Config, deps Deps, access Access) *Server {
 	maxCalls := cmp.Or(cfg.MaxCalls, DefaultMaxCalls)
-	s := &Server{broker: deps.Broker, cluster: deps.Cluster, recorder: deps.Recorder, ready: deps.Ready, evacuating: deps.Evacuating, report: deps.Report,
+	s := &Server{broker: deps.Broker, cluster: deps.Cluster, recorder: deps.Recorder, ready: deps.Ready, evacuating: deps.Evacuating, admitMessages: deps.AdmitMessages, report: deps.Report,
 		routes: make(map[string]route), requests: make(map[string]protoreflect.MessageType), errors: connect.NewErrorWriter(),
 		states: deps.States, tenants: deps.Tenants,
 		slots: newCallSlots(maxCalls), appendSlots: newCallSlots(appendsPerCall * maxCalls),

@@ -81,11 +81,11 @@ func (s *Server) checkSubscription(tenant string, q target, channels []string) e
 	return nil
 }
 
-func (s *Server) subscribe(tenant string, q *appv1.SubscribeRequest) future {
+func (s *Server) subscribe(tenant string, q *appv1.SubscribeRequest, data []byte) future {
 	if err := s.checkSubscription(tenant, q, q.GetChannels()); err != nil {
 		return failedFuture(err)
 	}
-	request := &clusterv1.ChangeAsk{Tenant: tenant, User: q.GetUser(), Session: q.GetSession(), Subscribe: q.GetChannels()}
+	request := &clusterv1.ChangeAsk{Tenant: tenant, User: q.GetUser(), Session: q.GetSession(), Subscribe: q.GetChannels(), Data: data}
 	return s.requestChange(request, func(done *clusterv1.ChangeAnswer, unreached *appv1.Unreached) proto.Message {
 		all := &appv1.SubscribeResponse{Sessions: done.GetSessions(), Unreached: unreached}
 		for _, r := range done.GetRefusals() {

@@ -65,7 +65,7 @@ func (t *translator) handleConnected(c *call, m *clientv1.ServerMessage, out *po
 		return
 	}
 	o, connected := t.work.opening, m.GetConnected()
-	o.result = &protocol.ConnectResult{Client: connected.GetSession(), Ping: (connected.GetPingMs() + 999) / 1000, Pong: true}
+	o.result = &protocol.ConnectResult{Client: connected.GetSession(), Version: t.dialect.version, Ping: (connected.GetPingMs() + 999) / 1000, Pong: true}
 	o.result.Expires, o.result.Ttl = t.connectionTTL(connected.GetExpiresMs())
 	if o.missing = len(o.channels); o.missing == 0 {
 		t.completeConnect(out)

@@ -15,6 +15,7 @@ import (
 type Dialect struct {
 	protocol  codec.Protocol
 	tenant    string
+	version   string // the server's version
 	verifier  *auth.Verifier
 	joinLeave []string // channel patterns; see NewEndpoint
 }

@@ -20,9 +20,10 @@ var _ protocols.Endpoint = (*Endpoint)(nil)
 
 // NewEndpoint returns an endpoint whose clients all belong to the given tenant. If the tenant is
 // empty, the endpoint matches no request. Subscribers of the channels that match a pattern in
-// joinLeave receive join and leave events without asking for them.
-func NewEndpoint(tenant string, verifier *auth.Verifier, joinLeave ...string) *Endpoint {
-	return &Endpoint{&Dialect{codec.CentrifugoJSON, tenant, verifier, joinLeave}, &Dialect{codec.CentrifugoProto, tenant, verifier, joinLeave}}
+// joinLeave receive join and leave events without asking for them. Clients receive the version
+// in the connect reply.
+func NewEndpoint(tenant, version string, verifier *auth.Verifier, joinLeave ...string) *Endpoint {
+	return &Endpoint{&Dialect{codec.CentrifugoJSON, tenant, version, verifier, joinLeave}, &Dialect{codec.CentrifugoProto, tenant, version, verifier, joinLeave}}
 }
 
 // Match implements protocols.Endpoint.
@@ -39,6 +40,11 @@ func (e *Endpoint) Match(r *http.Request) (protocols.Match, bool) {
 
 // Dialects implements protocols.Endpoint.
 func (e *Endpoint) Dialects() []ports.Dialect { return []ports.Dialect{e.json, e.protobuf} }
+
+// HealthResponse implements protocols.Endpoint.
+func (e *Endpoint) HealthResponse(path string) (body string, ok bool) {
+	return "{}", path == "/health" && e.json.tenant != ""
+}
 
 // asksForProtobuf reports whether the client selects protobuf, by URL or by subprotocol.
 func asksForProtobuf(r *http.Request) bool {

@@ -44,7 +44,8 @@ func historyCommand(q *clientv1.GetHistory) *clientv1.ClientMessage {
 
 func (t *translator) handleHistory(c *call, h *clientv1.History, binary bool, out *ports.Translation) {
 	r, epoch := c.history, h.GetPosition().GetIncarnation()
-	result := &protocol.HistoryResult{Epoch: epoch, Offset: max(c.newest, h.GetPosition().GetSeq())}
+	// A nil list would be encoded as null, which centrifuge-python cannot read.
+	result := &protocol.HistoryResult{Publications: []*protocol.Publication{}, Epoch: epoch, Offset: max(c.newest, h.GetPosition().GetSeq())}
 	switch {
 	case h.GetGap() || cmp.Or(r.Since.GetEpoch(), epoch) != epoch:
 		t.fail(c.clientID, errorUnrecoverablePosition, "publications after this position are no longer available", out)

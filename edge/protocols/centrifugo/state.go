@@ -30,6 +30,7 @@ type savedSubscription struct {
 	Channel  string `json:"channel"`
 	User     string `json:"user,omitempty"`
 	Expires  int64  `json:"expires_ms,omitempty"`
+	Data     []byte `json:"data,omitempty"`
 	ByServer bool   `json:"by_server,omitempty"`
 	Lost     bool   `json:"lost,omitempty"`
 }
@@ -56,7 +57,7 @@ func (t *translator) AppendState(dst []byte) (state []byte, ok bool) {
 	}
 	saved := savedState{Open: t.phase == phaseOpen, Renews: t.renews, LastID: t.lastID, Listed: t.listedChannels()}
 	for _, s := range t.subscriptions() {
-		saved.Subscriptions = append(saved.Subscriptions, savedSubscription{s.channel, s.user, s.expires, s.byServer, s.lost})
+		saved.Subscriptions = append(saved.Subscriptions, savedSubscription{s.channel, s.user, s.expires, []byte(s.data), s.byServer, s.lost})
 	}
 	if t.work != nil {
 		for _, c := range slices.Concat(t.work.calls, t.work.waiting) {
@@ -103,7 +104,7 @@ func (d *Dialect) RestoreTranslator(tenant string, state []byte) (ports.Translat
 	}
 	t.setListedChannels(saved.Listed)
 	for _, s := range saved.Subscriptions {
-		t.setSubscription(subscription{s.Channel, s.User, s.Expires, s.ByServer, s.Lost})
+		t.setSubscription(subscription{s.Channel, s.User, s.Expires, string(s.Data), s.ByServer, s.Lost})
 	}
 	for _, s := range saved.Calls {
 		c, err := s.restore()

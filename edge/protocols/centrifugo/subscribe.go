@@ -145,8 +145,17 @@ func (t *translator) handleServerSubscribed(s *clientv1.Subscribed, out *ports.T
 		out.Run(unsubscribeCommand(s.Channel))
 		return
 	}
+	var data string
+	if known := t.findSubscription(s.Channel); known != nil {
+		data = known.data
+	}
 	t.setSubscription(subscription{channel: s.Channel, byServer: true})
-	t.pushSubscribe(s.Channel, s.Position, out)
+	t.pushSubscribe(s.Channel, s.Position, []byte(data), out)
+}
+
+// Subscribing implements ports.Recoverer.
+func (t *translator) Subscribing(channel string, data []byte) {
+	t.setSubscription(subscription{channel: channel, data: string(data)})
 }
 
 // Lost implements ports.Recoverer. The protocol can report a gap only at the start of a
@@ -158,7 +167,7 @@ func (t *translator) Lost(channel string, p *clientv1.Position, out *ports.Trans
 	}
 	t.pushUnsubscribe(channel, unsubscribeInsufficientState, "insufficient state", out)
 	if known != nil && known.byServer {
-		t.pushSubscribe(channel, p, out)
+		t.pushSubscribe(channel, p, nil, out)
 		return
 	}
 	// Later publications can reach the client before the session has unsubscribed, and some
@@ -175,8 +184,8 @@ func (t *translator) isEndingAfterGap(channel string) bool {
 }
 
 // pushSubscribe announces a server-side subscription. The position is nil if the channel has no history.
-func (t *translator) pushSubscribe(channel string, p *clientv1.Position, out *ports.Translation) {
-	s := &protocol.Subscribe{Recoverable: p != nil, Positioned: p != nil, Epoch: p.GetIncarnation(), Offset: p.GetSeq()}
+func (t *translator) pushSubscribe(channel string, p *clientv1.Position, data []byte, out *ports.Translation) {
+	s := &protocol.Subscribe{Recoverable: p != nil, Positioned: p != nil, Epoch: p.GetIncarnation(), Offset: p.GetSeq(), Data: t.dialect.payloadOf(data, false)}
 	t.send(&protocol.Reply{Push: &protocol.Push{Channel: channel, Subscribe: s}}, out)
 }
 

@@ -18,6 +18,7 @@ type subscription struct {
 	channel  string
 	user     string // the user of the subscription token
 	expires  int64  // when the subscription ends, in Unix milliseconds; 0 if it never ends
+	data     string // the data for the push that will announce a server-side subscription
 	byServer bool
 	lost     bool // the subscription has ended with a gap, and the client has not subscribed again
 }
@@ -74,7 +75,7 @@ func (t *translator) findSubscription(channel string) *subscription {
 // setSubscription replaces the state of a channel's subscription.
 func (t *translator) setSubscription(s subscription) {
 	t.forgetSubscription(s.channel)
-	if s.expires != 0 || s.byServer || s.lost {
+	if s.expires != 0 || s.byServer || s.lost || s.data != "" {
 		t.subs = &subscriptions{append(t.subscriptions(), s), t.listedChannels()}
 	}
 }

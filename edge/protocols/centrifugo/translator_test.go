@@ -30,7 +30,7 @@ func newEndpoint(t testing.TB) *Endpoint {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return NewEndpoint("demo", v)
+	return NewEndpoint("demo", "", v)
 }
 
 // story drives a translator with the JSON encodings of both protocols. Each step lists its
@@ -312,7 +312,7 @@ func TestTTL(t *testing.T) {
 
 func TestDisabledEndpoint(t *testing.T) {
 	r := httptest.NewRequest("GET", Path, nil)
-	if _, ok := NewEndpoint("", nil).Match(r); ok {
+	if _, ok := NewEndpoint("", "", nil).Match(r); ok {
 		t.Error("the endpoint matches without a tenant")
 	}
 }

@@ -51,6 +51,11 @@ func (*Dialect) Protocol() codec.Protocol { return codec.Pusher }
 // Dialects implements protocols.Endpoint.
 func (d *Dialect) Dialects() []ports.Dialect { return []ports.Dialect{d} }
 
+// HealthResponse implements protocols.Endpoint. The path and the response are those of Reverb.
+func (d *Dialect) HealthResponse(path string) (body string, ok bool) {
+	return `{"health":"OK"}`, path == "/up" && len(d.apps.All()) > 0
+}
+
 // Match implements protocols.Endpoint. It accepts a URL without a version, because other servers
 // do and some clients depend on that.
 func (d *Dialect) Match(r *http.Request) (protocols.Match, bool) {

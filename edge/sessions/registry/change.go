@@ -10,6 +10,7 @@ import (
 
 	"hawser/actors"
 	"hawser/actors/ports"
+	"hawser/proto/cause"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
@@ -80,7 +81,10 @@ func (r *Registry) findUser(ctx context.Context, tenant, session string) string 
 
 // handleChange applies a change to the matching sessions on this node.
 func (r *Registry) handleChange(ask *clusterv1.ChangeAsk) *clusterv1.ChangeAnswer {
-	change := actors.Change{Tenant: ask.GetTenant(), User: ask.GetUser(), Session: ask.GetSession(), Subscribe: ask.GetSubscribe(), Unsubscribe: ask.GetUnsubscribe()}
+	change := actors.Change{Tenant: ask.GetTenant(), User: ask.GetUser(), Session: ask.GetSession(), Subscribe: ask.GetSubscribe(), Unsubscribe: ask.GetUnsubscribe(), Data: ask.GetData()}
+	if ask.GetKickMembers() {
+		r.System.KickMembers(ask.GetTenant(), ask.GetUser(), cause.Kicked)
+	}
 	if ask.GetRefresh() {
 		change.Renew = &actors.Renewal{Claims: ask.GetClaims(), Expires: time.Duration(min(ask.GetExpiresMs(), math.MaxInt64/uint64(time.Millisecond))) * time.Millisecond}
 	}

@@ -14,6 +14,9 @@ const subscribersTopic = ".subscribers"
 // handleSubscribers returns those of the requested channels that have subscribers on this node.
 func (r *Registry) handleSubscribers(ask *clusterv1.SubscribersAsk) *clusterv1.ChannelsAnswer {
 	answer := &clusterv1.ChannelsAnswer{}
+	if len(ask.GetChannels()) == 0 {
+		answer.Connections = new(uint64(r.System.TenantConns(ask.GetTenant())))
+	}
 	for i, channel := range ask.GetChannels() {
 		n, _ := r.System.Listeners(ask.GetTenant(), channel)
 		if n == 0 {
@@ -50,4 +53,16 @@ func (r *Registry) Subscribers(ctx context.Context, tenant string, channels []st
 		}
 	}
 	return counts, nil
+}
+
+// TenantConnections returns the number of a tenant's connections on all nodes.
+func (r *Registry) TenantConnections(ctx context.Context, tenant string) (n int, err error) {
+	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), subscribersTopic, &clusterv1.SubscribersAsk{Tenant: tenant, Node: r.Node}, decode[*clusterv1.ChannelsAnswer])
+	for node, a := range answers {
+		if a.Connections == nil { // the node runs an earlier release
+			unanswered = append(unanswered, node)
+		}
+		n += int(a.GetConnections())
+	}
+	return n, r.CheckResponses(unanswered)
 }

@@ -26,6 +26,16 @@ func (a *Admission) matchDialect(r *http.Request) (protocols.Match, bool) {
 	return protocols.Match{}, false
 }
 
+// DialectHealth returns the healthy response if path is the health check of a dialect.
+func (a *Admission) DialectHealth(path string) (body string, ok bool) {
+	for _, e := range a.endpoints {
+		if body, ok := e.HealthResponse(path); ok {
+			return body, true
+		}
+	}
+	return "", false
+}
+
 // checkDialect is like checkHandshake for the endpoint of a dialect.
 func (a *Admission) checkDialect(r *http.Request, m protocols.Match) (Request, *Refusal) {
 	if m.Reject != nil {

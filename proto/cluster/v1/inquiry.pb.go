@@ -369,9 +369,12 @@ func (x *SubscribersAsk) GetNode() string {
 
 // ChannelsAnswer contains one page of channels in sorted order. Since 1.3.
 type ChannelsAnswer struct {
-	state         protoimpl.MessageState    `protogen:"open.v1"`
-	Channels      []*ChannelsAnswer_Channel `protobuf:"bytes,1,rep,name=channels,proto3" json:"channels,omitempty"`
-	More          bool                      `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	state    protoimpl.MessageState    `protogen:"open.v1"`
+	Channels []*ChannelsAnswer_Channel `protobuf:"bytes,1,rep,name=channels,proto3" json:"channels,omitempty"`
+	More     bool                      `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	// The number of the tenant's connections, in the response to a SubscribersAsk without channels.
+	// Release 7398eeef and earlier do not set this field.
+	Connections   *uint64 `protobuf:"varint,3,opt,name=connections,proto3,oneof" json:"connections,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -420,19 +423,29 @@ func (x *ChannelsAnswer) GetMore() bool {
 	return false
 }
 
+func (x *ChannelsAnswer) GetConnections() uint64 {
+	if x != nil && x.Connections != nil {
+		return *x.Connections
+	}
+	return 0
+}
+
 // ChangeAsk forwards a backend's request to change sessions to the node that hosts them. It is
 // sent on _hw.node.<id>.change. Since 1.3.
 type ChangeAsk struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
-	Session       string                 `protobuf:"bytes,3,opt,name=session,proto3" json:"session,omitempty"`         // alternative to user
-	Subscribe     []string               `protobuf:"bytes,4,rep,name=subscribe,proto3" json:"subscribe,omitempty"`     // channels
-	Unsubscribe   []string               `protobuf:"bytes,5,rep,name=unsubscribe,proto3" json:"unsubscribe,omitempty"` // channels
-	ExpiresMs     uint64                 `protobuf:"varint,6,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
-	Claims        []byte                 `protobuf:"bytes,7,opt,name=claims,proto3" json:"claims,omitempty"`
-	Refresh       bool                   `protobuf:"varint,8,opt,name=refresh,proto3" json:"refresh,omitempty"`    // if true, apply expires_ms and claims
-	Withdrawn     []*Block               `protobuf:"bytes,9,rep,name=withdrawn,proto3" json:"withdrawn,omitempty"` // blocks that keep the client from restoring the ended subscriptions
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Tenant      string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	User        string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
+	Session     string                 `protobuf:"bytes,3,opt,name=session,proto3" json:"session,omitempty"`         // alternative to user
+	Subscribe   []string               `protobuf:"bytes,4,rep,name=subscribe,proto3" json:"subscribe,omitempty"`     // channels
+	Unsubscribe []string               `protobuf:"bytes,5,rep,name=unsubscribe,proto3" json:"unsubscribe,omitempty"` // channels
+	ExpiresMs   uint64                 `protobuf:"varint,6,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
+	Claims      []byte                 `protobuf:"bytes,7,opt,name=claims,proto3" json:"claims,omitempty"`
+	Refresh     bool                   `protobuf:"varint,8,opt,name=refresh,proto3" json:"refresh,omitempty"`    // if true, apply expires_ms and claims
+	Withdrawn   []*Block               `protobuf:"bytes,9,rep,name=withdrawn,proto3" json:"withdrawn,omitempty"` // blocks that keep the client from restoring the ended subscriptions
+	// Release 7398eeef and earlier ignore the following fields.
+	Data          []byte `protobuf:"bytes,10,opt,name=data,proto3" json:"data,omitempty"`                                   // sent to Centrifugo clients with each new subscription
+	KickMembers   bool   `protobuf:"varint,11,opt,name=kick_members,json=kickMembers,proto3" json:"kick_members,omitempty"` // close the connections that have the user only in a presence channel
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -528,6 +541,20 @@ func (x *ChangeAsk) GetWithdrawn() []*Block {
 		return x.Withdrawn
 	}
 	return nil
+}
+
+func (x *ChangeAsk) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+func (x *ChangeAsk) GetKickMembers() bool {
+	if x != nil {
+		return x.KickMembers
+	}
+	return false
 }
 
 // ChangeAnswer reports how many sessions were changed and which changes were rejected. Since
@@ -969,13 +996,15 @@ const file_cluster_v1_inquiry_proto_rawDesc = "" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1a\n" +
 	"\bchannels\x18\x02 \x03(\tR\bchannels\x12\x18\n" +
 	"\achanged\x18\x03 \x01(\rR\achanged\x12\x12\n" +
-	"\x04node\x18\x04 \x01(\tR\x04node\"\xb2\x01\n" +
+	"\x04node\x18\x04 \x01(\tR\x04node\"\xe9\x01\n" +
 	"\x0eChannelsAnswer\x12E\n" +
 	"\bchannels\x18\x01 \x03(\v2).hawser.cluster.v1.ChannelsAnswer.ChannelR\bchannels\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\x1aE\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\x12%\n" +
+	"\vconnections\x18\x03 \x01(\x04H\x00R\vconnections\x88\x01\x01\x1aE\n" +
 	"\aChannel\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12 \n" +
-	"\vsubscribers\x18\x02 \x01(\rR\vsubscribers\"\x9a\x02\n" +
+	"\vsubscribers\x18\x02 \x01(\rR\vsubscribersB\x0e\n" +
+	"\f_connections\"\xd1\x02\n" +
 	"\tChangeAsk\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x18\n" +
@@ -986,7 +1015,10 @@ const file_cluster_v1_inquiry_proto_rawDesc = "" +
 	"expires_ms\x18\x06 \x01(\x04R\texpiresMs\x12\x16\n" +
 	"\x06claims\x18\a \x01(\fR\x06claims\x12\x18\n" +
 	"\arefresh\x18\b \x01(\bR\arefresh\x126\n" +
-	"\twithdrawn\x18\t \x03(\v2\x18.hawser.cluster.v1.BlockR\twithdrawn\"\xfb\x01\n" +
+	"\twithdrawn\x18\t \x03(\v2\x18.hawser.cluster.v1.BlockR\twithdrawn\x12\x12\n" +
+	"\x04data\x18\n" +
+	" \x01(\fR\x04data\x12!\n" +
+	"\fkick_members\x18\v \x01(\bR\vkickMembers\"\xfb\x01\n" +
 	"\fChangeAnswer\x12\x1a\n" +
 	"\bsessions\x18\x01 \x01(\rR\bsessions\x12C\n" +
 	"\brefusals\x18\x02 \x03(\v2'.hawser.cluster.v1.ChangeAnswer.RefusalR\brefusals\x1a\x89\x01\n" +
@@ -1060,6 +1092,7 @@ func file_cluster_v1_inquiry_proto_init() {
 	if File_cluster_v1_inquiry_proto != nil {
 		return
 	}
+	file_cluster_v1_inquiry_proto_msgTypes[5].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -92,6 +92,12 @@ func (x *execution) runAll(commands []command) []outcome {
 		if x.call.Context().Err() != nil {
 			c = invalidCommand{errNotStarted}
 		}
+		switch c.(type) {
+		case *historyCommand, *presenceCommand, *channelsCommand, *infoCommand:
+			if err := x.checkRoom(); err != nil { // the result would be discarded
+				c = invalidCommand{err}
+			}
+		}
 		outcomes[i] = c.start(x)
 	}
 	return outcomes
@@ -110,7 +116,13 @@ func (x *execution) itemReply(wait outcome) reply {
 // countRead adds an entry of the given size to the response. It fails if the response is too large.
 func (x *execution) countRead(size int) error {
 	const entryBytes = 64 // field names and numbers
-	if x.readBytes += size + entryBytes; x.readBytes > maxReadBytes {
+	x.readBytes += size + entryBytes
+	return x.checkRoom()
+}
+
+// checkRoom fails if the response has reached its limit.
+func (x *execution) checkRoom() error {
+	if x.readBytes > maxReadBytes {
 		return limitExceeded.errorf("the response would be larger than %d MiB; request less data at a time", maxReadBytes>>20)
 	}
 	return nil

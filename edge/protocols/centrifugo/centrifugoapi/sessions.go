@@ -14,9 +14,10 @@ import (
 type selection struct {
 	User   string `json:"user"`
 	Client string `json:"client"`
+	// Session is an alternative to Client, because a connection has only one ID in hawser.
+	Session string `json:"session"`
 
 	// Ignoring one of these options would select other connections than the caller intends.
-	Session     string          `json:"session"`
 	AllUsers    bool            `json:"all_users"`
 	LabelFilter json.RawMessage `json:"label_filter"`
 }
@@ -28,10 +29,11 @@ type target struct{ user, session string }
 // client, the client must belong to the user. A backend may rely on that check when it takes the
 // client ID from an untrusted request.
 func (s selection) apply(x *execution, change func(target) error) outcome {
-	err := cmp.Or(x.checkScope(api.ScopeUsers), refuseOption("session", s.Session != ""), refuseOption("all_users", s.AllUsers),
+	err := cmp.Or(x.checkScope(api.ScopeUsers), refuseOption("all_users", s.AllUsers),
 		refuseOption("label_filter", !isAbsent(s.LabelFilter)))
+	s.Client = cmp.Or(s.Client, s.Session)
 	switch {
-	case err != nil:
+	case err != nil, s.Session != "" && s.Session != s.Client:
 	case s.Client == "" && s.User == "":
 		err = notAvailable.errorf(`hawser cannot select all anonymous connections; set "user" or "client"`)
 	case s.Client == "":
@@ -45,6 +47,9 @@ func (s selection) apply(x *execution, change func(target) error) outcome {
 	return completed(empty{}, err)
 }
 
+// maxSubscribeBytes limits the data of a subscribe command, which is sent to every node.
+const maxSubscribeBytes = 16 << 10
+
 type subscribeCommand struct {
 	selection
 	Channel string `json:"channel"`
@@ -52,7 +57,7 @@ type subscribeCommand struct {
 	Info         json.RawMessage            `json:"info"`
 	B64Info      string                     `json:"b64info"`
 	Data         json.RawMessage            `json:"data"`
-	B64Data      string                     `json:"b64data"`
+	B64Data      []byte                     `json:"b64data"`
 	ExpireAt     int64                      `json:"expire_at"`
 	RecoverSince *position                  `json:"recover_since"`
 	Override     map[string]json.RawMessage `json:"override"`
@@ -65,17 +70,24 @@ func (c *subscribeCommand) start(x *execution) outcome {
 	}
 	_, err := x.findRule(api.ScopeUsers, c.Channel)
 	err = cmp.Or(err, refuseOption("info", !isAbsent(c.Info)), refuseOption("b64info", c.B64Info != ""),
-		refuseOption("data", !isAbsent(c.Data)), refuseOption("b64data", c.B64Data != ""), refuseOption("expire_at", c.ExpireAt != 0),
+		refuseOption("expire_at", c.ExpireAt != 0),
 		refuseOption("recover_since", c.RecoverSince != nil), refuseOption("override", overrides))
+	data := c.B64Data
+	if len(data) == 0 && !isAbsent(c.Data) {
+		data = c.Data
+	}
+	if err == nil && len(data) > maxSubscribeBytes {
+		err = limitExceeded.errorf(`"data" is %d bytes long; the limit is %d bytes`, len(data), maxSubscribeBytes)
+	}
 	if err != nil {
 		return completed(nil, err)
 	}
 	return c.apply(x, func(t target) error {
-		response, err := x.call.Do(&appv1.SubscribeRequest{User: t.user, Session: t.session, Channels: []string{c.Channel}})
+		response, err := x.call.Subscribe(&appv1.SubscribeRequest{User: t.user, Session: t.session, Channels: []string{c.Channel}}, data)
 		if err != nil {
 			return err
 		}
-		if refusals := response.(*appv1.SubscribeResponse).GetRefusals(); len(refusals) > 0 {
+		if refusals := response.GetRefusals(); len(refusals) > 0 {
 			e := refusals[0].GetError()
 			return api.NewError(e.GetCode(), "client "+refusals[0].GetSession()+" was not subscribed: "+e.GetMessage())
 		}

@@ -162,8 +162,12 @@ func checkChannel(channel string) error {
 	return nil
 }
 
-// publish starts the requests in order, waits for all of them, and returns the first error.
+// publish starts the requests in order, waits for all of them, and returns the first error. The rate
+// limit refuses all requests or none, because a backend can only repeat the whole call.
 func (c *call) publish(requests []*appv1.PublishRequest) (first error) {
+	if err := c.AdmitMessages(len(requests)); err != nil {
+		return err
+	}
 	started := make([]func() (proto.Message, error), len(requests))
 	for i, q := range requests {
 		started[i] = c.Start(q)

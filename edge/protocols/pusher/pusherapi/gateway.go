@@ -22,6 +22,10 @@ type Cluster interface {
 	Subscribers(ctx context.Context, tenant string, channels []string) (map[string]int, error)
 	// Users returns the IDs of all users in a presence channel.
 	Users(ctx context.Context, tenant, channel string) ([]string, error)
+	// Connections returns the number of a tenant's connections on all nodes.
+	Connections(ctx context.Context, tenant string) (int, error)
+	// KickMembers closes the connections that have joined a presence channel as the user.
+	KickMembers(ctx context.Context, tenant, user string) error
 }
 
 // Gateway serves the HTTP API for a set of apps. Its fields must not be modified once it is in
@@ -51,6 +55,7 @@ var endpoints = []endpoint{
 	{"channels", http.MethodGet, "channels", "", (*call).listChannels},
 	{"users", http.MethodGet, "channels/", "/users", (*call).listUsers},
 	{"channel", http.MethodGet, "channels/", "", (*call).describeChannel},
+	{"connections", http.MethodGet, "connections", "", (*call).countConnections},
 	{"terminate_connections", http.MethodPost, "users/", "/terminate_connections", (*call).terminateConnections},
 }
 

@@ -29,8 +29,17 @@ func (c *call) listUsers() (any, error) {
 	return map[string]any{"users": users}, nil
 }
 
-// terminateConnections serves POST /users/ID/terminate_connections.
+// terminateConnections serves POST /users/ID/terminate_connections. Like Reverb, it includes the
+// members of presence channels, because Laravel Echo does not sign in.
 func (c *call) terminateConnections() (any, error) {
-	_, err := c.Do(&appv1.DisconnectRequest{User: c.argument})
-	return struct{}{}, err
+	if _, err := c.Do(&appv1.DisconnectRequest{User: c.argument}); err != nil {
+		return nil, err
+	}
+	return struct{}{}, c.gateway.Cluster.KickMembers(c.Context(), c.app.Tenant, c.argument)
+}
+
+// countConnections serves GET /connections, which Reverb has added to the protocol.
+func (c *call) countConnections() (any, error) {
+	n, err := c.gateway.Cluster.Connections(c.Context(), c.app.Tenant)
+	return map[string]int{"connections": n}, err
 }
