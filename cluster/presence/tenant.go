@@ -3,7 +3,25 @@ package presence
 import (
 	"slices"
 	"time"
+
+	clusterv1 "hawser/proto/cluster/v1"
 )
+
+// RemoveTenant is like EndGrace, but also removes the tenant's members on this node, because their
+// connections can take several seconds to close.
+func (s *Service) RemoveTenant(tenant string) {
+	s.updateLocal(func() {
+		for e, h := range s.local.held { // the order of different members does not matter
+			if e.tenant != tenant {
+				continue
+			}
+			for _, generation := range slices.Clone(h.generations) {
+				s.local.removeClaim(e, generation, clusterv1.ClaimState_CLAIM_STATE_LEFT)
+			}
+		}
+	})
+	s.EndGrace(tenant)
+}
 
 // EndGrace ends the grace periods of a tenant's members, so that a new tenant with the same name
 // does not see them. Every node must call it. It does not block.

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"slices"
 
 	"hawser/cluster/tenants"
@@ -13,10 +12,10 @@ import (
 // their first keys or revoked their secret. It also releases what the node has cached for them.
 func (n *Node) enforceTenants(old, next *tenants.Set) {
 	for before, after := range tenants.Changes(old, next) {
-		if after == nil || before == nil && after.Successor && old.Known() { // members can lose their connections around the time of the removal
-			n.presence.EndGrace(cmp.Or(before, after).Name)
-		}
 		if before == nil {
+			if after.Successor && old.Known() { // another node may have reported a lost member after the removal
+				n.presence.EndGrace(after.Name)
+			}
 			continue
 		}
 		if after == nil || !after.Auth.HasKeys() {
@@ -24,6 +23,7 @@ func (n *Node) enforceTenants(old, next *tenants.Set) {
 		}
 		if after == nil {
 			n.credentials.Invalidate(before.Name, "", "")
+			n.presence.RemoveTenant(before.Name)
 		}
 	}
 	n.system.CloseTenants(credentials.Closures(old, next))
