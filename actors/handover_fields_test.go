@@ -35,7 +35,7 @@ func TestHandoverFields(t *testing.T) {
 		transient: {
 			carried: "handshake connect trace queued login channels memberData",
 			rebuilt: "opening decisions updates"},
-		reflect.TypeFor[session.Permit]():    {carried: "User Claims Data Publish"},
+		reflect.TypeFor[session.Permit]():    {carried: "User Claims Data Publish", dropped: "NeedsHook"},
 		reflect.TypeFor[session.Handshake](): {carried: "Token Remote Header Path", rebuilt: "Group"},
 		reflect.TypeFor[session.Selection](): {carried: "Filter Latest"},
 		reflect.TypeFor[ports.Wire]():        {carried: "Protocol Deflate", rebuilt: "Bytes"},

@@ -67,7 +67,7 @@
 // Messages on hw.in and hw.rpc carry the Hw-User and Hw-Session headers, and messages on
 // hw.in also carry Hw-Claims. Publications to subscribers may carry Hw-User, Hw-Session,
 // Hw-Claims and Hw-Sender-Data as well. The user and the claims come from the verified token, so a client cannot choose
-// them.
+// them. A client's publication to subscribers always carries Hw-Origin, even if its sender is hidden.
 //
 // # Goroutines
 //

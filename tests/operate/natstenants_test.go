@@ -95,8 +95,8 @@ func TestCredentialsWithoutEffect(t *testing.T) {
 		want    string
 	}{
 		{"tenant add acme", 0, "API keys have no effect yet"},
-		{"tenant nats add acme shop", 1, "nats.tls is off"},
-		{"tenant key create acme billing", 1, "applications.listen"},
+		{"tenant nats add acme shop", 2, "nats.tls is off"},
+		{"tenant key create acme billing", 2, "applications.listen"},
 		{"tenant set acme --origin https://acme.example", 0, "acme"},
 	} {
 		stdout, stderr, code := harness.Run(t, nil, append(strings.Fields(c.command), "--admin=http://"+node.Admin)...)
