@@ -170,7 +170,16 @@ func (s *Session) finishRefresh(e Verified, out []Effect) []Effect {
 			out = s.subs[i].enterPresence(s.ClaimsIn(s.subs[i].channel), nil, out)
 		}
 	}
-	return append(out, SetExpiry{e.Identity.Expires}, refreshedReply(e.ID, e.Identity.Expires, e.Now))
+	return confirmRefresh(e, out)
+}
+
+// confirmRefresh applies the expiry of a new credential. A sign-in adds to the login instead of
+// replacing it, so it keeps the login's expiry unless the refresh hook has set another one.
+func confirmRefresh(e Verified, out []Effect) []Effect {
+	if !e.Identity.SignIn || !e.Identity.Expires.IsZero() {
+		out = append(out, SetExpiry{e.Identity.Expires})
+	}
+	return append(out, refreshedReply(e.ID, e.Identity.Expires, e.Now))
 }
 
 // setIdentity stores the user and the claims from a verified token.

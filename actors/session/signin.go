@@ -17,5 +17,5 @@ func (s *Session) signIn(e Verified, out []Effect) []Effect {
 		}
 		out = sub.enterPresence(s.ClaimsIn(sub.channel), p.Data, out)
 	}
-	return append(out, SetExpiry{e.Identity.Expires}, refreshedReply(e.ID, e.Identity.Expires, e.Now))
+	return confirmRefresh(e, out)
 }
