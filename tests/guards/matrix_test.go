@@ -1,0 +1,238 @@
+package guards
+
+import (
+	"runtime"
+	"slices"
+	"testing"
+
+	"hawser/tests/harness"
+)
+
+// entrance is a column of the matrix. It has either a client or a backend protocol.
+type entrance struct {
+	name    string
+	client  *clientProtocol
+	backend *backendProtocol
+	// tenant is changed by the checks, so entrances that are tested together need different tenants.
+	tenant string
+	// If linked is true, the client connects to west, while the channels and the backend are in east.
+	// If upgraded is true, the node is upgraded in place between the two halves of each check.
+	linked, upgraded bool
+	covers           []string // see TestMatrixCoversTheProduct
+}
+
+var (
+	webSocket   = &entrance{name: "WebSocket", client: hawserSocket, tenant: "socket", covers: []string{"listener edge.listen", "protocol json"}}
+	httpStream  = &entrance{name: "HTTP stream", client: hawserStream, tenant: "stream"}
+	eventSource = &entrance{name: "EventSource", client: hawserEvents, tenant: "events"}
+	pusher      = &entrance{name: "Pusher", client: pusherSocket, tenant: "pusher", covers: []string{"protocol pusher", "endpoint pusher"}}
+	centrifugo  = &entrance{name: "Centrifugo", client: centrifugoSocket, tenant: centrifugoTenant, covers: []string{"protocol centrifugo-json", "endpoint centrifugo"}}
+	link        = &entrance{name: "region link", client: hawserSocket, tenant: "linked", linked: true, covers: []string{"listener region.listen"}}
+
+	// An upgrade carries only WebSockets.
+	upgradedSocket     = &entrance{name: "upgraded WebSocket", client: hawserSocket, tenant: "socket", upgraded: true}
+	upgradedPusher     = &entrance{name: "upgraded Pusher", client: pusherSocket, tenant: "pusher", upgraded: true}
+	upgradedCentrifugo = &entrance{name: "upgraded Centrifugo", client: centrifugoSocket, tenant: centrifugoTenant, upgraded: true}
+
+	httpAPI       = &entrance{name: "HTTP API", backend: httpBackend, tenant: "socket", covers: []string{"listener applications.listen"}}
+	grpcAPI       = &entrance{name: "gRPC", backend: grpcBackend, tenant: "stream"}
+	pusherAPI     = &entrance{name: "Pusher API", backend: pusherBackend, tenant: "pusher", covers: []string{"gateway pusherapi"}}
+	centrifugoAPI = &entrance{name: "Centrifugo API", backend: centrifugoBackend, tenant: centrifugoTenant, covers: []string{"gateway centrifugoapi"}}
+	natsLogin     = &entrance{name: "NATS", backend: natsBackend, tenant: "events", covers: []string{"listener nats.listen"}}
+)
+
+// rounds lists all entrances. Those of one round are tested together.
+var rounds = []struct {
+	name      string
+	entrances []*entrance
+}{
+	{"clients", of(webSocket, httpStream, eventSource, pusher, centrifugo, link)},
+	{"backends", of(httpAPI, grpcAPI, pusherAPI, centrifugoAPI, natsLogin)},
+	{"upgrade", of(upgradedSocket, upgradedPusher, upgradedCentrifugo)},
+}
+
+// These groups abbreviate the table. Add an entrance to one only if every row that names the group fits it.
+var (
+	hawserClients     = of(webSocket, httpStream, upgradedSocket)
+	pusherClients     = of(pusher, upgradedPusher)
+	centrifugoClients = of(centrifugo, upgradedCentrifugo)
+	localClients      = slices.Concat(hawserClients, pusherClients, centrifugoClients, of(eventSource))
+	clients           = slices.Concat(localClients, of(link))
+	publishers        = slices.Concat(hawserClients, pusherClients, centrifugoClients, of(link))
+	backends          = of(httpAPI, grpcAPI, pusherAPI, centrifugoAPI, natsLogin)
+)
+
+func of(entrances ...*entrance) []*entrance { return entrances }
+
+// A check tests one guard on one entrance. It opens the connections that it needs, and returns the
+// function that shows that the permitted action works and the forbidden action is refused. Only that
+// function may change the tenant, and it must undo the change.
+type check func(c *cell) (verify func())
+
+// span fills some cells of a row with either a check or the reason why the guard does not apply.
+type span struct {
+	entrances []*entrance
+	check     check
+	reason    string
+}
+
+func run(c check, groups ...[]*entrance) span {
+	return span{entrances: slices.Concat(groups...), check: c}
+}
+
+func skip(reason string, groups ...[]*entrance) span {
+	return span{entrances: slices.Concat(groups...), reason: reason}
+}
+
+var (
+	trustedBackends = skip("a backend may use all channels of its tenant, and hooks and filters apply only to clients", backends)
+	userlessBackend = skip("a backend is not a user and has no session", backends)
+	readOnly        = skip("an EventSource cannot send commands", of(eventSource))
+)
+
+// guard is a row of the matrix.
+type guard struct {
+	name   string
+	covers []string // see TestMatrixCoversTheProduct
+	cells  []span
+}
+
+// guards is the matrix. Suspension is the last row, because it closes the connections of the others.
+var guards = []guard{
+	{"subscribe rules", []string{"access allow", "access token"}, []span{run(checkSubscribeRules, clients), trustedBackends}},
+	{"publish rules", []string{"access refuse", "access subscriber"}, []span{run(checkPublishRules, publishers), readOnly, trustedBackends}},
+	{"history and presence reads", nil, []span{
+		run(checkReads, hawserClients, centrifugoClients, of(link)),
+		skip("the protocol has no command that reads a channel", pusherClients),
+		readOnly, trustedBackends}},
+	{"state updates and appends", nil, []span{
+		run(checkStateUpdates, hawserClients, of(link)),
+		skip("the protocol has no state channels", pusherClients, centrifugoClients),
+		readOnly, trustedBackends}},
+	{"user channels", []string{"access user"}, []span{run(checkUserChannels, clients), trustedBackends}},
+	{"subscription tokens and signatures", nil, []span{
+		run(checkSubscriptionTokens, publishers),
+		skip("the request has no place for a subscription token", of(eventSource)),
+		trustedBackends}},
+	{"connect hook", []string{"tenant setting hooks"}, []span{run(checkConnectHook, clients), trustedBackends}},
+	{"subscribe hook", []string{"access app"}, []span{run(checkSubscribeHook, clients), trustedBackends}},
+	{"subscribe hook after a signature", nil, []span{
+		run(checkSignedSubscribeHook, pusherClients),
+		skip("a subscription token is the backend's decision and replaces the hook", hawserClients, centrifugoClients, of(link)),
+		skip("the request has no place for a subscription token", of(eventSource)),
+		trustedBackends}},
+	{"publish hook", nil, []span{run(checkPublishHook, publishers), readOnly, trustedBackends}},
+	{"subscribe filters", nil, []span{run(checkSubscribeFilter, clients), trustedBackends}},
+	{"publish filters", nil, []span{run(checkPublishFilter, publishers), readOnly, trustedBackends}},
+	{"redaction", nil, []span{run(checkRedaction, clients), trustedBackends}},
+	{"client events", nil, []span{
+		run(checkClientEvents, publishers),
+		skip("a backend's events need no mark", backends),
+		readOnly}},
+	{"blocks", []string{"cause forbidden"}, []span{run(checkBlocks, clients), userlessBackend}},
+	{"disconnects", []string{"cause kicked"}, []span{run(checkDisconnects, clients), userlessBackend}},
+	{"revoked grants", nil, []span{run(checkRevokedGrants, clients), userlessBackend}},
+	{"token expiry", []string{"cause token_expired"}, []span{
+		run(checkExpiry, clients),
+		skip("keys and passwords do not expire", of(httpAPI, grpcAPI, centrifugoAPI, natsLogin)),
+		run(checkSignatureAge, of(pusherAPI))}},
+	{"origins", []string{"tenant setting origins"}, []span{
+		run(checkOrigins, clients),
+		skip("a backend is not a web page, and a browser does not send its credentials", backends)}},
+	{"sessions per user", []string{"cause session_limit"}, []span{run(checkSessionLimit, clients), userlessBackend}},
+	{"tenant keys", []string{"cause bad_token", "tenant setting auth", "tenant setting api_keys", "tenant setting nats"}, []span{
+		run(checkTenantKeys, clients),
+		run(checkBackendKeys, backends)}},
+	{"key scopes", nil, []span{
+		run(checkScopes, of(httpAPI, grpcAPI, centrifugoAPI)),
+		skip("the credential has no scopes", of(pusherAPI, natsLogin)),
+		skip("a client has grants instead of scopes", clients)}},
+	{"revoked credentials", nil, []span{run(checkRevokedSecret, clients), run(checkRevokedKey, backends)}},
+	{"another tenant's data", nil, []span{run(checkIsolation, clients), run(checkBackendIsolation, backends)}},
+	{"tenant identity", []string{"tenant setting identity"}, []span{
+		run(checkIdentity, of(link)),
+		skip("a region has only one registration of a name", localClients, backends)}},
+	{"connection limit", []string{"cause tenant_limit", "tenant limit connections"}, []span{
+		run(checkConnectionLimit, clients),
+		skip("the limit counts only clients", backends)}},
+	{"message rate", []string{"tenant limit messages_per_second"}, []span{run(checkClientRate, publishers), run(checkBackendRate, backends), readOnly}},
+	{"suspension", []string{"cause tenant_suspended", "tenant setting suspended"}, []span{
+		run(checkSuspension, localClients),
+		run(checkSuspensionAtHome, of(link)),
+		run(checkBackendSuspension, backends)}},
+}
+
+// spansOf returns the spans that fill one cell. A complete matrix has exactly one.
+func (g guard) spansOf(e *entrance) []span {
+	return slices.DeleteFunc(slices.Clone(g.cells), func(s span) bool { return !slices.Contains(s.entrances, e) })
+}
+
+func TestMatrixIsComplete(t *testing.T) {
+	var all []*entrance
+	for _, r := range rounds {
+		all = append(all, r.entrances...)
+	}
+	checks := 0
+	for _, g := range guards {
+		for _, e := range all {
+			switch spans := g.spansOf(e); {
+			case len(spans) != 1 || (spans[0].check == nil) == (spans[0].reason == ""):
+				t.Errorf("guard %q on entrance %q needs exactly one check or one reason why it does not apply", g.name, e.name)
+			case spans[0].check != nil:
+				checks++
+			}
+		}
+		for _, s := range g.cells {
+			if i := slices.IndexFunc(s.entrances, func(e *entrance) bool { return !slices.Contains(all, e) }); i >= 0 {
+				t.Errorf("entrance %q is in no round", s.entrances[i].name)
+			}
+		}
+	}
+	t.Logf("%d guards and %d entrances: %d cells have a check", len(guards), len(all), checks)
+}
+
+// TestMatrix runs all checks on two linked regions of one node each. To select cells, use a pattern
+// such as TestMatrix/clients/./blocks/Pusher.
+func TestMatrix(t *testing.T) {
+	w := startWorld(t)
+	for _, r := range rounds {
+		t.Run(r.name, func(t *testing.T) {
+			upgrades := r.entrances[0].upgraded
+			if upgrades && (runtime.GOOS != "linux" || harness.RaceDetectorSlowsNodes()) {
+				t.Skip("an in-place upgrade requires Linux, and has time limits that a node with the race detector can miss")
+			}
+			cells := prepareCells(t, w, r.entrances)
+			if upgrades {
+				w.east.upgrade(t)
+			}
+			for _, c := range cells {
+				t.Run("verify/"+c.name, func(t *testing.T) {
+					c.t = t
+					defer c.closeAll()
+					c.verify()
+				})
+			}
+		})
+	}
+}
+
+// prepareCells runs the first half of each check.
+func prepareCells(t *testing.T, w *world, entrances []*entrance) (cells []*cell) {
+	for _, g := range guards {
+		for _, e := range entrances {
+			for _, s := range g.spansOf(e) {
+				if s.check == nil {
+					continue
+				}
+				c := w.newCell(g.name+"/"+e.name, e)
+				t.Cleanup(c.closeAll)
+				t.Run("prepare/"+c.name, func(t *testing.T) {
+					c.t = t
+					c.verify = s.check(c)
+					cells = append(cells, c)
+				})
+			}
+		}
+	}
+	return cells
+}
