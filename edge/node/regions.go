@@ -26,7 +26,7 @@ const (
 // unless region.name is set.
 type regionParts struct {
 	pairing *pairing.Service
-	regions *mesh.Mesh     // components use identities.Links instead
+	regions *mesh.Mesh     // a tenant's data must use identities.Links instead
 	users   *users.Service // created by openUsers
 	linking sync.WaitGroup
 
