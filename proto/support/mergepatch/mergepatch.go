@@ -41,18 +41,25 @@ func Apply(target, patch []byte) ([]byte, error) {
 	if err := Check(patch); err != nil {
 		return nil, err
 	}
-	var result value
 	if len(target) > 0 {
 		if err := Check(target); err != nil {
 			return nil, err
 		}
-		result = (&scanner{data: target}).readValue()
+		target = normalize(target)
 	}
-	result = merge(result, (&scanner{data: patch}).readValue())
-	return bytes.Clone(result.appendTo(make([]byte, 0, len(target)+len(patch)))), nil // drops the spare capacity
+	return splice(target, patch), nil
 }
 
-// A value is an object or the text of any other JSON value. The zero value is absent.
+// ApplyAgain is like Apply, but target must be a result of Apply or ApplyAgain. It is several
+// times faster, because such a target is known to be valid and normalized.
+func ApplyAgain(target, patch []byte) ([]byte, error) {
+	if err := Check(patch); err != nil {
+		return nil, err
+	}
+	return splice(target, patch), nil
+}
+
+// A value is an object or the text of any other JSON value.
 type value struct {
 	text   []byte
 	object *object
@@ -84,39 +91,15 @@ func (o *object) findOrAdd(m member) *member {
 	return &o.members[i]
 }
 
-// merge is the function MergePatch of RFC 7396 §2. It modifies target.
-func merge(target, patch value) value {
-	if patch.object == nil {
-		return patch
-	}
-	if target.object == nil {
-		target = value{object: new(object)}
-	}
-	for _, p := range patch.object.members {
-		m := target.object.findOrAdd(p)
-		if string(p.value.text) == "null" {
-			m.value = value{}
-		} else {
-			m.value = merge(m.value, p.value)
-		}
-	}
-	return target
-}
+func (v value) isNull() bool { return string(v.text) == "null" }
 
 func (v value) appendTo(out []byte) []byte {
 	if v.object == nil {
 		return append(out, v.text...)
 	}
 	out = append(out, '{')
-	start := len(out)
 	for _, m := range v.object.members {
-		if m.value.text == nil && m.value.object == nil {
-			continue
-		}
-		if len(out) > start {
-			out = append(out, ',')
-		}
-		out = m.value.appendTo(append(append(out, m.quoted...), ':'))
+		out = m.value.appendTo(appendName(out, m.quoted))
 	}
 	return append(out, '}')
 }

@@ -50,7 +50,7 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// FuzzApply compares Apply with the algorithm of the RFC on decoded values.
+// FuzzApply compares Apply with the algorithm of the RFC on decoded values, and with mergeTrees.
 func FuzzApply(f *testing.F) {
 	for _, c := range cases {
 		f.Add([]byte(c.target), []byte(c.patch))
@@ -62,6 +62,9 @@ func FuzzApply(f *testing.F) {
 		}
 		if want := mergeDecoded(decode(target), decode(patch)); !json.Valid(got) || !reflect.DeepEqual(decode(got), want) {
 			t.Errorf("got %s, want %v", got, want)
+		}
+		if want := mergeTrees(target, patch); !bytes.Equal(got, want) {
+			t.Errorf("got %s, want %s", got, want)
 		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/mergepatch"
 	statev1 "hawser/proto/support/statemap/v1"
 )
 
@@ -30,12 +31,26 @@ type value struct {
 	// data is JSON, or plain text if the key has a status. Existing bytes are never
 	// modified, so messages can share them.
 	data          []byte
+	patched       bool // data is the result of a patch
 	status        statev1.Change_Status
 	cancellable   bool
 	session, user string
 	deadlines     [2]int64 // 0 if there is none
 	ttlMs         int64    // of a streaming key, whose expiry is set when it ends
 	created       uint64   // sequence number of the record that created a key that has a status
+}
+
+// patch applies a merge patch. It leaves v unchanged if it fails.
+func (v *value) patch(patch []byte) error {
+	apply := mergepatch.Apply
+	if v.patched {
+		apply = mergepatch.ApplyAgain
+	}
+	data, err := apply(v.data, patch)
+	if err == nil {
+		v.data, v.patched = data, true
+	}
+	return err
 }
 
 func (v *value) size(key string) int {

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	clientv1 "hawser/proto/client/v1"
-	"hawser/proto/support/mergepatch"
 	statev1 "hawser/proto/support/statemap/v1"
 )
 
@@ -160,12 +159,9 @@ func (m *Map) applyChange(seq uint64, c *statev1.Change) (visible bool) {
 		m.setDeadlines(e, c.ExpiresMs, c.LeaseMs)
 		return false
 	case c.Kind == statev1.Change_KIND_PATCH && e.status == notStream:
-		data, err := mergepatch.Apply(e.data, c.Data)
-		if err != nil {
+		if v = e.value; v.patch(c.Data) != nil {
 			return false
 		}
-		v = e.value
-		v.data = data
 	case (c.Kind == statev1.Change_KIND_APPEND || c.Kind == statev1.Change_KIND_END) && e.status == streaming:
 		v.data, v.created = append(e.data, c.Data...), e.created
 	default:

@@ -64,7 +64,7 @@ func (p *Plan) addSet(op *clientv1.Operation, w Writer) error {
 	return nil
 }
 
-func (p *Plan) addPatch(op *clientv1.Operation, d draft) (err error) {
+func (p *Plan) addPatch(op *clientv1.Operation, d draft) error {
 	switch {
 	case !d.exists:
 		return failf(status.Conflict, "cannot patch key %q because it does not exist", op.Key)
@@ -72,7 +72,7 @@ func (p *Plan) addPatch(op *clientv1.Operation, d draft) (err error) {
 		return failf(status.Conflict, "cannot patch key %q because its value is not an object", op.Key)
 	}
 	p.patchedBytes += len(d.data)
-	if d.data, err = mergepatch.Apply(d.data, op.Data); err != nil {
+	if err := d.patch(op.Data); err != nil {
 		return failf(status.Conflict, "cannot patch key %q: %v", op.Key, err)
 	}
 	p.setExpiry(&d, op)
