@@ -38,12 +38,22 @@ func (h *historyClient) store(s *history.Stream, o bus.Outgoing, done func(*clie
 		h.storeInTurn(s, o, done)
 		return
 	}
-	if err := s.CheckSize(len(o.Data) + o.HeaderBytes()); err != nil {
+	if err := h.fabric.checkWrite(s, o); err != nil {
 		done(nil, err)
 		return
 	}
 	o.Subject = s.PublishSubject(o.Subject)
 	h.storeAfter(0, s, o, done)
+}
+
+// checkWrite returns an error if a stream cannot accept a publication, whose subject is on hw.pub.
+// Purge markers are accepted by a paused stream, because they free space.
+func (f *Fabric) checkWrite(s *history.Stream, o bus.Outgoing) *status.Error {
+	if f.disk.isPaused(s.Name) && (len(o.Data) > 0 || o.Header.Get(history.HeaderPurge) == "") {
+		f.countDiskRefusal(f.subjects.TenantOf(o.Subject))
+		return status.ErrDiskShare
+	}
+	return s.CheckSize(len(o.Data) + o.HeaderBytes())
 }
 
 // storeAfter implements store. An earlier publication with the same message ID may still be

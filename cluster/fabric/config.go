@@ -156,6 +156,8 @@ type Config struct {
 	// OnStateLimit, if set, is called when an update is refused because of its tenant's limit.
 	// It must not block.
 	OnStateLimit func(tenant string)
+	// OnDiskLimit is like OnStateLimit, but for a write whose stream uses too much disk space.
+	OnDiskLimit func(tenant string)
 
 	// StateLimits bounds the memory for state channels.
 	StateLimits state.Limits

@@ -7,15 +7,20 @@
 package fabric
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go/jetstream"
+
 	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/fabric/natstest"
+	"hawser/cluster/fabric/status"
 	"hawser/tests/testkit"
 )
 
@@ -83,6 +88,105 @@ func TestFullDisk(t *testing.T) {
 	}
 	if got := streamed(t, f); got < 2 || f.Streams()[0].Epoch != before {
 		t.Errorf("%d publications, stream %s: want 2 in %s", got, f.Streams()[0].Epoch, before)
+	}
+}
+
+// TestFullDiskFreesItself verifies that history which expires while JetStream is stopped is
+// removed, although the disk has no free space at all.
+func TestFullDiskFreesItself(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	cfg := storedConfig(t)
+	cfg.Embedded.StoreDir = smallDisk(t)
+	f := openFabric(t, cfg, newRecorder())
+	eventuallyStored(t, f)
+	if err := publish(f, "t", "h.x", []byte("kept")); err != nil {
+		t.Fatal(err)
+	}
+	js, err := jetstream.New(natstest.Connect(t, f.URL()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	brief := jetstream.StreamConfig{Name: "brief", MaxBytes: 16 << 20} // a channel class cannot have such a short retention
+	_, err = js.CreateStream(t.Context(), brief)
+	for i := 0; i < 20 && err == nil; i++ {
+		_, err = js.Publish(t.Context(), "brief", make([]byte, 500<<10))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	brief.MaxAge = time.Since(natstest.StreamOf(t, js.Conn(), "brief").CachedInfo().Created) + 5*time.Second
+	if _, err := js.UpdateStream(t.Context(), brief); err != nil {
+		t.Fatal(err)
+	}
+	if err := publish(f, "t", "h.x", make([]byte, 500<<10)); err != nil { // shows when the update has been measured
+		t.Fatal(err)
+	}
+	natstest.Eventually(t, "the streams are measured", func() bool { return f.Stats().DiskBytes > 21*500<<10 })
+	before := f.Streams()[0].Epoch
+	fill(t, cfg.Embedded.StoreDir)
+	natstest.Eventually(t, "the disk is reported as full", func() bool { return f.Halted() != nil })
+	if !pollFor(2*time.Minute, func() bool {
+		return f.Halted() == nil && f.Ready() == nil && publish(f, "t", "h.x", []byte("after")) == nil
+	}) {
+		t.Fatalf("the node has not recovered: %v", f.Ready())
+	}
+	if got := streamed(t, f); got < 3 || f.Streams()[0].Epoch != before {
+		t.Errorf("got %d publications in epoch %s, want 3 in %s", got, f.Streams()[0].Epoch, before)
+	}
+}
+
+// TestTenantCannotFillDisk verifies that a tenant whose limits exceed the disk is refused while
+// another tenant can still write, and that it can delete its data.
+func TestTenantCannotFillDisk(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	const valueBytes = 100 << 10
+	for name, write := range map[string]func(f *Fabric, channel int) error{
+		"history": func(f *Fabric, i int) error {
+			return publish(f, "noisy", fmt.Sprint("h.", i), make([]byte, valueBytes))
+		},
+		"state": func(f *Fabric, i int) error { return setKey(f, "noisy", fmt.Sprint("s.", i), valueBytes) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cfg := diskConfig(t, 256<<20)
+			cfg.Embedded.StoreDir = smallDisk(t)
+			if err := os.WriteFile(filepath.Join(cfg.Embedded.StoreDir, "ballast"), make([]byte, 34<<20), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			refused := make(chan string, 1)
+			cfg.OnDiskLimit = func(tenant string) {
+				select {
+				case refused <- tenant:
+				default:
+				}
+			}
+			f := openTenantNode(t, cfg, tenantOf("acme", 0), tenantOf("noisy", 0)).Fabric
+			var err error
+			written := 0
+			for ; err == nil; written++ {
+				err = write(f, written)
+				if written%10 == 9 { // the reserve of this disk is smaller than a burst
+					natstest.Eventually(t, "the data is measured", func() bool { return err != nil || f.Stats().StoredBytes >= int64(written)*valueBytes })
+				}
+			}
+			if err != status.ErrDiskShare || natstest.Take(t, "the refused tenant", refused) != "noisy" || f.Stats().DiskRefusals != 1 {
+				t.Fatalf("got %v and %d refusals, want one %v", err, f.Stats().DiskRefusals, status.ErrDiskShare)
+			}
+			if err := errors.Join(publish(f, "acme", "h.x", []byte("x")), setKey(f, "acme", "s.x", 10), f.Ready()); err != nil {
+				t.Errorf("another tenant: %v", err)
+			}
+			if got := strings.Join(f.DiskProblems(false), "\n"); !strings.Contains(got, "writers are refused") || !strings.Contains(got, "of tenant noisy") {
+				t.Errorf("got problems %q, want the refused tenant", got)
+			}
+			for i := range written {
+				if err := f.Purge(t.Context(), "noisy", fmt.Sprint(name[:1], ".", i)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			natstest.Eventually(t, "the tenant can write again", func() bool { return write(f, 0) == nil })
+		})
 	}
 }
 

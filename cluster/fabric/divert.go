@@ -56,8 +56,8 @@ func (f *Fabric) StoreRaw(tenant, channel string, p RawPublication, done func(ac
 	case f.history.HasTenants():
 		f.historyClient.relayInTurn(s, o, func(ack []byte, why *status.Error) { done(ack, status.OrNil(why)) })
 	default:
-		if tooLarge := s.CheckSize(len(o.Data) + o.HeaderBytes()); tooLarge != nil {
-			done(nil, tooLarge)
+		if refusal := f.checkWrite(s, o); refusal != nil {
+			done(nil, refusal)
 			return
 		}
 		o.Subject = s.PublishSubject(subject)

@@ -102,6 +102,7 @@ type Fabric struct {
 
 	conflicts conflicts
 	strays    strays
+	disk      diskUse
 	relay     atomic.Pointer[DirectRelay] // see RelayDirects
 
 	messagesIn, bytesIn, foreign, forwarded atomic.Uint64
@@ -206,7 +207,8 @@ func (f *Fabric) subscribeFixed() (err error) {
 	inbox := f.control.Connection.NewInbox()
 	f.requests.Inbox = inbox + "."
 	f.replySub, err = f.control.Connection.ChanSubscribe(inbox+".*", f.requests.Replies)
-	err = errors.Join(err, f.nodes.Open(), f.peers.open(), f.history.Open(), f.historyClient.open(), f.listenForForwarder(), f.updateForwarding(time.Now()))
+	err = errors.Join(err, f.nodes.Open(), f.peers.open(), f.history.Open(), f.historyClient.open(), f.listenForForwarder(), f.listenForDisks(),
+		f.updateForwarding(time.Now()))
 	for _, n := range f.lanes {
 		_, e := n.Link.Connection.ChanSubscribe(f.subjects.Canary, n.In)
 		err = errors.Join(err, e)
@@ -234,6 +236,7 @@ func (f *Fabric) run() {
 		f.dispatches.Go(func() { f.dispatchLoop(n) })
 	}
 	f.server.Watch(f.ctx, &f.loops, f.history)
+	f.loops.Go(func() { f.server.StorageLoop(f.ctx, f.handleStorage) })
 	f.dispatches.Go(f.requests.ReplyLoop)
 	f.dispatches.Go(f.nodes.ListenLoop)
 	f.dispatches.Go(f.peers.nodes.ListenLoop)

@@ -16,7 +16,8 @@ func (f *Fabric) newStates() *state.Store {
 		onChange = func(string, *clientv1.State) {}
 	}
 	return state.New(state.Config{History: f.history, JetStreamDomain: f.cfg.JetStreamDomain, Embedded: f.cfg.URL == "", Limits: f.cfg.StateLimits,
-		IsLeader: f.cfg.leaderFunc(), OnChange: onChange, OnTenantLimit: f.cfg.OnStateLimit, CheckRoute: f.CheckRoute, Log: f.limitedLog, Outage: f.outage})
+		IsLeader: f.cfg.leaderFunc(), OnChange: onChange, OnTenantLimit: f.cfg.OnStateLimit, CheckRoute: f.CheckRoute,
+		IsPaused: f.disk.isPaused, OnPaused: f.countDiskRefusal, Log: f.limitedLog, Outage: f.outage})
 }
 
 // handleEpochChange notifies the readers of a stream that it has a new epoch.

@@ -69,6 +69,13 @@ type Stats struct {
 	HistoryChannelsRefused uint64 // publications to new channels rejected because Class.MaxChannels was reached
 
 	HistoryIndex history.IndexStats
+
+	// These fields describe the disk of the embedded server.
+	DiskBytes     int64  // size of the files of all streams and their Raft logs
+	StoredBytes   int64  // size of the messages in those streams
+	Compactions   uint64 // times that a stream was compacted early
+	PausedStreams int    // streams that use too much disk space on a majority of their replicas
+	DiskRefusals  uint64 // writes to such streams that this node has rejected
 }
 
 // Stats returns the current statistics. It is cheap enough to call for every metrics
@@ -116,6 +123,7 @@ func (f *Fabric) Stats() Stats {
 	if f.historyClient != nil {
 		f.historyClient.addStats(&s)
 	}
+	f.disk.addStats(&s)
 	for _, l := range f.allLinks() {
 		s.Links++
 		if l.IsConfirmed() {

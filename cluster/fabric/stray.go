@@ -222,11 +222,12 @@ func (f *Fabric) forwardStray(m *nats.Msg) {
 		}
 		return
 	case stream != nil:
-		if err := stream.CheckSize(len(o.Data) + o.HeaderBytes()); err != nil {
+		o.Subject = f.subjects.Pub + tenant + "." + names.Subject(channel)
+		if err := f.checkWrite(stream, o); err != nil {
 			f.refuse(tenant, m.Reply, err)
 			return
 		}
-		o.Subject, answer = stream.PublishSubject(f.subjects.Pub+tenant+"."+names.Subject(channel)), ""
+		o.Subject, answer = stream.PublishSubject(o.Subject), ""
 		if bus.IsInbox(m.Reply) {
 			o.Reply = m.Reply
 		}

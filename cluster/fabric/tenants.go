@@ -119,7 +119,7 @@ func (h *historyClient) enqueue(s *history.Stream, o bus.Outgoing, p parcel) {
 	}
 	p.bytes = len(o.Data) + o.HeaderBytes()
 	if s != nil {
-		if err := s.CheckSize(p.bytes); err != nil {
+		if err := h.fabric.checkWrite(s, o); err != nil {
 			p.fail(err)
 			return
 		}

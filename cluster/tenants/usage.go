@@ -13,10 +13,11 @@ const (
 	LimitConnectionRate = "connection_rate" // new connections per second
 	LimitSockets        = "sockets"         // sockets beyond the connection limit
 	LimitPending        = "pending"         // publications, RPCs or history reads that wait for NATS
+	LimitDisk           = "disk"            // writes to a stream that uses too much disk space
 )
 
 // LimitNames lists the names of all limits.
-var LimitNames = [...]string{LimitConnections, LimitMessages, LimitHistoryBytes, LimitStateBytes, LimitConnectionRate, LimitSockets, LimitPending}
+var LimitNames = [...]string{LimitConnections, LimitMessages, LimitHistoryBytes, LimitStateBytes, LimitConnectionRate, LimitSockets, LimitPending, LimitDisk}
 
 // Usage is a tenant's use of the whole cluster, as known to one node.
 type Usage struct {
@@ -25,6 +26,8 @@ type Usage struct {
 	DeliveriesPerSecond float64 `json:"deliveries_per_second"`
 	HistoryBytes        int64   `json:"history_bytes"`
 	StateBytes          int64   `json:"state_bytes"`
+	// DiskBytes is the disk space of the tenant's streams on the node where they use the most.
+	DiskBytes int64 `json:"disk_bytes,omitempty"`
 	// AtLimit lists the limits that have caused a refusal during the last minute.
 	AtLimit []string `json:"at_limit,omitempty"`
 

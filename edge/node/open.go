@@ -80,7 +80,7 @@ func (n *Node) openFabric(ctx context.Context, s *startup) (err error) {
 	f.Forward, f.Export = n.isForwarder, n.createBroadcast()
 	f.Claims, f.OnStateChange = s.inbox.privateClaims, s.inbox.StateChanged
 	f.Members = func() map[string]bool { return n.links.otherMembers(s.cfg.Node.ID, s.standing.Last, startsAlone) }
-	f.Tenants, f.OnStateLimit = n.tenants, n.countStateRefusal
+	f.Tenants, f.OnStateLimit, f.OnDiskLimit = n.tenants, n.countStateRefusal, n.countDiskRefusal
 	n.createHomes(s, &f)
 	if n.fabric, err = fabric.Open(ctx, f, s.inbox); err != nil {
 		return fmt.Errorf("nats: %w", err)

@@ -40,6 +40,7 @@ func (n *Node) watchRejections(r *host.Rejections, m *metrics.Metrics) {
 		s := n.fabric.States().Stats()
 		return s.RefusedMemory + s.RefusedWaiting
 	}, nil)
+	add(diskRunbook, "publications or state updates were rejected because their stream was using too much disk space", stats(func(s fabric.Stats) uint64 { return s.DiskRefusals }), nil)
 	limit("publications were rejected because nats.publish_queue was full", stats(func(s fabric.Stats) uint64 { return s.PublishQueueFull }))
 	limit("subscriptions were rejected because the node or NATS had reached its channel limit", stats(func(s fabric.Stats) uint64 { return s.InterestsRefused }))
 	limit("history reads were rejected because the read queue was full", stats(func(s fabric.Stats) uint64 { return s.FetchesRefused }))

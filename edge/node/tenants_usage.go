@@ -41,6 +41,9 @@ func (n *Node) countStateRefusal(tenant string) {
 	n.usage.CountRefusal(tenant, tenants.LimitStateBytes)
 }
 
+// countDiskRefusal implements fabric.Config.OnDiskLimit.
+func (n *Node) countDiskRefusal(tenant string) { n.usage.CountRefusal(tenant, tenants.LimitDisk) }
+
 // isGone reports whether the cluster has evicted or removed a node, or the node has left.
 func (n *Node) isGone(id string) bool {
 	record := n.member.View().Node(id)
@@ -54,7 +57,13 @@ func (n *Node) subscribeToUsage() (stop func(), err error) {
 
 // tenantUsage returns a tenant's use of the whole cluster. It does not block, because the
 // admin API calls it for each tenant in a list.
-func (n *Node) tenantUsage(name string) tenants.Usage { return n.usage.Usage(name) }
+func (n *Node) tenantUsage(name string) tenants.Usage {
+	u := n.usage.Usage(name)
+	if n.usage.IsRegistered(name) {
+		u.DiskBytes = n.fabric.TenantDisk(name)
+	}
+	return u
+}
 
 // limitTroubles reports the tenants that this node has recently refused. They share one report,
 // because a heartbeat has room for only a few.

@@ -23,7 +23,7 @@ func (n *Node) collectProblems(now time.Time, unready error) []*clusterv1.Troubl
 	if err := n.hookTrouble(now); err != nil {
 		all = append(all, &clusterv1.Trouble{What: "hook requests are failing: " + err.Error(), Runbook: "the-application-does-not-decide"})
 	}
-	return slices.Concat(all, n.linkTroubles(), n.routeTroubles(), n.appTroubles(), n.balancerTroubles(now), n.poolTroubles(), n.filterFailures.Troubles(now), n.renewalTroubles(), n.certificates.Troubles(now), n.acmeTroubles(), n.natsTLSTroubles(), n.credentialTroubles(), n.clock.Troubles(), n.fileTroubles(), n.disks.Troubles(), n.goroutines.Troubles(), n.regionTroubles(), n.sharingTroubles(), n.identityTroubles(), n.homeTroubles(), n.limitTroubles(), n.storageTroubles(), n.clientTroubles(), n.anomalyTroubles())
+	return slices.Concat(all, n.linkTroubles(), n.routeTroubles(), n.appTroubles(), n.balancerTroubles(now), n.poolTroubles(), n.filterFailures.Troubles(now), n.renewalTroubles(), n.certificates.Troubles(now), n.acmeTroubles(), n.natsTLSTroubles(), n.credentialTroubles(), n.clock.Troubles(), n.fileTroubles(), n.diskTroubles(), n.goroutines.Troubles(), n.regionTroubles(), n.sharingTroubles(), n.identityTroubles(), n.homeTroubles(), n.limitTroubles(), n.storageTroubles(), n.clientTroubles(), n.anomalyTroubles())
 }
 
 // newGoroutineBudget returns the monitor that detects goroutine leaks. The budget includes
@@ -49,6 +49,17 @@ func (n *Node) fileTroubles() []*clusterv1.Trouble {
 	}
 	return []*clusterv1.Trouble{{What: fmt.Sprintf("edge.max_connections is %d, but the open file limit of %d allows only %d connections", asked, admission.FileLimit(), most),
 		Runbook: "clients-are-turned-away"}}
+}
+
+const diskRunbook = "disk-full"
+
+// diskTroubles reports the disks that are low on space, and the streams that are responsible.
+func (n *Node) diskTroubles() []*clusterv1.Trouble {
+	all := n.disks.Troubles()
+	for _, what := range n.fabric.DiskProblems(n.disks.IsDataLow()) {
+		all = append(all, &clusterv1.Trouble{What: what, Runbook: diskRunbook})
+	}
+	return all
 }
 
 // explainStreamErr returns host.ErrFull if a JetStream stream failed while the disk is

@@ -19,6 +19,9 @@ type TenantUsage struct {
 	HistoryBytes int64 `json:"history_bytes"`
 	// StateBytes is the size of the state channels.
 	StateBytes int64 `json:"state_bytes"`
+	// DiskBytes is the disk space of the tenant's streams and their Raft logs on the node where they
+	// use the most. It is omitted if NATS is external.
+	DiskBytes int64 `json:"disk_bytes,omitempty"`
 	// AtLimit lists the limits that have caused a refusal during the last minute.
 	AtLimit []string `json:"at_limit,omitempty"`
 	// Since is when the node began to count the remaining fields.

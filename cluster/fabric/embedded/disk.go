@@ -19,7 +19,8 @@ import (
 // JetStream until the next reload, or it may leave a stream unwritable until the next
 // restart. To avoid both outcomes, hawser stops JetStream while some disk space remains and
 // restarts it when more space is available. To the other servers in the cluster, this looks
-// like a temporary outage.
+// like a temporary outage. If the streams can free enough space themselves, hawser also restarts
+// JetStream briefly on the full disk.
 
 // Space describes the capacity of a file system, in bytes.
 type Space struct {
@@ -33,12 +34,22 @@ const (
 	// starting streams. On a small disk, only 1/reservePart of the total size is kept free.
 	maxReserve  = 64 << 20 // bytes
 	reservePart = 20
+	// lowReserves is the free space, in multiples of the reserve, below which the growth of each
+	// stream is limited.
+	lowReserves = 5
 )
+
+func (s Space) reserve() uint64 { return min(maxReserve, s.Total/reservePart) }
+
+func (s Space) isLow() bool { return s.Free < lowReserves*s.reserve() }
+
+// available returns the space that can be used before the disk is full.
+func (s Space) available() int64 { return int64(s.Free - min(s.Free, s.reserve())) }
 
 // Full reports whether the free space is below the reserved amount. If the disk was already
 // full, it is considered full until twice that amount is free, which prevents flapping.
 func (s Space) Full(was bool) bool {
-	reserve := min(maxReserve, s.Total/reservePart)
+	reserve := s.reserve()
 	if was {
 		reserve *= 2
 	}
@@ -53,21 +64,27 @@ const (
 	// JetStream keep running briefly after it reports that it has stopped.
 	reopenAfter      = time.Second
 	maxReopenBackoff = time.Minute // maximum backoff between restart attempts
+	// reclaimTime is how long JetStream may run on a full disk in order to free space.
+	reclaimTime = 15 * time.Second
 )
 
 // disk holds the state of the disk that stores the streams.
 type disk struct {
-	full      atomic.Bool // true while JetStream is stopped because the disk is full
+	full      atomic.Bool // true while JetStream is stopped, or is freeing space, because the disk is full
 	halted    atomic.Bool // true while the disk is full, and afterward until all streams have been rechecked
 	sawENOSPC atomic.Bool // true if the server has logged an ENOSPC error
 	removed   atomic.Bool // true if JetStream is stopped because the server was removed from the cluster
 
+	footprints atomic.Pointer[[]Footprint] // the last measurement of StorageLoop, or nil
+
 	// Owned by diskLoop.
-	checkedAt time.Time               // when the streams were last checked while the disk was full
-	config    *server.JetStreamConfig // JetStream configuration at startup
-	stoppedAt time.Time               // when JetStream stopped; zero while it is running
-	backoff   time.Duration           // backoff before the next restart attempt
-	stuck     *conditions.Condition
+	reclaimedAt time.Time               // when JetStream was last started on a full disk
+	reclaimFree uint64                  // the free space at that time
+	checkedAt   time.Time               // when the streams were last checked while the disk was full
+	config      *server.JetStreamConfig // JetStream configuration at startup
+	stoppedAt   time.Time               // when JetStream stopped; zero while it is running
+	backoff     time.Duration           // backoff before the next restart attempt
+	stuck       *conditions.Condition
 }
 
 // StreamReader is the component of the node that uses the server's streams.
@@ -119,8 +136,9 @@ func (e *Server) guardDisk(now time.Time, space Space) bool {
 		if d.config == nil {
 			d.config = e.server.JetStreamConfig()
 		}
-		if !full && !d.sawENOSPC.Load() {
+		if !d.sawENOSPC.Load() && (!full || d.isReclaiming(now, space)) {
 			d.stoppedAt = time.Time{}
+			d.full.Store(full)
 			return false
 		}
 		d.full.Store(true)
@@ -138,10 +156,38 @@ func (e *Server) guardDisk(now time.Time, space Space) bool {
 	if d.removed.Swap(false) {
 		d.backoff = maxReopenBackoff // long enough for the node to stop or rejoin
 	}
-	if full || d.config == nil || now.Sub(d.stoppedAt) < max(d.backoff, reopenAfter) {
+	if d.config == nil || now.Sub(d.stoppedAt) < max(d.backoff, reopenAfter) || full && !d.canReclaim(now, space) {
 		return false
 	}
-	return e.restartJetStream()
+	if !e.restartJetStream() {
+		return false
+	}
+	if d.full.Store(full); full {
+		d.reclaimedAt, d.reclaimFree = time.Now(), space.Free
+	}
+	return true
+}
+
+// canReclaim reports whether JetStream should be started on a full disk, because only a running
+// stream is compacted and removes expired messages.
+func (d *disk) canReclaim(now time.Time, space Space) bool {
+	if now.Sub(d.reclaimedAt) < maxReopenBackoff {
+		return false
+	}
+	streams := d.footprints.Load()
+	if streams == nil { // the disk was already full when the node started
+		return true
+	}
+	for _, f := range *streams {
+		space.Free += uint64(f.reclaimableBytes(now))
+	}
+	return !space.Full(true)
+}
+
+// isReclaiming reports whether JetStream may keep running on a full disk. It may not if it is using
+// up the reserve, for example by catching up with other replicas.
+func (d *disk) isReclaiming(now time.Time, space Space) bool {
+	return now.Sub(d.reclaimedAt) < reclaimTime && space.Free >= d.reclaimFree/2
 }
 
 // restartJetStream restarts JetStream with its original configuration.
@@ -157,7 +203,6 @@ func (e *Server) restartJetStream() bool {
 		return false
 	}
 	d.stoppedAt, d.backoff = time.Time{}, 0
-	d.full.Store(false)
 	return true
 }
 

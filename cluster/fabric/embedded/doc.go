@@ -34,6 +34,8 @@
 //   - companionLoop lets a sole server elect itself leader. It runs only in
 //     clustered mode.
 //
+// The caller runs StorageLoop, which measures and compacts the streams' files.
+//
 // nats-server also runs goroutines, which Close stops.
 //
 // # Handover

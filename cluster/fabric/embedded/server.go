@@ -36,6 +36,8 @@ type Server struct {
 	secret    string   // password of systemUser
 	servers   *Servers // nil in standalone mode
 
+	streamFields streamFields
+
 	running    atomic.Bool               // set when the server becomes usable; never cleared
 	server     *server.Server            // immutable after the server has started
 	gates      gates                     // immutable after the server has started
@@ -76,8 +78,11 @@ func Start(ctx context.Context, cfg Options, log *conditions.Log) (*Server, erro
 	}
 	e.SetAccepting(!cfg.HoldsBackends)
 	if cfg.JetStream {
-		err := convertStore(ctx, cfg, log)
-		if err != nil {
+		var err error
+		if e.streamFields, err = findStreamFields(reflect.TypeFor[*server.Account]()); err != nil {
+			return nil, err
+		}
+		if err = convertStore(ctx, cfg, log); err != nil {
 			return nil, err
 		}
 		if e.store, err = openStore(cfg.Config); err != nil {

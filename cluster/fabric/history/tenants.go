@@ -205,6 +205,15 @@ func (c Class) TenantStreamName(prefix string, t *tenants.Tenant) string {
 	return streams.Prefix(prefix) + strings.Join([]string{token[:min(len(token), 64)], t.Name, tenantStreamID(c, t.Name, t.Created)}, tenantSeparator)
 }
 
+// TenantOfStream returns the tenant in a result of TenantStreamName, or "" for any other name.
+func TenantOfStream(name string) string {
+	_, rest, _ := strings.Cut(name, tenantSeparator)
+	if tenant, _, ok := strings.Cut(rest, tenantSeparator); ok {
+		return tenant
+	}
+	return ""
+}
+
 // newRefusingStream returns a stream that does not exist in NATS and fails every operation.
 func newRefusingStream(shared *Stream, why *status.Error) *Stream {
 	s := &Stream{Class: shared.Class, Name: shared.Name + tenantSeparator, prefix: shared.prefix, log: shared.log, now: shared.now,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
 	clientv1 "hawser/proto/client/v1"
 )
@@ -193,6 +194,8 @@ func (c *channel) finish(r *request, p *clientv1.Position, err error) {
 	case errors.Is(err, errStorageFull) || errors.Is(err, errClientsFull):
 		s.count.refusedStorage.Add(1)
 		err = c.explainFull(err)
+	case errors.Is(err, status.ErrDiskShare):
+		s.cfg.OnPaused(c.tenant)
 	case errors.Is(err, errMemoryFull):
 		s.count.refusedMemory.Add(1)
 	}

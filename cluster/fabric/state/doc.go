@@ -14,6 +14,7 @@
 //   - The log of a channel consists of its records, which are the messages on one subject.
 //   - A base is a record with a snapshot. NATS removes all earlier records when it stores a
 //     base, so a log always starts with one. Compaction is the writing of a base.
+//   - To relocate a quiet channel is to compact it so that NATS can free the disk space around it.
 //   - A copy is the result of applying a log on one node.
 //   - A sync brings a copy up to the last record that the stream's leader has.
 //   - A request is a call that waits for a channel. It is verified once a sync or a write has
@@ -30,8 +31,8 @@
 //   - workLoop (at most maxWorkers per stream, and none while idle) does one step for one
 //     channel at a time. The worker of a channel owns its copy and does all of its I/O, and it
 //     calls the callbacks and Config.OnChange without holding a lock.
-//   - sweepLoop (one per shared stream) reclaims abandoned channels if this node is the leader, and
-//     logs the largest tenants and channels of a stream that is nearly full.
+//   - sweepLoop (one per shared stream) reclaims abandoned channels and relocates quiet ones if this
+//     node is the leader. It also logs the largest tenants and channels of a stream that is nearly full.
 //   - sweepTenantsLoop (only if the cluster has tenants) reclaims the channels in their streams.
 //
 // # Limits
@@ -40,6 +41,7 @@
 //	state of a        Store.maxStateBytes             error 413 for updates that add data
 //	channel
 //	stream            three quarters of MaxBytes      error 503 for updates that add data; Stats.RefusedStorage
+//	disk              Config.IsPaused                 error 503 for updates that store data; Config.OnPaused
 //	memory of copies  Limits.MemoryBytes, and half    error 503 for further channels and for updates that
 //	                  of it per tenant                add data; Stats.RefusedMemory
 //	waiting requests  Limits.WaitingBytes, and half   error 503, or 429 for a session; Stats.RefusedWaiting

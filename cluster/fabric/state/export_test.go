@@ -1,6 +1,7 @@
 package state
 
 import (
+	"errors"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -27,6 +28,18 @@ func (s *Store) Survey() {
 func (s *Store) Sweep(before time.Time) error {
 	for _, g := range s.groups {
 		if err := s.sweep(g, new(sweeper), before); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Relocate relocates the quiet channels as if each stream could have only the given number of
+// tombstones. It then reclaims the relocated channels that were last written before the given time.
+func (s *Store) Relocate(tombstones uint64, before time.Time) error {
+	for _, g := range s.groups {
+		check := func() error { _, _, err := s.checkStream(g.stream); return err }
+		if err := errors.Join(check(), s.relocateQuiet(g, tombstones), check(), s.sweepRelocated(g, before), check()); err != nil {
 			return err
 		}
 	}

@@ -42,6 +42,9 @@ func decodeRecord(seq uint64, stored time.Time, data []byte) (*record, error) {
 	if proto.Unmarshal(data, r.Record) != nil || r.Writer == 0 {
 		return nil, errDamaged
 	}
+	if r.WrittenMs != 0 {
+		r.time = time.UnixMilli(r.WrittenMs)
+	}
 	return r, nil
 }
 

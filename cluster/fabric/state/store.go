@@ -38,8 +38,12 @@ type Config struct {
 	OnTenantLimit func(tenant string)
 	// CheckRoute, if set, returns an error if the updates of a channel must be refused. It must not block.
 	CheckRoute func(channel string) error
-	Log        *conditions.Log
-	Outage     *bus.Outage
+	// IsPaused reports whether a stream uses too much disk space to accept data, and OnPaused is
+	// called for each update that is refused as a result. Neither may block.
+	IsPaused func(stream string) bool
+	OnPaused func(tenant string)
+	Log      *conditions.Log
+	Outage   *bus.Outage
 }
 
 // A Store holds the state channels of a node. Its methods are safe for concurrent use. A

@@ -50,17 +50,11 @@ func (s *Store) logSurvey(g *group) {
 // The result is incomplete if a read fails.
 func (s *Store) survey(g *group) map[string]int {
 	bySubject := map[string]int{}
-	_, end, _ := s.checkStream(g.stream) // after a failure, the end is from an earlier check
-	for after := uint64(0); after < end; {
-		page := s.fetchPage(g.stream, streams.Query{Seq: after + 1, NextFor: g.stored + ">"})
-		if len(page) == 0 {
-			break
-		}
-		for _, m := range page {
-			bySubject[strings.TrimPrefix(m.Subject, g.stored)] += len(m.Data) + recordBytes
-			after = m.Seq
-		}
-	}
+	_, end, _ := s.checkStream(g.stream)                        // after a failure, the end is from an earlier check
+	_ = s.visitRecords(g, end, func(m *streams.Message) error { // only visit can cause an error
+		bySubject[strings.TrimPrefix(m.Subject, g.stored)] += len(m.Data) + recordBytes
+		return nil
+	})
 	return bySubject
 }
 

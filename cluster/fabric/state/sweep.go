@@ -15,8 +15,9 @@ const sweepEvery = time.Minute
 // A sweeper reads each record of a stream once, when the record has reached the end of the
 // retention. If it is still the last record of its channel, the channel is abandoned.
 type sweeper struct {
-	epoch string
-	after uint64 // sequence number of the last record that has been examined
+	epoch  string
+	after  uint64    // sequence number of the last record that has been examined
+	scanAt time.Time // when sweepRelocated is due
 }
 
 func (s *Store) sweepLoop(g *group) {
@@ -42,7 +43,17 @@ func (s *Store) sweepLoop(g *group) {
 }
 
 func (s *Store) sweepNow(g *group, w *sweeper) {
-	if err := s.sweep(g, w, time.Now().Add(-g.stream.Class.MaxAge)); err != nil {
+	now, age := time.Now(), g.stream.Class.MaxAge
+	err := s.sweep(g, w, now.Add(-age))
+	if err == nil && g.stream.End() > minTombstones && !now.Before(w.scanAt) { // a shorter stream has never been relocated
+		if err = s.sweepRelocated(g, now.Add(-age)); err == nil {
+			w.scanAt = now.Add(age / scansPerAge)
+		}
+	}
+	if err == nil {
+		err = s.relocateQuiet(g, minTombstones)
+	}
+	if err != nil {
 		s.count.failures.Add(1)
 		s.cfg.Log.Debug("abandoned state channels will be reclaimed later", "stream", g.stream.Name, "err", err)
 	}
@@ -70,13 +81,21 @@ func (s *Store) sweep(g *group, w *sweeper, before time.Time) error {
 			return nil
 		}
 		for _, subject := range slices.Sorted(maps.Keys(last)) {
-			// NATS rejects the purge if the channel has a later record.
-			if err := s.publishPurge(g.stream, subject, new(last[subject])); err == nil {
-				s.count.reclaimed.Add(1)
-			} else if !errors.Is(err, errConflict) {
+			if err := s.reclaim(g, subject, last[subject]); err != nil {
 				return err
 			}
 		}
 		w.after = end
 	}
+}
+
+// reclaim purges a channel unless it has a record after the given one.
+func (s *Store) reclaim(g *group, subject string, last uint64) error {
+	err := s.publishPurge(g.stream, subject, &last)
+	if err == nil {
+		s.count.reclaimed.Add(1)
+	} else if errors.Is(err, errConflict) {
+		return nil
+	}
+	return err
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/streams"
 )
 
@@ -69,7 +70,7 @@ func (c *channel) hasMemory(share float64) bool {
 func (c *channel) load(epoch string, last *record) error {
 	s, stream := c.store, c.group.stream
 	current, created := stream.Current()
-	l, foreign, err := c.readLog(last, created.UnixNano())
+	l, foreign, err := s.readLog(stream, c.subject, last, created.UnixNano())
 	if err == nil && foreign { // the stream has been recreated, or restored from a backup
 		current, _, err = s.checkStream(stream)
 	}
@@ -87,7 +88,7 @@ func (c *channel) load(epoch string, last *record) error {
 
 // readLog returns the log up to last. It also reports whether any record was written for a
 // stream with a different creation time.
-func (c *channel) readLog(last *record, created int64) (l *channelLog, foreign bool, err error) {
+func (s *Store) readLog(stream *history.Stream, subject string, last *record, created int64) (l *channelLog, foreign bool, err error) {
 	l = emptyLog()
 	if last == nil {
 		return l, false, nil
@@ -95,7 +96,7 @@ func (c *channel) readLog(last *record, created int64) (l *channelLog, foreign b
 	// The previous writer and number are ignored, so that all nodes can load a log to which a
 	// node has written before it noticed that the stream had lost records.
 	follows := func(r *record) bool { return r.Snapshot != nil || l.seq > 0 && r.PreviousSeq == l.seq }
-	err = c.readRecords(0, last, follows, func(r *record) {
+	err = s.readRecords(stream, subject, 0, last, follows, func(r *record) {
 		foreign = foreign || r.StreamCreated != created
 		if r.Snapshot != nil {
 			l = newLog(r)
@@ -114,12 +115,12 @@ func (c *channel) catchUp(last *record) error {
 	follows := func(r *record) bool {
 		return r.StreamCreated == c.created && (r.Snapshot != nil || c.log.isFollowedBy(r))
 	}
-	err := c.readRecords(c.log.seq, last, follows, c.apply)
+	err := c.store.readRecords(c.group.stream, c.subject, c.log.seq, last, follows, c.apply)
 	if !errors.Is(err, errDamaged) {
 		return err
 	}
 	// If the log is intact, the copy contains records that the stream has lost.
-	if _, _, err := c.readLog(last, c.created); err != nil {
+	if _, _, err := c.store.readLog(c.group.stream, c.subject, last, c.created); err != nil {
 		return err
 	}
 	c.group.stream.MarkRewound()
@@ -129,15 +130,14 @@ func (c *channel) catchUp(last *record) error {
 // readRecords passes the records after a sequence number to apply, at least up to last. It
 // reads from any replica, and turns to the leader if the replica is behind or its records do
 // not follow. It returns errDamaged if the leader's record does not follow either.
-func (c *channel) readRecords(after uint64, last *record, follows func(*record) bool, apply func(*record)) error {
-	s, stream := c.store, c.group.stream
+func (s *Store) readRecords(stream *history.Stream, subject string, after uint64, last *record, follows func(*record) bool, apply func(*record)) error {
 	for after < last.seq {
 		if follows(last) {
 			apply(last)
 			return nil
 		}
 		from := after
-		page := s.fetchPage(stream, streams.Query{Seq: after + 1, NextFor: c.subject})
+		page := s.fetchPage(stream, streams.Query{Seq: after + 1, NextFor: subject})
 		for i := range page {
 			r, err := decodeMessage(&page[i])
 			if err != nil || !follows(r) {
@@ -149,7 +149,7 @@ func (c *channel) readRecords(after uint64, last *record, follows func(*record) 
 		if after > from {
 			continue
 		}
-		r, err := s.fetchNext(stream, c.subject, after)
+		r, err := s.fetchNext(stream, subject, after)
 		switch {
 		case err != nil:
 			return err

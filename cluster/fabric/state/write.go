@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/statemap"
 	statev1 "hawser/proto/support/statemap/v1"
@@ -86,7 +87,11 @@ func (c *channel) isAging(now time.Time) bool {
 // own.
 func (c *channel) plan(now time.Time, owners []string) (*statemap.Plan, *attempt) {
 	lease := c.group.stream.Class.Lease
-	plan := c.log.keys.Plan(statemap.Options{NowMs: now.UnixMilli(), LeaseMs: lease.Milliseconds(), MaxBytes: c.store.maxStateBytes(),
+	var noData error
+	if c.store.cfg.IsPaused(c.group.stream.Name) {
+		noData = status.ErrDiskShare
+	}
+	plan := c.log.keys.Plan(statemap.Options{NoData: noData, NowMs: now.UnixMilli(), LeaseMs: lease.Milliseconds(), MaxBytes: c.store.maxStateBytes(),
 		NoGrowth: c.checkRoom(backendShare, errStorageFull), NoClientData: c.checkRoom(clientShare, errClientsFull)})
 	a := &attempt{epoch: c.epoch}
 	if len(c.writes) > 0 && c.writes[0].update.GetIfPosition() != nil && len(owners) == 0 && !c.hasDeadlineBy(c.writes[0].arrived) {

@@ -108,6 +108,15 @@ func (d Disks) Ready() error {
 	return nil
 }
 
+// IsDataLow reports whether the disk that holds the data directory is low on space.
+func (d Disks) IsDataLow() bool {
+	if len(d) == 0 {
+		return false
+	}
+	space := d[0].space.Load()
+	return space != nil && isLow(*space)
+}
+
 // Troubles returns the disks that are full or low on space.
 func (d Disks) Troubles() (all []*clusterv1.Trouble) {
 	for _, one := range d {

@@ -26,6 +26,7 @@ func (w *gaugeCollector) addFabric() {
 	w.fabricCounter("reconnects_total", "Number of times that this node reconnected to NATS, summed over all of its NATS connections.", func(s fabric.Stats) uint64 { return s.Reconnects })
 	w.fabricCounter("interests_refused_total", "Number of NATS channel subscriptions rejected because the subscription limit was reached.", func(s fabric.Stats) uint64 { return s.InterestsRefused })
 	w.addHistory()
+	w.addDisk()
 	w.fabricGauge("pending_publishes", "Number of outgoing messages queued for this node's control connection to NATS.", func(s fabric.Stats) int { return s.PendingPublishes })
 	w.fabricGauge("requests_in_flight", "Number of NATS requests waiting for a response.", func(s fabric.Stats) int { return s.RequestsInFlight })
 	w.fabricGauge("connections", "Number of connections that this node maintains to NATS, including connections that are down.", func(s fabric.Stats) int { return s.Links })
@@ -77,6 +78,20 @@ func (w *gaugeCollector) addHistory() {
 	w.fabricCounter("barrier_timeouts_total", "Number of batches of subscriptions that failed because another node did not confirm them in time.",
 		func(s fabric.Stats) uint64 { return s.BarrierTimeouts })
 	w.fabricGauge("acks_pending", "Number of publications waiting for an acknowledgment from JetStream.", func(s fabric.Stats) int { return s.AcksPending })
+}
+
+// addDisk adds the metrics for the disk use of the embedded NATS server.
+func (w *gaugeCollector) addDisk() {
+	w.fabricGauge("disk_used_bytes", "Size of the files of this node's streams and their Raft logs, including removed messages that have not been compacted, in bytes. It is 0 if NATS is external.",
+		func(s fabric.Stats) int { return int(s.DiskBytes) })
+	w.fabricGauge("disk_stored_bytes", "Size of the messages in the streams on this node's disk, in bytes. It is 0 if NATS is external.",
+		func(s fabric.Stats) int { return int(s.StoredBytes) })
+	w.fabricGauge("disk_paused_streams", "Number of streams that use too much disk space on a majority of their replicas. Publications and state updates for these streams are rejected.",
+		func(s fabric.Stats) int { return s.PausedStreams })
+	w.fabricCounter("disk_compactions_total", "Number of times that this node compacted the files of a stream before their periodic sync.",
+		func(s fabric.Stats) uint64 { return s.Compactions })
+	w.fabricCounter("disk_refused_total", "Number of publications and state updates rejected because their stream was using too much disk space.",
+		func(s fabric.Stats) uint64 { return s.DiskRefusals })
 }
 
 func (w *gaugeCollector) fabricCounter(name, help string, value func(fabric.Stats) uint64) {

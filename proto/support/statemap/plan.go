@@ -33,6 +33,8 @@ type Options struct {
 	// NoClientData, if it is not nil, is the error for each update of a client that does more
 	// than delete keys and end streaming keys.
 	NoClientData error
+	// NoData is like NoClientData, but also applies to backends.
+	NoData error
 }
 
 // A Plan collects the changes for one record. It does not modify its Map, and becomes
@@ -138,6 +140,8 @@ func (p *Plan) checkLimits(before totals, added []*statev1.Change, w Writer) err
 		return failf(status.TooLarge, "the state of the channel would take %d bytes, but the limit is %d bytes; delete keys or use several channels", p.stateBytes, limit)
 	case p.changeBytes > limit:
 		return errUpdateTooLarge(p.changeBytes, limit)
+	case p.options.NoData != nil && slices.ContainsFunc(added, storesData):
+		return p.options.NoData
 	case w.Session != "" && p.options.NoClientData != nil && slices.ContainsFunc(added, storesData):
 		return p.options.NoClientData
 	case grows || p.base.version == 0 && len(added) > 0:

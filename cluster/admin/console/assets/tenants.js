@@ -67,6 +67,7 @@ function showTenant({ state, created, settings, usage, differences = [] }) {
     "Deliveries per second": number(Math.round(usage.deliveries_per_second)),
     History: bytes(usage.history_bytes),
     "State channels": bytes(usage.state_bytes),
+    Disk: usage.disk_bytes ? bytes(usage.disk_bytes) : "",
     "At limit": usage.at_limit?.join(", "),
     Refusals: refusals.join(", "),
   };

@@ -296,6 +296,9 @@ type Record struct {
 	// The creation time of the stream that the record was written for, in Unix
 	// nanoseconds. It distinguishes a recreated stream from its predecessor.
 	StreamCreated int64 `protobuf:"fixed64,9,opt,name=stream_created,json=streamCreated,proto3" json:"stream_created,omitempty"`
+	// If not 0, the record only rewrites the log to free disk space, and the age of
+	// the channel counts from this time, in Unix milliseconds. Since 1.6.
+	WrittenMs     int64 `protobuf:"varint,10,opt,name=written_ms,json=writtenMs,proto3" json:"written_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -389,6 +392,13 @@ func (x *Record) GetPurge() bool {
 func (x *Record) GetStreamCreated() int64 {
 	if x != nil {
 		return x.StreamCreated
+	}
+	return 0
+}
+
+func (x *Record) GetWrittenMs() int64 {
+	if x != nil {
+		return x.WrittenMs
 	}
 	return 0
 }
@@ -571,7 +581,7 @@ const file_support_statemap_v1_log_proto_rawDesc = "" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10STATUS_STREAMING\x10\x01\x12\x0f\n" +
 	"\vSTATUS_DONE\x10\x02\x12\x14\n" +
-	"\x10STATUS_CANCELLED\x10\x03\"\xd4\x02\n" +
+	"\x10STATUS_CANCELLED\x10\x03\"\xf3\x02\n" +
 	"\x06Record\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\x06R\x06writer\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12!\n" +
@@ -581,7 +591,10 @@ const file_support_statemap_v1_log_proto_rawDesc = "" +
 	"\bsnapshot\x18\x06 \x01(\v2\x19.hawser.state.v1.SnapshotR\bsnapshot\x121\n" +
 	"\achanges\x18\a \x03(\v2\x17.hawser.state.v1.ChangeR\achanges\x12\x14\n" +
 	"\x05purge\x18\b \x01(\bR\x05purge\x12%\n" +
-	"\x0estream_created\x18\t \x01(\x10R\rstreamCreated\"\xb4\x01\n" +
+	"\x0estream_created\x18\t \x01(\x10R\rstreamCreated\x12\x1d\n" +
+	"\n" +
+	"written_ms\x18\n" +
+	" \x01(\x03R\twrittenMs\"\xb4\x01\n" +
 	"\bSnapshot\x121\n" +
 	"\aentries\x18\x01 \x03(\v2\x17.hawser.state.v1.ChangeR\aentries\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x124\n" +

@@ -47,6 +47,7 @@ func tenantTable(w io.Writer, t *api.Tenant) {
 	command.Row(w, "deliveries per second", fmt.Sprintf("%.0f", u.DeliveriesPerSecond))
 	command.Row(w, "history", formatBytes(u.HistoryBytes))
 	command.Row(w, "state channels", formatBytes(u.StateBytes))
+	command.Row(w, "disk", formatDisk(u.DiskBytes))
 	command.Row(w, "at limit", strings.Join(u.AtLimit, ", "))
 	for _, limit := range slices.Sorted(maps.Keys(u.Refused)) {
 		command.Row(w, "refused by "+limit, fmt.Sprintf("%d since %s", u.Refused[limit], command.Instant(u.Since)))
@@ -55,6 +56,14 @@ func tenantTable(w io.Writer, t *api.Tenant) {
 		fmt.Fprintln(w, "\nSETTING\tVALUE")
 		settingRows(w, "", map[string]any(t.Settings))
 	}
+}
+
+// formatDisk formats a tenant's disk space, which is unknown if NATS is external.
+func formatDisk(bytes int64) string {
+	if bytes == 0 {
+		return command.Dash("")
+	}
+	return formatBytes(bytes)
 }
 
 // settingRows prints one row for each scalar in a JSON value.
@@ -156,13 +165,13 @@ func newTenantUsage(p command.Process) *cobra.Command {
 }
 
 func usageTable(w io.Writer, all *api.Tenants) {
-	fmt.Fprintln(w, "NAME\tCONNECTIONS\tMESSAGES/S\tDELIVERIES/S\tHISTORY\tSTATE CHANNELS\tREFUSED\tAT LIMIT")
+	fmt.Fprintln(w, "NAME\tCONNECTIONS\tMESSAGES/S\tDELIVERIES/S\tHISTORY\tSTATE CHANNELS\tDISK\tREFUSED\tAT LIMIT")
 	for _, t := range all.Tenants {
 		limits, u, refused := typedSettings(t.Settings).Limits, t.Usage, uint64(0)
 		for _, n := range u.Refused {
 			refused += n
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%.0f\t%s\t%s\t%d\t%s\n", t.Name, ofLimit(u.Connections, limits.Connections), ofLimit(int64(u.MessagesPerSecond+0.5), limits.MessagesPerSecond),
-			u.DeliveriesPerSecond, formatBytes(u.HistoryBytes), formatBytes(u.StateBytes), refused, command.Dash(strings.Join(u.AtLimit, ", ")))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%.0f\t%s\t%s\t%s\t%d\t%s\n", t.Name, ofLimit(u.Connections, limits.Connections), ofLimit(int64(u.MessagesPerSecond+0.5), limits.MessagesPerSecond),
+			u.DeliveriesPerSecond, formatBytes(u.HistoryBytes), formatBytes(u.StateBytes), formatDisk(u.DiskBytes), refused, command.Dash(strings.Join(u.AtLimit, ", ")))
 	}
 }

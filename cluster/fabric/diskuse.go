@@ -1,0 +1,179 @@
+package fabric
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"hawser/cluster/fabric/embedded"
+	"hawser/cluster/fabric/history"
+)
+
+// Each node measures the streams of its embedded server, but a stream's writers can be on any
+// node. The nodes therefore tell each other about their disks.
+
+const (
+	diskSubject = "disk"
+	// A node repeats a report that can refuse writes every excessEvery. Otherwise, it reports a
+	// change in the sizes of the tenants after sizesEvery, and repeats the sizes every sizesRepeat.
+	excessEvery, sizesEvery, sizesRepeat = time.Second, 5 * time.Second, 30 * time.Second
+	missedReports                        = 3 // a report expires after this many intervals
+	// maxReported is the number of streams and of tenants in a report, which keeps it below the
+	// default max_payload of NATS. The largest ones are reported.
+	maxReported = 4096
+)
+
+// A diskReport describes the disk of one node.
+type diskReport struct {
+	Node string `json:"node"`
+	// Excess has the number of replicas of each stream that should not accept more data.
+	Excess  map[string]int   `json:"excess,omitempty"`
+	Stopped bool             `json:"stopped,omitempty"` // see embedded.Storage
+	Tenants map[string]int64 `json:"tenants,omitempty"` // disk space in bytes
+
+	at time.Time // when the report was made or received
+}
+
+func (r *diskReport) isUrgent() bool { return len(r.Excess) > 0 || r.Stopped }
+
+// diskUse combines the reports of all nodes.
+type diskUse struct {
+	local   atomic.Pointer[embedded.Storage] // nil until the first measurement
+	paused  atomic.Pointer[map[string]bool]  // the streams whose writers are refused
+	refused atomic.Uint64
+
+	sent diskReport // owned by embedded.Server.StorageLoop
+
+	mu      sync.Mutex
+	reports map[string]*diskReport // by node; guarded by mu
+}
+
+// handleStorage records a measurement of the embedded server, and reports it if necessary.
+func (f *Fabric) handleStorage(s *embedded.Storage, now time.Time) {
+	d, r := &f.disk, newDiskReport(f.cfg.NodeID, s, now)
+	d.local.Store(s)
+	d.record(r)
+	due := r.Stopped != d.sent.Stopped || !maps.Equal(r.Excess, d.sent.Excess)
+	switch age := now.Sub(d.sent.at); {
+	case r.isUrgent():
+		due = due || age >= excessEvery
+	case age >= sizesEvery:
+		due = due || !maps.Equal(r.Tenants, d.sent.Tenants) || len(r.Tenants) > 0 && age >= sizesRepeat
+	}
+	if !due {
+		return
+	}
+	data, _ := json.Marshal(r) // strings and numbers can always be encoded
+	if f.Tell(diskSubject, data) == nil {
+		d.sent = *r
+	}
+}
+
+func newDiskReport(node string, s *embedded.Storage, now time.Time) *diskReport {
+	r := &diskReport{Node: node, Stopped: s.Stopped, Excess: map[string]int{}, Tenants: map[string]int64{}, at: now}
+	for _, stream := range s.Streams {
+		if stream.Excess != embedded.NoExcess && !s.Stopped && len(r.Excess) < maxReported/2 {
+			r.Excess[stream.Stream] = stream.Replicas
+		}
+		if tenant := history.TenantOfStream(stream.Stream); tenant != "" && stream.DiskBytes() > 0 {
+			r.Tenants[tenant] += stream.DiskBytes()
+		}
+	}
+	if len(r.Tenants) > maxReported {
+		bySize := slices.SortedFunc(maps.Keys(r.Tenants), func(a, b string) int { return cmp.Or(cmp.Compare(r.Tenants[b], r.Tenants[a]), cmp.Compare(a, b)) })
+		for _, tenant := range bySize[maxReported:] {
+			delete(r.Tenants, tenant)
+		}
+	}
+	return r
+}
+
+func (f *Fabric) listenForDisks() error {
+	if f.server == nil {
+		return nil
+	}
+	_, err := f.Listen(diskSubject, "", func(_ string, data []byte, _ func([]byte)) {
+		if r := (&diskReport{at: time.Now()}); json.Unmarshal(data, r) == nil && r.Node != f.cfg.NodeID {
+			f.disk.record(r)
+		}
+	})
+	return err
+}
+
+// record stores a report and decides which streams are paused. That takes a majority of a stream's
+// replicas, because a stream keeps working if only a minority of their disks fill up.
+func (d *diskUse) record(latest *diskReport) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.reports == nil {
+		d.reports = map[string]*diskReport{}
+	}
+	d.reports[latest.Node] = latest
+	stopped, missing := 0, map[string]int{}
+	for node, r := range d.reports {
+		switch age := latest.at.Sub(r.at); {
+		case age > missedReports*sizesRepeat:
+			delete(d.reports, node)
+		case age > missedReports*excessEvery:
+		case r.Stopped:
+			stopped++
+		default:
+			for stream, replicas := range r.Excess {
+				if _, seen := missing[stream]; !seen {
+					missing[stream] = replicas/2 + 1
+				}
+				missing[stream]--
+			}
+		}
+	}
+	paused := map[string]bool{}
+	for stream, votes := range missing {
+		if votes <= stopped {
+			paused[stream] = true
+		}
+	}
+	d.paused.Store(&paused)
+}
+
+// isPaused reports whether the writers of a stream must be refused.
+func (d *diskUse) isPaused(stream string) bool {
+	paused := d.paused.Load()
+	return paused != nil && (*paused)[stream]
+}
+
+// countDiskRefusal counts a write that was refused with status.ErrDiskShare.
+func (f *Fabric) countDiskRefusal(tenant string) {
+	f.disk.refused.Add(1)
+	if f.cfg.OnDiskLimit != nil {
+		f.cfg.OnDiskLimit(tenant)
+	}
+}
+
+// TenantDisk returns the disk space that a registered tenant's streams use on the node where they
+// use the most, in bytes. It returns 0 if NATS is external. TenantDisk does not block.
+func (f *Fabric) TenantDisk(tenant string) (bytes int64) {
+	f.disk.mu.Lock()
+	defer f.disk.mu.Unlock()
+	for _, r := range f.disk.reports {
+		bytes = max(bytes, r.Tenants[tenant])
+	}
+	return bytes
+}
+
+func (d *diskUse) addStats(s *Stats) {
+	s.DiskRefusals = d.refused.Load()
+	if paused := d.paused.Load(); paused != nil {
+		s.PausedStreams = len(*paused)
+	}
+	if local := d.local.Load(); local != nil {
+		s.Compactions = local.Compactions
+		for _, stream := range local.Streams {
+			s.DiskBytes += stream.DiskBytes()
+			s.StoredBytes += stream.StoredBytes
+		}
+	}
+}
