@@ -20,8 +20,8 @@ import (
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
 	"hawser/proto/support/conditions"
-	"hawser/proto/textfile"
 	pausev1 "hawser/proto/support/pause/v1"
+	"hawser/proto/textfile"
 )
 
 // Default values for Config.

@@ -77,7 +77,7 @@ func TestLinkIsDownUntilTheTenantsAreKnown(t *testing.T) {
 		})()
 		east.store(acme)
 		_ = west.deps.Links.Tell(regions.Address{Region: "east"}, "test", nil)
-		ticks.Sleep(t.Context(), 2 * maxHold)
+		ticks.Sleep(t.Context(), 2*maxHold)
 		east.wantCheck(t, "west", "plain", regions.ErrDown)
 		if err := east.Links().Tell(regions.Address{Region: "west"}, "test", nil); !errors.Is(err, regions.ErrDown) || east.Links().Peer("west").Up || received.Load()+notified.Load() != 0 {
 			t.Errorf("the link is usable: error %v, %d messages, %d notifications", err, received.Load(), notified.Load())
