@@ -26,6 +26,8 @@ type Status struct {
 	Accepting bool          `json:"accepting,omitempty"`
 	// Links is the number of peers that the process is linked with.
 	Links int `json:"links,omitempty"`
+	// Unlinked lists the nodes that the process knows to be running but is no longer linked with.
+	Unlinked []string `json:"unlinked,omitempty"`
 }
 
 // outranks reports whether s keeps accepting if its link with the other process is broken.

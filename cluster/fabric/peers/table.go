@@ -147,7 +147,13 @@ func (t *Table) NextHeartbeat(now time.Time) Heartbeat {
 }
 
 func (t *Table) status(now time.Time) Status {
-	return Status{ID: t.cfg.Self, Uptime: t.uptime(now), Accepting: t.state.Err == nil, Links: len(t.Linked())}
+	s := Status{ID: t.cfg.Self, Uptime: t.uptime(now), Accepting: t.state.Err == nil, Links: len(t.Linked())}
+	for _, p := range t.peers {
+		if p.everLinked && !p.unlinkedAt.IsZero() {
+			s.Unlinked = append(s.Unlinked, p.id.Node)
+		}
+	}
+	return s
 }
 
 // uptime returns the age of the process. It is never 0.

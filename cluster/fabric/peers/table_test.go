@@ -27,7 +27,8 @@ type mesh struct {
 	flight  []message
 	counter uint64
 
-	hasNoRoutes bool // the nodes cannot see the routes, as with external NATS
+	hasNoRoutes bool                 // the nodes cannot see the routes, as with external NATS
+	lateness    func() time.Duration // if it is set, it delays each heartbeat, as a busy machine does
 }
 
 type message struct {
@@ -133,6 +134,9 @@ func (m *mesh) run(d time.Duration) {
 			table.Observe(s, m.now)
 			m.send(table.NextHeartbeat(m.now))
 			m.due[name] = m.now.Add(interval)
+			if m.lateness != nil {
+				m.due[name] = m.due[name].Add(m.lateness())
+			}
 		}
 	}
 }
@@ -265,6 +269,25 @@ func TestBrokenLink(t *testing.T) {
 	m.wantLosses("n2", "n3")
 	if got := m.tables["n2"].State().Losses; got != losses {
 		t.Errorf("n2 counted %d further losses while n3 was not accepting", got-losses)
+	}
+}
+
+// TestOnlyOneEndStandsAside varies the times of the heartbeats, so that one end of a link can find it
+// broken while the other end's latest Status still counts the link.
+func TestOnlyOneEndStandsAside(t *testing.T) {
+	for seed := range uint64(1000) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		m := newMesh(t, 3)
+		m.lateness = func() time.Duration { return time.Duration(r.IntN(8)) * step }
+		m.run(time.Duration(100+r.IntN(100)) * step)
+		m.cut[pair("n2", "n3")] = true
+		for range 10 * time.Second / step {
+			m.run(step)
+			if accepting := m.accepting(); len(accepting) < 3 {
+				m.want(fmt.Sprint("accepting with seed ", seed), accepting, "n1", "n2")
+			}
+		}
+		m.wantAccepting("n1", "n2")
 	}
 }
 

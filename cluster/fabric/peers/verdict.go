@@ -17,13 +17,17 @@ var (
 func (t *Table) evaluate(now time.Time) {
 	t.expire(now)
 	t.state.Broken = nil
-	var winner *peer
+	var broken []*peer
 	for _, p := range t.peers {
 		if t.checkLink(p, now) {
-			t.state.Broken = append(t.state.Broken, p.id.Node)
-			if s := p.latest(); s.Accepting && s.outranks(t.status(now)) {
-				winner = p
-			}
+			broken, t.state.Broken = append(broken, p), append(t.state.Broken, p.id.Node)
+		}
+	}
+	var winner *peer
+	own := t.status(now)
+	for _, p := range broken {
+		if s := p.latest(); s.Accepting && s.outranks(own) && t.hasNoticed(p, now) {
+			winner = p
 		}
 	}
 	t.state.Broken = slices.Compact(t.state.Broken)
@@ -41,6 +45,13 @@ func (t *Table) evaluate(now time.Time) {
 	if t.needsLease() {
 		t.state.Lease = t.leaseEnd()
 	}
+}
+
+// hasNoticed reports whether the latest Status of a peer no longer counts its link with this node.
+// An earlier Status would make both ends find that the other has more links. The peer may never
+// notice if further links are broken, so the wait is limited.
+func (t *Table) hasNoticed(p *peer, now time.Time) bool {
+	return p.heard || !p.everLinked || slices.Contains(p.latest().Unlinked, t.cfg.Self.Node) || now.Sub(p.unlinkedAt) >= 2*t.cfg.Timeout
 }
 
 func (t *Table) setErr(err error, now time.Time) {
@@ -123,7 +134,7 @@ func (t *Table) checkLink(p *peer, now time.Time) (broken bool) {
 	if p.linked || p.id.isLegacy() || !t.isRunning(p, now) {
 		p.unlinkedAt = time.Time{}
 	} else if p.unlinkedAt.IsZero() {
-		p.unlinkedAt = now
+		p.unlinkedAt, t.changed = now, t.changed || p.everLinked
 	}
 	isUnlinked := !p.unlinkedAt.IsZero()
 	wait := t.cfg.Timeout * 2 / 3
