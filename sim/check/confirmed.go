@@ -3,6 +3,7 @@ package check
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"hawser/sim/event"
@@ -98,11 +99,15 @@ func (c *brokenLinks) Observe(e *event.Event) {
 	if cut == nil || len(running) < 3 {
 		return
 	}
-	all := len(running)
-	ready := len(slices.DeleteFunc(running, func(n *event.Node) bool { return n.NotReady }))
+	var reasons []string
+	for _, n := range running {
+		if n.NotReady {
+			reasons = append(reasons, n.ID+" reports: "+n.NotReadyReason)
+		}
+	}
 	c.countChecks(1)
-	if 2*ready <= all {
-		c.recordViolation("only %d of %d nodes are ready although the only fault is %q; %s reports: %s", ready, all, cut.Text, e.Node, e.Text)
+	if ready := len(running) - len(reasons); 2*ready <= len(running) {
+		c.recordViolation("only %d of %d nodes are ready although the only fault is %q; %s", ready, len(running), cut.Text, strings.Join(reasons, "; "))
 	}
 }
 

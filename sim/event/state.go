@@ -35,6 +35,7 @@ type Node struct {
 	Changed          time.Duration // when Up or Paused last changed
 	Version          uint64        // version of the node's placement ring; 0 until the node receives a ring
 	NotReady         bool          // the node reports that it is not ready
+	NotReadyReason   string        // the reason that the node gave
 	ReadinessChanged time.Duration // when the node's readiness last changed
 }
 
@@ -145,7 +146,7 @@ func (n *Node) observe(e *Event) {
 		n.Version = e.Seq
 	case Ready:
 		if n.NotReady == e.OK {
-			n.NotReady, n.ReadinessChanged = !e.OK, e.At
+			n.NotReady, n.NotReadyReason, n.ReadinessChanged = !e.OK, e.Text, e.At
 		}
 	}
 }
