@@ -6,6 +6,7 @@ import (
 	"github.com/centrifugal/protocol"
 
 	"hawser/actors/ports"
+	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 )
 
@@ -151,6 +152,20 @@ func (t *translator) handleServerSubscribed(s *clientv1.Subscribed, out *ports.T
 	}
 	t.setSubscription(subscription{channel: s.Channel, byServer: true})
 	t.pushSubscribe(s.Channel, s.Position, []byte(data), out)
+}
+
+// handleEnded reports a subscription that the server has ended. After a temporary error, the client
+// must subscribe again, which takes a new connection if the server made the subscription.
+func (t *translator) handleEnded(channel string, e *clientv1.Error, out *ports.Translation) {
+	switch known := t.findSubscription(channel); {
+	case !e.Temporary:
+		t.pushUnsubscribe(channel, unsubscribeByServer, e.Message, out)
+	case known != nil && known.byServer:
+		out.Close = cause.MissedPublications
+	default:
+		t.pushUnsubscribe(channel, unsubscribeInsufficientState, e.Message, out)
+	}
+	t.forgetSubscription(channel)
 }
 
 // Subscribing implements ports.Recoverer.

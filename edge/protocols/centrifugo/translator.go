@@ -139,8 +139,7 @@ func (t *translator) translatePush(m *clientv1.ServerMessage, out *ports.Transla
 		t.handleServerSubscribed(body.Subscribed, out)
 	case *clientv1.ServerMessage_Unsubscribed:
 		if e := body.Unsubscribed.Error; e != nil {
-			t.forgetSubscription(body.Unsubscribed.Channel)
-			t.pushUnsubscribe(body.Unsubscribed.Channel, unsubscribeByServer, e.Message, out)
+			t.handleEnded(body.Unsubscribed.Channel, e, out)
 		}
 	case *clientv1.ServerMessage_Refreshed:
 		if expires, ttl := t.connectionTTL(body.Refreshed.ExpiresMs); t.renews {

@@ -196,6 +196,16 @@ func TestServerSideSubscriptionFailsTemporarily(t *testing.T) {
 	s.server(`{"id":3,"subscribed":{"channel":"b"}}`)
 }
 
+func TestServerEndsSubscription(t *testing.T) {
+	const temporary = `{"unsubscribed":{"channel":"a","error":{"code":409,"message":"again","temporary":true}}}`
+	s := openStory(t)
+	s.server(`{"unsubscribed":{"channel":"a","error":{"code":403,"message":"no"}}}`, `< {"push":{"channel":"a","unsubscribe":{"code":2000,"reason":"no"}}}`)
+	s.server(temporary, `< {"push":{"channel":"a","unsubscribe":{"code":2500,"reason":"again"}}}`)
+	s.server(`{"subscribed":{"channel":"a"}}`, `< {"push":{"channel":"a","subscribe":{}}}`)
+	s.server(temporary, "close missed_publications")
+	s.wantIdle()
+}
+
 func TestSubscriptionExpires(t *testing.T) {
 	s := openStory(t)
 	s.now = s.now.Truncate(time.Second)

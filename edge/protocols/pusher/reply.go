@@ -7,6 +7,7 @@ import (
 
 	"hawser/actors/ports"
 	"hawser/actors/session"
+	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
 	"hawser/proto/support/status"
@@ -25,7 +26,10 @@ func (t *translator) ToClient(reply ports.Reply, out *ports.Translation) {
 	case *clientv1.ServerMessage_Pong:
 		out.Send(newEvent(eventPong, "", emptyData))
 	case *clientv1.ServerMessage_Unsubscribed:
-		if e := body.Unsubscribed.GetError(); e != nil { // the server has ended the subscription
+		switch e := body.Unsubscribed.GetError(); {
+		case e.GetTemporary(): // Pusher clients subscribe again only after they reconnect
+			out.Close = cause.MissedPublications
+		case e != nil: // the server has ended the subscription
 			t.forget(body.Unsubscribed.GetChannel())
 			reportSubscriptionError("unsubscribed from", body.Unsubscribed.GetChannel(), e, out)
 		}

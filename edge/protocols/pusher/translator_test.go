@@ -80,6 +80,18 @@ func TestTemporaryFailureIsRetried(t *testing.T) {
 	}
 }
 
+func TestServerEndsSubscription(t *testing.T) {
+	for temporary, want := range map[bool]cause.Code{false: 0, true: cause.MissedPublications} {
+		tr := newTestTranslator()
+		respond(tr, subscribed(subscribeTo(tr, "news")))
+		ended := &clientv1.Unsubscribed{Channel: "news", Error: &clientv1.Error{Code: 409, Temporary: temporary}}
+		out := respond(tr, &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Unsubscribed{Unsubscribed: ended}})
+		if out.Close != want || !temporary && !bytes.Contains(bytes.Join(out.Messages, nil), []byte(eventSubscriptionError)) {
+			t.Errorf("temporary %v: got the cause %v and %s, want the cause %v or else an error event", temporary, out.Close, out.Messages, want)
+		}
+	}
+}
+
 func TestUnsubscribeCancelsRequest(t *testing.T) {
 	tr := newTestTranslator()
 	command := subscribeTo(tr, "private-a")
