@@ -178,7 +178,7 @@ func TestManyInterestsTakeFewGoroutines(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if n := natstest.StacksWith("fabric."); n > 20 {
+	if n := natstest.StacksWith("fabric."); n > 30 { // the fabric has about 22 loops, regardless of the channels
 		t.Errorf("got %d goroutines in this package for %d channels", n, channels)
 	}
 }
