@@ -9,7 +9,13 @@ import (
 
 // IsPEM reports whether a setting that usually holds the path of a PEM file holds the text itself.
 // Some platforms can pass environment variables to a process, but cannot mount files.
-func IsPEM(path string) bool { return strings.Contains(path, "-----BEGIN ") }
+// Damaged text counts too, so that a private key is never printed as the path of a missing file.
+func IsPEM(path string) bool {
+	return strings.Contains(path, "-----BEGIN ") || strings.Contains(path, "KEY---") || bareKey.MatchString(path)
+}
+
+// bareKey matches the base64 encoding of a DER sequence or of PEM text.
+var bareKey = regexp.MustCompile(`^\s*(M[A-I]|LS0t)[\sA-Za-z0-9+/=\\]{60,}$`)
 
 // Name returns a path for use in a message. It hides PEM text, which may be a private key.
 func Name(path string) string {
