@@ -106,3 +106,12 @@ func TestRouteTokenFile(t *testing.T) {
 		t.Errorf("got %+v, %v", routes, err)
 	}
 }
+
+func TestEmptyQuotesAreNoSecret(t *testing.T) {
+	for _, text := range []string{`""`, `''`} {
+		c, _, err := loadEnviron("HAWSER_CENTRIFUGO_API_KEY="+text, "HAWSER_CENTRIFUGO_TOKEN_SECRET="+text)
+		if secrets := c.Centrifugo.APIKey.Reveal() + c.Centrifugo.TokenSecret.Reveal(); err != nil || secrets != "" {
+			t.Errorf("%s: got the secrets %q and the error %v, want no secrets", text, secrets, err)
+		}
+	}
+}
