@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"hawser/cluster/fabric/streams"
+	"hawser/proto/support/ticks"
 )
 
 const (
@@ -174,6 +175,11 @@ func (s *Store) request(ctx context.Context, subject string, body []byte, respon
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	m, err := s.connection.RequestWithContext(ctx, subject, body)
+	// Another server can name a subject before its subscription has reached this one. A request
+	// without responders has had no effect, so it can be repeated.
+	for end := time.Now().Add(briefTimeout); errors.Is(err, nats.ErrNoResponders) && time.Now().Before(end) && ticks.Sleep(ctx, streams.RetryFirst); {
+		m, err = s.connection.RequestWithContext(ctx, subject, body)
+	}
 	if err != nil || len(m.Data) == 0 {
 		return streams.ExplainError(err)
 	}
