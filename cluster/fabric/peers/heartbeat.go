@@ -26,7 +26,7 @@ type Status struct {
 	Accepting bool          `json:"accepting,omitempty"`
 	// Links is the number of peers that the process is linked with.
 	Links int `json:"links,omitempty"`
-	// Unlinked lists the nodes that the process knows to be running but is no longer linked with.
+	// Unlinked lists the nodes that are still running but have lost their link with the process.
 	Unlinked []string `json:"unlinked,omitempty"`
 }
 

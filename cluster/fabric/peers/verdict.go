@@ -24,9 +24,8 @@ func (t *Table) evaluate(now time.Time) {
 		}
 	}
 	var winner *peer
-	own := t.status(now)
 	for _, p := range broken {
-		if s := p.latest(); s.Accepting && s.outranks(own) && t.hasNoticed(p, now) {
+		if s := p.latest(); s.Accepting && s.outranks(t.status(now)) && t.hasNoticed(p, now) {
 			winner = p
 		}
 	}
@@ -48,8 +47,8 @@ func (t *Table) evaluate(now time.Time) {
 }
 
 // hasNoticed reports whether the latest Status of a peer no longer counts its link with this node.
-// An earlier Status would make both ends find that the other has more links. The peer may never
-// notice if further links are broken, so the wait is limited.
+// If both ends compared stale link counts, both would stop accepting. It also returns true after
+// two timeouts, because a peer with other broken links may never notice.
 func (t *Table) hasNoticed(p *peer, now time.Time) bool {
 	return p.heard || !p.everLinked || slices.Contains(p.latest().Unlinked, t.cfg.Self.Node) || now.Sub(p.unlinkedAt) >= 2*t.cfg.Timeout
 }
