@@ -66,7 +66,8 @@ func (l *loader) removeQuotes(s setting, field reflect.Value) *yaml.Node {
 	bare := Unquote(text)
 	isSecret := !s.key.file && (s.key.Type == typeSecret || s.key.Path == "nats.user") || field.Type() == reflect.TypeFor[[]Secret]()
 	switch {
-	case isSecret && bare == "": // two quotes are a secret that anyone can guess
+	case isSecret && bare == "" && text != "": // anyone could guess this secret
+		l.warn(s.prefix() + s.key.Path + ": the value consists only of quotes, so it is treated as empty")
 		return scalarNode("")
 	case isSecret && bare != text:
 		l.warn(s.prefix() + s.key.Path + ": the value is enclosed in quotes, which are treated as part of it; remove them unless the other side uses them too")

@@ -109,7 +109,10 @@ func TestRouteTokenFile(t *testing.T) {
 
 func TestEmptyQuotesAreNoSecret(t *testing.T) {
 	for _, text := range []string{`""`, `''`} {
-		c, _, err := loadEnviron("HAWSER_CENTRIFUGO_API_KEY="+text, "HAWSER_CENTRIFUGO_TOKEN_SECRET="+text)
+		c, warnings, err := loadEnviron("HAWSER_CENTRIFUGO_API_KEY="+text, "HAWSER_CENTRIFUGO_TOKEN_SECRET="+text)
+		if strings.Count(warnings, "treated as empty") != 2 {
+			t.Errorf("%s: got the warnings %q, want one for each secret", text, warnings)
+		}
 		if secrets := c.Centrifugo.APIKey.Reveal() + c.Centrifugo.TokenSecret.Reveal(); err != nil || secrets != "" {
 			t.Errorf("%s: got the secrets %q and the error %v, want no secrets", text, secrets, err)
 		}
