@@ -9,9 +9,9 @@ import (
 
 // IsPEM reports whether a setting that usually holds the path of a PEM file holds the text itself.
 // Some platforms can pass environment variables to a process, but cannot mount files.
-// Damaged text counts too, so that a private key is never printed as the path of a missing file.
+// IsPEM also recognizes malformed keys, which a "file not found" error would otherwise print.
 func IsPEM(path string) bool {
-	return strings.Contains(path, "-----BEGIN ") || strings.Contains(path, "KEY---") || bareKey.MatchString(path)
+	return strings.Contains(path, "-----BEGIN ") || strings.Contains(path, " KEY---") || bareKey.MatchString(path)
 }
 
 // bareKey matches the base64 encoding of a DER sequence or of PEM text.

@@ -175,8 +175,8 @@ func (s *Store) request(ctx context.Context, subject string, body []byte, respon
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	m, err := s.connection.RequestWithContext(ctx, subject, body)
-	// Another server can name a subject before its subscription has reached this one. A request
-	// without responders has had no effect, so it can be repeated.
+	// JetStream can return a subject before the subscription to it has propagated to this node's
+	// server. A request that had no responders was not delivered, so it is safe to retry.
 	for end := time.Now().Add(briefTimeout); errors.Is(err, nats.ErrNoResponders) && time.Now().Before(end) && ticks.Sleep(ctx, streams.RetryFirst); {
 		m, err = s.connection.RequestWithContext(ctx, subject, body)
 	}
