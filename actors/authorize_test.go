@@ -45,7 +45,7 @@ func (a fakeApp) Decide(q ports.DecisionRequest, done func([]byte, error)) {
 func TestDecider(t *testing.T) {
 	w := newWorld(t, func(c *Config) {
 		c.ConnectByApp = true
-		c.Rules = []Rule{{Pattern: ">", Subscribe: ByApp, Publish: ByApp, Destination: ToChannel}}
+		c.Rules = []Rule{{Pattern: ">", Subscribe: ByApp, Publish: ByApp, PublishTo: ToChannel}}
 	})
 	w.system.decider = fakeApp{refuses: "eve"}
 

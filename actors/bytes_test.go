@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
 )
 
 // TestBytesWhereTheRuleSaysSo verifies that JSON clients receive base64 data on a channel
@@ -13,7 +14,7 @@ import (
 // memory and the broker.
 func TestBytesWhereTheRuleSaysSo(t *testing.T) {
 	w := newWorld(t, func(c *Config) {
-		c.Rules = []Rule{{Pattern: "sensor.*", Subscribe: Allow, Bytes: true}, {Pattern: ">", Subscribe: Allow}}
+		c.Rules = []Rule{{Pattern: "sensor.*", Subscribe: Allow, Data: channelrule.BytesData}, {Pattern: ">", Subscribe: Allow}}
 	})
 	for channel, want := range map[string]string{"sensor.a": `"data_base64":"MTE="`, "other": `"data":11`} {
 		check := func(path string, publications int, frames []string) {
@@ -45,7 +46,7 @@ func TestBytesWhereTheRuleSaysSo(t *testing.T) {
 	}
 	// New rules apply to later publications.
 	rules := slices.Clone(*w.system.config.rules.Load())
-	rules[0].Bytes = false
+	rules[0].Data = channelrule.AutoData
 	if err := w.system.SetRules(rules); err != nil {
 		t.Fatal(err)
 	}

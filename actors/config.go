@@ -8,7 +8,7 @@ import (
 
 	"hawser/actors/internal/recent"
 	"hawser/actors/session"
-	"hawser/proto/names"
+	"hawser/proto/support/channelrule"
 )
 
 // Default values for Config. Package session defines the defaults for the embedded
@@ -26,29 +26,12 @@ const (
 	DefaultLinger           = 10 * time.Second
 )
 
-// The types for channel rules are declared in package session. These aliases let callers
-// fill in a Config without importing that package.
+// These aliases let callers fill in a Config without importing further packages.
 type (
 	// Rule defines the permissions and features of the channels that match a pattern.
-	Rule        = session.Rule
-	Access      = session.Access
-	Destination = session.Destination
-	SlowPolicy  = session.SlowPolicy
-	Degraded    = session.Degraded
+	Rule = channelrule.Rule
 	// Path holds the restrictions for clients whose URL has a suffix after /ws/TENANT/.
 	Path = session.Path
-)
-
-// Values for the fields of a Rule.
-const (
-	Refuse, Allow, ByToken, ByApp, ByUser = session.Refuse, session.Allow, session.ByToken, session.ByApp, session.ByUser
-	BySubscriber                          = session.BySubscriber
-
-	ToApp, ToChannel, ToHook = session.ToApp, session.ToChannel, session.ToHook
-
-	SlowDisconnect, SlowDropOldest, SlowConflate = session.SlowDisconnect, session.SlowDropOldest, session.SlowConflate
-
-	ServeDegraded, RefuseDegraded = session.ServeDegraded, session.RefuseDegraded
 )
 
 // DegradedHistory is the reason to pass to System.SetDegraded if only channels with history
@@ -150,14 +133,8 @@ func (c Config) Validate() error {
 		return bad("Linger", c.Linger, "between 0 and 1h")
 	}
 	for i, r := range c.Rules {
-		if err := names.CheckRulePattern(r.Pattern); err != nil {
+		if err := r.Validate(); err != nil {
 			return fmt.Errorf("actors: invalid Rules[%d]: %w", i, err)
-		}
-		if r.Slow > SlowConflate {
-			return bad(fmt.Sprintf("Rules[%d].Slow", i), r.Slow, "a valid SlowPolicy")
-		}
-		if r.Degraded > RefuseDegraded {
-			return bad(fmt.Sprintf("Rules[%d].Degraded", i), r.Degraded, "a valid Degraded policy")
 		}
 	}
 	return nil
@@ -170,7 +147,7 @@ type settings struct {
 	sessions *session.Settings
 	scoped   atomic.Pointer[map[string]*session.Settings] // replaces sessions for the tenants in a rule's scope
 	rules    atomic.Pointer[[]Rule]
-	typed    atomic.Bool // true if any channel rule sets Rule.Bytes or Rule.Text; if false, the encoder skips the rule lookup
+	typed    atomic.Bool // true if any channel rule sets Rule.Data; if false, the encoder skips the rule lookup
 	// degraded describes why the node cannot deliver messages. It is nil while the node is
 	// healthy.
 	degraded atomic.Pointer[degradation]
@@ -184,14 +161,16 @@ func newSettings(c Config) *settings {
 }
 
 func (s *settings) setRules(rules []Rule) {
+	rules = slices.Clone(rules)
 	scoped := map[string]*session.Settings{}
-	for _, r := range rules {
+	for i, r := range rules {
+		rules[i] = r.Resolve()
 		if r.Scope == nil {
 			continue
 		}
 		for tenant := range r.Scope.Tenants {
 			if scoped[tenant] == nil {
-				rule := func(channel string) (Rule, bool) { return s.tenantRule(tenant, channel) }
+				rule := func(channel string) (*Rule, bool) { return s.tenantRule(tenant, channel) }
 				c := s.Config.Config
 				c.Tenant = tenant
 				scoped[tenant] = session.NewSettings(c, rule, s.degradedReason)
@@ -200,16 +179,16 @@ func (s *settings) setRules(rules []Rule) {
 	}
 	s.scoped.Store(&scoped)
 	s.rules.Store(&rules)
-	s.typed.Store(slices.ContainsFunc(rules, func(r Rule) bool { return r.Bytes || r.Text }))
+	s.typed.Store(slices.ContainsFunc(rules, func(r Rule) bool { return r.Data != channelrule.AutoData }))
 }
 
-// dataForm returns Rule.Bytes and Rule.Text for the given channel.
+// dataForm reports whether Rule.Data declares the data of a channel as bytes or as text.
 func (s *settings) dataForm(channel string) (bytes, text bool) {
 	if !s.typed.Load() {
 		return false, false
 	}
 	rule, _ := s.rule(channel)
-	return rule.Bytes, rule.Text
+	return rule.Data == channelrule.BytesData, rule.Data == channelrule.TextData
 }
 
 // sessionsFor returns the current settings for a tenant's sessions. A session does not store its
@@ -222,14 +201,14 @@ func (s *settings) sessionsFor(tenant string) *session.Settings {
 }
 
 // tenantRule returns the first channel rule that applies to a tenant's channel.
-func (s *settings) tenantRule(tenant, channel string) (Rule, bool) {
-	return session.FindTenantRule(*s.rules.Load(), tenant, channel)
+func (s *settings) tenantRule(tenant, channel string) (*Rule, bool) {
+	return channelrule.Find(*s.rules.Load(), tenant, channel)
 }
 
 // rule is like tenantRule, but ignores rules with a scope. It suffices for the data form,
 // which is the same in all tenants.
-func (s *settings) rule(channel string) (Rule, bool) {
-	return session.FindRule(*s.rules.Load(), channel)
+func (s *settings) rule(channel string) (*Rule, bool) {
+	return s.tenantRule("", channel)
 }
 
 // tailLimits returns the limits for one channel's hot buffer.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"hawser/actors/session"
+	"hawser/proto/support/channelrule"
 )
 
 func TestValidateNamesTheField(t *testing.T) {
@@ -97,3 +98,9 @@ func TestSetRulesKeepsSubscriptions(t *testing.T) {
 		t.Errorf("got %s, want the publication and error 404", got)
 	}
 }
+
+// Short names for the values in the rules of tests.
+const (
+	Refuse, Allow, ByToken, ByApp = channelrule.Refuse, channelrule.Allow, channelrule.ByToken, channelrule.ByApp
+	ToApp, ToChannel              = channelrule.ToApp, channelrule.ToChannel
+)

@@ -14,6 +14,7 @@ import (
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
+	"hawser/proto/support/channelrule"
 	"hawser/proto/trace"
 )
 
@@ -522,11 +523,11 @@ func (c *Conn) publish(e session.Publish) {
 		c.send(session.Published{ID: id, Channel: channel, Position: at, Err: err})
 	}
 	switch e.Destination {
-	case ToChannel:
+	case channelrule.ToChannel:
 		c.system.broker.PublishChannel(c.tenant, p, done)
-	case ToApp:
+	case channelrule.ToApp:
 		c.system.broker.PublishApp(c.tenant, p, c.sessionID, func(err error) { done(nil, err) })
-	case ToHook: // the publish hook has already received the publication
+	case channelrule.ToHook: // the publish hook has already received the publication
 		done(nil, nil)
 	}
 }

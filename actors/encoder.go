@@ -35,8 +35,8 @@ func (f ruleEncoder) Message(w ports.Wire, m *clientv1.ServerMessage) *outbox.Fr
 // envelopeBytes is the typical size that a dialect adds to the data of a publication.
 const envelopeBytes = 128
 
-// forDelivery applies the Rule.Text setting to a publication or a history page, and returns the
-// Rule.Bytes setting. All live, recovered and stored publications pass through it, so it is also
+// forDelivery applies the "data: text" setting to a publication or a history page, and returns the
+// "data: bytes" setting. All live, recovered and stored publications pass through it, so it is also
 // the one place that removes the ID of an excluded session from a publication.
 func (s *settings) forDelivery(m *clientv1.ServerMessage) (_ *clientv1.ServerMessage, binary bool) {
 	var text bool

@@ -541,7 +541,7 @@ func newWorld(t testing.TB, change func(*Config)) *world {
 	w.auth = &fakeAuth{clock: w.clock}
 	config := DefaultConfig()
 	config.Node, config.Shards, config.RateMessages, config.RateBytes = "n1", 2, 0, 0
-	config.Rules = []Rule{{Pattern: ">", Subscribe: Allow, Publish: Allow, Destination: ToChannel}}
+	config.Rules = []Rule{{Pattern: ">", Subscribe: Allow, Publish: Allow, PublishTo: ToChannel}}
 	if change != nil {
 		change(&config)
 	}

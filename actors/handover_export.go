@@ -285,7 +285,7 @@ func (t *frameTable) indexOf(f *outbox.Frame) uint32 {
 		return i
 	}
 	frame := &carriedv1.Frame{Data: f.Bytes(), Slow: uint32(f.Slow), Paced: f.Paced}
-	if f.Slow == SlowConflate {
+	if f.Slow == outbox.SlowConflate {
 		if t.channels[f.Topic] == 0 {
 			t.channels[f.Topic] = uint32(len(t.channels) + 1)
 		}

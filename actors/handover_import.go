@@ -42,9 +42,9 @@ func (s *System) Import(encoded []byte) (*Import, error) {
 	}
 	im := &Import{system: s, records: state.Connections, frames: make([]*outbox.Frame, len(state.Frames))}
 	for i, frame := range state.Frames {
-		if len(frame.Data) > 0 && frame.Slow <= uint32(SlowConflate) {
+		if len(frame.Data) > 0 && frame.Slow <= uint32(outbox.SlowConflate) {
 			f := outbox.NewFrame(frame.Data)
-			f.Slow, f.Paced, f.Topic = SlowPolicy(frame.Slow), frame.Paced, importedChannel(frame.Channel)
+			f.Slow, f.Paced, f.Topic = outbox.SlowPolicy(frame.Slow), frame.Paced, importedChannel(frame.Channel)
 			im.frames[i] = f
 		}
 	}

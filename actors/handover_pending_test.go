@@ -9,6 +9,7 @@ import (
 	"hawser/actors/ports"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
+	"hawser/proto/support/channelrule"
 )
 
 func TestAnsweredCommandsAreNotOutstanding(t *testing.T) {
@@ -71,7 +72,7 @@ func TestHandoverOfClientThatIsAhead(t *testing.T) {
 
 func TestImportedFramesCanBeDropped(t *testing.T) {
 	l := newPlainLineage(t, func(c *Config) {
-		c.OutboxBytes, c.Rules = 4096, []Rule{{Pattern: ">", Subscribe: Allow, Slow: SlowConflate}}
+		c.OutboxBytes, c.Rules = 4096, []Rule{{Pattern: ">", Subscribe: Allow, Slow: channelrule.Conflate}}
 	})
 	p := l.dial("ann", "a", "b")
 	p.allow(0)

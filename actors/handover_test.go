@@ -13,6 +13,7 @@ import (
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
+	"hawser/proto/support/channelrule"
 	"hawser/tests/testkit"
 )
 
@@ -310,7 +311,7 @@ func TestHandoverAppliesNewRules(t *testing.T) {
 	})
 	p := l.dial("ann", "live", "doc")
 	l.handOver(func() {
-		if err := l.w.system.SetRules([]Rule{{Pattern: "doc", State: true, Subscribe: Allow}}); err != nil {
+		if err := l.w.system.SetRules([]Rule{{Pattern: "doc", Class: channelrule.State, Subscribe: Allow}}); err != nil {
 			t.Fatal(err)
 		}
 	})

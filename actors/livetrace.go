@@ -7,6 +7,7 @@ import (
 
 	"hawser/actors/ports"
 	"hawser/actors/session"
+	"hawser/proto/support/channelrule"
 )
 
 // SetLiveTraces replaces the set of active traces. While the set is empty, tracing costs
@@ -59,7 +60,7 @@ func (c *Conn) describePublish(e session.Publish) *ports.TraceEvent {
 		return nil
 	}
 	to := "to the application"
-	if e.Destination == ToChannel {
+	if e.Destination == channelrule.ToChannel {
 		to = "to the subscribers"
 	}
 	return &ports.TraceEvent{SessionRef: c.sessionRef(), Channel: e.Channel, Kind: "published", Detail: fmt.Sprintf("%d bytes, %s", len(e.Data), to)}

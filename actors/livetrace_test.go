@@ -69,7 +69,7 @@ func TestFollow(t *testing.T) {
 // the trace too.
 func TestFollowShowsRefusals(t *testing.T) {
 	w := newWorld(t, func(c *Config) {
-		c.Rules = []Rule{{Pattern: "room", Subscribe: ByApp, Publish: ByApp, Destination: ToChannel}}
+		c.Rules = []Rule{{Pattern: "room", Subscribe: ByApp, Publish: ByApp, PublishTo: ToChannel}}
 	})
 	w.system.decider = fakeApp{}
 	room := new(shown)

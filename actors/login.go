@@ -10,6 +10,7 @@ import (
 	"hawser/actors/ports"
 	"hawser/actors/session"
 	"hawser/proto/cause"
+	"hawser/proto/support/channelrule"
 )
 
 const (
@@ -154,7 +155,7 @@ func (c *Conn) renewLogin(l *login) {
 	l.attempts++
 	var channels []string
 	for _, channel := range c.heldChannels() {
-		if rule, _ := s.config.tenantRule(c.tenant, channel); rule.Subscribe == ByApp && !slices.Contains(before.Channels, channel) && !c.session.IsGrantedByToken(channel) {
+		if rule, _ := s.config.tenantRule(c.tenant, channel); rule.Subscribe == channelrule.ByApp && !slices.Contains(before.Channels, channel) && !c.session.IsGrantedByToken(channel) {
 			channels = append(channels, channel)
 		}
 	}

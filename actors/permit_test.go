@@ -16,6 +16,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
 	"hawser/proto/names"
+	"hawser/proto/support/channelrule"
 )
 
 // relabeled is a dialect that uses hawser's JSON messages under another protocol's name. A
@@ -83,9 +84,9 @@ func newRelabeledWorld(t *testing.T) (*world, *fakePresence) {
 	s.encoder = encoder
 	err := s.SetRules([]Rule{
 		{Pattern: "closed", Subscribe: Refuse},
-		{Pattern: "user.{user}", Subscribe: ByUser},
+		{Pattern: "user.{user}", Subscribe: channelrule.ByUser},
 		{Pattern: "open", Subscribe: Allow, Presence: true},
-		{Pattern: ">", Subscribe: ByToken, Publish: ByToken, Destination: ToChannel, Presence: true, Sender: true},
+		{Pattern: ">", Subscribe: ByToken, Publish: ByToken, PublishTo: ToChannel, Presence: true, Sender: true},
 	})
 	if err != nil {
 		t.Fatal(err)

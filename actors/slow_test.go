@@ -9,14 +9,15 @@ import (
 	"hawser/actors/outbox"
 	"hawser/actors/ports"
 	"hawser/proto/cause"
+	"hawser/proto/support/channelrule"
 )
 
 // lossyRules configures SlowDropOldest for the channels oldest.> and SlowConflate for the
 // channels newest.>.
 func lossyRules(c *Config) {
 	c.Shards, c.OutboxBytes = 1, 4096
-	c.Rules = []Rule{{Pattern: "oldest.>", Subscribe: Allow, Slow: SlowDropOldest},
-		{Pattern: "newest.>", Subscribe: Allow, Slow: SlowConflate}, {Pattern: ">", Subscribe: Allow}}
+	c.Rules = []Rule{{Pattern: "oldest.>", Subscribe: Allow, Slow: channelrule.DropOldest},
+		{Pattern: "newest.>", Subscribe: Allow, Slow: channelrule.Conflate}, {Pattern: ">", Subscribe: Allow}}
 }
 
 // stall returns a client that subscribes to the given channels and then stops reading.
@@ -143,14 +144,14 @@ func TestPingPassesFullOutbox(t *testing.T) {
 func TestRulesChangePolicy(t *testing.T) {
 	w := newWorld(t, lossyRules)
 	w.stall("news")
-	if err := w.system.SetRules([]Rule{{Pattern: ">", Subscribe: Allow, Slow: SlowDropOldest}}); err != nil {
+	if err := w.system.SetRules([]Rule{{Pattern: ">", Subscribe: Allow, Slow: channelrule.DropOldest}}); err != nil {
 		t.Fatal(err)
 	}
 	w.deliver("news", 1, 500)
 	if got := w.recorder.closedAll(); got != 0 {
 		t.Errorf("%d closed, want none", got)
 	}
-	if err := w.system.SetRules([]Rule{{Pattern: ">", Slow: 3}}); err == nil {
+	if err := w.system.SetRules([]Rule{{Pattern: ">", Slow: "other"}}); err == nil {
 		t.Error("a policy that is none was taken")
 	}
 }

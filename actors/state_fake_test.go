@@ -11,6 +11,7 @@ import (
 	"hawser/actors/ports"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
+	"hawser/proto/support/channelrule"
 	"hawser/proto/support/mergepatch"
 	"hawser/proto/support/statemap"
 )
@@ -54,7 +55,7 @@ func newStateWorld(t testing.TB, change func(*Config)) (*world, *fakeStates) {
 		}
 	})
 	f.w = newWorld(t, func(c *Config) {
-		c.Rules = append([]Rule{{Pattern: "state.>", State: true, Subscribe: Allow, Publish: Allow}}, c.Rules...)
+		c.Rules = append([]Rule{{Pattern: "state.>", Class: channelrule.State, Subscribe: Allow, Publish: Allow}}, c.Rules...)
 		if change != nil {
 			change(c)
 		}

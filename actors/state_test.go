@@ -15,6 +15,7 @@ import (
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
+	"hawser/proto/support/channelrule"
 	"hawser/proto/support/statemap"
 	"hawser/tests/testkit"
 )
@@ -160,9 +161,9 @@ func (opsDecider) Decide(q ports.DecisionRequest, done func([]byte, error)) {
 func TestStateCommands(t *testing.T) {
 	w, f := newStateWorld(t, func(c *Config) {
 		c.Rules = append([]Rule{
-			{Pattern: "read", State: true, Subscribe: Allow},
-			{Pattern: "hook", State: true, Subscribe: Allow, Publish: ByApp},
-			{Pattern: "strict", State: true, Subscribe: Allow, Publish: Allow, Degraded: RefuseDegraded},
+			{Pattern: "read", Class: channelrule.State, Subscribe: Allow},
+			{Pattern: "hook", Class: channelrule.State, Subscribe: Allow, Publish: ByApp},
+			{Pattern: "strict", Class: channelrule.State, Subscribe: Allow, Publish: Allow, WhenDegraded: channelrule.RefuseDegraded},
 		}, c.Rules...)
 	})
 	w.system.decider = opsDecider{}

@@ -388,12 +388,12 @@ func (s *System) DeliverPublication(tenant string, p *clientv1.Publication) {
 		return // the last subscriber left while the publication was in transit
 	}
 	d := &delivery{topic: t, excluded: exclusionOf(p, t.tail.Load())}
-	slow := SlowPolicy(t.slow.Load())
+	slow := outbox.SlowPolicy(t.slow.Load())
 	if tail := t.tail.Load(); tail != nil && p.Seq != 0 {
 		if d.item = tail.Append(p, s.millis.Load()); d.item == nil {
 			return
 		}
-		slow = SlowDisconnect // channels with history never drop publications silently
+		slow = outbox.SlowDisconnect // channels with history never drop publications silently
 	}
 	s.fanOut(d, t.publicationMessage(p), slow)
 }
@@ -417,13 +417,13 @@ func (s *System) Lost(tenant, channel string, p *clientv1.Position) {
 	}
 	if it := tail.RecordLoss(p, s.millis.Load()); it != nil {
 		s.fanOut(&delivery{topic: t, item: it, notice: true}, &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Subscribed{
-			Subscribed: &clientv1.Subscribed{Channel: channel, Recoverable: true, Position: p}}}, SlowDisconnect)
+			Subscribed: &clientv1.Subscribed{Channel: channel, Recoverable: true, Position: p}}}, outbox.SlowDisconnect)
 	}
 }
 
 // fanOut encodes m once for each wire format in use and sends the frames to the shards that
 // have subscribers.
-func (s *System) fanOut(d *delivery, m *clientv1.ServerMessage, slow SlowPolicy) {
+func (s *System) fanOut(d *delivery, m *clientv1.ServerMessage, slow outbox.SlowPolicy) {
 	t, listeners := d.topic, false
 	t.rate.Add(s.millis.Load())
 	var views []*topic

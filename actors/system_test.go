@@ -373,7 +373,7 @@ func TestKickAndViolate(t *testing.T) {
 
 func TestPublishAndCall(t *testing.T) {
 	w := newWorld(t, func(c *Config) {
-		c.Rules = []Rule{{Pattern: "in", Publish: Allow, Destination: ToApp}, {Pattern: "room", Publish: Allow, Destination: ToChannel}}
+		c.Rules = []Rule{{Pattern: "in", Publish: Allow, PublishTo: ToApp}, {Pattern: "room", Publish: Allow, PublishTo: ToChannel}}
 	})
 	c := w.dial("ann")
 	session := c.connected().Session

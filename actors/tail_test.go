@@ -7,6 +7,7 @@ import (
 
 	"hawser/actors/ports"
 	"hawser/proto/cause"
+	"hawser/proto/support/channelrule"
 )
 
 // kept returns the number of publications in the channel's hot buffer.
@@ -157,7 +158,7 @@ func TestNoHistoryNoTail(t *testing.T) {
 func TestSlowPolicyDoesNotHoldWithHistory(t *testing.T) {
 	w := newWorld(t, func(c *Config) {
 		c.OutboxBytes = 4096
-		c.Rules = []Rule{{Pattern: ">", Subscribe: Allow, Slow: SlowDropOldest}}
+		c.Rules = []Rule{{Pattern: ">", Subscribe: Allow, Slow: channelrule.DropOldest}}
 	})
 	w.stream("news")
 	c := w.dial("ann").subscribe("news")

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"hawser/actors/internal/recent"
+	"hawser/actors/outbox"
 	"hawser/actors/ports"
 	"hawser/actors/session"
 	clientv1 "hawser/proto/client/v1"
@@ -191,7 +192,7 @@ func (ts *topics) setWaiters(t *topic, waiters []waiter) {
 func (ts *topics) create(key channelKey) *topic {
 	t := &topic{key: key, shards: perShard[subscriberList]{count: int32(ts.config.Shards)}}
 	t.applyRule(ts.config)
-	if rule, _ := ts.config.tenantRule(key.tenant, key.channel); rule.State {
+	if rule, _ := ts.config.tenantRule(key.tenant, key.channel); rule.IsState() {
 		t.state = newStateTopic()
 	} else {
 		t.tail.Store(recent.NewTail(key.channel, ts.config.tailLimits()))
@@ -303,7 +304,7 @@ func (ts *topics) removeAndUnlock(gone []*topic) {
 // hold topics.mu.
 func (t *topic) applyRule(config *settings) {
 	rule, _ := config.tenantRule(t.key.tenant, t.key.channel) // if no rule matches the channel anymore, the zero Rule applies
-	t.slow.Store(uint32(rule.Slow))
+	t.slow.Store(uint32(outbox.SlowPolicyOf(rule)))
 	t.sender.Store(rule.Sender)
 }
 

@@ -1,7 +1,5 @@
 package outbox
 
-import "hawser/actors/session"
-
 // Losses counts the frames that an outbox dropped under each slow-client policy.
 type Losses struct{ Conflated, Oldest int }
 
@@ -27,7 +25,7 @@ func (o *Outbox) PutDropping(f *Frame, b Bounds) (first bool, lost Losses, err e
 	switch {
 	case o.hasRoomFor(f, b.Bytes):
 		return o.put(f, b.Meter), lost, nil
-	case f.Slow == session.SlowDropOldest:
+	case f.Slow == SlowDropOldest:
 		lost.Oldest++
 		return false, lost, errDropped
 	}
@@ -68,11 +66,11 @@ func (o *Outbox) Stuck() int {
 // queue may end up empty, so the caller must either add a frame or call finishRemoval.
 func (o *Outbox) conflate(next *Frame) (dropped int) {
 	newest := make(map[any]bool)
-	if next != nil && next.Slow == session.SlowConflate {
+	if next != nil && next.Slow == SlowConflate {
 		newest[next.Topic] = true
 	}
 	return o.dropFrames(len(o.queue.frames), func(f *Frame) bool {
-		if f.Slow != session.SlowConflate {
+		if f.Slow != SlowConflate {
 			return false
 		}
 		superseded := newest[f.Topic]
@@ -87,21 +85,21 @@ func (o *Outbox) dropOldest(bytes int) (dropped int) {
 	q := o.queue
 	end, freed := q.firstUnstarted(), 0
 	for ; end < len(q.frames) && freed < bytes; end++ {
-		if f := q.frames[end]; f.Slow == session.SlowDropOldest {
+		if f := q.frames[end]; f.Slow == SlowDropOldest {
 			freed += f.Len()
 		}
 	}
 	if freed < bytes {
 		return 0
 	}
-	return o.dropFrames(end, func(f *Frame) bool { return f.Slow == session.SlowDropOldest })
+	return o.dropFrames(end, func(f *Frame) bool { return f.Slow == SlowDropOldest })
 }
 
 // droppableBytes returns the maximum number of bytes that dropOldest could free.
 func (o *Outbox) droppableBytes() (bytes int) {
 	q := o.queue
 	for _, f := range q.frames[q.firstUnstarted():] {
-		if f.Slow == session.SlowDropOldest {
+		if f.Slow == SlowDropOldest {
 			bytes += f.Len()
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"hawser/actors/session"
 	"hawser/tests/testkit"
 )
 
@@ -73,7 +72,7 @@ func (m *policyModel) step() {
 func (m *policyModel) checkQueue(q *frameQueue) {
 	lossy := 0
 	for _, f := range m.plain {
-		if f.Slow != session.SlowDisconnect {
+		if f.Slow != SlowDisconnect {
 			lossy++
 		}
 	}
@@ -116,7 +115,7 @@ func (m *policyModel) put() {
 		f = NewFrame(make([]byte, m.limit+1))
 	}
 	if k := m.r.IntN(8); k < 7 { // otherwise the frame is a reply
-		f.Slow, f.Topic = session.SlowPolicy(k%3), m.topics[m.r.IntN(len(m.topics))]
+		f.Slow, f.Topic = SlowPolicy(k%3), m.topics[m.r.IntN(len(m.topics))]
 	}
 	_, err := m.real.TryPut(f, m.bounds())
 	var lost Losses
@@ -148,7 +147,7 @@ func (m *policyModel) putDropping(f *Frame) (lost Losses, err error) {
 	case m.fits(f):
 		m.plain = append(m.plain, f)
 		return lost, nil
-	case f.Slow == session.SlowDropOldest:
+	case f.Slow == SlowDropOldest:
 		lost.Oldest++
 		return lost, errDropped
 	}
@@ -158,9 +157,9 @@ func (m *policyModel) putDropping(f *Frame) (lost Losses, err error) {
 func (m *policyModel) conflate(next *Frame) (dropped int) {
 	for i := m.begun(); i < len(m.plain); {
 		f := m.plain[i]
-		same := func(g *Frame) bool { return g.Slow == session.SlowConflate && g.Topic == f.Topic }
+		same := func(g *Frame) bool { return g.Slow == SlowConflate && g.Topic == f.Topic }
 		superseded := slices.ContainsFunc(m.plain[i+1:], same) || next != nil && same(next)
-		if f.Slow != session.SlowConflate || !superseded {
+		if f.Slow != SlowConflate || !superseded {
 			i++
 			continue
 		}
@@ -172,7 +171,7 @@ func (m *policyModel) conflate(next *Frame) (dropped int) {
 
 func (m *policyModel) dropOne() bool {
 	for i := m.begun(); i < len(m.plain); i++ {
-		if m.plain[i].Slow == session.SlowDropOldest {
+		if m.plain[i].Slow == SlowDropOldest {
 			m.plain = slices.Delete(m.plain, i, i+1)
 			return true
 		}

@@ -5,8 +5,30 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"hawser/actors/session"
+	"hawser/proto/support/channelrule"
 )
+
+// SlowPolicy specifies what happens to a frame when an outbox overflows. The values are part of the
+// handover format.
+type SlowPolicy uint8
+
+// Policies for slow clients.
+const (
+	SlowDisconnect SlowPolicy = iota // drop nothing; the connection is closed
+	SlowDropOldest                   // drop the oldest queued publications
+	SlowConflate                     // keep only the newest queued publication of each channel
+)
+
+// SlowPolicyOf returns the policy for the publications of a rule's channels.
+func SlowPolicyOf(r *channelrule.Rule) SlowPolicy {
+	switch r.Slow {
+	case channelrule.DropOldest:
+		return SlowDropOldest
+	case channelrule.Conflate:
+		return SlowConflate
+	}
+	return SlowDisconnect
+}
 
 // Frame is a complete, encoded WebSocket frame. It is immutable and shared by all its
 // recipients. For a dialect, it can also hold several frames or none. An empty Frame is never queued.
@@ -16,7 +38,7 @@ type Frame struct {
 	// identifies the frame's channel for SlowConflate. Both must be set before the frame is
 	// shared.
 	Topic any
-	Slow  session.SlowPolicy
+	Slow  SlowPolicy
 	// Paced marks a frame for PutPaced. It must be set before the frame is shared.
 	Paced bool
 }
@@ -178,7 +200,7 @@ func (o *Outbox) put(f *Frame, meter *atomic.Int64) (first bool) {
 	q := o.queue
 	q.append(f)
 	o.bytes += int32(f.Len())
-	if f.Slow != session.SlowDisconnect {
+	if f.Slow != SlowDisconnect {
 		q.lossy++
 	}
 	if f.Paced {
@@ -250,7 +272,7 @@ func (o *Outbox) subtractFrame(f *Frame) {
 	if f.Paced {
 		o.queue.pacedBytes -= int32(f.Len())
 	}
-	if f.Slow != session.SlowDisconnect {
+	if f.Slow != SlowDisconnect {
 		o.queue.lossy--
 	}
 }
@@ -396,7 +418,7 @@ func (o *Outbox) advance(n int) {
 			break
 		}
 		n -= left
-		if q.frames[q.head].Slow != session.SlowDisconnect {
+		if q.frames[q.head].Slow != SlowDisconnect {
 			q.lossy--
 		}
 		if q.frames[q.head].Paced {

@@ -123,7 +123,7 @@ func (c Config) Check() (field string, value any, want string) {
 // Settings is the configuration shared by a node's sessions. Create it with NewSettings.
 type Settings struct {
 	Config
-	rule     func(channel string) (r Rule, known bool)
+	rule     func(channel string) (r *Rule, known bool)
 	degraded func() (reason string)
 	limits   *clientv1.Limits // the limits advertised to clients
 	paths    []pathSettings   // one entry for each of Config.Paths
@@ -137,7 +137,7 @@ type Settings struct {
 // NewSettings combines c with two functions that supply the settings that can change at run
 // time. The "rule" function looks up a channel's rule. The "degraded" function returns the
 // reason why the node is degraded, or "" if the node is healthy.
-func NewSettings(c Config, rule func(channel string) (r Rule, known bool), degraded func() (reason string)) *Settings {
+func NewSettings(c Config, rule func(channel string) (r *Rule, known bool), degraded func() (reason string)) *Settings {
 	s := &Settings{Config: c, rule: rule, degraded: degraded, limits: &clientv1.Limits{MessageBytes: uint64(c.MaxMessageBytes), Channels: uint32(c.MaxChannels)}}
 	if c.RateMessages > 0 {
 		s.limits.CommandsPerSecond, s.limits.CommandBurst = uint32(c.RateMessages), uint32(c.RateBurst)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
 	"hawser/proto/trace"
 )
 
@@ -39,7 +40,7 @@ func (s *Session) requestDecision(q pendingDecision, out []Effect) []Effect {
 	q.ticket = s.attempts
 	s.transient.decisions = append(s.transient.decisions, q)
 	return append(out, RequestDecision{Ticket: q.ticket, Subscribe: q.subscribe != nil, Channel: q.channel, User: s.user, Claims: s.publicClaims(), Path: s.path(), Trace: q.publish.Trace, Data: q.publish.hookData(), Event: q.publish.Event,
-		Ops: q.update.GetOps(), Grant: q.subscribe.GetGrant(), Token: q.subscribe.GetToken(), GrantOnly: !q.byApp, Permitted: q.permitted, ByLogin: s.byLogin, Required: q.publish.Destination == ToHook})
+		Ops: q.update.GetOps(), Grant: q.subscribe.GetGrant(), Token: q.subscribe.GetToken(), GrantOnly: !q.byApp, Permitted: q.permitted, ByLogin: s.byLogin, Required: q.publish.Destination == channelrule.ToHook})
 }
 
 func (s *Session) isFiltered(subscribe bool, channel string) bool {
@@ -102,7 +103,7 @@ func (s *Session) applyDecision(q pendingDecision, out []Effect) []Effect {
 		if data := q.decision.Data; data != nil {
 			q.publish.setData(data)
 		}
-		if q.publish.Destination == ToChannel { // neither a filter nor the hook can redact the free text in tracestate
+		if q.publish.Destination == channelrule.ToChannel { // neither a filter nor the hook can redact the free text in tracestate
 			parent, _ := trace.Split(q.publish.Trace)
 			q.publish.Trace = trace.Join(parent, "")
 		}

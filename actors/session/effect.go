@@ -5,6 +5,7 @@ import (
 
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
 	"hawser/proto/tags"
 )
 
@@ -127,7 +128,7 @@ type (
 	// Publish sends a publication to its destination. The result is a Published event.
 	Publish struct {
 		ID          uint32
-		Destination Destination
+		Destination channelrule.Target
 		Channel     string
 		From        *clientv1.Sender // nil if subscribers may not see the sender
 		Tags        map[string]string

@@ -9,6 +9,7 @@ import (
 
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
 	"hawser/tests/testkit"
 )
 
@@ -69,8 +70,8 @@ func newSessionFuzz(t *testing.T) *sessionFuzz {
 		asked: make(map[uint32]*clientv1.Operation), denied: make(map[*clientv1.Operation]bool), decided: make(map[*clientv1.Operation]bool)}
 	s.config.Node, s.config.MaxChannels, s.config.MaxRPCInFlight, s.config.RateMessages, s.config.RateBurst = "n1", 3, 2, 50, 20
 	s.rules = []Rule{{Pattern: "c0", Subscribe: ByToken}, {Pattern: "c4", Subscribe: ByApp, Publish: ByApp, Presence: true},
-		{Pattern: "s0", State: true, Subscribe: ByApp, Publish: ByApp, Presence: true}, {Pattern: "s1", State: true, Subscribe: Allow, Presence: true},
-		{Pattern: "s2", State: true, Subscribe: Allow, Publish: Allow}, {Pattern: ">", Subscribe: Allow, Publish: Allow}}
+		{Pattern: "s0", Class: channelrule.State, Subscribe: ByApp, Publish: ByApp, Presence: true}, {Pattern: "s1", Class: channelrule.State, Subscribe: Allow, Publish: Refuse, Presence: true},
+		{Pattern: "s2", Class: channelrule.State, Subscribe: Allow, Publish: Allow}, {Pattern: ">", Subscribe: Allow, Publish: Allow}}
 	s.begin()
 	return s
 }
@@ -282,7 +283,7 @@ func (s *sessionFuzz) step(e Event) {
 func (s *sessionFuzz) checkUpdate(e Update, superseded bool) {
 	rule, _ := s.session.config.rule(e.Update.Channel)
 	switch {
-	case superseded || !rule.State:
+	case superseded || !rule.IsState():
 		s.t.Errorf("%v by a session that has moved, or on a channel without state", e)
 	case rule.Publish == ByApp && !s.decided[e.Update.Ops[0]]:
 		s.t.Errorf("%v without a decision of the backend", e)

@@ -34,9 +34,9 @@ func (s *Settings) withPaths() *Settings {
 		c.RateMessages, c.RateBurst = cmp.Or(p.RateMessages, c.RateMessages), cmp.Or(p.RateBurst, c.RateBurst)
 		rule := s.rule
 		if len(p.Channels) > 0 {
-			rule = func(channel string) (Rule, bool) {
+			rule = func(channel string) (*Rule, bool) {
 				if !slices.ContainsFunc(p.Channels, func(pattern string) bool { return names.Match(pattern, channel) }) {
-					return Rule{}, false
+					return new(Rule), false
 				}
 				return s.rule(channel)
 			}
@@ -64,5 +64,5 @@ func (s *Settings) forPath(path string) *Settings {
 	// does not list the path. Deny access to all channels.
 	c := s.Config
 	c.Paths = nil
-	return NewSettings(c, func(string) (Rule, bool) { return Rule{}, false }, s.degraded)
+	return NewSettings(c, func(string) (*Rule, bool) { return new(Rule), false }, s.degraded)
 }

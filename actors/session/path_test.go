@@ -10,7 +10,7 @@ import (
 func TestPaths(t *testing.T) {
 	c := DefaultConfig()
 	c.Paths = []Path{{Pattern: "kiosk/*", Channels: []string{"news.>"}, MaxChannels: 2}, {Pattern: ">"}}
-	settings := NewSettings(c, func(channel string) (Rule, bool) { return Rule{Subscribe: Allow}, channel != "none" }, func() string { return "" })
+	settings := NewSettings(c, func(channel string) (*Rule, bool) { return &Rule{Subscribe: Allow}, channel != "none" }, func() string { return "" })
 	for _, tt := range []struct {
 		path, channel string
 		known         bool
@@ -39,7 +39,7 @@ func TestPaths(t *testing.T) {
 // TestUnknownChannelOnPath verifies that the error for an unknown channel mentions the URL
 // path only if the client connected to one.
 func TestUnknownChannelOnPath(t *testing.T) {
-	settings := NewSettings(DefaultConfig(), func(string) (Rule, bool) { return Rule{}, false }, func() string { return "" })
+	settings := NewSettings(DefaultConfig(), func(string) (*Rule, bool) { return &Rule{}, false }, func() string { return "" })
 	for path, want := range map[string]bool{"": false, "/ws/demo/kiosk": true} {
 		s := New(settings, Handshake{Path: path})
 		s.setIdentity(Identity{User: "ann"})

@@ -99,7 +99,7 @@ func (s *Session) setPermit(channel string, p Permit) {
 }
 
 // subscribeWithPermit completes a subscribe command whose token a dialect has verified.
-func (s *Session) subscribeWithPermit(q pendingDecision, p Permit, rule Rule, out []Effect) []Effect {
+func (s *Session) subscribeWithPermit(q pendingDecision, p Permit, rule *Rule, out []Effect) []Effect {
 	if err := p.check(); err != nil {
 		return append(out, errorReply(q.id, 400, "invalid subscription token: "+err.Error(), false))
 	}

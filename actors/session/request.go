@@ -9,6 +9,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
 	"hawser/proto/names"
+	"hawser/proto/support/channelrule"
 	"hawser/proto/tags"
 	"hawser/proto/trace"
 )
@@ -23,15 +24,15 @@ func (s *Session) publish(m *clientv1.ClientMessage, out []Effect) []Effect {
 	switch {
 	case !known:
 		return append(out, s.rejectUnknownChannel(id, channel))
-	case rule.State:
+	case rule.IsState():
 		return append(out, rejectOnState(id, `"publish"`, `use "update"`))
-	case rule.Publish != ByApp && !s.mayPublish(rule, channel) && !(rule.Publish == ByToken && s.PermitOf(channel).Publish):
-		return append(out, rule.Publish.denialReply(id, "publishing to", channel, "hw.pub"))
+	case rule.Publish != channelrule.ByApp && !s.mayPublish(rule, channel) && !(rule.Publish == channelrule.ByToken && s.PermitOf(channel).Publish):
+		return append(out, denialReply(rule.Publish, id, "publishing to", channel, "hw.pub"))
 	case len(p.GetTags()) > 0 && !rule.Tags:
 		return append(out, errorReply(id, 403, "the channel's rule does not allow clients to set tags", false))
-	case !rule.Text && codec.IsTooDeep(p.GetData()):
+	case rule.Data != channelrule.TextData && codec.IsTooDeep(p.GetData()):
 		return append(out, tooDeep(id))
-	case rule.Text && !utf8.Valid(p.GetData()):
+	case rule.Data == channelrule.TextData && !utf8.Valid(p.GetData()):
 		return append(out, errorReply(id, 400, "\"data\" must be valid UTF-8, because the channel's rule declares text payloads", false))
 	}
 	if err := cmp.Or(tags.Check(p.GetTags()), names.CheckEvent(p.GetEvent())); err != nil {
@@ -40,13 +41,13 @@ func (s *Session) publish(m *clientv1.ClientMessage, out []Effect) []Effect {
 	if reply, rejected := s.rejectIfDegraded(id, rule); rejected {
 		return append(out, reply)
 	}
-	publish := Publish{ID: id, Destination: rule.Destination, Channel: channel, Tags: p.GetTags(), Trace: trace.Join(m.Traceparent, m.Tracestate),
-		Event: p.GetEvent(), ExcludeSelf: p.GetExcludeSelf(), Text: rule.Text}
+	publish := Publish{ID: id, Destination: rule.PublishTo, Channel: channel, Tags: p.GetTags(), Trace: trace.Join(m.Traceparent, m.Tracestate),
+		Event: p.GetEvent(), ExcludeSelf: p.GetExcludeSelf(), Text: rule.Data == channelrule.TextData}
 	publish.setData(p.GetData())
-	if rule.Sender || rule.Destination == ToApp {
+	if rule.Sender || rule.PublishTo == channelrule.ToApp {
 		publish.From = s.senderIn(channel)
 	}
-	if byApp := rule.Publish == ByApp; byApp || s.isFiltered(false, channel) {
+	if byApp := rule.Publish == channelrule.ByApp; byApp || s.isFiltered(false, channel) {
 		return s.requestDecision(pendingDecision{id: id, channel: channel, publish: publish, byApp: byApp, permitted: !byApp}, out)
 	}
 	return append(out, publish)
@@ -150,7 +151,7 @@ func (s *Session) handleHistory(id uint32, q *clientv1.GetHistory, out []Effect)
 		return append(out, errorReply(id, 400, "\"since\" and \"newest\" cannot be used together", false))
 	case !known:
 		return append(out, s.rejectUnknownChannel(id, channel))
-	case rule.State:
+	case rule.IsState():
 		return append(out, rejectOnState(id, `"history"`, "subscribe to receive its keys"))
 	case !s.mayRead(rule, channel):
 		return append(out, s.rejectRead(id, "reading the history of", rule, channel))

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,6 +14,7 @@ import (
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
+	"hawser/proto/support/channelrule"
 	"hawser/proto/tags"
 )
 
@@ -96,16 +96,16 @@ func play(t *testing.T, script string) string {
 func (s *story) set(words []string) {
 	s.t.Helper()
 	if words[0] == "rule" {
-		r := Rule{Pattern: words[1], Subscribe: s.access(words[2]), Publish: s.access(words[3]), Destination: ToChannel}
+		r := Rule{Pattern: words[1], Subscribe: s.access(words[2]), Publish: s.access(words[3]), PublishTo: ToChannel}
 		switch {
 		case len(words) > 4 && words[4] == "strict":
-			r.Degraded = RefuseDegraded
+			r.WhenDegraded = channelrule.RefuseDegraded
 		case len(words) > 4 && words[4] == "sender":
 			r.Sender, r.Presence = true, true
 		case len(words) > 4 && words[4] == "tags":
 			r.Tags = true
 		case len(words) > 4:
-			r.Destination = ToApp
+			r.PublishTo = ToApp
 		}
 		s.rules = append(s.rules, r)
 		return
@@ -119,12 +119,12 @@ func (s *story) set(words []string) {
 	*field = s.number(words[1])
 }
 
-func (s *story) access(word string) Access {
-	i := slices.Index([]string{"refuse", "allow", "by_token", "by_app"}, word)
-	if i < 0 {
+func (s *story) access(word string) channelrule.Access {
+	access := map[string]channelrule.Access{"refuse": Refuse, "allow": Allow, "by_token": ByToken, "by_app": ByApp}[word]
+	if access == "" {
 		s.t.Fatalf("unknown access %q", word)
 	}
-	return Access(i)
+	return access
 }
 
 func (s *story) number(text string) int {
@@ -172,7 +172,7 @@ func (s *story) step(line string) []Effect {
 }
 
 func (s *story) begin() {
-	session := New(NewSettings(s.config, func(channel string) (Rule, bool) { return FindRule(s.rules, channel) },
+	session := New(NewSettings(s.config, func(channel string) (*Rule, bool) { return channelrule.Find(s.rules, "", channel) },
 		func() string { return s.degraded }), Handshake{})
 	s.session = &session
 }
@@ -454,7 +454,7 @@ func describe(effect Effect, now time.Time) string {
 		}
 		return fmt.Sprintf("settled#%d", e.Ticket)
 	case Publish:
-		to := map[Destination]string{ToApp: "app", ToChannel: "channel"}[e.Destination]
+		to := map[channelrule.Target]string{ToApp: "app", ToChannel: "channel"}[e.Destination]
 		from := ""
 		if e.From != nil {
 			from = fmt.Sprintf(" from=%s%s", e.From.User, e.From.Claims)

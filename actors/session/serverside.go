@@ -96,7 +96,7 @@ func (s *Session) serverSubscribe(e ServerSubscribe, out []Effect) []Effect {
 // adoptSubscription replaces a server-side subscription with the client's own subscription
 // to the same channel. The client may not have been notified of the server-side
 // subscription yet.
-func (s *Session) adoptSubscription(i int, id uint32, m *clientv1.Subscribe, selection Selection, rule Rule, out []Effect) []Effect {
+func (s *Session) adoptSubscription(i int, id uint32, m *clientv1.Subscribe, selection Selection, rule *Rule, out []Effect) []Effect {
 	sub := &s.subs[i]
 	if !sub.joined {
 		m.Token = "" // the backend has authorized the subscription, so the token is not verified

@@ -7,6 +7,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
 	"hawser/proto/names"
+	"hawser/proto/support/channelrule"
 	"hawser/proto/tags"
 )
 
@@ -60,7 +61,7 @@ func (s *Session) subscribe(id uint32, m *clientv1.Subscribe, out []Effect) []Ef
 	if !known {
 		return append(out, s.rejectUnknownChannel(id, channel))
 	}
-	if rule.State && selection != (Selection{}) {
+	if rule.IsState() && selection != (Selection{}) {
 		return append(out, rejectOnState(id, `"filter" and "recover"`, "every subscriber receives all keys"))
 	}
 	mustVerify := s.config.isDialect && m.GetToken() != ""
@@ -77,27 +78,27 @@ func (s *Session) subscribe(id uint32, m *clientv1.Subscribe, out []Effect) []Ef
 	switch {
 	case granted && mustVerify:
 		granted = false
-	case granted || rule.Subscribe != ByToken && rule.Subscribe != ByApp: // a subscription token is unnecessary or has no effect
+	case granted || rule.Subscribe != channelrule.ByToken && rule.Subscribe != channelrule.ByApp: // a subscription token is unnecessary or has no effect
 		m.Token = ""
 	}
-	if !granted && rule.Subscribe != ByApp && m.GetGrant() == "" && m.GetToken() == "" {
-		if s.config.isDialect && rule.Subscribe == ByToken {
+	if !granted && rule.Subscribe != channelrule.ByApp && m.GetGrant() == "" && m.GetToken() == "" {
+		if s.config.isDialect && rule.Subscribe == channelrule.ByToken {
 			return append(out, errorReply(id, 403, fmt.Sprintf("subscribing to channel %q is not allowed: %s", channel, TokenRequired), false))
 		}
-		return append(out, rule.Subscribe.denialReply(id, "subscribing to", channel, "hw.sub"))
+		return append(out, denialReply(rule.Subscribe, id, "subscribing to", channel, "hw.sub"))
 	}
 	if reply, rejected := s.rejectSubscribe(id, channel, rule); rejected {
 		return append(out, reply)
 	}
 	if !granted || !byLogin && s.isFiltered(true, channel) {
-		return s.requestDecision(pendingDecision{id: id, channel: channel, subscribe: m, selection: selection, byApp: rule.Subscribe == ByApp, permitted: granted}, out)
+		return s.requestDecision(pendingDecision{id: id, channel: channel, subscribe: m, selection: selection, byApp: rule.Subscribe == channelrule.ByApp, permitted: granted}, out)
 	}
 	return s.startSubscription(id, m, selection, rule, out)
 }
 
 // rejectSubscribe checks whether a subscription must be rejected for a reason other than
 // missing permissions. If so, it returns the error reply and true.
-func (s *Session) rejectSubscribe(id uint32, channel string, rule Rule) (reply Reply, ok bool) {
+func (s *Session) rejectSubscribe(id uint32, channel string, rule *Rule) (reply Reply, ok bool) {
 	switch {
 	case s.findSubscription(channel) >= 0 || s.findPendingSubscribe(channel) >= 0:
 		return errorReply(id, 409, AlreadySubscribed, false), true
@@ -119,7 +120,7 @@ func parseSelection(m *clientv1.Subscribe) (w Selection, err error) {
 }
 
 // startSubscription starts a subscription that has been authorized.
-func (s *Session) startSubscription(id uint32, m *clientv1.Subscribe, selection Selection, rule Rule, out []Effect) []Effect {
+func (s *Session) startSubscription(id uint32, m *clientv1.Subscribe, selection Selection, rule *Rule, out []Effect) []Effect {
 	channel := m.GetChannel()
 	s.attempts++
 	s.subs = append(s.subs, subscription{channel: channel, attempt: s.attempts, id: id,
@@ -132,9 +133,9 @@ func (s *Session) startSubscription(id uint32, m *clientv1.Subscribe, selection 
 
 // rejectIfDegraded returns an error reply and true if the node is degraded and the
 // channel's rule rejects commands in that state.
-func (s *Session) rejectIfDegraded(id uint32, rule Rule) (reply Reply, ok bool) {
+func (s *Session) rejectIfDegraded(id uint32, rule *Rule) (reply Reply, ok bool) {
 	reason := s.config.degraded()
-	if reason == "" || rule.Degraded != RefuseDegraded || reason == DegradedHistory && !rule.History && !rule.State {
+	if reason == "" || rule.WhenDegraded != channelrule.RefuseDegraded || reason == DegradedHistory && !rule.IsHistory() && !rule.IsState() {
 		return Reply{}, false
 	}
 	return errorReply(id, 503, "this node is degraded ("+reason+") and the channel is unavailable; try again later", true), true
@@ -191,16 +192,16 @@ func (s *Session) unsubscribe(id uint32, channel string, out []Effect) []Effect 
 // subscribed client may always read them. Any other client needs permission to subscribe,
 // which comes from either the channel's rule or the client's token. That permission is not
 // enough if a filter could refuse the subscription.
-func (s *Session) mayRead(rule Rule, channel string) bool {
+func (s *Session) mayRead(rule *Rule, channel string) bool {
 	return s.maySubscribe(rule, channel) && !s.isFiltered(true, channel) || s.findSubscription(channel) >= 0
 }
 
 // rejectRead returns the error reply for a client that mayRead has refused.
-func (s *Session) rejectRead(id uint32, action string, rule Rule, channel string) Effect {
+func (s *Session) rejectRead(id uint32, action string, rule *Rule, channel string) Effect {
 	if s.maySubscribe(rule, channel) {
 		return errorReply(id, 403, fmt.Sprintf("%s channel %q requires a subscription, because a filter examines its subscribers", action, channel), false)
 	}
-	return rule.Subscribe.denialReply(id, action, channel, "hw.sub")
+	return denialReply(rule.Subscribe, id, action, channel, "hw.sub")
 }
 
 // WillWatch reports whether the given subscription has requested presence events and has not begun yet.

@@ -6,6 +6,7 @@ import (
 
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
+	"hawser/proto/support/channelrule"
 	"hawser/proto/support/statemap"
 )
 
@@ -46,13 +47,13 @@ func (s *Session) update(id uint32, u *clientv1.Update, out []Effect) []Effect {
 	if !known {
 		return append(out, s.rejectUnknownChannel(id, channel))
 	}
-	if !rule.State {
+	if !rule.IsState() {
 		return append(out, errorReply(id, 400, "\"update\" requires a state channel; use \"publish\", or set \"class: state\" in the channel's rule", false))
 	}
 	e := Update{ID: id, Update: u, User: s.user}
-	e.CancelOnly = rule.Publish != ByApp && !s.mayPublish(rule, channel)
+	e.CancelOnly = rule.Publish != channelrule.ByApp && !s.mayPublish(rule, channel)
 	if e.CancelOnly && !s.isCancellation(u) {
-		return append(out, rule.Publish.denialReply(id, "updating", channel, "hw.pub"))
+		return append(out, denialReply(rule.Publish, id, "updating", channel, "hw.pub"))
 	}
 	if err := statemap.Validate(u); err != nil {
 		return append(out, errorReplyFor(id, err))
@@ -63,7 +64,7 @@ func (s *Session) update(id uint32, u *clientv1.Update, out []Effect) []Effect {
 	if reply, rejected := s.rejectIfDegraded(id, rule); rejected {
 		return append(out, reply)
 	}
-	if byApp := rule.Publish == ByApp; byApp || !e.CancelOnly && s.isFiltered(false, channel) {
+	if byApp := rule.Publish == channelrule.ByApp; byApp || !e.CancelOnly && s.isFiltered(false, channel) {
 		return s.requestDecision(pendingDecision{id: id, channel: channel, update: u, byApp: byApp, permitted: !byApp}, out)
 	}
 	return s.startUpdate(e, out)

@@ -64,10 +64,7 @@ func (n *Node) serveApp(cfg config.Config, l net.Listener, m *metrics.Metrics) (
 
 // appAccess returns the API keys and the channel rules that are configured in c.
 func (n *Node) appAccess(c config.Config) (a appapi.Access, err error) {
-	for _, r := range c.EffectiveRules() {
-		a.Rules = append(a.Rules, appapi.Rule{Pattern: r.Pattern, Scope: r.Scope, Presence: r.Presence, History: r.Class == config.History,
-			State: r.Class == config.State, Lease: r.StateLease, Bytes: r.Data == config.BytesData, Text: r.Data == config.TextData})
-	}
+	a.Rules = c.EffectiveRules()
 	if a.Gateways, err = n.newGateways(c); err != nil {
 		return a, err
 	}

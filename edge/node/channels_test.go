@@ -45,6 +45,9 @@ func TestExplainChannel(t *testing.T) {
 	if live := explain("live"); live.Rule.Number != 1 || live.Subject != "hw.fire.demo.live" || live.Subscribers != 1 || live.History != nil {
 		t.Errorf("got %+v with rule %+v, want one subscriber and no history", live, live.Rule)
 	}
+	if options := explain("live").RuleOptions; !slices.Contains(options, api.RuleOption{Key: "when_degraded", Value: "serve"}) {
+		t.Errorf("got the options %v, want when_degraded with its default", options)
+	}
 	if other := explain("other"); other.Rule != nil || len(other.Notes) != 1 || !strings.Contains(other.Notes[0], "no channel rule matches") {
 		t.Errorf("got %+v, want that no rule matches", other)
 	}

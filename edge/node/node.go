@@ -293,7 +293,7 @@ func (n *Node) Reload(next config.Config) error {
 	if err != nil {
 		return err
 	}
-	if err := n.system.SetRules(rulesOf(c)); err != nil {
+	if err := n.system.SetRules(c.EffectiveRules()); err != nil {
 		return err
 	}
 	filters.Commit()

@@ -10,7 +10,6 @@ import (
 
 	"hawser/actors"
 	"hawser/actors/ports"
-	"hawser/cluster/admin/api"
 	"hawser/cluster/fabric"
 	"hawser/cluster/membership"
 	"hawser/cluster/peer"
@@ -168,7 +167,9 @@ func (n *Node) openRegistry(cfg config.Config, grants *access.Grants) {
 	n.registry = registry.New(registry.Deps{
 		Node: n.member.Self, View: n.member.View, System: n.system, Fabric: n.fabric, Broker: n.broker, States: n.stateStore, HomeOf: n.homes.HomeOf, Presence: n.presence,
 		Journal: n.journal, ClearDecisions: n.clearCachedDecisions, Access: n.access, Overview: n.openOverview(), Recount: n.pusherCounts.Recount,
-		Rule:     func(tenant, channel string) *api.ChannelRule { return channelRule(n.currentConfig(), tenant, channel) },
+		Rule: func(tenant, channel string) (config.ChannelRule, bool) {
+			return n.currentConfig().EffectiveRuleOf(tenant, channel)
+		},
 		Subject:  func(tenant, channel string) string { return n.currentConfig().Subject(tenant, channel) },
 		HasHooks: func() bool { return n.currentConfig().Hooks.URL != "" },
 	})

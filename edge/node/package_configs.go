@@ -4,10 +4,8 @@ import (
 	"log/slog"
 	"net/netip"
 	"slices"
-	"time"
 
 	"hawser/actors"
-	"hawser/cluster/admin/api"
 	"hawser/cluster/fabric"
 	"hawser/cluster/fabric/embedded"
 	"hawser/edge/node/config"
@@ -32,40 +30,13 @@ func actorsConfig(c config.Config) actors.Config {
 	a.Linger = c.NATS.InterestLinger
 	a.MaxMessageBytes, a.MaxChannels, a.MaxRPCInFlight = int(c.Edge.MaxMessageBytes), c.Edge.MaxChannels, c.Edge.MaxRPCInFlight
 	a.RateMessages, a.RateBurst, a.RateBytes = c.Edge.RateMessages, c.Edge.RateBurst, int(c.Edge.RateBytes)
-	a.Rules, a.ConnectByApp = rulesOf(c), c.Hooks.Connect
+	a.Rules, a.ConnectByApp = c.EffectiveRules(), c.Hooks.Connect
 	for _, p := range c.Paths {
 		a.Paths = append(a.Paths, actors.Path{Pattern: p.Path, Channels: p.Channels, MaxChannels: p.MaxChannels,
 			RateMessages: p.RateMessages, RateBurst: p.RateBurst, RateBytes: int(p.RateBytes)})
 	}
 	return a
 }
-
-func rulesOf(c config.Config) []actors.Rule {
-	effective := c.EffectiveRules()
-	rules := make([]actors.Rule, len(effective))
-	for i, r := range effective {
-		rules[i] = actors.Rule{Pattern: r.Pattern, Scope: r.Scope, Subscribe: accesses[r.Subscribe], Publish: accesses[r.Publish], Slow: slowPolicies[r.Slow], History: r.Class == config.History, State: r.Class == config.State,
-			Presence: r.Presence, Sender: r.Sender, Tags: r.Tags, Bytes: r.Data == config.BytesData, Text: r.Data == config.TextData}
-		switch r.PublishTo {
-		case config.ToChannel:
-			rules[i].Destination = actors.ToChannel
-		case config.ToHook:
-			rules[i].Destination = actors.ToHook
-		}
-		if r.WhenDegraded == config.RefuseDegraded {
-			rules[i].Degraded = actors.RefuseDegraded
-		}
-	}
-	return rules
-}
-
-// These two maps convert configuration values to the constants of package actors. An
-// unknown value yields zero. For an access setting, zero denies access. For a slow-client
-// policy, zero disconnects the client.
-var (
-	accesses     = map[config.Access]actors.Access{config.Allow: actors.Allow, config.ByToken: actors.ByToken, config.ByUser: actors.ByUser, config.ByApp: actors.ByApp, config.BySubscriber: actors.BySubscriber}
-	slowPolicies = map[config.SlowPolicy]actors.SlowPolicy{config.DropOldest: actors.SlowDropOldest, config.Conflate: actors.SlowConflate}
-)
 
 // edgeConfig converts c to the configuration of package transport. The caller sets TLS and
 // Fallback.
@@ -159,15 +130,4 @@ func certificateFiles(c config.Config) []host.CertificateFile {
 		{Setting: "applications.tls_cert_file", Path: c.Applications.TLSCertFile},
 		{Setting: "nats.tls_ca_file", Path: c.NATS.TLSCAFile, IsCA: true},
 	}
-}
-
-// channelRule returns the rule in c that applies to a tenant's channel, or nil if none does.
-func channelRule(c config.Config, tenant, channel string) *api.ChannelRule {
-	r, known := c.EffectiveRuleOf(tenant, channel)
-	if !known {
-		return nil
-	}
-	return &api.ChannelRule{Number: r.Number, Implied: r.Scope != nil, Pattern: r.Pattern, Subscribe: string(r.Subscribe), Publish: string(r.Publish),
-		PublishTo: string(r.PublishTo), Class: string(r.Class), Slow: string(r.Slow), Presence: r.Presence,
-		HistoryMessages: r.HistoryMessages, HistorySeconds: uint64(r.HistoryAge / time.Second), Shared: c.Sharing().IsShared(channel), Home: r.Home}
 }

@@ -20,6 +20,7 @@ import (
 	appv1 "hawser/proto/app/v1"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
+	"hawser/proto/support/channelrule"
 )
 
 // publicationRig is a node with history, text and plain channels, together with the
@@ -34,7 +35,7 @@ func newPublicationRig(t *testing.T) *publicationRig {
 	open := config.ChannelRule{Subscribe: config.Allow, Publish: config.Allow, PublishTo: config.ToChannel}
 	kept, text, fire, app := open, open, open, open
 	kept.Pattern, kept.Class = "kept.*", config.History
-	text.Pattern, text.Class, text.Data = "text", config.History, config.TextData
+	text.Pattern, text.Class, text.Data = "text", config.History, channelrule.TextData
 	fire.Pattern = "fire"
 	app.Pattern, app.PublishTo = "app", config.ToApp
 	state := config.ChannelRule{Pattern: "board", Subscribe: config.Allow, Class: config.State}

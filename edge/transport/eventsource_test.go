@@ -11,6 +11,7 @@ import (
 	"hawser/actors"
 	"hawser/edge/transport/admission"
 	"hawser/proto/cause"
+	"hawser/proto/support/channelrule"
 	"hawser/tests/testkit"
 )
 
@@ -33,7 +34,7 @@ func (r *rig) fetch(t *testing.T, method, target string, header ...string) (*htt
 func TestEventSourcePermanentRefusals(t *testing.T) {
 	eachWay(t, func(t *testing.T, way string) {
 		r := newRig(t, way, rigOptions{edge: func(c *Config) { c.Limits.Origins = []string{appOrigin} }, actors: func(c *actors.Config) {
-			c.Rules = []actors.Rule{{Pattern: "open", Subscribe: actors.Allow}, {Pattern: "private", Subscribe: actors.ByToken}}
+			c.Rules = []actors.Rule{{Pattern: "open", Subscribe: channelrule.Allow}, {Pattern: "private", Subscribe: channelrule.ByToken}}
 		}})
 		for _, tt := range []struct {
 			target, token string

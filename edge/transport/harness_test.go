@@ -34,6 +34,7 @@ import (
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
+	"hawser/proto/support/channelrule"
 	"hawser/proto/support/status"
 	"hawser/tests/wsconform"
 )
@@ -305,7 +306,7 @@ func (r *rig) newSystem(o rigOptions) *actors.System {
 	cfg := actors.DefaultConfig()
 	cfg.Node = "test"
 	cfg.RateMessages = 0
-	cfg.Rules = []actors.Rule{{Pattern: ">", Subscribe: actors.Allow, Publish: actors.Allow, Destination: actors.ToChannel}}
+	cfg.Rules = []actors.Rule{{Pattern: ">", Subscribe: channelrule.Allow, Publish: channelrule.Allow, PublishTo: channelrule.ToChannel}}
 	if o.actors != nil {
 		o.actors(&cfg)
 	}

@@ -25,6 +25,7 @@ import (
 	"hawser/edge/transport/admission"
 	"hawser/proto/cause"
 	"hawser/proto/codec"
+	"hawser/proto/support/channelrule"
 	"hawser/tests/testkit"
 	"hawser/tests/wsconform"
 )
@@ -398,7 +399,7 @@ func TestSlowConsumer_DropsOldest(t *testing.T) {
 	eachWay(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{actors: func(c *actors.Config) {
 			c.OutboxBytes, c.Shards = 64<<10, 1
-			c.Rules = []actors.Rule{{Pattern: ">", Subscribe: actors.Allow, Slow: actors.SlowDropOldest}}
+			c.Rules = []actors.Rule{{Pattern: ">", Subscribe: channelrule.Allow, Slow: channelrule.DropOldest}}
 		}})
 		slow, good := r.connected(t), r.connected(t)
 		for _, c := range []*testClient{slow, good} {

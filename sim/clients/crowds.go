@@ -128,9 +128,9 @@ func stateTargets(s *scenario.Scenario) (all []Target) {
 // user-defined state rule, or the default.
 func StateLease(own []config.ChannelRule) time.Duration {
 	if i := slices.IndexFunc(own, func(r config.ChannelRule) bool { return r.Class == config.State }); i >= 0 {
-		return cmp.Or(own[i].StateLease, config.DefaultStateLease)
+		return cmp.Or(own[i].StateLease, config.ChannelRule{}.WithAllDefaults().StateLease)
 	}
-	return config.DefaultStateLease
+	return config.ChannelRule{}.WithAllDefaults().StateLease
 }
 
 // ruleForGroup returns a copy of r that matches a client group's channels and allows

@@ -13,6 +13,7 @@ import (
 	"hawser/edge/node/config"
 	"hawser/proto/cause"
 	"hawser/proto/codec"
+	"hawser/proto/support/channelrule"
 	"hawser/tests/harness"
 )
 
@@ -97,7 +98,7 @@ func findGuards() (all []string) {
 		}
 	}
 	for f := range reflect.TypeFor[config.ChannelRule]().Fields() {
-		if f.Type == reflect.TypeFor[config.Access]() {
+		if f.Type == reflect.TypeFor[channelrule.Access]() {
 			for access := range strings.SplitSeq(f.Tag.Get("enum"), ",") {
 				all = append(all, "access "+access)
 			}

@@ -15,6 +15,9 @@ type Channel struct {
 	// channel. If no rule matches, this field is absent and clients receive an "unknown
 	// channel" error.
 	Rule *ChannelRule `json:"rule,omitempty"`
+	// RuleOptions lists every option of the rule that applies to its class, with defaults filled in,
+	// in the order of the configuration reference. Nodes of earlier releases omit this field.
+	RuleOptions []RuleOption `json:"rule_options,omitempty"`
 	// Subscribers is the number of subscribed connections on all nodes that responded.
 	Subscribers uint64 `json:"subscribers"`
 	// Nodes lists the nodes that responded, sorted by ID.
@@ -94,6 +97,14 @@ type ChannelRule struct {
 	Shared bool `json:"shared,omitempty"`
 	// Home is the region that stores the history or the state of a shared channel.
 	Home string `json:"home,omitempty"`
+}
+
+// RuleOption is one option of a channel rule.
+type RuleOption struct {
+	// Key is the option's key in the configuration, such as "history_age".
+	Key string `json:"key"`
+	// Value is written as in the configuration, such as "24h" or "true".
+	Value string `json:"value"`
 }
 
 // ChannelNode describes the state of a channel on one node.

@@ -131,7 +131,7 @@ func (s *Server) admitAppend(x *exchange, r *http.Request) (q appendRequest, err
 	if err := cmp.Or(err, statemap.Validate(q.update(q.offset, ""))); err != nil {
 		return q, err
 	}
-	q.renewInterval = rule.Lease / renewalsPerLease
+	q.renewInterval = rule.StateLease / renewalsPerLease
 	if x.slot, err = s.appendSlots.acquire(&Key{Hash: x.key.Hash, Tenant: q.tenant}); err != nil {
 		return q, errTooManyAppends
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
 	"hawser/tests/testkit"
 )
 
@@ -42,8 +43,8 @@ func serveAppends(t *testing.T, cfg Config, http2 bool) *appendServer {
 	}
 	deps := depsOf(s.recorder)
 	deps.States, deps.Evacuating = s.states, s.evacuating.Load
-	s.Server = New(cfg, deps, Access{Keys: []Key{key}, Rules: []Rule{{Pattern: "board", State: true, Lease: time.Hour},
-		{Pattern: "hasty", State: true, Lease: 400 * time.Millisecond}, {Pattern: "news"}}})
+	s.Server = New(cfg, deps, Access{Keys: []Key{key}, Rules: []channelrule.Rule{{Pattern: "board", Class: channelrule.State, StateLease: time.Hour},
+		{Pattern: "hasty", Class: channelrule.State, StateLease: 400 * time.Millisecond}, {Pattern: "news"}}})
 	s.http.ReadTimeout, s.http.WriteTimeout = 300*time.Millisecond, 300*time.Millisecond // shorter than the requests of TestAppendRenewsLease
 	done := make(chan error, 1)
 	go func() { done <- s.Serve(l) }()
@@ -312,7 +313,7 @@ func TestAppendEndsWithItsKey(t *testing.T) {
 func TestSlowCallEndsWithItsKey(t *testing.T) {
 	t.Parallel()
 	bearer, key := newKey(t, "demo")
-	broker, rules := new(cluster), []Rule{{Pattern: "news"}}
+	broker, rules := new(cluster), []channelrule.Rule{{Pattern: "news"}}
 	s := New(Config{}, depsOf(broker), Access{Keys: []Key{key}, Rules: rules})
 	defer s.Close(t.Context())
 	front := httptest.NewUnstartedServer(s)

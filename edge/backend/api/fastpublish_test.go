@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
 )
 
 // A request with a Connect timeout is served by package connect. Without that header, the
@@ -73,7 +74,7 @@ func newPublisher(tb testing.TB, n int) func() {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	s := New(Config{}, depsOf(instantBroker{new(cluster)}), Access{Keys: []Key{key}, Rules: []Rule{{Pattern: ">"}}})
+	s := New(Config{}, depsOf(instantBroker{new(cluster)}), Access{Keys: []Key{key}, Rules: []channelrule.Rule{{Pattern: ">"}}})
 	path, text := "/v1/publish", `{"channel":"news","data":"`+strings.Repeat("x", 126)+`"}`
 	if n > 1 {
 		path, text = "/v1/batch", batchOf(text, n)

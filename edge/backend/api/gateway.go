@@ -15,6 +15,7 @@ import (
 
 	appv1 "hawser/proto/app/v1"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
 	"hawser/proto/trace"
 )
 
@@ -99,7 +100,7 @@ func (c *Call) RecordFailure(err error) {
 }
 
 // Rule returns the rule of a channel in the tenant of the call's key.
-func (c *Call) Rule(channel string) (Rule, error) {
+func (c *Call) Rule(channel string) (*channelrule.Rule, error) {
 	return c.server.access.Load().rule(c.Key.Tenant, channel)
 }
 

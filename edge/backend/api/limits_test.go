@@ -20,6 +20,7 @@ import (
 
 	appv1 "hawser/proto/app/v1"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
 	"hawser/tests/testkit"
 )
 
@@ -224,7 +225,7 @@ func TestPendingBudgetPacesMessages(t *testing.T) {
 	} {
 		testkit.Bubble(t, func(t *testing.T) {
 			broker := &slowBroker{cluster{held: make(chan func(), 100)}}
-			s := New(Config{MaxPendingBytes: 4000, MaxPublications: 40, MaxSends: 20}, depsOf(broker), Access{Rules: []Rule{{Pattern: "news"}}})
+			s := New(Config{MaxPendingBytes: 4000, MaxPublications: 40, MaxSends: 20}, depsOf(broker), Access{Rules: []channelrule.Rule{{Pattern: "news"}}})
 			response, most := requestOverNATS(s, "demo", c.method, "", c.body), 0
 			for range 100 {
 				synctest.Wait()
@@ -297,7 +298,7 @@ func TestPendingBudgetIsFairBetweenTenants(t *testing.T) {
 func TestBatchStopsAtItsDeadline(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		b := &slowBroker{}
-		s := New(Config{}, depsOf(b), Access{Rules: []Rule{{Pattern: "news"}}})
+		s := New(Config{}, depsOf(b), Access{Rules: []channelrule.Rule{{Pattern: "news"}}})
 		body := `{"commands":[` + strings.Repeat(`{"block":{"user":"ann","for_ms":1}},`, 10) + `{"publish":{"channel":"news"}}]}`
 		var response appv1.BatchResponse
 		if err := errors.Join(plainJSON.unmarshal([]byte(<-requestOverNATS(s, "demo", "batch", "", body)), &response), s.Close(t.Context())); err != nil {

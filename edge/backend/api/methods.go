@@ -14,6 +14,7 @@ import (
 	"hawser/proto/codec"
 	"hawser/proto/names"
 	"hawser/proto/support/apilimits"
+	"hawser/proto/support/channelrule"
 	"hawser/proto/tags"
 	"hawser/proto/trace"
 )
@@ -190,11 +191,11 @@ func (s *Server) publish(ctx context.Context, tenant string, q *appv1.PublishReq
 // checkPublication.
 func (s *Server) publishTo(ctx context.Context, tenant, channel string, q publication) future {
 	rule, err := s.access.Load().rule(tenant, channel)
-	if rule.State {
+	if err == nil && rule.IsState() {
 		return failedFuture(errIsState)
 	}
 	data := q.GetData()
-	if err == nil && rule.Text {
+	if err == nil && rule.Data == channelrule.TextData {
 		data, err = readText(ctx, data)
 	}
 	if err != nil {
@@ -349,7 +350,7 @@ func (s *Server) history(tenant string, q *appv1.HistoryRequest) future {
 	switch {
 	case err != nil:
 		return failedFuture(err)
-	case rule.State:
+	case rule.IsState():
 		return failedFuture(errIsState)
 	case q.GetNewest() && q.GetSince() != nil:
 		return failedFuture(newError(400, `"newest" and "since" cannot be used together`))
@@ -371,12 +372,12 @@ func (s *Server) history(tenant string, q *appv1.HistoryRequest) future {
 		if err != nil {
 			return nil, err
 		}
-		pubs := codec.AllForDelivery(filter.Pick(h.GetPublications()), rule.Text && usesPlainJSON(ctx))
+		pubs := codec.AllForDelivery(filter.Pick(h.GetPublications()), rule.Data == channelrule.TextData && usesPlainJSON(ctx))
 		if !isViaGateway(ctx) {
 			pubs = codec.AllWithoutSenderDetails(pubs)
 		}
 		return &appv1.HistoryResponse{Publications: pubs, Position: h.GetPosition(), Earlier: h.GetEarlier(),
-			More: h.GetMore(), Gap: h.GetGap(), Truncated: h.GetTruncated(), Bytes: rule.Bytes}, nil
+			More: h.GetMore(), Gap: h.GetGap(), Truncated: h.GetTruncated(), Bytes: rule.Data == channelrule.BytesData}, nil
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/bufbuild/protocompile"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"hawser/proto/support/channelrule"
 	"hawser/proto/tags"
 )
 
@@ -215,7 +216,7 @@ func TestOpenAPIRequiredMembers(t *testing.T) {
 	}
 	bearer, key := newKey(t, "demo")
 	s, url := serveKeys(t, Config{}, &cluster{}, key)
-	s.Reload(Access{Keys: []Key{key}, Rules: []Rule{{Pattern: "board", State: true}, {Pattern: ">", Presence: true}}})
+	s.Reload(Access{Keys: []Key{key}, Rules: []channelrule.Rule{{Pattern: "board", Class: channelrule.State}, {Pattern: ">", Presence: true}}})
 	examples, methods := readExamples(t), appService().Methods()
 	for i := range methods.Len() {
 		m := methods.Get(i)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"testing"
+
+	"hawser/proto/support/channelrule"
 )
 
 func (c *cluster) Purge(_ context.Context, tenant, channel string) error {
@@ -20,7 +22,7 @@ func TestPurgeScope(t *testing.T) {
 	eraser, eraserKey, _ := NewKey("eraser", "demo", []Scope{ScopePurge})
 	c := &cluster{}
 	s, url := serveKeys(t, Config{}, c, olderKey, eraserKey)
-	s.Reload(Access{Keys: []Key{olderKey, eraserKey}, Rules: []Rule{{Pattern: "news"}}})
+	s.Reload(Access{Keys: []Key{olderKey, eraserKey}, Rules: []channelrule.Rule{{Pattern: "news"}}})
 	for _, call := range []struct {
 		bearer, body string
 		want         int

@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -21,6 +20,7 @@ import (
 
 	appv1 "hawser/proto/app/v1"
 	"hawser/proto/names"
+	"hawser/proto/support/channelrule"
 )
 
 // MaxRequestBytes is the maximum size of a request, both before and after decompression. It
@@ -81,35 +81,22 @@ type Deps struct {
 type Access struct {
 	Keys []Key
 	// Rules lists the channel rules in order. The first matching rule applies.
-	Rules []Rule
+	Rules []channelrule.Rule
 	// Gateways lists the HTTP APIs of other products.
 	Gateways []Gateway
 }
 
-// Rule holds the fields of a channel rule that the API needs.
-type Rule struct {
-	Pattern  string
-	Scope    *names.Scope // restricts the rule to some tenants and channels; usually nil
-	Presence bool
-	History  bool
-	State    bool // the channel is a state channel
-	// Lease is how long a streaming key of a state channel stays open without an append.
-	Lease time.Duration
-	Bytes bool // treat data as binary, even if it looks like text
-	Text  bool // data is plain text
-}
-
 // rule returns the first channel rule that matches the given channel. It returns an error
 // if the channel name is invalid or if there is no match.
-func (a *Access) rule(tenant, channel string) (Rule, error) {
+func (a *Access) rule(tenant, channel string) (*channelrule.Rule, error) {
+	rule, known := channelrule.Find(a.Rules, tenant, channel)
 	if err := names.CheckChannel(channel); err != nil {
-		return Rule{}, newError(400, err.Error())
+		return rule, newError(400, err.Error())
 	}
-	i := slices.IndexFunc(a.Rules, func(r Rule) bool { return r.Scope.Includes(tenant, channel) && names.Match(r.Pattern, channel) })
-	if i < 0 {
-		return Rule{}, errUnknownChannel
+	if !known {
+		return rule, errUnknownChannel
 	}
-	return a.Rules[i], nil
+	return rule, nil
 }
 
 // Server serves the application API. It is safe for concurrent use.

@@ -21,6 +21,7 @@ import (
 	appv1 "hawser/proto/app/v1"
 	clientv1 "hawser/proto/client/v1"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/channelrule"
 	"hawser/proto/tags"
 	"hawser/proto/trace"
 	"hawser/tests/testkit"
@@ -199,7 +200,7 @@ func serveKeys(t *testing.T, cfg Config, c backend, keys ...Key) (s *Server, url
 	if err != nil {
 		t.Fatal(err)
 	}
-	s = New(cfg, depsOf(c), Access{Keys: keys, Rules: []Rule{{Pattern: "news", Presence: true}, {Pattern: "raw", Bytes: true}, {Pattern: "board", State: true}}})
+	s = New(cfg, depsOf(c), Access{Keys: keys, Rules: []channelrule.Rule{{Pattern: "news", Presence: true}, {Pattern: "raw", Data: channelrule.BytesData}, {Pattern: "board", Class: channelrule.State}}})
 	done := make(chan error, 1)
 	go func() { done <- s.Serve(l) }()
 	t.Cleanup(func() {
@@ -463,7 +464,7 @@ func TestGRPC(t *testing.T) {
 // the tenant.
 func TestNATS(t *testing.T) {
 	c := &cluster{}
-	s := New(Config{MaxCalls: 1}, depsOf(c), Access{Rules: []Rule{{Pattern: "news", Presence: true}}})
+	s := New(Config{MaxCalls: 1}, depsOf(c), Access{Rules: []channelrule.Rule{{Pattern: "news", Presence: true}}})
 	for _, call := range []struct{ method, body, want string }{
 		{"count", `{"channels":["news"]}`, `{"answers":[{"channel":"news","total":7,"users":5}]}`},
 		{"blocked", ``, `{"users":[{"user":"demo","until_ms":7}],"more":true}`},

@@ -8,6 +8,7 @@ import (
 
 	appv1 "hawser/proto/app/v1"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
 	"hawser/proto/support/statemap"
 )
 
@@ -36,9 +37,9 @@ var (
 )
 
 // stateRule returns the rule of a state channel. It returns an error for any other channel.
-func (s *Server) stateRule(tenant, channel string) (Rule, error) {
+func (s *Server) stateRule(tenant, channel string) (*channelrule.Rule, error) {
 	rule, err := s.access.Load().rule(tenant, channel)
-	if err == nil && !rule.State {
+	if err == nil && !rule.IsState() {
 		return rule, errNotState
 	}
 	return rule, err

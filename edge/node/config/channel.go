@@ -1,130 +1,18 @@
 package config
 
-import "time"
+import "hawser/proto/support/channelrule"
 
 // ChannelRule grants access to the channels that match a pattern.
-type ChannelRule struct {
-	// Pattern selects the channels that the rule applies to. Like a NATS subject, a pattern
-	// consists of dot-separated segments. The wildcard "*" matches exactly one segment, and
-	// a final ">" matches one or more segments. A pattern such as "chat:*" matches every
-	// name that starts with "chat:". The placeholder "{user}" matches a user ID. Required.
-	Pattern string `yaml:"pattern" accepts:"pattern"`
-	// Subscribe controls which clients may subscribe. With "allow", every connected client
-	// may subscribe. With "token", the client's token must grant access to the channel.
-	// With "user", only the user whose ID takes the place of "{user}" in the pattern may
-	// subscribe. With "app", the subscribe hook must approve the request. With "refuse", no
-	// client may subscribe. Required.
-	Subscribe Access `yaml:"subscribe" enum:"allow,token,user,app,refuse"`
-	// Publish controls which clients may publish. Default refuse. It accepts the values of
-	// the "subscribe" key. With "subscriber", a client may publish while it is subscribed to the
-	// channel. With "app", the publish hook must approve each publication. An
-	// approved publication goes to the destination set by publish_to. Backends can always publish.
-	Publish Access `yaml:"publish,omitempty" enum:"allow,token,user,subscriber,app,refuse"`
-	// PublishTo is the destination of client publications. Default app. With "channel", a
-	// publication is delivered to all subscribers, as in a chat room. With "app", it is
-	// sent to the NATS subject hw.in.TENANT.CHANNEL, and publishing fails if that subject
-	// has no subscriber. With "hook", only the publish hook receives the publication. The
-	// value "hook" requires "publish: app".
-	// State rules always use "channel".
-	PublishTo Target `yaml:"publish_to,omitempty" enum:"app,channel,hook"`
-	// Slow is the policy for a slow client whose send queue reaches edge.outbox_bytes.
-	// Default disconnect. With "disconnect", the connection is closed with code 4413. With
-	// "drop_oldest", the oldest queued publications are dropped. With "conflate", only the
-	// newest publication of each channel is kept. Both "drop_oldest" and "conflate" discard
-	// publications, so use them only for data that quickly becomes outdated.
-	Slow SlowPolicy `yaml:"slow,omitempty" enum:"disconnect,drop_oldest,conflate"`
-	// WhenDegraded selects how the node handles commands while it cannot deliver
-	// publications, for example because NATS is unavailable. Default serve. With "serve", the node
-	// still tries to run each command, using data in memory where possible. With "refuse", it
-	// immediately rejects subscribe, publish and history commands with error 503. Existing
-	// subscriptions are kept in both cases.
-	WhenDegraded WhenDegraded `yaml:"when_degraded,omitempty" enum:"serve,refuse"`
-	// Class selects whether publications are retained. Default fire. With "fire",
-	// publications are delivered at most once and are not retained. With "history", publications
-	// are stored in a JetStream stream. A reconnecting client then receives the publications that
-	// it missed, or is notified that they are no longer available. For a "fire" channel, backends
-	// publish to the NATS subject hw.fire.TENANT.CHANNEL. For a "history" channel, they publish to
-	// hw.pub.TENANT.CHANNEL. Changing the pattern of a history rule requires a
-	// restart. After the restart, the rule's history is empty.
-	// With "state", each channel is a map of keys that is stored in a JetStream stream, and
-	// every subscriber receives the whole map and then its changes. Changing the pattern of a
-	// state rule also requires a restart, after which the rule's channels are empty.
-	Class Class `yaml:"class,omitempty" enum:"fire,history,state" reload:"restart"`
-	// Shared makes each channel the same channel in all linked regions. Default false. A
-	// publication in any region then reaches the subscribers in all of them. A shared rule with
-	// history or state must also set home.
-	Shared bool `yaml:"shared,omitempty" reload:"restart"`
-	// Home is the region that stores the history or the state of the channels. It implies
-	// "shared: true". Other regions use the channels through their link to the home, so
-	// publications have the same order and the same positions in every region.
-	Home string `yaml:"home,omitempty" reload:"restart"`
-	// HomeGeneration must be increased whenever home is changed. Default 0. The channels start
-	// empty in each generation, and their subscribers are notified of a gap. If two regions
-	// claim to be the home, the region with the lower generation stops serving the channels.
-	HomeGeneration int `yaml:"home_generation,omitempty" range:"0..1000000" reload:"restart"`
-	// Presence enables tracking of each channel's members. Default false. Clients that are
-	// allowed to subscribe can list the members and receive join and leave events. Backends
-	// can list the members with a NATS request to hw.presence.TENANT.CHANNEL.
-	Presence bool `yaml:"presence,omitempty"`
-	// Sender adds the publisher's verified user ID and the claims in auth.public_claims to
-	// each client publication. Default false. This setting applies only to rules with
-	// "publish_to: channel". A backend that publishes on behalf of a client can specify the
-	// sender in the Hw-User and Hw-Claims headers.
-	Sender bool `yaml:"sender,omitempty"`
-	// Tags allows clients to attach tags to their publications. Default false. Subscribers
-	// can filter publications by tag. Backends can always set tags, either in the Hw-Tags
-	// header or in an API request.
-	Tags bool `yaml:"tags,omitempty"`
-	// Data selects how payloads are encoded for clients that use the JSON protocol, such as
-	// the JavaScript SDK. Default auto. With "auto", the node detects whether each payload is
-	// JSON, text or binary data and encodes it accordingly. Choose "bytes" for binary payloads
-	// that could be mistaken for text or a number. Choose "text" for plain text, such as the
-	// tokens of a language model. Clients of every protocol then receive each payload as a
-	// JSON string.
-	Data DataForm `yaml:"data,omitempty" enum:"auto,bytes,text"`
-	// HistoryMessages is the number of publications retained for each channel. Default 256.
-	// All keys that start with "history_" apply only to rules with "class: history". A history rule
-	// that sets none of the retention keys shares the stream and the retention of a later
-	// history rule with a broader pattern, such as ">". A rule with different retention has
-	// its own stream.
-	HistoryMessages int `yaml:"history_messages,omitempty" range:"1..100000" reload:"restart"`
-	// HistoryAge is the retention period of a publication. Default 24h. Set it to at least
-	// auth.resume_window. Otherwise, missed publications may expire before a client
-	// reconnects.
-	HistoryAge time.Duration `yaml:"history_age,omitempty" range:"2m..720h" reload:"restart"`
-	// HistoryBytes is the maximum total size of the history of all channels that match this
-	// rule. Default 256MiB. When the history reaches this size, the oldest publications are
-	// removed.
-	HistoryBytes Size `yaml:"history_bytes,omitempty" range:"64KiB..1PiB" reload:"restart"`
-	// HistoryChannels is the maximum number of channels that can have history under this
-	// rule. Default 1000000. When the limit is reached, clients can publish only to
-	// channels that already have history, but backends can still publish to any channel.
-	// The limit is enforced with a delay of about 100 ms, so a burst of new channels can
-	// exceed it. Each channel uses about 0.7 KB of memory on every NATS server that stores
-	// the stream.
-	HistoryChannels int `yaml:"history_channels,omitempty" range:"1..100000000" reload:"restart"`
-	// StateAge is how long a state channel is retained without updates. Default 720h. After
-	// that, all of its keys are deleted. Channels with subscribers are not deleted, and a
-	// channel is retained for at least half of this time after its last subscriber has left.
-	// All keys that start with "state_" apply only to rules with "class: state".
-	StateAge time.Duration `yaml:"state_age,omitempty" range:"2m..87600h" reload:"restart"`
-	// StateBytes is the storage for all state channels that match this rule. Default 256MiB.
-	// A channel takes up to twice the size of its keys plus 16 KiB, and the number of channels
-	// is limited to one per KiB. When three quarters of the storage are used, updates that add
-	// data fail with error 503. Stored keys are never removed to make room.
-	StateBytes Size `yaml:"state_bytes,omitempty" range:"8MiB..1PiB" reload:"restart"`
-	// StateLease is how long ephemeral and streaming keys outlive a writer that has
-	// disappeared. Default 20s. An ephemeral key is then deleted, and a streaming key is
-	// cancelled. With less than 20s, a NATS leader election can end the keys of live writers.
-	StateLease time.Duration `yaml:"state_lease,omitempty" range:"100ms..1h" reload:"restart"`
-	// Replicas is the number of NATS servers that store the rule's stream. A value of 0 selects 3
-	// replicas, or fewer until the NATS cluster has three servers.
-	Replicas int `yaml:"replicas,omitempty" range:"0..5" reload:"restart"`
-	// Storage selects where the rule's stream is stored. Default file. File storage
-	// survives a NATS restart. Memory storage is faster, but its contents are lost on
-	// restart.
-	Storage Storage `yaml:"storage,omitempty" enum:"file,memory" reload:"restart"`
-}
+type ChannelRule = channelrule.Rule
+
+// Values of the options of a ChannelRule.
+const (
+	Allow, ByToken, ByUser, ByApp    = channelrule.Allow, channelrule.ByToken, channelrule.ByUser, channelrule.ByApp
+	Refuse, BySubscriber             = channelrule.Refuse, channelrule.BySubscriber
+	ToApp, ToChannel, ToHook         = channelrule.ToApp, channelrule.ToChannel, channelrule.ToHook
+	Disconnect, DropOldest, Conflate = channelrule.Disconnect, channelrule.DropOldest, channelrule.Conflate
+	Fire, History, State             = channelrule.Fire, channelrule.History, channelrule.State
+)
 
 // PathRule allows clients to connect to URL paths below /ws/TENANT/. It applies to the
 // paths that match its pattern.
@@ -149,84 +37,3 @@ type PathRule struct {
 	// edge.rate_bytes applies.
 	RateBytes Size `yaml:"rate_bytes,omitempty" range:"0B..1GiB"`
 }
-
-// Class selects whether a channel's publications are retained.
-type Class string
-
-// Values of Class.
-const (
-	Fire    Class = "fire"    // delivered at most once and not retained
-	History Class = "history" // stored in a JetStream stream for recovery
-	State   Class = "state"   // a map of keys, stored in a JetStream stream
-)
-
-// Storage selects where a JetStream stream is stored.
-type Storage string
-
-// Values of Storage.
-const (
-	OnFile   Storage = "file"
-	InMemory Storage = "memory"
-)
-
-// Default retention settings of a ChannelRule.
-const (
-	DefaultHistoryMessages = 256
-	DefaultHistoryAge      = 24 * time.Hour
-	DefaultHistoryBytes    = 256 * MiB
-	DefaultHistoryChannels = 1_000_000
-)
-
-// WhenDegraded selects how a channel handles commands while the node cannot deliver
-// publications.
-type WhenDegraded string
-
-// Values of WhenDegraded.
-const (
-	ServeDegraded  WhenDegraded = "serve"  // attempt each command
-	RefuseDegraded WhenDegraded = "refuse" // reject commands with error 503
-)
-
-// DataForm selects how payloads are encoded in the JSON protocol.
-type DataForm string
-
-// Values of DataForm.
-const (
-	AutoData  DataForm = "auto"  // send JSON and text unchanged, and anything else as bytes
-	BytesData DataForm = "bytes" // send every payload as bytes
-	TextData  DataForm = "text"  // send every payload as a JSON string
-)
-
-// SlowPolicy selects what happens when a client reads publications too slowly.
-type SlowPolicy string
-
-// Values of SlowPolicy.
-const (
-	Disconnect SlowPolicy = "disconnect"  // close the connection
-	DropOldest SlowPolicy = "drop_oldest" // drop the oldest queued publications
-	Conflate   SlowPolicy = "conflate"    // keep only the newest publication of each channel
-)
-
-// Access selects which clients may perform an operation on a channel.
-type Access string
-
-// Values of Access.
-const (
-	Allow   Access = "allow"  // every connected client
-	ByToken Access = "token"  // clients whose token grants access to the channel
-	ByUser  Access = "user"   // clients of the user that the channel names
-	ByApp   Access = "app"    // clients that a hook approves
-	Refuse  Access = "refuse" // no client
-
-	BySubscriber Access = "subscriber" // clients that are subscribed to the channel; only for publishing
-)
-
-// Target is the destination of a client's publication.
-type Target string
-
-// Values of Target.
-const (
-	ToApp     Target = "app"     // the backend, on hw.in.<tenant>.<channel>
-	ToChannel Target = "channel" // all subscribers of the channel
-	ToHook    Target = "hook"    // only the publish hook
-)

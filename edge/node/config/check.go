@@ -160,7 +160,7 @@ func (k *checker) checkChannels(rules []ChannelRule) {
 	for i, rule := range rules {
 		path := func(name string) string { return fmt.Sprintf("channels[%d].%s", i, name) }
 		k.checkPattern(rules, i)
-		k.checkTags(reflect.ValueOf(rule.resolve().withRetentionDefaults().withStateDefaults()), path(""))
+		k.checkTags(reflect.ValueOf(rule.WithAllDefaults()), path(""))
 		k.checkHistory(rule, path)
 		k.checkState(rule, path)
 		if j := slices.IndexFunc(rules[:i], func(r ChannelRule) bool { return r.Pattern == rule.Pattern || r.Pattern == ">" }); j >= 0 {
@@ -198,7 +198,7 @@ func (k *checker) checkHistory(rule ChannelRule, path func(string) string) {
 		}
 		return
 	}
-	if rule.Class != State && rule.retention() != (ChannelRule{}) {
+	if rule.Class != State && rule.Retention() != (ChannelRule{}) {
 		k.fail(path("class"), rule.Class, "must be \"history\", because the rule has retention settings")
 	}
 }

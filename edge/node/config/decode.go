@@ -195,9 +195,12 @@ func decodeFields(n *yaml.Node, v reflect.Value) error {
 	return nil
 }
 
-// keysOf returns the YAML keys of a struct type in field order.
+// keysOf returns the YAML keys of a struct type in field order. Fields without a key must come last.
 func keysOf(t reflect.Type) (keys []string) {
 	for _, field := range reflect.VisibleFields(t) {
+		if yamlName(field) == "-" {
+			break
+		}
 		keys = append(keys, yamlName(field))
 	}
 	return keys

@@ -85,13 +85,13 @@ func encodeValue(v reflect.Value) string {
 // encodeItem encodes the fields of a list item that do not have their default value.
 func encodeItem(item reflect.Value) string {
 	var fields []string
-	for i := range item.NumField() {
+	for i, key := range keysOf(item.Type()) {
 		text := encodeValue(withItemDefaults(item).Field(i))
 		unset := reflect.New(item.Type()).Elem()
 		unset.Set(item)
 		unset.Field(i).SetZero()
 		if text != encodeValue(withItemDefaults(unset).Field(i)) {
-			fields = append(fields, yamlName(item.Type().Field(i))+":"+text)
+			fields = append(fields, key+":"+text)
 		}
 	}
 	slices.Sort(fields)
@@ -101,7 +101,7 @@ func encodeItem(item reflect.Value) string {
 func withItemDefaults(item reflect.Value) reflect.Value {
 	switch x := item.Interface().(type) {
 	case ChannelRule:
-		return reflect.ValueOf(x.resolve())
+		return reflect.ValueOf(x.Resolve())
 	case Webhook:
 		return reflect.ValueOf(x.resolve())
 	case Route:

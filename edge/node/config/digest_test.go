@@ -148,7 +148,7 @@ func TestDigestsUseContents(t *testing.T) {
 
 	inFiles.Edge.Origins = []string{"https://b.example", "https://a.example"}
 	inFiles.Auth.PublicKeys, inFiles.Centrifugo.TokenPublicKeyFile = []string{"k=" + publicKey("AAAA\r\nBBBB")}, publicKey("CCCC\nDDDD")
-	inFiles.Channels = []ChannelRule{{Pattern: ">", Subscribe: Allow, Publish: Refuse, Class: History, HistoryAge: DefaultHistoryAge}}
+	inFiles.Channels = []ChannelRule{{Pattern: ">", Subscribe: Allow, Publish: Refuse, Class: History, HistoryAge: ruleDefaults.HistoryAge}}
 	inFiles.Applications.Keys, inFiles.Applications.KeysFile = []string{apiKey("b")}, write("# a comment\n"+apiKey("a")+"\n")
 	inFiles.Webhooks = []Webhook{{Name: "b"}, {Name: "a", SecretsFile: write("\n" + webhookSecret + "\n")}}
 	inFiles.Routes = []Route{{RPC: "shop.*", DescriptorFile: write("schema")}}

@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"strings"
 	"sync"
+
+	"hawser/proto/support/channelrule"
 )
 
 // sectionSources holds the source files that declare the sections. The user documentation
@@ -25,17 +27,18 @@ var fieldDocs = sync.OnceValue(func() map[string]map[string]string {
 		panic(err) // the pattern is a constant
 	}
 	for _, name := range files {
-		addFieldDocs(docs, name)
+		text, err := sectionSources.ReadFile(name)
+		if err != nil {
+			panic(err) // the file is embedded
+		}
+		addFieldDocs(docs, name, string(text))
 	}
+	addFieldDocs(docs, "rule.go", channelrule.Source)
 	return docs
 })
 
-// addFieldDocs adds the structs of one of sectionSources to docs.
-func addFieldDocs(docs map[string]map[string]string, name string) {
-	text, err := sectionSources.ReadFile(name)
-	if err != nil {
-		panic(err) // the file is embedded
-	}
+// addFieldDocs adds the structs of a source file to docs.
+func addFieldDocs(docs map[string]map[string]string, name, text string) {
 	file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.ParseComments)
 	if err != nil {
 		panic("config: the embedded " + name + " cannot be parsed: " + err.Error()) // the file has been compiled, so it is valid

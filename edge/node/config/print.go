@@ -87,7 +87,7 @@ func (k Key) yamlDefault() string {
 // itemDefaults maps each key that takes a list of mappings to an item that contains the
 // default values.
 var itemDefaults = map[string]any{
-	"channels": ChannelRule{}.resolve().withRetentionDefaults().withStateDefaults(),
+	"channels": ChannelRule{}.WithAllDefaults(),
 	"paths":    PathRule{},
 	"webhooks": Webhook{}.resolve(),
 	"routes":   Route{}.resolve(),
@@ -102,7 +102,7 @@ var itemDefaults = map[string]any{
 func itemKeys(list Key) (keys []Key) {
 	item := reflect.ValueOf(itemDefaults[list.Path])
 	docs := fieldDocs()[item.Type().Name()]
-	for _, field := range reflect.VisibleFields(item.Type()) {
+	for _, field := range reflect.VisibleFields(item.Type())[:len(keysOf(item.Type()))] {
 		k := newKey(list.Path+"[].", docs, field, item)
 		k.Live = list.Live && field.Tag.Get("reload") != "restart"
 		keys = append(keys, k)

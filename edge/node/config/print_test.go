@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"hawser/proto/support/channelrule"
 )
 
 func TestMarkdownItemRows(t *testing.T) {
@@ -51,14 +53,14 @@ func TestItemDefaults(t *testing.T) {
 // key explains.
 func TestChannelReloadMarks(t *testing.T) {
 	for _, k := range itemKeys(Key{Path: "channels", Live: true})[1:] {
-		base := ChannelRule{Pattern: ">", Subscribe: Allow, Class: History}.resolve()
+		base := ChannelRule{Pattern: ">", Subscribe: Allow, Class: History}.Resolve()
 		if strings.HasPrefix(k.name(), "state_") {
-			base = ChannelRule{Pattern: ">", Subscribe: Allow, Class: State}.resolve()
+			base = ChannelRule{Pattern: ">", Subscribe: Allow, Class: State}.Resolve()
 		}
 		changed := base
 		switch field := reflect.ValueOf(&changed).Elem().FieldByIndex(k.index); {
 		case k.name() == "storage":
-			changed.Storage = InMemory
+			changed.Storage = channelrule.InMemory
 		case field.CanInt():
 			field.SetInt(field.Int() + 1)
 		case field.Kind() == reflect.Bool:

@@ -124,7 +124,7 @@ func (k *checker) checkPusher(p Pusher) {
 // pusherWarnings returns warnings about weak secrets, and about settings that other settings defeat.
 func (c Config) pusherWarnings() (all []string) {
 	for i, app := range c.Pusher.Apps {
-		if j := slices.IndexFunc(c.Rules(), ChannelRule.isTokenCatchAll); j >= 0 && !app.PublicChannels && !app.IsDev() {
+		if j := slices.IndexFunc(c.Rules(), isTokenCatchAll); j >= 0 && !app.PublicChannels && !app.IsDev() {
 			all = append(all, fmt.Sprintf("pusher.apps[%d].public_channels: channels[%d] (\">\") requires a token, so Pusher clients can subscribe only to public channels that an earlier rule allows; set public_channels to open the other public channels of the tenant %s", i, j, app.resolve().Tenant))
 		}
 		if c.NATS.URL == "" && app.MaxEventBytes > natsPayload {

@@ -3,6 +3,8 @@ package config
 import (
 	"strings"
 	"testing"
+
+	"hawser/proto/support/channelrule"
 )
 
 // TestStarterWithPusherApp verifies that the starter configuration warns about the public channels
@@ -17,7 +19,7 @@ pusher:
 	if err != nil {
 		t.Fatal(err)
 	}
-	for target, want := range map[string]Access{"shop/news": Allow, "shop/cache-a": Allow, "shop/private-a": ByToken, "shop/presence-a": ByToken,
+	for target, want := range map[string]channelrule.Access{"shop/news": Allow, "shop/cache-a": Allow, "shop/private-a": ByToken, "shop/presence-a": ByToken,
 		"shop/#server-to-user-a": ByUser, "shop/fire.a": ByToken, "shop/user:a": ByUser, "blog/news": ByToken, "demo/news": ByToken} {
 		tenant, channel, _ := strings.Cut(target, "/")
 		if r, _ := c.Resolve().EffectiveRuleOf(tenant, channel); r.Subscribe != want || r.Publish == Allow {

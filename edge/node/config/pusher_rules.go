@@ -6,20 +6,11 @@ import (
 
 	"hawser/edge/protocols/pusher"
 	"hawser/proto/names"
+	"hawser/proto/support/channelrule"
 )
 
 // pusherCacheBytes is the storage for the last events of the channels with one cache prefix.
 const pusherCacheBytes = 128 * MiB
-
-// EffectiveRule is a channel rule that is either configured or implied by a Pusher app.
-type EffectiveRule struct {
-	ChannelRule
-	// Scope restricts an implied rule. It is nil for a rule that applies as configured.
-	Scope *names.Scope
-	// Number is the 1-based position of the configured rule that this rule is or derives
-	// from. It is 0 if there is no such rule.
-	Number int
-}
 
 // EffectiveRules returns the rules that a node applies, in order. In the tenant of a Pusher
 // app, the prefix of a private, presence or user channel determines who has access, so that a
@@ -30,8 +21,11 @@ type EffectiveRule struct {
 //
 // The app of "hawser dev" does not add public channels, so that developers can test their rules
 // in its tenant.
-func (c Config) EffectiveRules() (all []EffectiveRule) {
+func (c Config) EffectiveRules() (all []ChannelRule) {
 	rules := c.Rules()
+	for i := range rules {
+		rules[i].Number = i + 1
+	}
 	tenants, open, public := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	for _, app := range c.Pusher.Apps {
 		tenants[app.resolve().Tenant], open[app.resolve().Tenant] = true, !app.IsDev()
@@ -45,24 +39,24 @@ func (c Config) EffectiveRules() (all []EffectiveRule) {
 			all = append(all, impliedRules(rules, &names.Scope{Tenants: tenants, Prefix: prefix})...)
 		}
 	}
-	for i, r := range rules {
-		if opened := r; len(public) > 0 && r.isTokenCatchAll() {
-			opened.Subscribe = Allow
-			all = append(all, EffectiveRule{opened, &names.Scope{Tenants: public}, i + 1})
+	for _, r := range rules {
+		if opened := r; len(public) > 0 && isTokenCatchAll(r) {
+			opened.Subscribe, opened.Scope = Allow, &names.Scope{Tenants: public}
+			all = append(all, opened)
 		}
-		all = append(all, EffectiveRule{ChannelRule: r, Number: i + 1})
+		all = append(all, r)
 	}
 	if c.hasOwnPusherApp() {
-		all = append(all, EffectiveRule{ChannelRule: ChannelRule{Pattern: ">", Subscribe: Allow}.resolve(), Scope: &names.Scope{Tenants: open}})
+		all = append(all, ChannelRule{Pattern: ">", Subscribe: Allow, Scope: &names.Scope{Tenants: open}}.Resolve())
 	}
 	return all
 }
 
 // isTokenCatchAll reports whether r requires a token for all channels that have no other rule.
-func (r ChannelRule) isTokenCatchAll() bool { return r.Pattern == ">" && r.Subscribe == ByToken }
+func isTokenCatchAll(r ChannelRule) bool { return r.Pattern == ">" && r.Subscribe == ByToken }
 
 // impliedRules returns rules that match all channels in the scope.
-func impliedRules(rules []ChannelRule, scope *names.Scope) (all []EffectiveRule) {
+func impliedRules(rules []ChannelRule, scope *names.Scope) (all []ChannelRule) {
 	pattern := scope.Prefix + "*"
 	for i, r := range rules {
 		if !names.Overlap(r.Pattern, pattern) {
@@ -72,22 +66,23 @@ func impliedRules(rules []ChannelRule, scope *names.Scope) (all []EffectiveRule)
 			if scope.Prefix == pusher.UserPrefix && !names.Covers(r.Pattern, pattern) {
 				continue // the implied rule needs its own pattern, which would match more channels
 			}
-			r = r.withImpliedAccess(scope.Prefix)
+			r = withImpliedAccess(r, scope.Prefix)
 		}
 		if scope.Prefix == pusher.PresencePrefix {
 			r.Presence, r.Sender = true, true // the protocol does not work without them
 		}
-		all = append(all, EffectiveRule{r, scope, i + 1})
+		r.Scope = scope
+		all = append(all, r)
 		if names.Covers(rules[i].Pattern, pattern) {
 			return all
 		}
 	}
-	return append(all, EffectiveRule{ChannelRule: ChannelRule{Pattern: pattern}.resolve().withImpliedAccess(scope.Prefix), Scope: scope})
+	return append(all, withImpliedAccess(ChannelRule{Pattern: pattern, Scope: scope}.Resolve(), scope.Prefix))
 }
 
 // encryptedRules returns the rules of private channels, restricted to encrypted channels and without
 // the permission to publish. A client's publication could replace the event in an encrypted cache.
-func encryptedRules(rules []ChannelRule, tenants map[string]bool) (all []EffectiveRule) {
+func encryptedRules(rules []ChannelRule, tenants map[string]bool) (all []ChannelRule) {
 	scope := &names.Scope{Tenants: tenants, Prefix: pusher.EncryptedPrefix}
 	for _, r := range impliedRules(rules, &names.Scope{Tenants: tenants, Prefix: pusher.PrivatePrefix}) {
 		if !names.Overlap(r.Pattern, pusher.EncryptedPrefix+"*") {
@@ -103,7 +98,7 @@ func encryptedRules(rules []ChannelRule, tenants map[string]bool) (all []Effecti
 
 // withImpliedAccess returns the rule with the access settings that a prefix stands for. The
 // signature of a Pusher client counts as a token for subscribing and for client events.
-func (r ChannelRule) withImpliedAccess(prefix string) ChannelRule {
+func withImpliedAccess(r ChannelRule, prefix string) ChannelRule {
 	r.Subscribe, r.Publish, r.PublishTo = ByToken, ByToken, ToChannel
 	r.Presence, r.Sender = prefix == pusher.PresencePrefix, prefix == pusher.PresencePrefix
 	if prefix == pusher.UserPrefix {
@@ -113,20 +108,19 @@ func (r ChannelRule) withImpliedAccess(prefix string) ChannelRule {
 }
 
 // EffectiveRuleOf returns the rule that applies to a tenant's channel. For a cache channel, the
-// result has the class and the retention that the channel actually has.
-func (c Config) EffectiveRuleOf(tenant, channel string) (rule EffectiveRule, known bool) {
-	all := c.EffectiveRules()
-	i := slices.IndexFunc(all, func(r EffectiveRule) bool {
-		return r.Scope.Includes(tenant, channel) && names.Match(r.Pattern, channel)
-	})
-	if i < 0 {
-		return EffectiveRule{}, false
+// result has the class, the retention and the sharing that the channel actually has.
+func (c Config) EffectiveRuleOf(tenant, channel string) (rule ChannelRule, known bool) {
+	found, known := channelrule.Find(c.EffectiveRules(), tenant, channel)
+	if !known {
+		return ChannelRule{}, false
 	}
-	rule = all[i]
+	rule = *found
 	stored, indexes := c.storageRules()
 	if j := slices.IndexFunc(stored, func(r ChannelRule) bool { return names.Match(r.Pattern, channel) }); j >= 0 && indexes[j] < 0 {
-		rule.Class, rule.HistoryMessages, rule.HistoryAge = History, stored[j].HistoryMessages, stored[j].HistoryAge
+		rule = rule.WithRetentionOf(stored[j])
+		rule.Class = History
 	}
+	rule.Shared = c.Sharing().IsShared(channel)
 	return rule, true
 }
 
@@ -144,7 +138,7 @@ func (c Config) storageRules() (rules []ChannelRule, indexes []int) {
 	for _, prefix := range pusher.CachePrefixes {
 		if at, needed := findCacheRulePosition(rules, prefix); needed {
 			cache := ChannelRule{Pattern: prefix + "*", Class: History, HistoryMessages: 1, HistoryAge: c.Pusher.CacheAge, HistoryBytes: pusherCacheBytes}
-			rules, indexes = slices.Insert(rules, at, cache.resolve()), slices.Insert(indexes, at, -1)
+			rules, indexes = slices.Insert(rules, at, cache.Resolve()), slices.Insert(indexes, at, -1)
 		}
 	}
 	return rules, indexes

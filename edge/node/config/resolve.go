@@ -31,31 +31,6 @@ func (c Config) Resolve() Config {
 	return c
 }
 
-// resolve returns the rule with its defaults applied.
-func (r ChannelRule) resolve() ChannelRule {
-	if r.Class == State {
-		r = r.withStateDefaults()
-		r.PublishTo = cmp.Or(r.PublishTo, ToChannel)
-	}
-	r.Publish, r.PublishTo = cmp.Or(r.Publish, Refuse), cmp.Or(r.PublishTo, ToApp)
-	r.Slow, r.Class = cmp.Or(r.Slow, Disconnect), cmp.Or(r.Class, Fire)
-	r.WhenDegraded = cmp.Or(r.WhenDegraded, ServeDegraded)
-	r.Data, r.Shared = cmp.Or(r.Data, AutoData), r.Shared || r.Home != ""
-	if r.Class == History {
-		r = r.withRetentionDefaults()
-	}
-	return r
-}
-
-// withRetentionDefaults returns the rule with the defaults of the retention keys applied.
-func (r ChannelRule) withRetentionDefaults() ChannelRule {
-	r.Storage = cmp.Or(r.Storage, OnFile)
-	r.HistoryMessages = cmp.Or(r.HistoryMessages, DefaultHistoryMessages)
-	r.HistoryAge, r.HistoryBytes = cmp.Or(r.HistoryAge, DefaultHistoryAge), cmp.Or(r.HistoryBytes, DefaultHistoryBytes)
-	r.HistoryChannels = cmp.Or(r.HistoryChannels, DefaultHistoryChannels)
-	return r
-}
-
 // Subject returns the NATS subject that backends use to publish to a channel. The subject
 // depends on the class of the channel's rule.
 func (c Config) Subject(tenant, channel string) string {

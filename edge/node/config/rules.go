@@ -8,6 +8,7 @@ import (
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/journal"
 	"hawser/proto/names"
+	"hawser/proto/support/channelrule"
 )
 
 // Rules returns the channel rules with defaults applied. A history rule without retention
@@ -15,21 +16,12 @@ import (
 func (c Config) Rules() []ChannelRule {
 	rules := slices.Clone(c.Channels)
 	for i := len(rules) - 1; i >= 0; i-- {
-		if r, host := rules[i], findStreamOwner(rules, i); host > 0 && r.retention() == (ChannelRule{}) {
-			of := rules[host].retention()
-			r.HistoryMessages, r.HistoryAge, r.HistoryBytes, r.HistoryChannels = of.HistoryMessages, of.HistoryAge, of.HistoryBytes, of.HistoryChannels
-			r.Replicas, r.Storage = of.Replicas, of.Storage
-			rules[i] = r
+		if r, host := rules[i], findStreamOwner(rules, i); host > 0 && r.Retention() == (ChannelRule{}) {
+			rules[i] = r.WithRetentionOf(rules[host])
 		}
-		rules[i] = rules[i].resolve()
+		rules[i] = rules[i].Resolve()
 	}
 	return rules
-}
-
-// retention returns a rule that contains only the retention settings of r.
-func (r ChannelRule) retention() ChannelRule {
-	return ChannelRule{HistoryMessages: r.HistoryMessages, HistoryAge: r.HistoryAge, HistoryBytes: r.HistoryBytes, HistoryChannels: r.HistoryChannels,
-		Replicas: r.Replicas, Storage: r.Storage}
 }
 
 // findStreamOwner returns the index of a later history rule whose pattern includes the
@@ -111,12 +103,12 @@ func (c Config) Classes() history.Classes {
 func (c Config) classesOfRules() (classes history.Classes, ruleOf []int) {
 	rules, indexes := c.storageRules()
 	for i, r := range rules {
-		if host := findStreamOwner(rules, i); host > 0 && r.retention() == rules[host].retention() {
+		if host := findStreamOwner(rules, i); host > 0 && r.Retention() == rules[host].Retention() {
 			continue
 		}
 		class := history.Class{
 			Pattern: r.Pattern, History: r.Class == History, MaxMessages: r.HistoryMessages, MaxAge: cmp.Or(r.HistoryAge, r.StateAge),
-			MaxBytes: int64(cmp.Or(r.HistoryBytes, r.StateBytes)), MaxChannels: r.HistoryChannels, Replicas: r.Replicas, Memory: r.Storage == InMemory,
+			MaxBytes: int64(cmp.Or(r.HistoryBytes, r.StateBytes)), MaxChannels: r.HistoryChannels, Replicas: r.Replicas, Memory: r.Storage == channelrule.InMemory,
 			State: r.Class == State, Lease: r.StateLease, PubOnly: indexes[i] < 0 && !overlapsHistory(r.Pattern, rules[i+1:]),
 			Home: r.Home, Generation: r.HomeGeneration, Broadcast: r.Shared && r.Home == "" && c.Region.Name != "",
 		}

@@ -23,10 +23,10 @@ func TestSharedHistory(t *testing.T) {
 		"no retention":        {[]ChannelRule{private, all}, 1, time.Hour},
 		"the same retention":  {[]ChannelRule{same, all}, 1, time.Hour},
 		"different retention": {[]ChannelRule{other, all}, 2, other.HistoryAge},
-		"a rule between":      {[]ChannelRule{private, live, all}, 2, DefaultHistoryAge},
+		"a rule between":      {[]ChannelRule{private, live, all}, 2, ruleDefaults.HistoryAge},
 		"a rule in front":     {[]ChannelRule{live, private, all}, 1, time.Hour},
 		"a prefix":            {[]ChannelRule{prefix, all}, 1, time.Hour},
-		"a partial overlap":   {[]ChannelRule{private, {Pattern: "*.x", Subscribe: Allow, Class: History}}, 2, DefaultHistoryAge},
+		"a partial overlap":   {[]ChannelRule{private, {Pattern: "*.x", Subscribe: Allow, Class: History}}, 2, ruleDefaults.HistoryAge},
 	} {
 		c := good()
 		c.Channels = test.rules
@@ -87,3 +87,5 @@ func TestStreamsIgnoreUnrelatedRules(t *testing.T) {
 		}
 	}
 }
+
+var ruleDefaults = ChannelRule{}.WithAllDefaults()

@@ -1,23 +1,6 @@
 package config
 
-import (
-	"cmp"
-	"time"
-)
-
-// Default settings of a rule with "class: state".
-const (
-	DefaultStateAge   = 720 * time.Hour
-	DefaultStateBytes = 256 * MiB
-	DefaultStateLease = 20 * time.Second
-)
-
-// withStateDefaults returns the rule with the defaults of the state keys applied.
-func (r ChannelRule) withStateDefaults() ChannelRule {
-	r.Storage, r.StateLease = cmp.Or(r.Storage, OnFile), cmp.Or(r.StateLease, DefaultStateLease)
-	r.StateAge, r.StateBytes = cmp.Or(r.StateAge, DefaultStateAge), cmp.Or(r.StateBytes, DefaultStateBytes)
-	return r
-}
+import "hawser/proto/support/channelrule"
 
 // checkState rejects the state keys in other rules, and the keys that have no meaning in a
 // state rule.
@@ -39,7 +22,7 @@ func (k *checker) checkState(rule ChannelRule, path func(string) string) {
 	}{
 		{"publish_to", rule.PublishTo, rule.PublishTo != "" && rule.PublishTo != ToChannel, `updates always change the channel; use "publish: app" to have a hook approve them`},
 		{"slow", rule.Slow, rule.Slow != "" && rule.Slow != Disconnect, "a slow client always receives merged changes"},
-		{"data", rule.Data, rule.Data != "" && rule.Data != AutoData, "every value is JSON"},
+		{"data", rule.Data, rule.Data != "" && rule.Data != channelrule.AutoData, "every value is JSON"},
 		{"tags", rule.Tags, rule.Tags, "state channels have no publications"},
 		{"sender", rule.Sender, rule.Sender, "state channels have no publications; ephemeral keys always include their user"},
 	} {

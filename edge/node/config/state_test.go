@@ -11,7 +11,7 @@ import (
 func TestStateRule(t *testing.T) {
 	c := Dev()
 	c.Channels = []ChannelRule{{Pattern: "board:*", Subscribe: Allow, Publish: Allow, Class: State, StateLease: time.Second, Replicas: 1}}
-	want := history.Class{Pattern: "board:*", State: true, MaxAge: DefaultStateAge, MaxBytes: int64(DefaultStateBytes), Lease: time.Second, Replicas: 1}
+	want := history.Class{Pattern: "board:*", State: true, MaxAge: ruleDefaults.StateAge, MaxBytes: int64(ruleDefaults.StateBytes), Lease: time.Second, Replicas: 1}
 	if err := c.Validate(); err != nil || c.Streams()[0] != want || c.Rules()[0].PublishTo != ToChannel {
 		t.Errorf("got %v, %+v and %+v", err, c.Streams(), c.Rules())
 	}

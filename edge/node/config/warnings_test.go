@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"hawser/cluster/peer"
+	"hawser/proto/support/channelrule"
 )
 
 func TestWarnings(t *testing.T) {
@@ -87,8 +88,8 @@ func TestBalancerWarnings(t *testing.T) {
 // are reported. NATS would otherwise create only some of them, in no particular order.
 func TestReservations(t *testing.T) {
 	rules := []ChannelRule{
-		{Pattern: "a.>", Subscribe: Allow, Class: History, Storage: InMemory},
-		{Pattern: "b.>", Subscribe: Allow, Class: History, Storage: InMemory},
+		{Pattern: "a.>", Subscribe: Allow, Class: History, Storage: channelrule.InMemory},
+		{Pattern: "b.>", Subscribe: Allow, Class: History, Storage: channelrule.InMemory},
 		{Pattern: "c.>", Subscribe: Allow, Class: History, HistoryBytes: 10 * GiB},
 	}
 	c := good()

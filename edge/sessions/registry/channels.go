@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"hawser/cluster/admin"
 	"hawser/cluster/admin/api"
@@ -15,28 +16,19 @@ import (
 	clientv1 "hawser/proto/client/v1"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/names"
+	"hawser/proto/support/channelrule"
 )
 
 // channelTopic is the NATS subject suffix for requesting the state of a channel on a node.
 // The request is a ChannelAsk, and the response is a ChannelAnswer.
 const channelTopic = ".channel"
 
-// Values of api.ChannelRule.Class and api.ChannelRule.Subscribe.
-const (
-	classHistory  = "history"
-	classState    = "state"
-	accessRefuse  = "refuse"
-	accessByApp   = "app"
-	accessByToken = "token"
-	accessByUser  = "user"
-)
-
 // handleChannel returns the state of a channel on this node.
 func (r *Registry) handleChannel(ask *clusterv1.ChannelAsk) *clusterv1.ChannelAnswer {
 	listeners, at := r.System.Listeners(ask.GetTenant(), ask.GetChannel())
 	answer := &clusterv1.ChannelAnswer{Node: r.Node, Subscribers: uint64(listeners), ReadSeq: at.GetSeq()}
-	if rule := r.Rule(ask.GetTenant(), ask.GetChannel()); rule != nil {
-		answer.Rule = ruleText(rule)
+	if rule, known := r.Rule(ask.GetTenant(), ask.GetChannel()); known {
+		answer.Rule = ruleText(summarizeRule(rule))
 	}
 	return answer
 }
@@ -59,6 +51,26 @@ func sessionStateOf(s *clusterv1.SessionState) *api.SessionState {
 		OutboxBytes: s.GetOutboxBytes(), Dropped: s.GetDropped()}
 }
 
+// summarizeRule returns the fixed fields of a rule in the admin API. New options need no field,
+// because they appear in api.Channel.RuleOptions.
+func summarizeRule(r channelrule.Rule) *api.ChannelRule {
+	return &api.ChannelRule{
+		Number:          r.Number,
+		Implied:         r.Scope != nil,
+		Pattern:         r.Pattern,
+		Subscribe:       string(r.Subscribe),
+		Publish:         string(r.Publish),
+		PublishTo:       string(r.PublishTo),
+		Class:           string(r.Class),
+		Slow:            string(r.Slow),
+		Presence:        r.Presence,
+		HistoryMessages: r.HistoryMessages,
+		HistorySeconds:  uint64(r.HistoryAge / time.Second),
+		Shared:          r.Shared,
+		Home:            r.Home,
+	}
+}
+
 // ruleText formats the main settings of a channel rule. Nodes compare this text to detect
 // configuration differences, so the format must be the same in all releases.
 func ruleText(r *api.ChannelRule) string {
@@ -69,8 +81,14 @@ var _ admin.Channels = (*Registry)(nil)
 
 // Channel implements admin.Channels.
 func (r *Registry) Channel(ctx context.Context, tenant, channel string) (*api.Channel, error) {
-	c := &api.Channel{Tenant: tenant, Channel: channel, Subject: r.Subject(tenant, channel), Rule: r.Rule(tenant, channel),
-		Nodes: []api.ChannelNode{}, Notes: []string{}}
+	c := &api.Channel{Tenant: tenant, Channel: channel, Subject: r.Subject(tenant, channel), Nodes: []api.ChannelNode{}, Notes: []string{}}
+	rule, known := r.Rule(tenant, channel)
+	if known {
+		c.Rule = summarizeRule(rule)
+		for key, value := range rule.Options {
+			c.RuleOptions = append(c.RuleOptions, api.RuleOption{Key: key, Value: value})
+		}
+	}
 	byNode, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), channelTopic, &clusterv1.ChannelAsk{Tenant: tenant, Channel: channel}, decode[*clusterv1.ChannelAnswer])
 	c.Unanswered = unanswered
 	answers := slices.SortedFunc(maps.Values(byNode), func(a, b *clusterv1.ChannelAnswer) int { return cmp.Compare(a.GetNode(), b.GetNode()) })
@@ -80,20 +98,20 @@ func (r *Registry) Channel(ctx context.Context, tenant, channel string) (*api.Ch
 	}
 	var lost error
 	switch home := r.homeOf(channel); {
-	case c.Rule == nil:
+	case !known:
 	case home != "":
 		c.Notes = append(c.Notes, fmt.Sprintf("the channel is stored in region %s; run this command in that region to see its history or state", home))
 		lost = r.checkHome(ctx, c)
-	case c.Rule.Class == classHistory:
+	case rule.IsHistory():
 		c.History, lost = r.readHistoryInfo(ctx, tenant, channel)
-	case c.Rule.Class == classState:
+	case rule.IsState():
 		c.State, lost = r.readStateInfo(ctx, tenant, channel)
 	}
-	if c.Rule != nil && c.Rule.Class == classState {
+	if rule.IsState() {
 		c.Subject = ""
 	}
 	c.Notes = append(c.Notes, channelNotes(c, answers, lost, r.Fabric.Forwards(channel))...)
-	if c.Rule != nil && c.Rule.Presence {
+	if rule.Presence {
 		var err error
 		if c.Presence, err = r.countMembers(ctx, tenant, channel); err != nil {
 			c.Notes = append(c.Notes, fmt.Sprintf("presence cannot be read at the moment: %v", err))
@@ -106,7 +124,7 @@ func (r *Registry) Channel(ctx context.Context, tenant, channel string) (*api.Ch
 func (r *Registry) checkHome(ctx context.Context, c *api.Channel) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if c.Rule.Class == classState {
+	if c.Rule.Class == string(channelrule.State) {
 		_, _, err = r.States.Read(ctx, c.Tenant, c.Channel, []string{"any"}) // the key does not have to exist
 		return err
 	}
@@ -171,25 +189,25 @@ func channelNotes(c *api.Channel, answers []*clusterv1.ChannelAnswer, lost error
 		note("no channel rule matches, so clients receive an \"unknown channel\" error; add a rule to the configuration of every node")
 		return notes
 	}
-	switch c.Rule.Subscribe {
-	case accessRefuse:
+	switch channelrule.Access(c.Rule.Subscribe) {
+	case channelrule.Refuse:
 		note("the channel rule does not allow clients to subscribe")
-	case accessByApp:
+	case channelrule.ByApp:
 		note("clients can subscribe only if the backend allows it; see hooks.url")
-	case accessByUser:
+	case channelrule.ByUser:
 		note("only the user %q can subscribe", names.Owner(c.Rule.Pattern, c.Channel))
-	case accessByToken:
+	case channelrule.ByToken:
 		note("clients can subscribe only if their token grants access to the channel; run hawser token check to see which channels a token allows")
 		if c.Rule.Implied {
 			note("a Pusher client needs a signature from the backend instead of a token")
 		}
 	}
-	if c.Rule.Publish == accessByUser {
+	if c.Rule.Publish == string(channelrule.ByUser) {
 		note("only the user %q and backends can publish", names.Owner(c.Rule.Pattern, c.Channel))
 	}
 	var status *status.Error
 	switch {
-	case lost != nil && c.Rule.Class == classState:
+	case lost != nil && c.Rule.Class == string(channelrule.State):
 		note("the state cannot be read at the moment; run hawser doctor, and check the log of this node: %v", lost)
 	case errors.As(lost, &status):
 		note("publications cannot be stored or delivered at the moment: %s", status.Message)
@@ -207,7 +225,7 @@ func channelNotes(c *api.Channel, answers []*clusterv1.ChannelAnswer, lost error
 	if c.Subscribers == 0 && len(c.Unanswered) == 0 {
 		note("no client is subscribed")
 	}
-	if !forwarded && c.Rule.Class != classState {
+	if !forwarded && c.Rule.Class != string(channelrule.State) {
 		note("messages published to %s are not delivered; publish to %s instead", otherSubject(c), c.Subject)
 	}
 	return notes
@@ -217,7 +235,7 @@ func channelNotes(c *api.Channel, answers []*clusterv1.ChannelAnswer, lost error
 // instead of enabled, or vice versa. Backends sometimes publish to this subject by mistake.
 func otherSubject(c *api.Channel) string {
 	was, is := ".fire.", ".pub."
-	if c.Rule.Class == classHistory {
+	if c.Rule.Class == string(channelrule.History) {
 		was, is = is, was
 	}
 	return strings.Replace(c.Subject, was, is, 1)

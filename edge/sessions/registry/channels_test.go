@@ -1,12 +1,10 @@
 package registry
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
 	"hawser/cluster/admin/api"
-	"hawser/edge/node/config"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
@@ -32,15 +30,5 @@ func TestChannelNotes(t *testing.T) {
 		if !strings.Contains(notes[0], want) || !strings.Contains(notes[len(notes)-1], "hw.fire.acme.news are not delivered") {
 			t.Errorf("got %q, want %q first and the other subject last", notes, want)
 		}
-	}
-}
-
-// TestRuleValues verifies that the constants match the configuration, which this package
-// must not import outside its tests.
-func TestRuleValues(t *testing.T) {
-	got := []string{classHistory, accessRefuse, accessByApp, accessByToken}
-	want := []string{string(config.History), string(config.Refuse), string(config.ByApp), string(config.ByToken)}
-	if !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
 	}
 }

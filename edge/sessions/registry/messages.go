@@ -90,8 +90,8 @@ func (r *Registry) Publish(ctx context.Context, tenant, channel, key string, m a
 	if err != nil {
 		return nil, fabricError(err)
 	}
-	rule := r.Rule(tenant, channel)
-	return &api.Published{Stored: rule != nil && rule.HistoryMessages > 0, Epoch: at.GetIncarnation(), Seq: at.GetSeq()}, nil
+	rule, _ := r.Rule(tenant, channel)
+	return &api.Published{Stored: rule.IsHistory(), Epoch: at.GetIncarnation(), Seq: at.GetSeq()}, nil
 }
 
 // purgeTimeout limits the duration of a purge, like the timeout of a backend's API call.

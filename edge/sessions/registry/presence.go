@@ -40,8 +40,8 @@ func (r *Registry) handlePresence(tenant, channel string, _ []byte, reply func([
 			reply(data)
 		}
 	}
-	switch rule := r.Rule(tenant, channel); {
-	case rule == nil:
+	switch rule, known := r.Rule(tenant, channel); {
+	case !known:
 		answer(presenceError{"unknown channel: no channel rule matches it", 404})
 	case !rule.Presence:
 		answer(presenceError{"presence is not enabled for this channel; set presence in its channel rule", 403})

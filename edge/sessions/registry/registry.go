@@ -16,6 +16,7 @@ import (
 	"hawser/cluster/ring"
 	"hawser/edge/sessions/access"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/channelrule"
 )
 
 // Deps holds the components of the node that a Registry uses.
@@ -34,9 +35,9 @@ type Deps struct {
 	Recount        func(tenant, channel string) // is told that the subscribers of a channel have changed on another node; may be nil
 
 	// These functions read the node's current configuration.
-	Rule     func(tenant, channel string) *api.ChannelRule // first matching channel rule, or nil
-	Subject  func(tenant, channel string) string           // NATS subject for publishing to a channel
-	HasHooks func() bool                                   // reports whether hooks.url is set
+	Rule     func(tenant, channel string) (r channelrule.Rule, known bool) // first matching channel rule
+	Subject  func(tenant, channel string) string                           // NATS subject for publishing to a channel
+	HasHooks func() bool                                                   // reports whether hooks.url is set
 	Overview
 }
 

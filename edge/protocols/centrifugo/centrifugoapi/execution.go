@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"hawser/edge/backend/api"
+	"hawser/proto/support/channelrule"
 )
 
 // Limits for one request.
@@ -137,12 +138,12 @@ func (x *execution) checkScope(scope api.Scope) error {
 }
 
 // findRule checks that the key has the given scope, and returns the rule of a channel.
-func (x *execution) findRule(scope api.Scope, channel string) (api.Rule, error) {
+func (x *execution) findRule(scope api.Scope, channel string) (*channelrule.Rule, error) {
 	if err := x.checkScope(scope); err != nil {
-		return api.Rule{}, err
+		return nil, err
 	}
 	rule, err := x.call.Rule(channel)
-	if err == nil && rule.State {
+	if err == nil && rule.IsState() {
 		err = notAvailable.errorf("the channel is a state channel; use hawser's own API")
 	}
 	return rule, err

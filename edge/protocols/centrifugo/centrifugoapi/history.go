@@ -10,6 +10,7 @@ import (
 	appv1 "hawser/proto/app/v1"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
+	"hawser/proto/support/channelrule"
 )
 
 // pageSize is the largest page of publications or channels that package api returns.
@@ -37,9 +38,9 @@ type publication struct {
 }
 
 // findHistoryRule is like findRule, but requires a channel with history.
-func (x *execution) findHistoryRule(scope api.Scope, channel string) (api.Rule, error) {
+func (x *execution) findHistoryRule(scope api.Scope, channel string) (*channelrule.Rule, error) {
 	rule, err := x.findRule(scope, channel)
-	if err == nil && !rule.History {
+	if err == nil && !rule.IsHistory() {
 		err = notAvailable.errorf(`the channel has no history; set "class: history" in the channel's rule`)
 	}
 	return rule, err
@@ -118,7 +119,7 @@ func (c *historyCommand) nextPage(page *appv1.HistoryResponse, end uint64) *appv
 	return nil
 }
 
-func (c *historyCommand) appendPage(x *execution, result *historyResult, page *appv1.HistoryResponse, rule api.Rule) error {
+func (c *historyCommand) appendPage(x *execution, result *historyResult, page *appv1.HistoryResponse, rule *channelrule.Rule) error {
 	inOrder := slices.All(page.GetPublications())
 	if c.Reverse {
 		inOrder = slices.Backward(page.GetPublications())
@@ -139,12 +140,12 @@ func (c *historyCommand) appendPage(x *execution, result *historyResult, page *a
 	return nil
 }
 
-func newPublication(p *clientv1.Publication, rule api.Rule) publication {
+func newPublication(p *clientv1.Publication, rule *channelrule.Rule) publication {
 	out := publication{Offset: p.GetSeq(), Tags: p.GetTags(), Info: senderInfo(p)}
 	switch data := p.GetData(); {
-	case rule.Text:
+	case rule.Data == channelrule.TextData:
 		out.Data = codec.EncodeText(data)
-	case rule.Bytes || !isJSON(data):
+	case rule.Data == channelrule.BytesData || !isJSON(data):
 		out.B64Data = data
 	default:
 		out.Data = data

@@ -11,6 +11,7 @@ import (
 	"hawser/edge/backend/api"
 	appv1 "hawser/proto/app/v1"
 	"hawser/proto/codec"
+	"hawser/proto/support/channelrule"
 )
 
 // publishOptions holds the parameters that publish and broadcast have in common. The "delta" option
@@ -97,13 +98,13 @@ func (m *message) startTo(x *execution, channel string) outcome {
 	switch err = cmp.Or(err, m.err); {
 	case err != nil:
 		return completed(nil, err)
-	case m.options.SkipHistory && rule.History:
+	case m.options.SkipHistory && rule.IsHistory():
 		return completed(nil, notAvailable.errorf(`hawser does not support "skip_history" on a channel with history; publish to a channel without history`))
 	case x.call.Context().Err() != nil:
 		return completed(nil, errNotStarted)
 	}
 	q := &appv1.PublishRequest{Channel: channel, Data: m.data, Tags: m.options.Tags, IdempotencyKey: m.key}
-	if rule.Text {
+	if rule.Data == channelrule.TextData {
 		if m.text == nil {
 			m.text = codec.DecodeText(m.data)
 		}

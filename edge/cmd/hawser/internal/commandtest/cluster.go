@@ -91,6 +91,7 @@ func (inspected) Channel(_ context.Context, tenant, channel string) (*api.Channe
 	at := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	c.Rule = &api.ChannelRule{Number: 2, Pattern: ">", Subscribe: "token", Publish: "allow", PublishTo: "app", Class: "history", Slow: "disconnect",
 		HistoryMessages: 1000, HistorySeconds: 600}
+	c.RuleOptions = []api.RuleOption{{Key: "home"}, {Key: "sender", Value: "true"}, {Key: "history_age", Value: "10m"}}
 	c.History = &api.ChannelHistory{Stream: "HW_hw_all", Messages: 3, FirstSeq: 5, LastSeq: 9, FirstTime: &at, LastTime: &at}
 	c.Subscribers, c.Nodes, c.Unanswered = 2, []api.ChannelNode{{Node: "n1", Subscribers: 2, ReadSeq: 9}, {Node: "n2"}}, []string{"n3"}
 	c.Notes = []string{"only clients whose token grants this channel may subscribe"}

@@ -74,6 +74,12 @@ func channelTable(w io.Writer, c *api.Channel) {
 	if len(c.Unanswered) > 0 {
 		fmt.Fprintf(w, "\nno response from %s; subscribers on unresponsive nodes are not included\n", strings.Join(c.Unanswered, ", "))
 	}
+	for i, option := range c.RuleOptions {
+		if i == 0 {
+			fmt.Fprintln(w, "\nRULE OPTION\tVALUE")
+		}
+		command.Row(w, option.Key, command.Dash(option.Value))
+	}
 	for i, note := range c.Notes {
 		if i == 0 {
 			fmt.Fprintln(w)
