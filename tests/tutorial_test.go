@@ -90,8 +90,8 @@ func checkReminders(t *testing.T, h *harness.Process, page string, stranger *cli
 func startTutorial(t *testing.T, h *harness.Process, secret string) string {
 	t.Helper()
 	binary := filepath.Join(t.TempDir(), "tutorial")
-	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", binary, harness.Module+"/deploy/manual/examples/chat").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	if err := (testkit.Program{Main: harness.Module + "/deploy/manual/examples/chat"}).Build(binary); err != nil {
+		t.Fatal(err)
 	}
 	log := new(harness.Log)
 	c := exec.Command(binary, "-listen=127.0.0.1:0", "-hawser="+h.Edge, "-nats="+h.NATS, "-secret="+secret)

@@ -16,6 +16,7 @@ import (
 
 	"hawser/cluster/fabric/natstest"
 	"hawser/proto/support/freeport"
+	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
 
@@ -32,14 +33,12 @@ type Dev struct {
 
 const devNodes = 3
 
-// startDev builds and starts hawser dev, and waits until all nodes are ready.
+// startDev starts hawser dev, and waits until all nodes are ready.
 func startDev(t *testing.T) *Dev {
 	t.Helper()
 	dir := t.TempDir()
-	d := &Dev{t: t, binary: filepath.Join(dir, "hawser"), ended: make(chan struct{})}
-	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", d.binary, "../../edge/cmd/hawser").CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
+	d := &Dev{t: t, binary: harness.HawserBinary(t), ended: make(chan struct{})}
+	testkit.CountNodes(t, devNodes)
 	ports := freePorts(t, 4*devNodes)
 	d.edge, d.admin, d.nats = ports, ports+devNodes, ports+2*devNodes
 	c := exec.Command(d.binary, "dev", "--node.data_dir", filepath.Join(dir, "data"), "--edge.listen", d.at(d.edge), "--admin.listen", d.at(d.admin),

@@ -2,11 +2,10 @@ package harness
 
 import (
 	"errors"
-	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime/debug"
+	"strings"
 	"sync"
 	"testing"
 
@@ -68,7 +67,7 @@ func build(flags ...string) (string, error) {
 	if err := TouchSources(); err != nil {
 		return "", err
 	}
-	return compile(FromRoot("."), "edge/cmd/hawser", flags...)
+	return compile(FromRoot("."), "./edge/cmd/hawser", flags...)
 }
 
 // buildDir creates a directory that is removed after all tests have run.
@@ -83,19 +82,14 @@ func buildDir() (string, error) {
 	return dir, nil
 }
 
-// compile builds the main package at the given path in a source tree.
-func compile(tree, pkg string, flags ...string) (string, error) {
+// compile builds a main package or file in a source tree and returns the path of the program.
+func compile(tree, main string, flags ...string) (string, error) {
 	dir, err := buildDir()
 	if err != nil {
 		return "", err
 	}
-	path := filepath.Join(dir, filepath.Base(pkg))
-	command := exec.Command("go", append(append([]string{"build", "-ldflags=-s -w", "-o", path}, flags...), "./"+pkg)...)
-	command.Dir = tree
-	if output, err := command.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("%v: %w\n%s", command.Args, err, output)
-	}
-	return path, nil
+	path := filepath.Join(dir, strings.TrimSuffix(filepath.Base(main), ".go"))
+	return path, testkit.Program{Dir: tree, Main: main, Flags: flags}.Build(path)
 }
 
 // TouchSources calls stat on every file in the repository. The go test cache tracks only

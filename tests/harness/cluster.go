@@ -93,6 +93,7 @@ func StartCluster(t *testing.T, s ClusterSetup) *Cluster {
 	if s.Config == "" {
 		s.Config = ClusterConfig
 	}
+	testkit.ExpectNodes(t, s.Nodes)
 	c := &Cluster{T: t, config: s, Front: new(RoundRobin)}
 	if s.URL == "" && s.Own == nil {
 		c.NATS = StartNATS(t)

@@ -33,6 +33,7 @@ type Machines struct {
 func StartMachines(t *testing.T, settings ...string) *Machines {
 	t.Helper()
 	needNamespaces(t)
+	testkit.CountNodes(t, 3)
 	v := &Machines{T: t, name: fmt.Sprintf("ht%d", os.Getpid()%1_000_000), Subnet: freeSubnet(t), dir: t.TempDir()}
 	v.environ = append(cleanEnviron(), "HAWSER="+HawserBinary(t), "DIR="+v.dir, "NAME="+v.name, "SUBNET="+v.Subnet,
 		"SETTINGS="+strings.Join(settings, "\n"))

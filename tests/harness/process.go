@@ -105,10 +105,14 @@ func Launch(t *testing.T, s Setup) *Process {
 	h.command.Env = append(cleanEnviron(), s.Environ...)
 	h.command.Stderr = h.Log
 	Tie(h.command)
+	exited := testkit.CountNodes(t, 1)
 	if err := h.command.Start(); err != nil {
 		t.Fatal(err)
 	}
-	go h.awaitExit() // Process.finish waits for this goroutine
+	go func() { // Process.finish waits for this goroutine
+		defer exited()
+		h.awaitExit()
+	}()
 	t.Cleanup(h.finish)
 	return h
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"sync"
 	"testing"
 
@@ -45,7 +44,7 @@ func newRelease(r *Release) *Release {
 		if err != nil {
 			return "", err
 		}
-		return compile(tree, "edge/cmd/hawser", releaseFlags...)
+		return compile(tree, "./edge/cmd/hawser", releaseFlags...)
 	})
 	return r
 }
@@ -53,16 +52,25 @@ func newRelease(r *Release) *Release {
 // Name returns the release's abbreviated commit hash.
 func (r *Release) Name() string { return r.Commit[:7] }
 
-// checkOut writes the files of the release to a new directory.
+// checkOut returns a directory with the files of the release, which tests must not change. All
+// packages and runs share it, because the build cache depends on the location of the sources.
+// Git restores any file that differs from the commit, and removes any other file.
 func (r *Release) checkOut() (string, error) {
-	tree, err := buildDir()
+	tree, err := testkit.SharedDir("release-" + r.Name())
 	if err != nil {
 		return "", err
 	}
-	for _, words := range [][]string{{"read-tree", r.Commit}, {"checkout-index", "--all", "--prefix=" + tree + "/"}} {
-		command := exec.Command("git", words...)
+	held, err := testkit.Lock(tree + ".lock")
+	if err != nil {
+		return "", err
+	}
+	defer held.Close()
+	index := tree + ".index"       // leave the repository's real index unchanged
+	_ = os.Remove(index + ".lock") // exists only if an earlier git process was killed
+	for _, words := range [][]string{{"read-tree", "--reset", "-u", r.Commit}, {"clean", "-fdxq"}} {
+		command := exec.Command("git", append([]string{"--work-tree=" + tree}, words...)...)
 		command.Dir = FromRoot(".")
-		command.Env = append(os.Environ(), "GIT_INDEX_FILE="+filepath.Join(tree, ".index")) // leave the repository's real index unchanged
+		command.Env = append(os.Environ(), "GIT_INDEX_FILE="+index)
 		if output, err := command.CombinedOutput(); err != nil {
 			return "", fmt.Errorf("%v: %w\n%s", command.Args, err, output)
 		}

@@ -3,7 +3,6 @@ package harness
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -189,8 +188,8 @@ func (a *SDKApp) Check() {
 func AppCommands(t *testing.T, tree string) map[string][]string {
 	t.Helper()
 	const appDir = "testdata/release/app"
-	// If the release's source tree already contains the test program, keep that version.
-	if err := os.CopyFS(filepath.Join(tree, "tests", appDir), os.DirFS(appDir)); err != nil && !errors.Is(err, os.ErrExist) {
+	present, err := filepath.Abs(filepath.Join(appDir, "main.go"))
+	if err != nil {
 		t.Fatal(err)
 	}
 	commands := map[string][]string{}
@@ -199,7 +198,11 @@ func AppCommands(t *testing.T, tree string) map[string][]string {
 		if version == "release" {
 			flags = releaseFlags
 		}
-		program, err := compile(root, "tests/"+appDir, flags...)
+		main := "./tests/" + appDir
+		if _, err := os.Stat(filepath.Join(root, main)); err != nil {
+			main = present // the first release does not contain the program
+		}
+		program, err := compile(root, main, flags...)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -46,10 +46,13 @@ func TestMain(m *testing.M) {
 
 func build(dir string) error {
 	built.server, built.descriptors = filepath.Join(dir, "grpcserver"), filepath.Join(dir, "shop.binpb")
-	command := exec.Command("go", "build", "-modfile=testdata/grpcserver.mod", "-ldflags=-s -w", "-o", built.server, "grpcserver.go")
-	command.Env = append(os.Environ(), "CGO_ENABLED=0") // same setting with and without -race, so the server is compiled only once
-	if out, err := command.CombinedOutput(); err != nil {
-		return fmt.Errorf("%w:\n%s", err, out)
+	server := testkit.Program{
+		Main:    "grpcserver.go",
+		Flags:   []string{"-modfile=testdata/grpcserver.mod"},
+		Environ: []string{"CGO_ENABLED=0"}, // same setting with and without -race, so the server is compiled only once
+	}
+	if err := server.Build(built.server); err != nil {
+		return err
 	}
 	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{ImportPaths: []string{"testdata"}})}
 	files, err := compiler.Compile(context.Background(), "google/protobuf/timestamp.proto", "shop.proto")

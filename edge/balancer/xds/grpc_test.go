@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -74,11 +73,13 @@ func build(t *testing.T) (program string) {
 	// About 200 packages are compiled only for this program. Disabling optimization cuts
 	// the build time by a quarter.
 	const quick = "/...=-N -l -dwarf=false"
-	command := exec.Command("go", "build", "-modfile=testdata/grpcclient.mod", "-ldflags=-s -w", "-gcflags=github.com/envoyproxy"+quick,
-		"-gcflags=google.golang.org/grpc"+quick, "-o", program, "grpcclient.go")
-	command.Env = append(os.Environ(), "CGO_ENABLED=0") // reuses the non-race build cache; compiling the imports takes minutes
-	if out, err := command.CombinedOutput(); err != nil {
-		t.Fatalf("%v:\n%s", err, out)
+	client := testkit.Program{
+		Main:    "grpcclient.go",
+		Flags:   []string{"-modfile=testdata/grpcclient.mod", "-gcflags=github.com/envoyproxy" + quick, "-gcflags=google.golang.org/grpc" + quick},
+		Environ: []string{"CGO_ENABLED=0"}, // reuses the non-race build cache; compiling the imports takes minutes
+	}
+	if err := client.Build(program); err != nil {
+		t.Fatal(err)
 	}
 	return program
 }
