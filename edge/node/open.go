@@ -126,7 +126,8 @@ func (n *Node) openSystem(cfg config.Config, m *metrics.Metrics) error {
 	if err := n.openHooks(cfg, m); err != nil {
 		return err
 	}
-	router, broker, err := n.openRoutes(cfg, m, &webhookFabric{Broker: n.broker, Journal: n.journal, Watchers: &n.watchers, Tenants: n.credentials})
+	broker := n.shareBroker(cfg, m, &webhookFabric{Broker: n.broker, Journal: n.journal, Watchers: &n.watchers, Tenants: n.credentials})
+	router, err := n.openRoutes(cfg, m, broker)
 	if err != nil {
 		n.closeHooks()
 		return err
@@ -141,7 +142,7 @@ func (n *Node) openSystem(cfg config.Config, m *metrics.Metrics) error {
 	n.roundTrips, n.evacuator = rtt.New(), n.newEvacuator()
 	n.system, err = actors.NewSystem(actorsConfig(cfg), actors.Deps{
 		RTT: n.roundTrips, RejectsResume: n.evacuator.RejectsResume, States: n.states(),
-		Broker: n.telemetry.Broker(n.shareBroker(cfg, broker)), Limiter: n.usage, Authenticator: n.verifier, Resumer: grants.Guard(tokens),
+		Broker: n.telemetry.Broker(broker), Limiter: n.usage, Authenticator: n.verifier, Resumer: grants.Guard(tokens),
 		Encoder: encoderOf(cfg), Framer: encoderOf(cfg), Dialects: n.dialects(), Recorder: m, Clock: wallClock{}, Random: crand.Reader,
 		Jitter: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), Logger: n.conditions.Slog(),
 		IsHome: n.placer.IsHome, IsCutOff: n.cutOffCheck(), Fence: n.sessionFence(), Presence: n.presence, Journal: n.telemetry.Journal(n.newSessionJournal(cfg)), Decider: n.credentials, Filters: n.filters, Tenants: n.credentials, Grants: checker, Router: n.telemetry.Router(router),

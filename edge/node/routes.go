@@ -17,35 +17,32 @@ import (
 // other call is sent to the rpc hook if hooks.rpc matches its method, or else to the
 // broker. openHooks must be called before openRoutes.
 //
-// openRoutes also returns the given broker wrapped in a limiter, which restricts each user
-// and each tenant to a share of nats.max_requests. Routes to NATS subjects use the same
-// limiter. Routes and the limiter are not used on a simulated machine.
-func (n *Node) openRoutes(cfg config.Config, m *metrics.Metrics, broker ports.Broker) (ports.Router, ports.Broker, error) {
+// Routes to NATS subjects count toward the shares of nats.max_requests in the given broker.
+// Routes are not used on a simulated machine.
+func (n *Node) openRoutes(cfg config.Config, m *metrics.Metrics, broker *sharedBroker) (ports.Router, error) {
 	deps := route.Deps{Fallback: n.credentials.Call}
 	if !n.host.isReal() {
 		if n.hooks == nil {
-			return nil, broker, nil
+			return nil, nil
 		}
-		table, err := route.New(nil, deps) // a table without routes does not start any goroutines, so it does not need to be closed
-		return table, broker, err
+		return route.New(nil, deps) // a table without routes does not start any goroutines, so it does not need to be closed
 	}
 	routes, err := cfg.RouteTable()
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	fair := fairBroker{broker, route.NewLimiter(cfg.NATS.MaxRequests, m.RouteRejected)}
 	deps.Recorder, deps.Rejected, deps.Condition = m, m.RouteRejected, n.backendCondition
 	deps.Request = func(subject, tenant, user, session, path, trace string, data []byte, done func([]byte, error)) {
-		if done, ok := fair.acquire(route.Caller{Tenant: tenant, User: user, Session: session}, done); ok {
+		if done, ok := broker.acquireRequest(route.Caller{Tenant: tenant, User: user, Session: session}, done); ok {
 			n.fabric.RequestTo(subject, tenant, user, session, path, trace, data, done)
 		}
 	}
 	table, err := route.New(routes, deps)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	n.routes = table
-	return table, fair, nil
+	return table, nil
 }
 
 // backendCondition returns a function that logs changes in the health of a gRPC backend. A
@@ -107,32 +104,4 @@ func (n *Node) reloadRoutes(c config.Config) error {
 		return err
 	}
 	return n.routes.Reload(routes)
-}
-
-// fairBroker prevents a single user or tenant from using up the node's limit on concurrent
-// NATS requests.
-type fairBroker struct {
-	ports.Broker
-	limiter *route.Limiter
-}
-
-// Request implements ports.Broker.
-func (b fairBroker) Request(tenant, method, user, session, path, trace string, data []byte, done func([]byte, error)) {
-	if done, ok := b.acquire(route.Caller{Tenant: tenant, User: user, Session: session}, done); ok {
-		b.Broker.Request(tenant, method, user, session, path, trace, data, done)
-	}
-}
-
-// acquire reserves capacity for one NATS request. It returns a function that releases the
-// capacity and then calls the done callback. If no capacity is available, acquire passes an
-// error to the callback and returns false.
-func (b fairBroker) acquire(c route.Caller, done func([]byte, error)) (finish func([]byte, error), ok bool) {
-	if err := b.limiter.Acquire(c); err != nil {
-		done(nil, err)
-		return nil, false
-	}
-	return func(data []byte, err error) {
-		b.limiter.Release(c)
-		done(data, err)
-	}, true
 }

@@ -4,25 +4,41 @@ import (
 	"hawser/actors/ports"
 	"hawser/cluster/tenants/usage"
 	appapi "hawser/edge/backend/api"
+	"hawser/edge/backend/route"
 	"hawser/edge/node/config"
+	"hawser/edge/observe/metrics"
 	clientv1 "hawser/proto/client/v1"
 )
 
-// sharedBroker limits each registered tenant's clients to a share of the broker's queues. A rate
-// limit does not suffice, because a queue also fills up if a tenant's service stops responding.
+// sharedBroker limits each tenant's clients to a share of the broker's queues. A rate limit does
+// not suffice, because a queue also fills up if a tenant's service stops responding.
 type sharedBroker struct {
 	ports.Broker
-	meter                         *usage.Meter
-	publications, requests, reads *usage.Pool
-	minPublicationBytes           int // the least that a publication costs, so that its pool also limits the count
+	meter               *usage.Meter
+	requests            *route.Limiter // divides nats.max_requests among all tenants and their users
+	publications, reads *usage.Pool    // apply only to registered tenants
+	minPublicationBytes int            // the least that a publication costs, so that its pool also limits the count
 }
 
 // shareBroker returns the broker for the actor system.
-func (n *Node) shareBroker(cfg config.Config, b ports.Broker) ports.Broker {
+func (n *Node) shareBroker(cfg config.Config, m *metrics.Metrics, b ports.Broker) *sharedBroker {
 	bytes := int(cfg.NATS.PublishQueueBytes)
 	count := min(cfg.NATS.PublishQueue, cfg.NATS.MaxRequests) // a publication to the backend also occupies the table of requests
-	return &sharedBroker{Broker: b, meter: n.usage, publications: n.usage.NewPool(bytes), minPublicationBytes: max(bytes/count, 1),
-		requests: n.usage.NewPool(cfg.NATS.MaxRequests), reads: n.historyReads}
+	meter, requests := n.usage, route.NewLimiter(cfg.NATS.MaxRequests, m.RouteRejected)
+	requests.RefuseTenant = func(tenant string, calls int) error {
+		if !meter.IsRegistered(tenant) {
+			return nil
+		}
+		return meter.RefusePending(tenant, calls)
+	}
+	return &sharedBroker{
+		Broker:              b,
+		meter:               meter,
+		requests:            requests,
+		publications:        meter.NewPool(bytes),
+		reads:               n.historyReads,
+		minPublicationBytes: max(bytes/count, 1),
+	}
 }
 
 // withShare calls start if the tenant has room in the pool, and otherwise passes the error to done.
@@ -60,13 +76,23 @@ func (b *sharedBroker) PublishApp(tenant string, p *clientv1.Publication, sessio
 
 // Request implements ports.Broker.
 func (b *sharedBroker) Request(tenant, method, user, session, path, trace string, data []byte, done func([]byte, error)) {
-	if !b.meter.IsRegistered(tenant) {
+	if done, ok := b.acquireRequest(route.Caller{Tenant: tenant, User: user, Session: session}, done); ok {
 		b.Broker.Request(tenant, method, user, session, path, trace, data, done)
-		return
 	}
-	withShare(b.requests, tenant, 1, done, func(done func([]byte, error)) {
-		b.Broker.Request(tenant, method, user, session, path, trace, data, done)
-	})
+}
+
+// acquireRequest reserves capacity for one NATS request. It returns a function that releases the
+// capacity and then calls done. If no capacity is available, it passes an error to done and
+// returns false.
+func (b *sharedBroker) acquireRequest(c route.Caller, done func([]byte, error)) (finish func([]byte, error), ok bool) {
+	if err := b.requests.Acquire(c); err != nil {
+		done(nil, err)
+		return nil, false
+	}
+	return func(data []byte, err error) {
+		b.requests.Release(c)
+		done(data, err)
+	}, true
 }
 
 // History implements ports.Broker.

@@ -110,7 +110,8 @@ func (s limitSite) checkFlood(t *testing.T) {
 	for range 5 { // together, these clients have more RPCs pending than the node has room for
 		sendCommands(mustConnectTo(t, n, "noisy"), 16, func(int) string { return `"rpc":{"method":"a.b","data":1}` })
 	}
-	s.awaitUsage(t, n, "noisy", "half of nats.max_requests", func(u api.TenantUsage) bool { return u.Refused["pending"] == 5*16-64/2 })
+	const share = 52 // the anonymous clients of a tenant get 4/5 of nats.max_requests, which is 64
+	s.awaitUsage(t, n, "noisy", "its share of nats.max_requests", func(u api.TenantUsage) bool { return u.Refused["pending"] == 5*16-share })
 	limits["messages_per_second"] = 50
 	s.setLimits(t, "noisy", limits)
 	large := strings.Repeat("x", payloadBytes)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"hawser/cluster/tenants"
+	"hawser/proto/support/fair"
 	"hawser/proto/support/status"
 )
 
@@ -12,9 +13,9 @@ import (
 // twice as many in a burst. A small tenant gets minConnectionRate instead.
 const minConnectionRate = 100
 
-// freePerExtraSocket is the number of a node's connection slots that must remain free for each
-// socket that a tenant has beyond its limit. Such sockets thus take a quarter of the free slots.
-const freePerExtraSocket = 3
+// extraSocketShare is the share of a node's connection slots for the sockets that a tenant has
+// beyond its limit.
+var extraSocketShare = fair.Share{Num: 1, Den: 4}
 
 // LimitError reports that a tenant has reached a limit. Its message is short enough for the
 // reason in a WebSocket close frame.
@@ -138,7 +139,7 @@ func (m *Meter) AdmitHandshake(tenant string, canResume bool, sockets, freeSlots
 	}
 	rate, burst := m.connectionRate(limit)
 	flooding = !s.handshakes.takeToken(now, rate, burst)
-	crowded := int64(sockets)-limit > int64(freeSlots/freePerExtraSocket)
+	crowded := int64(sockets) > limit && !extraSocketShare.Admits(sockets-int(limit), freeSlots+1, 1) // this socket already has a slot
 	switch {
 	case (flooding || crowded || !canResume) && local+s.remoteConnections() >= limit:
 		return flooding || crowded, s.refuse(tenants.LimitConnections, limit, now)

@@ -292,8 +292,8 @@ func TestPoolLeavesRoomForOthers(t *testing.T) {
 	for range 50 {
 		pool.Release("a", 1)
 	}
-	if len(pool.held) != 1 || pool.free != 75 {
-		t.Errorf("after the release: got %v and %d free, want one tenant and 75", pool.held, pool.free)
+	if pool.cost.Keys() != 1 || pool.requests.Keys() != 1 || pool.cost.Free() != 75 {
+		t.Errorf("after the release: got %d tenants and %d free, want 1 and 75", pool.cost.Keys(), pool.cost.Free())
 	}
 }
 

@@ -4,41 +4,37 @@ import (
 	"sync"
 
 	"hawser/cluster/tenants"
+	"hawser/proto/support/fair"
 )
 
-// Pool divides a node's queue among the registered tenants. A tenant may hold only as much as
-// remains free, so one busy tenant gets half of the queue, two get a third each, and so on. A
-// Pool is safe for concurrent use.
+// poolShare is a registered tenant's share of a Pool.
+var poolShare = fair.Share{Num: 1, Den: 2}
+
+// Pool divides a node's queue among the registered tenants. It is safe for concurrent use.
 type Pool struct {
 	meter *Meter // immutable
 
-	mu   sync.Mutex
-	free int                // guarded by mu
-	held map[string]holding // guarded by mu; an entry is deleted when it becomes empty
+	mu             sync.Mutex
+	cost, requests fair.Counter[string] // guarded by mu
 }
-
-// holding is the part of a Pool that one tenant uses.
-type holding struct{ requests, cost int }
 
 // NewPool returns a Pool of the given capacity.
 func (m *Meter) NewPool(capacity int) *Pool {
-	return &Pool{meter: m, free: capacity, held: make(map[string]holding)}
+	return &Pool{meter: m, cost: fair.Counter[string]{Capacity: capacity}}
 }
 
-// Acquire reserves capacity for one request, or returns a LimitError. A tenant without pending
-// requests always succeeds. The caller must pass the same arguments to Release.
+// Acquire reserves capacity for one request, or returns a LimitError if the tenant has used up its
+// share. The caller must pass the same arguments to Release.
 func (p *Pool) Acquire(tenant string, cost int) error {
 	p.mu.Lock()
-	h := p.held[tenant]
-	full := h.requests > 0 && h.cost >= p.free
-	if !full {
-		p.held[tenant], p.free = holding{h.requests + 1, h.cost + cost}, p.free-cost
+	if !poolShare.Admits(p.cost.Held(tenant), p.cost.Free(), 1) { // the last request may exceed the share
+		requests := p.requests.Held(tenant)
+		p.mu.Unlock()
+		return p.meter.RefusePending(tenant, requests)
 	}
+	p.cost.Add(cost, tenant)
+	p.requests.Add(1, tenant)
 	p.mu.Unlock()
-	if full {
-		p.meter.CountRefusal(tenant, tenants.LimitPending)
-		return LimitError{tenants.LimitPending, int64(h.requests)}
-	}
 	return nil
 }
 
@@ -46,10 +42,13 @@ func (p *Pool) Acquire(tenant string, cost int) error {
 func (p *Pool) Release(tenant string, cost int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.free += cost
-	if h := p.held[tenant]; h.requests > 1 {
-		p.held[tenant] = holding{h.requests - 1, h.cost - cost}
-	} else {
-		delete(p.held, tenant)
-	}
+	p.cost.Add(-cost, tenant)
+	p.requests.Add(-1, tenant)
+}
+
+// RefusePending counts a refusal because a tenant has used up its share of a queue with the given
+// number of requests, and returns the LimitError.
+func (m *Meter) RefusePending(tenant string, requests int) error {
+	m.CountRefusal(tenant, tenants.LimitPending)
+	return LimitError{tenants.LimitPending, int64(requests)}
 }

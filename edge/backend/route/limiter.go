@@ -3,6 +3,7 @@ package route
 import (
 	"sync"
 
+	"hawser/proto/support/fair"
 	"hawser/proto/support/status"
 )
 
@@ -20,17 +21,11 @@ const (
 // Limits lists all limits, so that their metrics can be created in advance.
 var Limits = [...]Limit{LimitTotal, LimitUser, LimitAnonymous, LimitTenant}
 
-// These constants determine how many concurrent calls a group of callers may make for each
-// unit of capacity that remains free. On an otherwise idle node, a single user can take 1/2
-// of the capacity. The anonymous clients of a tenant can take 4/5, and a whole tenant can
-// take 9/10.
-const (
-	heldPerFreeAnonymous = 4
-	heldPerFreeTenant    = 9
-	// streamWeight is the factor by which a streaming RPC needs more free capacity than a
-	// unary call in order to start. Streaming RPCs do not time out, so this stricter limit
-	// leaves room for other calls from the same user or tenant.
-	streamWeight = 2
+// callShares and streamShares hold the share of each group of callers. Streaming RPCs do not
+// time out, so their smaller shares leave room for other calls from the same user or tenant.
+var (
+	callShares   = map[Limit]fair.Share{LimitUser: {Num: 1, Den: 2}, LimitAnonymous: {Num: 4, Den: 5}, LimitTenant: {Num: 9, Den: 10}}
+	streamShares = map[Limit]fair.Share{LimitUser: {Num: 1, Den: 3}, LimitAnonymous: {Num: 2, Den: 3}, LimitTenant: {Num: 9, Den: 11}}
 )
 
 // Caller identifies the client that makes a call.
@@ -55,18 +50,21 @@ func (c Caller) groups() []group {
 // Limiter limits concurrent calls so that no single user or tenant can use all of the
 // capacity. Each call occupies one slot. A Limiter is safe for concurrent use.
 type Limiter struct {
+	// RefuseTenant, if it is set before the first call, is called when a tenant or its anonymous
+	// clients have used up their share with the given number of calls. If it returns an error,
+	// the call fails with that error and is not passed to the rejected callback.
+	RefuseTenant func(tenant string, calls int) error
+
 	rejected func(Limit)
 
-	// Guarded by mu.
-	mu          sync.Mutex
-	slots, used int
-	held        map[group]int
+	mu    sync.Mutex
+	slots fair.Counter[group] // guarded by mu
 }
 
 // NewLimiter returns a Limiter with the given number of slots. The rejected callback, which
 // may be nil, is called for each call that exceeds a limit.
 func NewLimiter(slots int, rejected func(Limit)) *Limiter {
-	return &Limiter{slots: slots, rejected: rejected, held: make(map[group]int)}
+	return &Limiter{slots: fair.Counter[group]{Capacity: slots}, rejected: rejected}
 }
 
 // Acquire takes a slot without blocking. The caller must return the slot with Release. If
@@ -75,10 +73,10 @@ func (l *Limiter) Acquire(c Caller) error {
 	groups := c.groups()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.check(groups, 1); err != nil {
+	if err := l.check(groups, callShares); err != nil {
 		return err
 	}
-	l.add(groups, 1)
+	l.slots.Add(1, groups...)
 	return nil
 }
 
@@ -87,7 +85,7 @@ func (l *Limiter) Release(c Caller) {
 	groups := c.groups()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.add(groups, -1)
+	l.slots.Add(-1, groups...)
 }
 
 // checkStream returns an error if a call that has already acquired a slot exceeds the
@@ -96,50 +94,39 @@ func (l *Limiter) checkStream(c Caller) error {
 	groups := c.groups()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.add(groups, -1)
-	defer l.add(groups, 1)
-	return l.check(groups, streamWeight)
+	l.slots.Add(-1, groups...)
+	defer l.slots.Add(1, groups...)
+	return l.check(groups, streamShares)
 }
 
 // resize changes the number of slots. Calls in progress keep their slots.
 func (l *Limiter) resize(slots int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.slots = slots
+	l.slots.Capacity = slots
 }
 
-func (l *Limiter) add(groups []group, n int) {
-	l.used += n
-	for _, g := range groups {
-		if l.held[g] += n; l.held[g] == 0 {
-			delete(l.held, g)
-		}
-	}
-}
-
-func (l *Limiter) check(groups []group, weight int) error {
-	free := l.slots - l.used
+func (l *Limiter) check(groups []group, shares map[Limit]fair.Share) error {
+	free := l.slots.Free()
 	if free <= 0 {
 		return l.reject(LimitTotal)
 	}
 	for _, g := range groups {
-		if free <= g.reservedSlots(l.held[g], weight) {
-			return l.reject(g.limit)
+		held := l.slots.Held(g)
+		if g.limit == LimitUser {
+			held-- // so that a user with one streaming RPC can still make a call
 		}
+		if shares[g.limit].Admits(held, free, 1) {
+			continue
+		}
+		if g.limit != LimitUser && l.RefuseTenant != nil {
+			if err := l.RefuseTenant(g.tenant, held); err != nil {
+				return err
+			}
+		}
+		return l.reject(g.limit)
 	}
 	return nil
-}
-
-// reservedSlots returns the number of slots that must remain free for other groups, given the
-// number of slots that g is using.
-func (g group) reservedSlots(held, weight int) int {
-	switch g.limit {
-	case LimitAnonymous:
-		return weight * held / heldPerFreeAnonymous
-	case LimitTenant:
-		return weight * held / heldPerFreeTenant
-	}
-	return weight * (held - 1)
 }
 
 func (l *Limiter) reject(limit Limit) error {

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 
@@ -74,8 +75,28 @@ func TestLimiterNeverExceedsItsSlotsAndForgetsCallers(t *testing.T) {
 		for _, c := range holders {
 			l.Release(c)
 		}
-		if l.used != 0 || len(l.held) != 0 {
-			t.Fatalf("%d slots and %d groups are left", l.used, len(l.held))
+		if l.slots.Used() != 0 || l.slots.Keys() != 0 {
+			t.Fatalf("%d slots and %d groups are left", l.slots.Used(), l.slots.Keys())
 		}
+	}
+}
+
+func TestLimiterUsesTheTenantsOwnError(t *testing.T) {
+	own, rejected := errors.New("own"), 0
+	for tenant, want := range map[string]error{"registered": own, "other": limitErrors[LimitTenant]} {
+		l := NewLimiter(100, func(Limit) { rejected++ })
+		l.RefuseTenant = func(tenant string, calls int) error {
+			if tenant == "registered" && calls == 90 {
+				return own
+			}
+			return nil
+		}
+		calls := fill(l, false, func(i int) Caller { return Caller{tenant, fmt.Sprint(i), "s"} })
+		if err := l.Acquire(Caller{tenant, "ann", "s"}); calls != 90 || err != want {
+			t.Errorf("%s: got %d calls and %v, want 90 and %v", tenant, calls, err, want)
+		}
+	}
+	if rejected != 2 {
+		t.Errorf("got %d rejections, want the 2 of the other tenant", rejected)
 	}
 }
