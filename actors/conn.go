@@ -507,7 +507,7 @@ func (c *Conn) publish(e session.Publish) {
 	p := &clientv1.Publication{Channel: e.Channel, Sender: e.From, Tags: e.Tags, Event: e.Event, FromClient: true, Data: e.Data}
 	if e.From != nil {
 		e.From.Session = c.sessionID
-		if listsUsers(c.wire.Protocol) { // the data describes a presence member, and subscribers already have it
+		if c.system.dialects.listsUsers(c.wire.Protocol) { // the data describes a presence member, and subscribers already have it
 			e.From.Data = nil
 		}
 	}

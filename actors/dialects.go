@@ -1,24 +1,40 @@
 package actors
 
 import (
+	"fmt"
+
 	"hawser/actors/ports"
 	"hawser/proto/codec"
 )
 
-// dialects holds a node's dialects, indexed by their offset from codec.Pusher.
-type dialects [codec.DialectCount]ports.Dialect
+// dialects holds a node's dialects, indexed by their protocol.
+type dialects [ports.ProtocolCount]ports.Dialect
 
-func newDialects(list []ports.Dialect) (all dialects) {
+func newDialects(list []ports.Dialect) (all dialects, err error) {
 	for _, d := range list {
-		all[d.Protocol()-codec.Pusher] = d
+		p := d.Protocol()
+		if !p.IsDialect() || p.Name() == "" || int(p) >= len(all) {
+			return all, fmt.Errorf("actors: dialect %T has protocol %d: must be a registered dialect below %d", d, p, len(all))
+		}
+		all[p] = d
 	}
-	return all
+	return all, nil
 }
 
 // of returns the dialect for p. It returns nil if p is not a dialect or the node lacks it.
-func (d *dialects) of(p codec.Protocol) ports.Dialect {
-	if !p.IsDialect() {
-		return nil
+func (d *dialects) of(p codec.Protocol) ports.Dialect { return d[p] }
+
+// listsUsers reports whether the clients of a protocol see users instead of sessions.
+func (d *dialects) listsUsers(p codec.Protocol) bool { return d[p] != nil && d[p].ListsUsers() }
+
+// ProtocolCounts holds a number for each codec.Protocol.
+type ProtocolCounts struct{ byProtocol [ports.ProtocolCount]int }
+
+// All yields the name and the number of every known protocol, even if the number is 0.
+func (c ProtocolCounts) All(yield func(name string, n int) bool) {
+	for p, n := range c.byProtocol {
+		if name := codec.Protocol(p).Name(); name != "" && !yield(name, n) {
+			return
+		}
 	}
-	return d[p-codec.Pusher]
 }

@@ -12,7 +12,7 @@ import (
 type ruleEncoder struct {
 	ports.Encoder
 	config   *settings
-	dialects dialects
+	dialects *dialects
 	framer   ports.Framer
 }
 

@@ -156,8 +156,8 @@ func (im *Import) newConn(r *carriedv1.Connection, transport ports.Transport, gr
 func checkRecord(r *carriedv1.Connection, c *Conn) error {
 	phase := r.Session.Phase
 	isNew, isOpen, isClosing := phase == carriedv1.Session_PHASE_NEW, phase == carriedv1.Session_PHASE_OPEN, phase == carriedv1.Session_PHASE_CLOSING
-	switch i := c.wire.Index(); {
-	case r.Protocol != uint32(c.wire.Protocol) || i >= ports.WireCount || ports.WireAt(i) != c.wire:
+	switch {
+	case r.Protocol >= uint32(ports.ProtocolCount) || ports.WireAt(c.wire.Index()) != c.wire:
 		return fmt.Errorf("unknown protocol %d", r.Protocol)
 	case c.wire.Protocol.IsDialect() && c.dialect() == nil:
 		return fmt.Errorf("protocol %d is not enabled on this node", r.Protocol)
@@ -314,8 +314,8 @@ func (im *Import) recordLoss(r *carriedv1.Connection, code cause.Code) {
 	lived, trace := max(now.Sub(time.UnixMilli(r.OpenedUnixMs)), 0), ""
 	if handle := s.importJournalHandle(r.Journal); handle != nil {
 		record := ports.CloseRecord{SessionRef: ref, Claims: r.PrivateClaims, Code: code, End: cause.EndNode, Lived: lived}
-		if p := codec.Protocol(r.Protocol); p.IsDialect() && r.Protocol < uint32(len(codec.ProtocolNames)) {
-			record.Protocol = codec.ProtocolNames[p]
+		if p := codec.Protocol(r.Protocol); p.IsDialect() && r.Protocol < uint32(ports.ProtocolCount) {
+			record.Protocol = p.Name()
 		}
 		trace = s.journal.Closed(handle, record)
 	}

@@ -109,8 +109,8 @@ func (m *hubModel) checkIndexes() {
 			refs -= len(topic.shards.at(i).conns)
 			all += topic.shards.at(i).live.Load()
 		}
-		if refs != 0 || all != topic.wires[0].Load() {
-			m.t.Errorf("%v: %d references too many; %d live, %d by wire", key, refs, all, topic.wires[0].Load())
+		if refs != 0 || all != topic.wires.At(0).Load() {
+			m.t.Errorf("%v: %d references too many; %d live, %d by wire", key, refs, all, topic.wires.At(0).Load())
 		}
 	}
 }
@@ -127,7 +127,7 @@ func TestJoinOfClosedConnection(t *testing.T) {
 	close(block)
 	w.settle()
 	topic := w.system.topics.find(channelKey{"acme", "news"})
-	if live, all := topic.shards.at(goes.conn.shard.number).live.Load(), topic.wires[0].Load(); live != 0 || all != 1 {
+	if live, all := topic.shards.at(goes.conn.shard.number).live.Load(), topic.wires.At(0).Load(); live != 0 || all != 1 {
 		t.Errorf("%d live on the shard, %d in all; want 0 and 1", live, all)
 	}
 }

@@ -27,7 +27,10 @@ type relabeled struct {
 	protocol codec.Protocol
 }
 
-func (d relabeled) Protocol() codec.Protocol              { return d.protocol }
+func (d relabeled) Protocol() codec.Protocol { return d.protocol }
+func (d relabeled) ListsUsers() bool {
+	return d.protocol == codec.Pusher || d.protocol == addedProtocol
+}
 func (d relabeled) NewTranslator(string) ports.Translator { return d }
 func (relabeled) Start(*ports.Translation)                {}
 func (relabeled) FromClient([]byte, *ports.Translation)   {}
@@ -74,13 +77,19 @@ func (relabeled) CloseWith(_ uint16, reason string) *outbox.Frame {
 	return outbox.NewFrame([]byte("close " + reason))
 }
 
+// addedProtocol is a dialect that no other package knows. It has the highest possible number.
+var addedProtocol = codec.RegisterDialect(codec.Protocol(ports.ProtocolCount-1), codec.Format{Name: "added", Text: true})
+
 // newRelabeledWorld returns a world with presence and relabeled dialects.
 func newRelabeledWorld(t *testing.T) (*world, *fakePresence) {
 	w := newWorld(t, nil)
 	p, s := attended(w), w.system
-	s.dialects, s.framer = newDialects([]ports.Dialect{relabeled{protocol: codec.Pusher}, relabeled{protocol: codec.CentrifugoJSON}}), relabeled{}
+	for _, p := range []codec.Protocol{codec.Pusher, codec.CentrifugoJSON, addedProtocol} {
+		s.dialects[p] = relabeled{protocol: p}
+	}
+	s.framer = relabeled{}
 	encoder := s.encoder.(ruleEncoder)
-	encoder.dialects, encoder.framer = s.dialects, s.framer
+	encoder.framer = s.framer
 	s.encoder = encoder
 	err := s.SetRules([]Rule{
 		{Pattern: "closed", Subscribe: Refuse},
@@ -194,7 +203,7 @@ func TestSignIn(t *testing.T) {
 	if found, _ := w.system.Sessions(SessionQuery{Tenant: "acme", User: "ann", Limit: 9}); len(found) != 1 || found[0].Protocol != "pusher" {
 		t.Errorf("got the sessions %v for ann, want one with the protocol pusher", found)
 	}
-	if got := w.system.Stats().Protocols; got != (ProtocolCounts{codec.Pusher: 1}) {
+	if got := w.system.Stats().Protocols; got.byProtocol != [ports.ProtocolCount]int{codec.Pusher: 1} {
 		t.Errorf("got the protocol counts %v, want one Pusher connection", got)
 	}
 	w.system.Block("acme", "ann", w.clock.Now().Add(time.Hour))
@@ -212,11 +221,17 @@ func TestSignIn(t *testing.T) {
 }
 
 func TestPresenceByUser(t *testing.T) {
+	for _, protocol := range []codec.Protocol{codec.Pusher, addedProtocol} {
+		t.Run(protocol.Name(), func(t *testing.T) { testPresenceByUser(t, protocol) })
+	}
+}
+
+func testPresenceByUser(t *testing.T, protocol codec.Protocol) {
 	w, p := newRelabeledWorld(t)
 	member := func(session, user string) []*clientv1.Member {
 		return []*clientv1.Member{{Session: session, User: user}}
 	}
-	users, sessions := w.dialAs(codec.Pusher, ""), w.dialAs(codec.CentrifugoJSON, "joe")
+	users, sessions := w.dialAs(protocol, ""), w.dialAs(codec.CentrifugoJSON, "joe")
 	users.subscribeWith("room", `{"user":"ann","data":"{ \"a\": 1 }"}`)
 	sessions.subscribeWith("room", "{}")
 	users.exchange(&clientv1.ClientMessage{Id: 3, Body: &clientv1.ClientMessage_Presence{Presence: &clientv1.GetPresence{Channel: "room"}}})

@@ -47,7 +47,7 @@ func (s *System) PresenceChanged(tenant, channel string, joined, left, updated [
 	}
 	s.broadcastPresence(&presenceChange{topic: t}, func(p codec.Protocol) []*clientv1.ServerMessage {
 		switch {
-		case listsUsers(p):
+		case s.dialects.listsUsers(p):
 			return nil
 		case p.IsDialect() && !shareSession(joined, left): // these clients reconnect with a new session, and their user must not appear to leave
 			return slices.Concat(joins, leaves, updates)
@@ -278,7 +278,7 @@ func (c *Conn) readPresence(e session.ReadPresence) {
 	switch p := c.system.presence; {
 	case p == nil:
 		done(nil, 0, 0, errNoPresence)
-	case listsUsers(c.wire.Protocol):
+	case c.system.dialects.listsUsers(c.wire.Protocol):
 		c.requestUsers(e)
 	default:
 		p.Members(c.tenant, e.Channel, done)

@@ -9,11 +9,7 @@ import (
 	"hawser/proto/codec"
 )
 
-// In the Pusher protocol, the members of a channel are users instead of sessions. A client first
-// receives the list, which includes its own user, and then the changes to the other users.
-
-// listsUsers reports whether the clients of a protocol see users instead of sessions.
-func listsUsers(p codec.Protocol) bool { return p == codec.Pusher }
+// This file serves the clients that see users instead of sessions; see ports.Dialect.ListsUsers.
 
 // readUsers asks the shard to read a channel's users. The request passes through the shard, so
 // that it follows the start of the watch that belongs to the connection's subscription.
@@ -37,7 +33,7 @@ func (s *System) UsersChanged(tenant, channel string, joined, left []*clientv1.M
 	}
 	messages := slices.Concat(leaveMessages(channel, left), joinMessages(channel, joined))
 	s.broadcastPresence(r, func(p codec.Protocol) []*clientv1.ServerMessage {
-		if listsUsers(p) {
+		if s.dialects.listsUsers(p) {
 			return messages
 		}
 		return nil
@@ -95,7 +91,10 @@ type kickMember struct {
 func (s *System) KickMembers(tenant, user string, code cause.Code) {
 	for _, sh := range s.shards {
 		sh.mu.Lock()
-		needed := sh.protocols[codec.Pusher] > 0
+		needed := false
+		for p, conns := range sh.protocols {
+			needed = needed || conns > 0 && s.dialects.listsUsers(codec.Protocol(p))
+		}
 		sh.mu.Unlock()
 		if needed {
 			sh.send(kickMember{userKey{tenant, user}, code})

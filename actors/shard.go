@@ -112,9 +112,9 @@ type shard struct {
 	sweeping    atomic.Bool // a message that starts a timeout sweep is in the mailbox
 
 	mu        sync.Mutex
-	table     []*Conn               // guarded by mu; the shard's connections, indexed by Conn.slot
-	protocols ProtocolCounts        // guarded by mu; number of connections in the table
-	moves     map[*Conn]pendingMove // guarded by mu; connections that were asked to move to another node
+	table     []*Conn                  // guarded by mu; the shard's connections, indexed by Conn.slot
+	protocols [ports.ProtocolCount]int // guarded by mu; number of connections in the table
+	moves     map[*Conn]pendingMove    // guarded by mu; connections that were asked to move to another node
 }
 
 // sweepAction is an action that a timeout sweep has selected for a connection.

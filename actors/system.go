@@ -23,7 +23,6 @@ import (
 	"hawser/actors/ports"
 	"hawser/actors/session"
 	clientv1 "hawser/proto/client/v1"
-	"hawser/proto/codec"
 )
 
 // Deps holds the dependencies of a System. A field is required unless its comment allows
@@ -108,7 +107,7 @@ type System struct {
 	authenticator  ports.Authenticator
 	resumer        ports.Resumer
 	encoder        ports.Encoder
-	dialects       dialects
+	dialects       *dialects
 	framer         ports.Framer // nil if there are no dialects
 	recorder       ports.Recorder
 	clock          ports.Clock
@@ -186,8 +185,12 @@ func NewSystem(config Config, deps Deps) (*System, error) {
 	if deps.Filters != nil {
 		config.IsFiltered = isChannelFiltered(deps.Filters)
 	}
+	dialects, err := newDialects(deps.Dialects)
+	if err != nil {
+		return nil, err
+	}
 	settings := newSettings(config)
-	encoder := ruleEncoder{deps.Encoder, settings, newDialects(deps.Dialects), deps.Framer}
+	encoder := ruleEncoder{deps.Encoder, settings, &dialects, deps.Framer}
 	s := &System{
 		config: settings, broker: deps.Broker, authenticator: deps.Authenticator, resumer: deps.Resumer,
 		encoder: encoder, dialects: encoder.dialects, framer: deps.Framer, recorder: deps.Recorder, clock: deps.Clock, log: deps.Logger,
@@ -532,9 +535,6 @@ type Stats struct {
 	Protocols                        ProtocolCounts // number of connections that speak each protocol
 }
 
-// ProtocolCounts holds a number for each codec.Protocol.
-type ProtocolCounts [len(codec.ProtocolNames)]int
-
 // Stats returns the current statistics. It may be called at any time.
 func (s *System) Stats() Stats {
 	st := Stats{Conns: s.Conns(), Actors: int(s.alive.Load()), Channels: s.topics.count(), StuckBytes: int(s.stuck.Load()),
@@ -544,7 +544,7 @@ func (s *System) Stats() Stats {
 		st.Backlog += len(sh.credits)
 		sh.mu.Lock()
 		for p, n := range sh.protocols {
-			st.Protocols[p] += n
+			st.Protocols.byProtocol[p] += n
 		}
 		sh.mu.Unlock()
 	}

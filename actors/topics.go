@@ -43,7 +43,7 @@ type topic struct {
 
 	// wires counts the subscribers that use each wire format, so that a publication is
 	// encoded only in the formats in use. It is written by adjustCount and read by Deliver.
-	wires [ports.WireCount]atomic.Int32
+	wires ports.PerWire[atomic.Int32]
 
 	// Guarded by topics.mu.
 	refs      int32  // number of connections that have acquired the topic
@@ -60,6 +60,12 @@ type subscriberList struct {
 	live  atomic.Int32
 }
 
+// hasWire reports whether a subscriber of t uses the wire format with index i.
+func (t *topic) hasWire(i int) bool {
+	count := t.wires.Find(i)
+	return count != nil && count.Load() > 0
+}
+
 // adjustCount adds 1 or -1 to the subscriber counts that Deliver reads. The counts are
 // incremented before a join is sent to the shard, and decremented after the shard has
 // removed the subscriber.
@@ -69,7 +75,7 @@ type subscriberList struct {
 // the shard for the next publication, because the join might not have been processed yet.
 func (t *topic) adjustCount(c *Conn, by int32) {
 	t.shards.at(c.shard.number).live.Add(by)
-	t.wires[c.wire.Index()].Add(by)
+	t.wires.At(c.wire.Index()).Add(by)
 	if changed := c.system.topics.observer.Load(); changed != nil {
 		(*changed)(t.key.tenant, t.key.channel)
 	}

@@ -118,7 +118,7 @@ func (t *topic) isLatest() bool { return t.view != nil && t.view.selection.Lates
 // usesWire reports whether any subscriber of t or of the given views uses the wire format
 // with index i.
 func (t *topic) usesWire(i int, views []*topic) bool {
-	return t.wires[i].Load() > 0 || slices.ContainsFunc(views, func(v *topic) bool { return v.wires[i].Load() > 0 })
+	return t.hasWire(i) || slices.ContainsFunc(views, func(v *topic) bool { return v.hasWire(i) })
 }
 
 // subscribersIn returns the number of the channel's subscribers in a shard, including the
@@ -185,7 +185,7 @@ func (s *System) sendPosition(v *topic, it *recent.Item, p *clientv1.Position) {
 // The "recovered" argument is false if the subscribers have lost publications.
 func (s *System) positionFrames(v *topic, p *clientv1.Position, recovered bool) (frames [ports.WireCount]*outbox.Frame) {
 	for i := range frames {
-		if v.wires[i].Load() > 0 {
+		if v.hasWire(i) {
 			frames[i] = s.positionFrame(v, ports.WireAt(i), p, recovered)
 		}
 	}

@@ -14,8 +14,12 @@ import (
 // hawser's own messages, so that the same session rules apply to all clients. A Dialect has no
 // state for any connection. Its methods never block and are safe for concurrent use.
 type Dialect interface {
-	// Protocol identifies the dialect.
+	// Protocol identifies the dialect. See codec.RegisterDialect.
 	Protocol() codec.Protocol
+	// ListsUsers reports whether the members of a channel are users instead of sessions. A client then
+	// first receives the list, which includes its own user, and then the changes to the other users.
+	// Its publications do not repeat its member data. The result must not change.
+	ListsUsers() bool
 	// NewTranslator returns the translator for a new connection.
 	NewTranslator(tenant string) Translator
 	// RestoreTranslator returns a translator with the state that Translator.AppendState wrote,

@@ -13,7 +13,7 @@ const (
 	DefaultPongTimeout    = 10 * time.Second
 	DefaultResumeWindow   = 120 * time.Second // the same as Ably's default
 	DefaultRetryAfter     = time.Second
-	DefaultMaxChannels    = 128 // the same as Centrifugo's channel_limit
+	DefaultMaxChannels    = 128
 	DefaultMaxRPCInFlight = 16
 	DefaultRateMessages   = 100
 	DefaultRateBurst      = 200

@@ -8,7 +8,6 @@ import (
 	"hawser/edge/observe/traffic"
 	"hawser/edge/sessions/registry"
 	clusterv1 "hawser/proto/cluster/v1"
-	"hawser/proto/codec"
 	"hawser/proto/names"
 )
 
@@ -44,9 +43,9 @@ func (n *Node) describeLinks() *clusterv1.LinksAnswer {
 	a := &clusterv1.LinksAnswer{Sockets: uint64(max(0, sockets)), Connections: uint64(n.system.Conns()), Relayed: map[string]uint64{},
 		Nats: uint32(fabric.Links), NatsUp: uint32(fabric.LinksUp), Applications: n.addrs.App}
 	a.Protocols = map[string]uint64{}
-	for p, conns := range n.system.Stats().Protocols {
+	for name, conns := range n.system.Stats().Protocols.All {
 		if conns > 0 {
-			a.Protocols[codec.ProtocolNames[p]] = uint64(conns)
+			a.Protocols[name] = uint64(conns)
 		}
 	}
 	for node, guests := range relayed {

@@ -63,8 +63,8 @@ var entranceMethods = map[string]*regexp.Regexp{
 }
 
 func findEntrances(t *testing.T) (all []string) {
-	for _, name := range codec.ProtocolNames {
-		all = append(all, "protocol "+name)
+	for p := range codec.Protocols() {
+		all = append(all, "protocol "+p.Name())
 	}
 	for section := range reflect.TypeFor[config.Config]().Fields() {
 		if section.Type.Kind() != reflect.Struct {

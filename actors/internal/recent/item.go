@@ -28,7 +28,7 @@ type Item struct {
 	// if the channel's epoch changed.
 	LostAfter uint64
 
-	frames [ports.WireCount]atomic.Pointer[outbox.Frame] // cached encodings, indexed by Wire.Index; each is nil until a client needs that format
+	frames ports.PerWire[atomic.Pointer[outbox.Frame]] // cached encodings, indexed by Wire.Index; each is nil until a client needs that format
 
 	Missed atomic.Uint32 // number of subscribed connections that did not receive the publication
 	cost   int32         // guarded by Tail.mu; bytes counted toward the hot buffer's size, or 0 once the item is removed
@@ -95,7 +95,12 @@ func (it *Item) ExcludeSession() string {
 }
 
 // Frame returns the item's cached encoding in the wire format w, or nil if none is cached.
-func (it *Item) Frame(w ports.Wire) *outbox.Frame { return it.frames[w.Index()].Load() }
+func (it *Item) Frame(w ports.Wire) *outbox.Frame {
+	if cached := it.frames.Find(w.Index()); cached != nil {
+		return cached.Load()
+	}
+	return nil
+}
 
 // Mark records the history items that a subscriber has already received, even though the
 // subscriber's shard may not have processed those items yet.

@@ -214,7 +214,7 @@ func (t *Tail) size() int {
 func (t *Tail) CacheFrames(it *Item, frames *[ports.WireCount]*outbox.Frame) {
 	bytes := 0
 	for i, f := range frames {
-		if f != nil && it.frames[i].CompareAndSwap(nil, f) {
+		if f != nil && it.frames.At(i).CompareAndSwap(nil, f) {
 			bytes += f.Len()
 		}
 	}

@@ -10,7 +10,6 @@ import (
 	"hawser/cluster/presence"
 	"hawser/edge/backend/webhook"
 	"hawser/edge/observe/rtt"
-	"hawser/proto/codec"
 )
 
 // GaugeSources provides the values that are read from the node's components on each scrape.
@@ -138,8 +137,8 @@ func (w *gaugeCollector) Collect(ch chan<- prometheus.Metric) {
 	now.nats = summarizeNATS(from.NATS(), now.cluster)
 	w.collectTopology(ch, now)
 	w.collectRoundTrips(ch)
-	for p, n := range now.actors.Protocols {
-		ch <- prometheus.MustNewConstMetric(w.protocols, prometheus.GaugeValue, float64(n), codec.ProtocolNames[p])
+	for name, n := range now.actors.Protocols.All {
+		ch <- prometheus.MustNewConstMetric(w.protocols, prometheus.GaugeValue, float64(n), name)
 	}
 	for _, m := range w.all {
 		ch <- prometheus.MustNewConstMetric(m.desc, m.kind, m.value(now))

@@ -25,6 +25,9 @@ var _ ports.Dialect = (*Dialect)(nil)
 // Protocol implements ports.Dialect.
 func (d *Dialect) Protocol() codec.Protocol { return d.protocol }
 
+// ListsUsers implements ports.Dialect.
+func (*Dialect) ListsUsers() bool { return false }
+
 // NewTranslator implements ports.Dialect.
 func (d *Dialect) NewTranslator(string) ports.Translator { return &translator{dialect: d} }
 

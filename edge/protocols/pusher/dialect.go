@@ -48,6 +48,9 @@ func New(apps *Apps, observer Observer) *Dialect { return &Dialect{apps: apps, o
 // Protocol implements ports.Dialect.
 func (*Dialect) Protocol() codec.Protocol { return codec.Pusher }
 
+// ListsUsers implements ports.Dialect.
+func (*Dialect) ListsUsers() bool { return true }
+
 // Dialects implements protocols.Endpoint.
 func (d *Dialect) Dialects() []ports.Dialect { return []ports.Dialect{d} }
 

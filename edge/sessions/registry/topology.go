@@ -83,13 +83,13 @@ func (t *topology) build() *api.Topology {
 func (t *topology) describeProtocols() string {
 	var parts []string
 	hasDialect := false
-	for p, name := range codec.ProtocolNames {
+	for p := range codec.Protocols() {
 		total := uint64(0)
 		for _, a := range t.answers {
-			total += a.GetProtocols()[name]
+			total += a.GetProtocols()[p.Name()]
 		}
 		if total > 0 {
-			parts, hasDialect = append(parts, fmt.Sprintf("%d %s", total, name)), hasDialect || codec.Protocol(p).IsDialect()
+			parts, hasDialect = append(parts, fmt.Sprintf("%d %s", total, p.Name())), hasDialect || p.IsDialect()
 		}
 	}
 	if !hasDialect {
