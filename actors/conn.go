@@ -296,7 +296,7 @@ func (c *Conn) step(e session.Event) {
 	if c.system.degradeNotices.isCutOff != nil {
 		defer c.reportIfRefused(e) // deferred so that the degraded notice follows the error reply
 	}
-	c.shard.outstanding.recordResult(c, e)
+	c.shard.outstanding.complete(c, e.Completes())
 	source := c.commandSource(e)
 	scratch := effectPool.Get().(*effects)
 	before := c.session.State()
@@ -356,6 +356,7 @@ func (c *Conn) performEffect(effect session.Effect) (flush bool) {
 		c.prepareWatch(e.Channel, e.Attempt, nil) // runs in parallel with the broker subscription
 		c.acquireTopic(e)
 	case session.Release:
+		c.shard.outstanding.cancelAcquire(c, e.Channel)
 		c.releaseTopic(e.Channel, true)
 	case session.Join:
 		if !c.replaceRejoin(e) {

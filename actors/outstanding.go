@@ -25,16 +25,6 @@ type effectList struct {
 // maxIdleOutstanding is the largest table that is kept while it is empty.
 const maxIdleOutstanding = 64
 
-// track records an effect if it has a result, and must be called before the effect is performed.
-func (o *outstanding) track(c *Conn, effect session.Effect) {
-	switch e := effect.(type) {
-	case session.Authenticate, session.Acquire, session.Publish, session.Update, session.Request, session.ReadHistory, session.ReadPresence:
-		o.add(c, effect)
-	case session.Release: // no Acquired event follows if the broker has not responded yet
-		complete(o, c, func(a session.Acquire) bool { return a.Channel == e.Channel })
-	}
-}
-
 // forget discards the effects of a connection that has ended.
 func (o *outstanding) forget(c *Conn) {
 	o.mu.Lock()
@@ -42,38 +32,11 @@ func (o *outstanding) forget(c *Conn) {
 	o.removeConn(c)
 }
 
-// recordResult removes the effect that the event completes, if any. The shard itself completes
-// ReadPresence.
-func (o *outstanding) recordResult(c *Conn, event session.Event) {
-	switch e := event.(type) {
-	case session.Verified:
-		if e.Refresh {
-			complete(o, c, func(a session.Authenticate) bool { return a.Refresh && a.ID == e.ID })
-		}
-	case session.Opened, session.Reserved:
-		complete(o, c, func(a session.Authenticate) bool { return !a.Refresh })
-	case session.Acquired:
-		complete(o, c, func(a session.Acquire) bool { return a.Attempt == e.Attempt })
-	case session.Published:
-		complete(o, c, func(p session.Publish) bool { return p.ID == e.ID })
-	case session.Updated:
-		complete(o, c, func(u session.Update) bool { return u.ID == e.ID })
-	case session.HistoryRead:
-		complete(o, c, func(r session.ReadHistory) bool { return r.ID == e.ID })
-	case session.Accepted:
-		o.recordResponse(c, e.Response)
-	case session.Responded:
-		o.recordResponse(c, e)
+// track records an effect if it has a result, and must be called before the effect is performed.
+func (o *outstanding) track(c *Conn, effect session.Effect) {
+	if effect.Awaits() == (session.Result{}) {
+		return
 	}
-}
-
-func (o *outstanding) recordResponse(c *Conn, e session.Responded) {
-	if !e.More {
-		complete(o, c, func(r session.Request) bool { return r.ID == e.ID })
-	}
-}
-
-func (o *outstanding) add(c *Conn, effect session.Effect) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.byConn == nil {
@@ -89,18 +52,32 @@ func (o *outstanding) add(c *Conn, effect session.Effect) {
 	o.peak = max(o.peak, len(o.byConn))
 }
 
-// complete removes c's oldest effect of type E that matches. Results usually arrive in order, so
-// the search is short.
-func complete[E session.Effect](o *outstanding, c *Conn, matches func(E) bool) {
-	isMatch := func(effect session.Effect) bool {
-		e, ok := effect.(E)
-		return ok && matches(e)
+// complete removes the effect that waits for the given result, if any.
+func (o *outstanding) complete(c *Conn, result session.Result) {
+	if result != (session.Result{}) {
+		o.remove(c, func(e session.Effect) bool { return e.Awaits() == result })
 	}
+}
+
+// cancelAcquire removes the Acquire effect of a channel. If the channel is released before the
+// broker has responded, no Acquired event follows.
+func (o *outstanding) cancelAcquire(c *Conn, channel string) {
+	o.remove(c, func(e session.Effect) bool {
+		a, ok := e.(session.Acquire)
+		return ok && a.Channel == channel
+	})
+}
+
+// remove removes c's oldest effect that matches. Results usually arrive in order, so the search is
+// short.
+func (o *outstanding) remove(c *Conn, isMatch func(session.Effect) bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	list := o.byConn[c]
 	i := 0
 	switch {
+	case list.first == nil:
+		return
 	case !isMatch(list.first):
 		if i = slices.IndexFunc(list.rest, isMatch); i < 0 {
 			return

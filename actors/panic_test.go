@@ -63,7 +63,7 @@ func TestPanicClosesOneConnection(t *testing.T) {
 }
 
 // bogus is an event type that sessions do not recognize.
-type bogus struct{ session.Event }
+type bogus struct{ session.Fenced }
 
 // TestPanicKeepsFirstCause verifies that a panic does not change the recorded close cause
 // if a cause was already sent to the client.

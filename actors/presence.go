@@ -225,7 +225,7 @@ func (c *Conn) slotOf(t *topic) *topicSlot {
 // replyPresence sends the reply to a presence command. The reply stays in order with the
 // channel's join and leave events.
 func (s *shard) replyPresence(m membersRead) {
-	complete(&s.outstanding, m.conn, func(e session.ReadPresence) bool { return e.ID == m.id })
+	s.outstanding.complete(m.conn, session.ReadPresence{ID: m.id}.Awaits())
 	m.conn.send(session.PresenceRead{})
 	if m.err != nil {
 		s.reply(m.conn, session.ErrorMessageFor(m.id, m.err))

@@ -11,7 +11,11 @@ import (
 
 // Effect is an action that a session requests. actors.Conn performs effects in order and
 // passes their results back as events.
-type Effect interface{ effect() }
+type Effect interface {
+	// Awaits identifies the effect's result. It returns the zero Result if no command waits for one,
+	// or if the session itself stores the waiting command and Export carries it.
+	Awaits() Result
+}
 
 type (
 	// Reply queues a message for the client.
@@ -183,24 +187,18 @@ type (
 	}
 )
 
-func (Reply) effect()           {}
-func (LargeReply) effect()      {}
-func (Pong) effect()            {}
-func (Authenticate) effect()    {}
-func (Open) effect()            {}
-func (SetExpiry) effect()       {}
-func (RequestDecision) effect() {}
-func (Acquire) effect()         {}
-func (Release) effect()         {}
-func (Join) effect()            {}
-func (Leave) effect()           {}
-func (EnterPresence) effect()   {}
-func (LeavePresence) effect()   {}
-func (ReadPresence) effect()    {}
-func (ReadHistory) effect()     {}
-func (Publish) effect()         {}
-func (Request) effect()         {}
-func (ControlStream) effect()   {}
-func (AwaitMove) effect()       {}
-func (Close) effect()           {}
-func (Ended) effect()           {}
+func (Reply) Awaits() Result           { return Result{} }
+func (LargeReply) Awaits() Result      { return Result{} }
+func (Pong) Awaits() Result            { return Result{} }
+func (Open) Awaits() Result            { return Result{} }
+func (SetExpiry) Awaits() Result       { return Result{} }
+func (RequestDecision) Awaits() Result { return Result{} }
+func (Release) Awaits() Result         { return Result{} }
+func (Join) Awaits() Result            { return Result{} }
+func (Leave) Awaits() Result           { return Result{} }
+func (EnterPresence) Awaits() Result   { return Result{} }
+func (LeavePresence) Awaits() Result   { return Result{} }
+func (ControlStream) Awaits() Result   { return Result{} }
+func (AwaitMove) Awaits() Result       { return Result{} }
+func (Close) Awaits() Result           { return Result{} }
+func (Ended) Awaits() Result           { return Result{} }

@@ -10,7 +10,10 @@ import (
 )
 
 // Event is an input to the session state machine.
-type Event interface{ event() }
+type Event interface {
+	// Completes returns the Result of the effect that the event finishes, or the zero Result.
+	Completes() Result
+}
 
 type (
 	// Received carries the decoded commands from one data frame.
@@ -125,22 +128,16 @@ type (
 	}
 )
 
-func (Received) event()     {}
-func (PingFrame) event()    {}
-func (PongFrame) event()    {}
-func (Verified) event()     {}
-func (Opened) event()       {}
-func (Decided) event()      {}
-func (Acquired) event()     {}
-func (JoinFailed) event()   {}
-func (Published) event()    {}
-func (Responded) event()    {}
-func (HistoryRead) event()  {}
-func (PresenceRead) event() {}
-func (Disconnect) event()   {}
-func (Move) event()         {}
-func (Fenced) event()       {}
-func (SocketClosed) event() {}
+func (Received) Completes() Result     { return Result{} }
+func (PingFrame) Completes() Result    { return Result{} }
+func (PongFrame) Completes() Result    { return Result{} }
+func (Decided) Completes() Result      { return Result{} }
+func (JoinFailed) Completes() Result   { return Result{} }
+func (PresenceRead) Completes() Result { return Result{} }
+func (Disconnect) Completes() Result   { return Result{} }
+func (Move) Completes() Result         { return Result{} }
+func (Fenced) Completes() Result       { return Result{} }
+func (SocketClosed) Completes() Result { return Result{} }
 
 // Selection specifies which of a channel's publications a subscription receives. The zero
 // value selects all of them.

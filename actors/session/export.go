@@ -56,7 +56,9 @@ func (s *Session) Export(outstanding []Effect) *carriedv1.Session {
 		}
 	}
 	s.exportDecisions(state)
-	exportOutstanding(state, outstanding)
+	for _, effect := range outstanding {
+		effect.(awaited).carry(state) // only these effects have a Result
+	}
 	return state
 }
 
@@ -127,29 +129,6 @@ func (s *Session) exportDecisions(state *carriedv1.Session) {
 			state.Commands = append(state.Commands, &clientv1.ClientMessage{Id: q.id, Body: &clientv1.ClientMessage_Subscribe{Subscribe: q.subscribe}})
 		default:
 			addFailure(state, q.id, ErrInterrupted)
-		}
-	}
-}
-
-// exportOutstanding adds the commands that are waiting for another process. Commands that only
-// read are repeated, and the others fail.
-func exportOutstanding(state *carriedv1.Session, outstanding []Effect) {
-	for _, effect := range outstanding {
-		switch e := effect.(type) {
-		case Authenticate:
-			state.Commands = append(state.Commands, &clientv1.ClientMessage{Id: e.ID, Body: &clientv1.ClientMessage_Refresh{Refresh: &clientv1.Refresh{Token: e.Token}}})
-		case ReadPresence:
-			state.Commands = append(state.Commands, &clientv1.ClientMessage{Id: e.ID, Body: &clientv1.ClientMessage_Presence{Presence: &clientv1.GetPresence{Channel: e.Channel}}})
-		case ReadHistory:
-			q := e.Query
-			state.Commands = append(state.Commands, &clientv1.ClientMessage{Id: e.ID, Body: &clientv1.ClientMessage_History{History: &clientv1.GetHistory{
-				Channel: q.Channel, Since: q.Since, Before: q.Before, Limit: q.Limit, Newest: q.Newest, Filter: e.Filter.Conditions()}}})
-		case Publish:
-			addFailure(state, e.ID, ErrInterrupted)
-		case Update:
-			addFailure(state, e.ID, ErrInterrupted)
-		case Request:
-			addFailure(state, e.ID, ErrInterrupted)
 		}
 	}
 }

@@ -38,9 +38,9 @@ type (
 	}
 )
 
-func (Imported) event()  {}
-func (Rejoin) effect()   {}
-func (Terminate) event() {}
+func (Imported) Completes() Result  { return Result{} }
+func (Rejoin) Awaits() Result       { return Result{} }
+func (Terminate) Completes() Result { return Result{} }
 
 // maxImportedChannels is the highest valid value of Config.MaxChannels. An imported session keeps
 // its subscriptions even if the configured limit is now lower.

@@ -6,7 +6,7 @@ import clientv1 "hawser/proto/client/v1"
 // another protocol. They are exempt from the rate limits, but not from any other check.
 type Issued struct{ Messages []*clientv1.ClientMessage }
 
-func (Issued) event() {}
+func (Issued) Completes() Result { return Result{} }
 
 func (s *Session) runIssued(e Issued, out []Effect) []Effect {
 	for _, m := range e.Messages {

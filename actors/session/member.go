@@ -78,4 +78,4 @@ type ConfirmMember struct {
 	Claims, Data []byte
 }
 
-func (ConfirmMember) effect() {}
+func (ConfirmMember) Awaits() Result { return Result{} }

@@ -45,11 +45,9 @@ type (
 	CompleteLogin struct{}
 )
 
-func (Reserved) event()       {}
-func (Accepted) event()       {}
-func (Challenge) effect()     {}
-func (Register) effect()      {}
-func (CompleteLogin) effect() {}
+func (Challenge) Awaits() Result     { return Result{} }
+func (Register) Awaits() Result      { return Result{} }
+func (CompleteLogin) Awaits() Result { return Result{} }
 
 // ErrUnauthenticated rejects a command from a client that has not logged in yet. SDKs
 // resubscribe immediately after reconnecting, so the error is marked temporary to make the

@@ -38,10 +38,10 @@ type (
 	}
 )
 
-func (ServerSubscribe) event()   {}
-func (ServerUnsubscribe) event() {}
-func (ServerRefresh) event()     {}
-func (ChangeDone) effect()       {}
+func (ServerSubscribe) Completes() Result   { return Result{} }
+func (ServerUnsubscribe) Completes() Result { return Result{} }
+func (ServerRefresh) Completes() Result     { return Result{} }
+func (ChangeDone) Awaits() Result           { return Result{} }
 
 // ErrSessionGone is the result of a change to a session that has ended or moved to another
 // connection.

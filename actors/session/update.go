@@ -34,9 +34,6 @@ type (
 	}
 )
 
-func (Update) effect() {}
-func (Updated) event() {}
-
 // update handles an update command.
 func (s *Session) update(id uint32, u *clientv1.Update, out []Effect) []Effect {
 	channel := u.GetChannel()
