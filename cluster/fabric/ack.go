@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
@@ -50,6 +51,9 @@ func (h *historyClient) store(s *history.Stream, o bus.Outgoing, done func(*clie
 // Purge markers are accepted by a paused stream, because they free space.
 func (f *Fabric) checkWrite(s *history.Stream, o bus.Outgoing) *status.Error {
 	if f.disk.isPaused(s.Name) && (len(o.Data) > 0 || o.Header.Get(history.HeaderPurge) == "") {
+		if f.Halted() != nil { // the pause outlasts the streams by one measurement
+			return embedded.ErrDiskFull
+		}
 		f.countDiskRefusal(f.subjects.TenantOf(o.Subject))
 		return status.ErrDiskShare
 	}

@@ -190,6 +190,44 @@ func TestTenantCannotFillDisk(t *testing.T) {
 	}
 }
 
+// TestDeletingFreesFullDisk verifies that each way to delete a tenant's data works while the
+// streams are closed.
+func TestDeletingFreesFullDisk(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	const channels, valueBytes = 30, 500 << 10
+	for name, remedy := range map[string]func(n *tenantNode){
+		"remove the tenant": func(n *tenantNode) { n.remove("noisy") },
+		"lower its limit":   func(n *tenantNode) { n.register(tenantOf("noisy", 1<<20)) },
+		"purge": func(n *tenantNode) {
+			for i := range channels {
+				natstest.Eventually(n.t, "the channel is purged", func() bool { return n.Purge(n.t.Context(), "noisy", fmt.Sprint("h.", i)) == nil })
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cfg := diskConfig(t, 256<<20)
+			cfg.Embedded.StoreDir = smallDisk(t)
+			n := openTenantNode(t, cfg, tenantOf("acme", 0), tenantOf("noisy", 0))
+			for i := range channels {
+				if err := publish(n.Fabric, "noisy", fmt.Sprint("h.", i), make([]byte, valueBytes)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			natstest.Eventually(t, "the data is measured", func() bool { return n.Stats().StoredBytes >= channels*valueBytes })
+			if err := os.Truncate(fill(t, cfg.Embedded.StoreDir), 31<<20); err != nil { // less than the reserve is free
+				t.Fatal(err)
+			}
+			natstest.Eventually(t, "the disk is reported as full", func() bool { return n.Halted() != nil })
+			remedy(n)
+			if !pollFor(2*time.Minute, func() bool { return n.Ready() == nil && publish(n.Fabric, "acme", "h.x", []byte("x")) == nil }) {
+				t.Fatalf("the node has not recovered: %v", n.Ready())
+			}
+		})
+	}
+}
+
 // TestFullDisks verifies that a cluster of three servers keeps working when one disk is
 // full. When all disks are full, clients receive an error that gives the cause. After space
 // is freed, the cluster recovers without a restart.

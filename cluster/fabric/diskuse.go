@@ -5,19 +5,23 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/fabric/history"
+	"hawser/cluster/tenants"
 )
 
 // Each node measures the streams of its embedded server, but a stream's writers can be on any
 // node. The nodes therefore tell each other about their disks.
 
 const (
-	diskSubject = "disk"
+	diskSubject    = "disk"
+	reclaimSubject = "reclaim" // asks nodes with a full disk to open their streams
+	ownerPrefix    = "+"       // distinguishes the owners of streams from their names
 	// A node repeats a report that can refuse writes every excessEvery. Otherwise, it reports a
 	// change in the sizes of the tenants after sizesEvery, and repeats the sizes every sizesRepeat.
 	excessEvery, sizesEvery, sizesRepeat = time.Second, 5 * time.Second, 30 * time.Second
@@ -30,7 +34,8 @@ const (
 // A diskReport describes the disk of one node.
 type diskReport struct {
 	Node string `json:"node"`
-	// Excess has the number of replicas of each stream that should not accept more data.
+	// Excess has the number of replicas of each stream that should not accept more data. If that
+	// applies to all streams of an owner, including future ones, it also has an entry for the owner.
 	Excess  map[string]int   `json:"excess,omitempty"`
 	Stopped bool             `json:"stopped,omitempty"` // see embedded.Storage
 	Tenants map[string]int64 `json:"tenants,omitempty"` // disk space in bytes
@@ -50,6 +55,16 @@ type diskUse struct {
 
 	mu      sync.Mutex
 	reports map[string]*diskReport // by node; guarded by mu
+}
+
+// ownerOfStream returns the name under which a stream shares the disk. All tenants that are not
+// registered count as one owner. The journal and the history index have none.
+func (f *Fabric) ownerOfStream(stream string) string {
+	tenant := history.TenantOfStream(stream)
+	if tenant == "" && !slices.ContainsFunc(f.history.All(), func(s *history.Stream) bool { return s.Name == stream }) {
+		return ""
+	}
+	return ownerPrefix + tenant
 }
 
 // handleStorage records a measurement of the embedded server, and reports it if necessary.
@@ -79,6 +94,9 @@ func newDiskReport(node string, s *embedded.Storage, now time.Time) *diskReport 
 		if stream.Excess != embedded.NoExcess && !s.Stopped && len(r.Excess) < maxReported/2 {
 			r.Excess[stream.Stream] = stream.Replicas
 		}
+		if stream.Excess == embedded.OwnerFillsLowDisk && !s.Stopped && len(r.Excess) < maxReported {
+			r.Excess[stream.Owner] = max(r.Excess[stream.Owner], stream.Replicas)
+		}
 		if tenant := history.TenantOfStream(stream.Stream); tenant != "" && stream.DiskBytes() > 0 {
 			r.Tenants[tenant] += stream.DiskBytes()
 		}
@@ -101,7 +119,28 @@ func (f *Fabric) listenForDisks() error {
 			f.disk.record(r)
 		}
 	})
+	if err == nil {
+		_, err = f.Listen(reclaimSubject, "", func(string, []byte, func([]byte)) { f.server.Reclaim() })
+	}
 	return err
+}
+
+// reclaimForPurge has the streams opened if full disks keep a purge from running.
+func (f *Fabric) reclaimForPurge() {
+	if f.server == nil || f.history.Verified() {
+		return
+	}
+	f.server.Reclaim()
+	_ = f.Tell(reclaimSubject, nil) // the purge fails if too few nodes open their streams
+}
+
+// freesSpace reports whether a change of a tenant deletes stored data.
+func freesSpace(before, after *tenants.Tenant) bool {
+	isLowered := func(limit string) bool {
+		old, next := before.Limits.Of(limit), after.Limits.Of(limit)
+		return next > 0 && (old == 0 || next < old)
+	}
+	return before != nil && (after == nil || isLowered(tenants.LimitHistoryBytes) || isLowered(tenants.LimitStateBytes))
 }
 
 // record stores a report and decides which streams are paused. That takes a majority of a stream's
@@ -139,10 +178,10 @@ func (d *diskUse) record(latest *diskReport) {
 	d.paused.Store(&paused)
 }
 
-// isPaused reports whether the writers of a stream must be refused.
+// isPaused reports whether the writers of a history or state stream must be refused.
 func (d *diskUse) isPaused(stream string) bool {
 	paused := d.paused.Load()
-	return paused != nil && (*paused)[stream]
+	return paused != nil && len(*paused) > 0 && ((*paused)[stream] || (*paused)[ownerPrefix+history.TenantOfStream(stream)])
 }
 
 // countDiskRefusal counts a write that was refused with status.ErrDiskShare.
@@ -167,7 +206,11 @@ func (f *Fabric) TenantDisk(tenant string) (bytes int64) {
 func (d *diskUse) addStats(s *Stats) {
 	s.DiskRefusals = d.refused.Load()
 	if paused := d.paused.Load(); paused != nil {
-		s.PausedStreams = len(*paused)
+		for name := range *paused {
+			if !strings.HasPrefix(name, ownerPrefix) {
+				s.PausedStreams++
+			}
+		}
 	}
 	if local := d.local.Load(); local != nil {
 		s.Compactions = local.Compactions

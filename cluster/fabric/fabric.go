@@ -236,7 +236,7 @@ func (f *Fabric) run() {
 		f.dispatches.Go(func() { f.dispatchLoop(n) })
 	}
 	f.server.Watch(f.ctx, &f.loops, f.history)
-	f.loops.Go(func() { f.server.StorageLoop(f.ctx, f.handleStorage) })
+	f.loops.Go(func() { f.server.StorageLoop(f.ctx, f.ownerOfStream, f.handleStorage) })
 	f.dispatches.Go(f.requests.ReplyLoop)
 	f.dispatches.Go(f.nodes.ListenLoop)
 	f.dispatches.Go(f.peers.nodes.ListenLoop)

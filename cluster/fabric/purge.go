@@ -48,6 +48,7 @@ func (f *Fabric) Purge(ctx context.Context, tenant, channel string) error {
 	if bad != nil {
 		return bad
 	}
+	f.reclaimForPurge()
 	if f.states.Has(channel) {
 		_, err := awaitCallback(ctx, func(done func(struct{}, error)) {
 			f.states.Purge(tenant, channel, func(err error) { done(struct{}{}, err) })

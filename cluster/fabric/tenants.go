@@ -59,6 +59,9 @@ func (f *Fabric) handleTenants(old, next *tenants.Set) {
 	}
 	for before, after := range tenants.Changes(old, next) {
 		moved = moved || before == nil || after == nil
+		if freesSpace(before, after) {
+			f.server.Reclaim()
+		}
 	}
 	for t := range old.Tombstones() {
 		moved = moved || !next.Removed(t.Name)

@@ -43,8 +43,9 @@ func (s Space) reserve() uint64 { return min(maxReserve, s.Total/reservePart) }
 
 func (s Space) isLow() bool { return s.Free < lowReserves*s.reserve() }
 
-// available returns the space that can be used before the disk is full.
-func (s Space) available() int64 { return int64(s.Free - min(s.Free, s.reserve())) }
+// available returns the space that writers may still use. They are all refused one reserve before
+// the disk is full, so that the streams keep running and data can still be read and deleted.
+func (s Space) available() int64 { return int64(s.Free - min(s.Free, 2*s.reserve())) }
 
 // Full reports whether the free space is below the reserved amount. If the disk was already
 // full, it is considered full until twice that amount is free, which prevents flapping.
@@ -74,6 +75,7 @@ type disk struct {
 	halted    atomic.Bool // true while the disk is full, and afterward until all streams have been rechecked
 	sawENOSPC atomic.Bool // true if the server has logged an ENOSPC error
 	removed   atomic.Bool // true if JetStream is stopped because the server was removed from the cluster
+	requested atomic.Bool // true from a call of Reclaim until JetStream runs
 
 	footprints atomic.Pointer[[]Footprint] // the last measurement of StorageLoop, or nil
 
@@ -137,6 +139,9 @@ func (e *Server) guardDisk(now time.Time, space Space) bool {
 			d.config = e.server.JetStreamConfig()
 		}
 		if !d.sawENOSPC.Load() && (!full || d.isReclaiming(now, space)) {
+			if d.requested.Swap(false) && full {
+				d.reclaimedAt = now // more data is being deleted
+			}
 			d.stoppedAt = time.Time{}
 			d.full.Store(full)
 			return false
@@ -168,6 +173,14 @@ func (e *Server) guardDisk(now time.Time, space Space) bool {
 	return true
 }
 
+// Reclaim announces that data is to be deleted. If the disk is full, JetStream is started briefly
+// for that purpose, at most once per minute.
+func (e *Server) Reclaim() {
+	if e != nil {
+		e.disk.requested.Store(true)
+	}
+}
+
 // canReclaim reports whether JetStream should be started on a full disk, because only a running
 // stream is compacted and removes expired messages.
 func (d *disk) canReclaim(now time.Time, space Space) bool {
@@ -175,7 +188,7 @@ func (d *disk) canReclaim(now time.Time, space Space) bool {
 		return false
 	}
 	streams := d.footprints.Load()
-	if streams == nil { // the disk was already full when the node started
+	if streams == nil || d.requested.Load() { // there is no measurement if the disk was full when the node started
 		return true
 	}
 	for _, f := range *streams {

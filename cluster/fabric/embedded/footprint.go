@@ -20,6 +20,7 @@ const (
 // A Footprint describes the disk use of one stream on this server.
 type Footprint struct {
 	Stream      string
+	Owner       string // shared by the streams that have the same writers; empty if the stream has no owner
 	Replicas    int
 	LimitBytes  int64 // not positive if the stream has no limit
 	StoredBytes int64 // size of the messages, which is what the limit applies to
@@ -29,6 +30,7 @@ type Footprint struct {
 
 	maxAge           time.Duration
 	oldest, newest   time.Time // times of the first and the last message
+	grownBytes       int64     // growth since the disk became low on space
 	compactableBytes int64     // dead records that a compaction may remove
 }
 
@@ -37,9 +39,10 @@ type Excess int
 
 // Values of Excess.
 const (
-	NoExcess     Excess = iota
-	ExceedsLimit        // compaction does not keep up with the stream's writers
-	FillsLowDisk        // the stream is using up the last free space
+	NoExcess          Excess = iota
+	ExceedsLimit             // compaction does not keep up with the stream's writers
+	FillsLowDisk             // the stream is using up the last free space
+	OwnerFillsLowDisk        // the streams of the stream's owner together are using up the last free space
 )
 
 // DiskBytes returns the disk space that the stream uses.
@@ -82,14 +85,31 @@ func (b *budget) update(f *Footprint, isSyncing bool, space Space) {
 	if !b.wasLow || f.DiskBytes() < b.least {
 		b.least = f.DiskBytes()
 	}
-	b.wasLow = space.isLow()
+	b.wasLow, f.grownBytes = space.isLow(), f.DiskBytes()-b.least
 	switch {
 	// A stream may grow by as much as remains available. However many streams grow, they
 	// therefore leave space for the others (Choudhury and Hahne, dynamic queue length thresholds).
-	case space.isLow() && f.DiskBytes()-b.least > space.available():
+	case space.isLow() && f.grownBytes >= space.available():
 		f.Excess = FillsLowDisk
 	case f.LimitBytes > 0 && (f.DiskBytes()-MaxOverheadBytes)/2 > f.LimitBytes:
 		f.Excess = ExceedsLimit
+	}
+}
+
+// limitOwners marks the streams of each owner whose streams have together grown by twice the space
+// that remains available. Otherwise, an owner could use up the disk with one stream after another.
+func limitOwners(all []Footprint, space Space) {
+	if !space.isLow() {
+		return
+	}
+	grown := map[string]int64{}
+	for _, f := range all {
+		grown[f.Owner] += f.grownBytes
+	}
+	for i, f := range all {
+		if f.Owner != "" && grown[f.Owner] >= 2*space.available() {
+			all[i].Excess = OwnerFillsLowDisk
+		}
 	}
 }
 

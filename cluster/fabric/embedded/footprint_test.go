@@ -25,9 +25,10 @@ func TestBudget(t *testing.T) {
 		"mostly messages, above limit":    {{100, 110, 0, plenty, NoExcess, true}},
 		"residue is not compacted again":  {{1, 20, 0, plenty, NoExcess, true}, {1, 20, 0, plenty, NoExcess, false}, {1, 24, 0, plenty, NoExcess, true}},
 		"Raft log counts toward the stop": {{1, 1, 240, plenty, NoExcess, false}, {1, 1, 250, plenty, ExceedsLimit, false}, {1, 1, 8, plenty, NoExcess, false}},
-		"others have filled the disk":     {{90, 90, 0, plenty, NoExcess, false}, {90, 90, 0, 70, NoExcess, false}, {91, 91, 0, 69, NoExcess, false}},
-		"growth on a low disk": {{0, 0, 0, 200, NoExcess, false}, {60, 60, 0, 140, NoExcess, false}, {70, 70, 0, 130, FillsLowDisk, false},
-			{10, 70, 0, 130, FillsLowDisk, true}, {10, 10, 0, 190, NoExcess, false}},
+		"others have filled the disk":     {{90, 90, 0, plenty, NoExcess, false}, {90, 90, 0, 134, NoExcess, false}, {91, 91, 0, 133, NoExcess, false}},
+		"only the reserves are left":      {{90, 90, 0, 128, FillsLowDisk, false}, {90, 90, 0, 129, NoExcess, false}},
+		"growth on a low disk": {{0, 0, 0, 264, NoExcess, false}, {60, 60, 0, 204, NoExcess, false}, {70, 70, 0, 194, FillsLowDisk, false},
+			{10, 70, 0, 194, FillsLowDisk, true}, {10, 10, 0, 254, NoExcess, false}},
 	} {
 		var b budget
 		now := time.Now()
@@ -41,6 +42,19 @@ func TestBudget(t *testing.T) {
 			if f.Excess != s.excess || compacts != s.compacts {
 				t.Errorf("%s, step %d: got excess %d and compaction %v, want %d and %v", name, i, f.Excess, compacts, s.excess, s.compacts)
 			}
+		}
+	}
+}
+
+func TestOwnerCannotFillDiskWithManyStreams(t *testing.T) {
+	all := []Footprint{{Owner: "other", grownBytes: 30 * mib}, {grownBytes: 200 * mib}, {Owner: "large"}}
+	for range 4 {
+		all = append(all, Footprint{Owner: "large", grownBytes: 25 * mib})
+	}
+	limitOwners(all, Space{Free: 178 * mib, Total: 10_000 * mib})
+	for _, f := range all {
+		if got, want := f.Excess == OwnerFillsLowDisk, f.Owner == "large"; got != want {
+			t.Errorf("owner %q: got refused %v, want %v", f.Owner, got, want)
 		}
 	}
 }

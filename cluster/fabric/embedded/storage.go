@@ -27,33 +27,37 @@ type Storage struct {
 // storageWatch is the state of StorageLoop.
 type storageWatch struct {
 	stores  fileStores
+	ownerOf func(stream string) string
 	budgets map[server.StreamStore]*budget
 	last    Storage
 }
 
 // StorageLoop measures and compacts the streams until ctx is canceled, and passes each result to
 // report. It is separate from diskLoop because a measurement waits while a file is being synced.
-func (e *Server) StorageLoop(ctx context.Context, report func(*Storage, time.Time)) {
+// The ownerOf function returns the value of Footprint.Owner.
+func (e *Server) StorageLoop(ctx context.Context, ownerOf func(stream string) string, report func(*Storage, time.Time)) {
 	if e == nil || e.store == nil {
 		return
 	}
-	w := storageWatch{stores: fileStores{streamFields: e.streamFields}}
+	w := storageWatch{stores: fileStores{streamFields: e.streamFields}, ownerOf: ownerOf}
 	for now := range ticks.Each(ctx, diskEvery) {
 		if !e.running.Load() {
 			continue
 		}
-		if e.server.JetStreamEnabled() {
-			e.checkStorage(&w, now)
-		}
-		w.last.Stopped = e.disk.full.Load() && !e.server.JetStreamEnabled()
+		isFull := e.disk.full.Load()
+		w.last.Stopped = !e.checkStorage(&w, now) && (isFull || e.disk.full.Load())
 		report(new(w.last), now)
 	}
 }
 
-func (e *Server) checkStorage(w *storageWatch, now time.Time) {
+// checkStorage reports whether JetStream is running.
+func (e *Server) checkStorage(w *storageWatch, now time.Time) bool {
+	if !e.server.JetStreamEnabled() {
+		return false
+	}
 	all, err := w.stores.measure(e.server.GlobalAccount())
 	if w.last.Err = err; err != nil || !e.server.JetStreamEnabled() { // a server that is stopping lists only some streams
-		return
+		return e.server.JetStreamEnabled()
 	}
 	space, _ := SpaceOf(e.store.dir) // the zero value is never low
 	budgets, footprints := make(map[server.StreamStore]*budget, len(all)), make([]Footprint, len(all))
@@ -62,12 +66,15 @@ func (e *Server) checkStorage(w *storageWatch, now time.Time) {
 		if budgets[m.store] = w.budgets[m.store]; budgets[m.store] == nil {
 			budgets[m.store] = new(budget)
 		}
+		m.Owner = w.ownerOf(m.Stream)
 		budgets[m.store].update(&m.Footprint, m.isSyncing, space)
 		footprints[i] = m.Footprint
 	}
+	limitOwners(footprints, space)
 	w.budgets, w.last.Streams = budgets, footprints
 	w.startCompactions(all, now)
 	e.disk.footprints.Store(&footprints)
+	return true
 }
 
 // startCompactions starts with the streams that have the most to gain. It modifies all.

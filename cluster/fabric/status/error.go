@@ -63,7 +63,7 @@ var (
 	ErrAckLost       = Unavailable("the NATS connection was lost before the publication was acknowledged; the publication may or may not have been stored")
 	ErrAckUnknown    = Unavailable("the publication was not acknowledged in time; it may or may not have been stored")
 	ErrOutboxFull    = Unavailable("too many publications of this tenant are waiting to be stored")
-	ErrDiskShare     = Unavailable("writes are paused because this tenant or channel rule is using too much disk space; try again later")
+	ErrDiskShare     = Unavailable("writes are paused because the disk is nearly full, or this tenant or channel rule is using too much disk space; try again later")
 	ErrTenantMoved   = Unavailable("this node has not received the tenant's current settings yet")
 	ErrUnconfirmed   = Unavailable("the publication could not be confirmed; it may or may not have been stored")
 	ErrTenantRemoved = &Error{Code: CodeForbidden, Message: "the tenant has been removed"}
