@@ -70,14 +70,26 @@ func (m *mirror) listUsers(k key) *userList {
 	}
 	if r.byUser == nil {
 		r.byUser = &userList{index: map[string]int{}}
-		for _, session := range slices.Sorted(maps.Keys(r.members)) {
-			r.byUser.add(r.members[session].toRollMember(session))
-		}
-		for _, session := range slices.Sorted(maps.Keys(r.absent)) {
-			r.byUser.add(r.absent[session].toRollMember(session))
-		}
+		r.addMissingUsers()
 	}
 	return r.byUser
+}
+
+func (r *mirroredRoll) addMissingUsers() {
+	for _, session := range slices.Sorted(maps.Keys(r.members)) {
+		r.byUser.add(r.members[session].toRollMember(session))
+	}
+	for _, session := range slices.Sorted(maps.Keys(r.absent)) {
+		r.byUser.add(r.absent[session].toRollMember(session))
+	}
+}
+
+// markUnsigned corrects the user that a session represents, if an older node has reported the
+// session's data without its origin.
+func (l *userList) markUnsigned(session string, id identity) {
+	if i, listed := l.index[id.user()]; listed && l.members[i].Session == session && !l.members[i].Unsigned {
+		l.members[i] = forClient(id.toRollMember(session))
+	}
 }
 
 // updateUsers applies a change that has already been applied to the members to the user list,

@@ -83,6 +83,14 @@ func (m *mirror) checksumOf(k key) checksum {
 	return checksum{count: ^uint32(0)} // this checksum matches no real list, so the owner node will send the full list
 }
 
+// distrustData makes this node request the lists of an owner in full if they contain member data.
+// The owner may have been upgraded, and checksums do not show which data it now knows to be unsigned.
+func (m *mirror) distrustData(owner string) {
+	for _, r := range m.channels {
+		r.staleData = r.staleData || r.owner == owner && r.data != 0
+	}
+}
+
 // setOwnership switches to a new view of the ring. If the member lists have new owners,
 // this node resends all of its watch requests and every owner responds.
 func (m *mirror) setOwnership(ch *ownership, now time.Time) {
@@ -201,6 +209,9 @@ func (r *mirroredRoll) put(session string, id, was identity, had bool, ch *chang
 	if had && was.user() != id.user() { // the session has left and joined again as another user
 		r.reportLeave(session, was, ch)
 		had = false
+	}
+	if had && r.byUser != nil && id.isUnsigned() {
+		r.byUser.markUnsigned(session, id)
 	}
 	switch {
 	case !had:

@@ -162,10 +162,13 @@ func (s *Service) inherit(state *pausev1.Presence) {
 		if m.GetByUser() {
 			r.byUser = &userList{index: map[string]int{}}
 			for _, u := range m.GetUsers() {
-				r.byUser.add(u)
+				if _, present := r.members[u.GetSession()]; present { // the origin of other sessions' data cannot be learned
+					r.byUser.add(u)
+				}
 			}
+			r.addMissingUsers()
 		}
-		r.known = true
+		r.known, r.staleData = true, r.data != 0 // an older process did not record which data is unsigned
 		s.local.watch(k)
 		s.inherited.watches = append(s.inherited.watches, k)
 	}

@@ -11,6 +11,9 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
+// After a handover, unsignedSession turns out to have chosen its own member data.
+const unsignedSession = "unsigned"
+
 // handOver replaces the process of a node. The "during" function runs in the pause. The new
 // process enters and watches everything that the model still lists for the node.
 func (w *world) handOver(id string, during func()) {
@@ -33,7 +36,7 @@ func (w *world) handOver(id string, during func()) {
 	pass(time.Second) // the node imports its connections
 	for e, nodes := range w.held {
 		if generation, held := nodes[id]; held {
-			service.Enter(e.tenant, e.channel, e.session, "u-"+e.session, nil, nil, generation)
+			service.enter(e.tenant, e.channel, e.session, "u-"+e.session, nil, nil, e.session == unsignedSession, generation)
 		}
 	}
 	for k := range n.told {
@@ -79,6 +82,40 @@ func TestHandover(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestHandoverLearnsOfUnsignedData starts from the state of release 7398eeef, which does not record
+// who has chosen a member's data.
+func TestHandoverLearnsOfUnsignedData(t *testing.T) {
+	bubble(t, nil, func(w *world) {
+		var channels []key
+		for i := range 12 {
+			k := key{tenant: "t", channel: fmt.Sprint("room", i)}
+			channels = append(channels, k)
+			w.enter("n1", entry{k, unsignedSession})
+			w.nodes["n1"].service.Enter("t", k.channel, unsignedSession, "u-"+unsignedSession, nil, []byte(`"admin"`), w.held[entry{k, unsignedSession}]["n1"])
+			for _, id := range w.live() {
+				w.watch(id, k)
+			}
+		}
+		check := func(unsigned bool) {
+			pass(time.Minute)
+			for _, id := range w.live() {
+				for _, k := range channels {
+					s := w.nodes[id].service
+					s.mu.Lock()
+					users, member := s.mirror.listUsers(k).head(), s.mirror.channels[k].members[unsignedSession]
+					s.mu.Unlock()
+					if len(users) != 1 || users[0].Unsigned != unsigned || member.isUnsigned() != unsigned || member.memberData() != `"admin"` {
+						t.Errorf("%s on %s: got users %v and member %q, want unsigned %v", k.channel, id, users, member, unsigned)
+					}
+				}
+			}
+		}
+		check(false)
+		w.handOver("n1", func() {})
+		check(true)
+	})
 }
 
 // TestSuspendWithholdsEvents verifies that the changes during a canceled handover are reported
