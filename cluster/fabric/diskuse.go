@@ -61,7 +61,8 @@ type diskUse struct {
 // registered count as one owner. The journal and the history index have none.
 func (f *Fabric) ownerOfStream(stream string) string {
 	tenant := history.TenantOfStream(stream)
-	if tenant == "" && !slices.ContainsFunc(f.history.All(), func(s *history.Stream) bool { return s.Name == stream }) {
+	isShared := func(s *history.Stream) bool { return s.Name == stream }
+	if f.history == nil || tenant == "" && !slices.ContainsFunc(f.history.All(), isShared) {
 		return ""
 	}
 	return ownerPrefix + tenant

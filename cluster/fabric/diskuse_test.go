@@ -111,6 +111,12 @@ func TestPausingNeedsMajorityOfReplicas(t *testing.T) {
 	}
 }
 
+func TestStreamsHaveNoOwnerWithoutHistory(t *testing.T) {
+	if got := new(Fabric).ownerOfStream("HW_hw_JOURNAL"); got != "" {
+		t.Errorf("got owner %q for the journal", got)
+	}
+}
+
 func TestPausedOwnerIncludesNewStreams(t *testing.T) {
 	var d diskUse
 	full := embedded.Footprint{Stream: "HW_a+noisy+1", Owner: "+noisy", Replicas: 1, Excess: embedded.OwnerFillsLowDisk}
