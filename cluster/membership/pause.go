@@ -32,6 +32,16 @@ func (m *Member) CheckPause() error {
 	return nil
 }
 
+// AwaitRegistration waits briefly until this process has registered. A node that has just restarted
+// is ready before that, but cannot pause yet.
+func (m *Member) AwaitRegistration(ctx context.Context) {
+	const timeout = 5 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for !m.registered.Load() && ticks.Sleep(ctx, pausePoll) {
+	}
+}
+
 // Pause tells the cluster that this node is about to be silent for up to ring.MaxPause. If
 // this node is the leader, Pause first transfers the leadership. Only one node pauses at a
 // time, so Pause waits for any other pause to end. The next process ends the pause when it

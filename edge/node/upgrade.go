@@ -89,6 +89,7 @@ func (n *Node) checkUpgrade(ctx context.Context) (u api.Upgrade, checked handove
 	if err := n.checkRollback(); err != nil {
 		return u, checked, err
 	}
+	n.member.AwaitRegistration(ctx)
 	if err := n.checkPause(); err != nil {
 		return u, checked, fmt.Errorf("%w: %w", handover.ErrUnsupported, err)
 	}
