@@ -1,7 +1,9 @@
 package textfile_test
 
 import (
+	"bytes"
 	"encoding/base64"
+	"encoding/pem"
 	"strings"
 	"testing"
 
@@ -20,6 +22,16 @@ func TestDamagedKeyIsNotPrinted(t *testing.T) {
 	for _, path := range []string{"MAIN/key", "/etc/" + strings.Repeat("long/", 20) + "key", "MA" + strings.Repeat("long/", 20) + "key.pem"} {
 		if textfile.IsPEM(path) {
 			t.Errorf("the path %s was taken for a key", path)
+		}
+	}
+}
+
+func TestPEMThatLostItsBackslashes(t *testing.T) {
+	for size := 1; size < 200; size++ {
+		der := append([]byte{0x30}, bytes.Repeat([]byte{0x9e, 0x79, 0xe7}, 70)[:size]...) // the encoding has many letters n
+		text, err := textfile.Read(strings.ReplaceAll(string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})), "\n", "n"))
+		if block, _ := pem.Decode([]byte(text)); err != nil || block == nil || !bytes.Equal(block.Bytes, der) {
+			t.Errorf("%d bytes: got %q, %v", len(der), text, err)
 		}
 	}
 }

@@ -1,12 +1,33 @@
 package config
 
-import "strings"
+import (
+	"regexp"
+	"strings"
+)
 
 // assignment is one variable in an environment file.
 type assignment struct {
 	Name, Value string
 	Line        int
 	Start, End  int // byte offsets in the file
+}
+
+var (
+	exportedSetting = regexp.MustCompile(`^export\s+` + envPrefix + `\w+$`)
+	// trailingComment matches an assignment in which a # follows white space outside of quotes.
+	trailingComment = regexp.MustCompile(`^` + envPrefix + `\w+\s*=\s*("(?:[^"\\]|\\.)*"|'[^']*'|[^"'\s].*)[ \t]+#`)
+)
+
+// describeMistake returns a warning if an assignment in the given text uses shell syntax that
+// systemd does not support. The warning omits the value, which may be a secret.
+func (a assignment) describeMistake(text string) string {
+	switch {
+	case exportedSetting.MatchString(a.Name):
+		return `the line is ignored, as it is by systemd; remove the word "export"`
+	case trailingComment.MatchString(text[a.Start:a.End]):
+		return "the text from # onward is part of the value of " + a.Name + "; move a comment to its own line, or quote the whole value"
+	}
+	return ""
 }
 
 // parseEnvFile parses an environment file the way systemd does (see EnvironmentFile= in

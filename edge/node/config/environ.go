@@ -165,6 +165,9 @@ func (l *loader) addEnvFile(path string, environ []string) {
 	last := map[string]assignment{} // the last assignment wins, as in systemd
 	for _, v := range parseEnvFile(text) {
 		last[v.Name] = v
+		if mistake := v.describeMistake(text); mistake != "" {
+			l.warn(fmt.Sprintf("%s:%d: %s", path, v.Line, mistake))
+		}
 	}
 	for _, v := range last {
 		l.addVariable(v.Name+"="+v.Value, origin{layer: layerEnvFile, name: path, line: v.Line})

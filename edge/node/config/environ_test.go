@@ -139,3 +139,29 @@ func TestWithoutEnvFile(t *testing.T) {
 		t.Errorf("without a file: got %q", got)
 	}
 }
+
+func TestEnvFileWarnsAboutShellSyntax(t *testing.T) {
+	for line, want := range map[string]string{
+		"export HAWSER_NODE_ID=a":         `remove the word "export"`,
+		"HAWSER_HOOKS_TOKEN=hush # prod":  "part of the value of HAWSER_HOOKS_TOKEN",
+		`HAWSER_HOOKS_TOKEN="hush" # new`: "part of the value of HAWSER_HOOKS_TOKEN",
+		`HAWSER_HOOKS_TOKEN="hush # yes"`: "",
+		"HAWSER_HOOKS_TOKEN=hush#yes":     "",
+		"export PATH=/bin # not ours":     "",
+	} {
+		var got string
+		_, _ = Load(Sources{Base: good(), EnvFile: EnvFile(installation(t, "", line+"\n")), Warn: func(text string) { got += text }})
+		if !strings.Contains(got, want) || (got == "") != (want == "") || strings.Contains(got, "hush") {
+			t.Errorf("%s: got warning %q, want %q without the value", line, got, want)
+		}
+	}
+}
+
+func TestPublicKeyAsSecretIsReported(t *testing.T) {
+	c := good()
+	c.Auth.HMACSecret = "-----BEGIN PUBLIC KEY-----\\nMCowBQYDK2VwAyEA\\n-----END PUBLIC KEY-----"
+	c.Centrifugo.TokenSecret = c.Auth.HMACSecret
+	if got := strings.Join(c.Warnings(), "\n"); strings.Count(got, "can forge tokens") != 2 {
+		t.Errorf("got %q, want a warning for each secret", got)
+	}
+}

@@ -62,7 +62,7 @@ func (c Config) Warnings() []string {
 	if c.Admin.Pprof && !IsLocal(c.Admin.Listen) {
 		all = append(all, "admin.pprof: anyone who can reach "+c.Admin.Listen+" can read this process's memory")
 	}
-	return slices.Concat(all, c.Auth.warnings(), c.certificateWarnings(), c.webhookWarnings(), c.hookWarnings(), c.routeWarnings(), c.balancerWarnings(), c.conflictWarnings(), c.limitWarnings())
+	return slices.Concat(all, c.Auth.warnings(), c.publicSecretWarnings(), c.certificateWarnings(), c.webhookWarnings(), c.hookWarnings(), c.routeWarnings(), c.balancerWarnings(), c.conflictWarnings(), c.limitWarnings())
 }
 
 // hasPlaceholderHash reports whether an admin.tokens entry contains the all-zero hash from
@@ -132,6 +132,24 @@ func (a Auth) warnings() []string {
 	}{{"auth.hmac_secret", a.HMACSecret}, {"auth.hmac_previous", a.HMACPrevious}, {"auth.resume_secret", a.ResumeSecret}} {
 		if strings.ContainsAny(secret.value.Reveal(), "\r\n") {
 			all = append(all, secret.key+": contains a line break, which is treated as part of the secret; note that openssl rand -base64 wraps its output at 64 characters")
+		}
+	}
+	return all
+}
+
+// publicSecretWarnings warns about public keys that were given in place of a secret for tokens.
+func (c Config) publicSecretWarnings() (all []string) {
+	for _, secret := range []struct {
+		key, instead string
+		value        Secret
+	}{
+		{"auth.hmac_secret", "auth.public_keys", c.Auth.HMACSecret},
+		{"auth.hmac_previous", "auth.public_keys", c.Auth.HMACPrevious},
+		{"centrifugo.token_secret", "centrifugo.token_public_key_file", c.Centrifugo.TokenSecret},
+		{"centrifugo.token_previous_secret", "centrifugo.token_public_key_file", c.Centrifugo.TokenPreviousSecret},
+	} {
+		if text := secret.value.Reveal(); strings.Contains(text, "PUBLIC KEY---") || strings.Contains(text, "CERTIFICATE---") {
+			all = append(all, secret.key+": contains a public key, so anyone who has that key can forge tokens; set "+secret.instead+" instead")
 		}
 	}
 	return all
