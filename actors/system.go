@@ -526,13 +526,27 @@ func (s *System) Conns() int { return int(s.conns.Load()) }
 
 // Stats holds the current counts and queue sizes of a System.
 type Stats struct {
-	Conns, Sessions, Users, Channels int
-	Actors                           int            // number of connection actors; exceeds Conns only while some actors are stopping
-	Backlog                          int            // number of publications waiting in the shards' queues
-	StuckBytes                       int            // bytes queued because sockets are full; see Config.OutboxTotalBytes
-	HotBytes                         int            // size of all hot buffers; see Config.HotTotalBytes
-	Moving                           int            // number of connections that were asked to move to another node
-	Protocols                        ProtocolCounts // number of connections that speak each protocol
+	// Number of open client connections.
+	Conns int `metric:"hawser_actors_connections"`
+	// Number of sessions connected to this node.
+	Sessions int `metric:"hawser_actors_sessions"`
+	// Number of users with at least one session on this node.
+	Users int `metric:"hawser_actors_users"`
+	// Number of channels with at least one subscriber on this node.
+	Channels int `metric:"hawser_actors_channels"`
+	// Number of connection handlers (actors) that are running or shutting down.
+	Actors int `metric:"hawser_actors_alive"`
+	// Number of publications waiting to be delivered to this node's subscribers, summed over all shards (groups of
+	// connections).
+	Backlog int `metric:"hawser_actors_backlog_messages"`
+	// Number of bytes queued for slow clients whose socket buffers are full.
+	StuckBytes int `metric:"hawser_actors_stuck_bytes"`
+	// Size of the in-memory cache of recent publications (hot buffers), in bytes. Reconnecting clients recover missed
+	// publications from this cache.
+	HotBytes int `metric:"hawser_actors_hot_bytes"`
+	// Number of open connections whose clients have been asked to move to another node.
+	Moving    int            `metric:"hawser_actors_moving_connections"`
+	Protocols ProtocolCounts // number of connections that speak each protocol
 }
 
 // Stats returns the current statistics. It may be called at any time.

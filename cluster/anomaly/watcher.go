@@ -2,7 +2,6 @@ package anomaly
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -67,9 +66,14 @@ func (r Report) String() string {
 
 // Stats holds the values of a Watcher's metrics.
 type Stats struct {
-	Testing bool              // see Detector.IsTesting; false unless this node is the leader
-	Active  map[Signal]bool   // signals that have an anomaly now
-	Total   map[Signal]uint64 // anomalies reported since the process started
+	// 1 if this node is testing the cluster's traffic for anomalies. The value is 0 on followers, during planned work
+	// and while the leader learns a baseline. Requires anomaly.enabled.
+	Testing bool `metric:"hawser_cluster_anomaly_detection_active"`
+	// 1 while a signal of the cluster's traffic is unusual, otherwise 0. Only the leader reports 1. Requires
+	// anomaly.enabled.
+	Active map[Signal]bool `metric:"hawser_cluster_anomaly" label:"signal"`
+	// Number of traffic anomalies that this node has reported as the leader. Requires anomaly.enabled.
+	Total map[Signal]uint64 `metric:"hawser_cluster_anomalies_total" label:"signal"`
 }
 
 // Watcher feeds a Detector while this node is the leader, and reports the anomalies.
@@ -248,7 +252,10 @@ func (w *Watcher) Reports() []Report {
 func (w *Watcher) Stats() Stats {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	s := Stats{Testing: w.testing, Active: map[Signal]bool{}, Total: maps.Clone(w.total)}
+	s := Stats{Testing: w.testing, Active: map[Signal]bool{}, Total: map[Signal]uint64{}}
+	for _, signal := range Signals {
+		s.Active[signal], s.Total[signal] = false, w.total[signal]
+	}
 	for _, r := range w.reports {
 		s.Active[r.Signal] = true
 	}

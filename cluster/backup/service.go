@@ -78,9 +78,17 @@ type Service struct {
 
 // Stats describes the backups and restores that this node has run.
 type Stats struct {
-	LastBackup               time.Time // when the last complete backup started; it is kept across restarts
-	Backups, FailedBackups   uint64
-	Restores, FailedRestores uint64
+	// Start time of the last complete backup that this node wrote as the leader, as a Unix timestamp, or 0 if there is
+	// none. Use the maximum across all nodes.
+	LastBackup time.Time `metric:"hawser_node_backup_last_success_timestamp_seconds"`
+	// Number of complete backups that this node has written.
+	Backups uint64 `metric:"hawser_node_backups_total"`
+	// Number of backups that failed on this node.
+	FailedBackups uint64 `metric:"hawser_node_backup_errors_total"`
+	// Number of backups that this node has restored.
+	Restores uint64 `metric:"hawser_node_restores_total"`
+	// Number of restores that failed on this node after the backup had been verified and accepted.
+	FailedRestores uint64 `metric:"hawser_node_restore_errors_total"`
 }
 
 var errStopping = errors.New("the node is stopping")

@@ -9,73 +9,132 @@ import (
 // Stats is a snapshot of a Fabric's counters and gauges. Counters are cumulative since
 // Open.
 type Stats struct {
-	MessagesIn       uint64 // messages passed to the Receiver
-	BytesIn          uint64 // payload bytes passed to the Receiver
-	Dropped          uint64 // messages lost because a receive queue was full
-	StrayMessages    uint64 // publications that were sent to the wrong subject and forwarded by this node
-	RouteConflicts   uint64 // writes rejected because another node has different rules for the channel
-	ForeignMessages  uint64 // messages ignored because of an invalid subject, reply subject or canary payload
-	Published        uint64 // messages sent to NATS on the control link, including test messages and responses
-	PublishesRefused uint64 // publishes that returned an error to the caller
+	// Number of messages received from NATS.
+	MessagesIn uint64 `metric:"hawser_fabric_messages_in_total"`
+	// Total payload size of the messages received from NATS, in bytes.
+	BytesIn uint64 `metric:"hawser_fabric_bytes_in_total"`
+	// Number of messages from NATS that were lost because this node's receive queue was full.
+	Dropped uint64 `metric:"hawser_fabric_dropped_total"`
+	// Number of messages that this node forwarded to the correct NATS subject after they were published to the wrong
+	// one. Channels with history use hw.pub subjects, and other channels use hw.fire subjects.
+	StrayMessages uint64 `metric:"hawser_fabric_stray_total"`
+	// Number of publications, state updates and purges rejected because another node has different rules for their
+	// channel.
+	RouteConflicts uint64 `metric:"hawser_fabric_rule_conflicts_total"`
+	// Number of messages from NATS that were ignored because their subject or reply subject is not valid for hawser.
+	ForeignMessages uint64 `metric:"hawser_fabric_foreign_total"`
+	// Number of messages sent to NATS.
+	Published uint64 `metric:"hawser_fabric_published_total"`
+	// Number of attempts to publish to NATS that failed with an error.
+	PublishesRefused uint64 `metric:"hawser_fabric_publishes_refused_total"`
 	PublishQueueFull uint64 // publishes rejected because too many were waiting for NATS or a stream
-	PublishesLost    uint64 // queued messages lost when the NATS connection failed
-	PendingPublishes int    // messages in the publish queue
+	// Number of queued outgoing messages that were lost when the connection to NATS failed.
+	PublishesLost uint64 `metric:"hawser_fabric_publishes_lost_total"`
+	// Number of outgoing messages queued for this node's control connection to NATS.
+	PendingPublishes int `metric:"hawser_fabric_pending_publishes"`
 
-	RequestsInFlight int
-	RequestTimeouts  uint64
-	RequestsRefused  uint64 // requests rejected because the Config.PendingRequests limit was reached
-	LateReplies      uint64 // responses that arrived too late or more than once
+	// Number of NATS requests waiting for a response.
+	RequestsInFlight int `metric:"hawser_fabric_requests_in_flight"`
+	// Number of NATS requests that timed out before a service responded.
+	RequestTimeouts uint64 `metric:"hawser_fabric_request_timeouts_total"`
+	// Number of NATS requests rejected because too many requests were in flight.
+	RequestsRefused uint64 `metric:"hawser_fabric_requests_refused_total"`
+	// Number of NATS responses that were duplicates or arrived after their request had timed out.
+	LateReplies uint64 `metric:"hawser_fabric_late_replies_total"`
 
-	GoneAnswers     uint64 // "gone" (recipient not connected) responses sent by this node
-	VerdictsOpen    int    // messages to users or sessions for which Config.GoneDelay has not elapsed yet
-	VerdictsDropped uint64 // messages to users or sessions that were not tracked because too many were pending
+	// Number of times that this node told the sender of a direct message that the recipient is not connected (a "gone"
+	// response).
+	GoneAnswers  uint64 `metric:"hawser_fabric_gone_answers_total"`
+	VerdictsOpen int    // messages to users or sessions for which Config.GoneDelay has not elapsed yet
+	// Number of "gone" responses that this node could not send because its table of pending direct messages was full.
+	// A "gone" response indicates that the recipient is not connected.
+	VerdictsDropped uint64 `metric:"hawser_fabric_verdicts_dropped_total"`
 
-	Links            int           // number of NATS connections
-	LinksUp          int           // NATS connections that are established and confirmed by the server
-	Reconnects       uint64        // total number of reconnects on all NATS connections
-	CanaryRTT        time.Duration // round-trip time of the latest test message, or 0 if none has arrived
-	Interests        int           // NATS subscriptions for channels, including those counted in Lingering
-	Lingering        int           // channel subscriptions that have no local subscriber
-	InterestsRefused uint64        // subscriptions rejected because of Config.MaxInterests or the NATS subscription limit
-	PendingMessages  int           // length of the longest receive queue
+	// Number of connections that this node maintains to NATS, including connections that are down.
+	Links int `metric:"hawser_fabric_connections"`
+	// Number of this node's NATS connections that are up.
+	LinksUp int `metric:"hawser_fabric_connections_up"`
+	// Number of times that this node reconnected to NATS, summed over all of its NATS connections.
+	Reconnects uint64        `metric:"hawser_fabric_reconnects_total"`
+	CanaryRTT  time.Duration // round-trip time of the latest test message, or 0 if none has arrived
+	// Number of channels that this node subscribes to in NATS, including channels that no longer have a local
+	// subscriber.
+	Interests int `metric:"hawser_fabric_interests"`
+	// Number of channels that this node still subscribes to in NATS after their last local subscriber left.
+	Lingering int `metric:"hawser_fabric_lingering"`
+	// Number of NATS channel subscriptions rejected because the subscription limit was reached.
+	InterestsRefused uint64 `metric:"hawser_fabric_interests_refused_total"`
+	// Number of messages waiting in this node's longest NATS receive queue.
+	PendingMessages int `metric:"hawser_fabric_pending_messages"`
 
-	BrokenLinks     int    // running nodes that this node cannot reach through NATS
-	Losses          uint64 // times that publications without history have failed to reach this node because of its links
-	Barriers        uint64 // barriers that all linked nodes have answered
-	BarrierTimeouts uint64 // barriers whose subscriptions failed because a node did not answer in time
+	// Number of running nodes that this node cannot reach through NATS.
+	BrokenLinks int `metric:"hawser_fabric_broken_links"`
+	// Number of times that publications without history may have failed to reach this node because a NATS connection
+	// broke. Subscribers are notified.
+	Losses uint64 `metric:"hawser_fabric_losses_total"`
+	// Number of times that the other nodes confirmed a batch of this node's subscriptions.
+	Barriers uint64 `metric:"hawser_fabric_barriers_total"`
+	// Number of batches of subscriptions that failed because another node did not confirm them in time.
+	BarrierTimeouts uint64 `metric:"hawser_fabric_barrier_timeouts_total"`
 
-	AsksRefused uint64 // Ask calls rejected because too many were pending
+	// Number of requests to other nodes that were not sent because too many requests were already pending.
+	AsksRefused uint64 `metric:"hawser_fabric_asks_refused_total"`
 
-	// The remaining fields describe channels with history.
-	HistoryClasses    int    // number of history streams
-	HistoryUsable     int    // number of usable history streams
-	Heals             uint64 // gap repairs started on live channels
-	Healed            uint64 // publications delivered by gap repairs
-	LostChannels      uint64 // unrepairable gaps reported to subscribers
-	KnownPublications uint64 // live publications dropped as duplicates
-	HeldDropped       uint64 // live publications dropped because a buffer was full, to be read from the stream instead
-	HistoryChecks     uint64 // times that a channel was compared with its stream to find missed messages
-	Fetches           uint64 // Fetch calls accepted
-	FetchesRefused    uint64 // calls rejected because Config.PendingFetches was reached
-	FetchesUnproven   uint64 // Fetch calls that could not return all of the client's missed publications
-	FetchesPending    int    // pending Fetch and History calls
-	HistoryPages      uint64 // history pages requested
-	StreamReads       uint64 // JetStream direct get requests sent
-	StreamReadErrors  uint64 // JetStream direct get requests that failed
-	AcksPending       int    // publications waiting for an acknowledgement
-	AckTimeouts       uint64 // publications whose acknowledgement timed out
+	// Number of channel rules that enable history or state.
+	HistoryClasses int `metric:"hawser_fabric_history_classes"`
+	// Number of channel rules with history or state whose JetStream stream is available.
+	HistoryUsable int `metric:"hawser_fabric_history_classes_usable"`
+	// Number of times that this node started reading a history stream to fill a gap in a channel's live publications.
+	Heals uint64 `metric:"hawser_fabric_history_heals_total"`
+	// Number of publications that were missed during live delivery and then read from the history stream.
+	Healed uint64 `metric:"hawser_fabric_history_healed_total"`
+	// Number of times that this node could not recover missing publications and reported the gap to subscribers.
+	LostChannels uint64 `metric:"hawser_fabric_history_lost_total"`
+	// Number of live publications discarded as duplicates because they had already been delivered.
+	KnownPublications uint64 `metric:"hawser_fabric_history_known_total"`
+	// Number of publications that arrived out of order and were dropped because the reordering buffer was full. The
+	// dropped publications are later read from the history stream.
+	HeldDropped uint64 `metric:"hawser_fabric_history_held_dropped_total"`
+	// Number of times that this node checked a channel's history stream for publications that the node had missed.
+	HistoryChecks uint64 `metric:"hawser_fabric_history_checks_total"`
+	// Number of history reads started to recover publications that a client missed.
+	Fetches uint64 `metric:"hawser_fabric_history_fetches_total"`
+	// Number of recovery reads rejected because too many history reads were pending. A recovery read fetches the
+	// publications that a client missed.
+	FetchesRefused uint64 `metric:"hawser_fabric_history_fetches_refused_total"`
+	// Number of recovery reads that could not recover the missed publications. A recovery read fetches a client's
+	// missed publications from history.
+	FetchesUnproven uint64 `metric:"hawser_fabric_history_fetches_unproven_total"`
+	// Number of pending history reads, including both client recovery and requests for history pages.
+	FetchesPending int `metric:"hawser_fabric_history_fetches_pending"`
+	// Number of history pages requested from NATS on behalf of clients.
+	HistoryPages uint64 `metric:"hawser_fabric_history_pages_total"`
+	// Number of read requests sent to JetStream streams.
+	StreamReads uint64 `metric:"hawser_fabric_stream_reads_total"`
+	// Number of read requests to JetStream streams that failed or returned an incomplete response.
+	StreamReadErrors uint64 `metric:"hawser_fabric_stream_read_errors_total"`
+	// Number of publications waiting for an acknowledgment from JetStream.
+	AcksPending int `metric:"hawser_fabric_acks_pending"`
+	// Number of publications that JetStream did not acknowledge before the timeout.
+	AckTimeouts uint64 `metric:"hawser_fabric_ack_timeouts_total"`
 
 	Purges                 uint64 // purges of a channel's history that this node has completed
 	HistoryChannelsRefused uint64 // publications to new channels rejected because Class.MaxChannels was reached
 
-	HistoryIndex history.IndexStats
+	HistoryIndex history.IndexStats `metric:"*"`
 
-	// These fields describe the disk of the embedded server.
-	DiskBytes     int64  // size of the files of all streams and their Raft logs
-	StoredBytes   int64  // size of the messages in those streams
-	Compactions   uint64 // times that a stream was compacted early
-	PausedStreams int    // streams that use too much disk space on a majority of their replicas
-	DiskRefusals  uint64 // writes to such streams that this node has rejected
+	// Size of the files of this node's streams and their Raft logs, including removed messages that have not been
+	// compacted, in bytes. It is 0 if NATS is external.
+	DiskBytes int64 `metric:"hawser_fabric_disk_used_bytes"`
+	// Size of the messages in the streams on this node's disk, in bytes. It is 0 if NATS is external.
+	StoredBytes int64 `metric:"hawser_fabric_disk_stored_bytes"`
+	// Number of times that this node compacted the files of a stream before their periodic sync.
+	Compactions uint64 `metric:"hawser_fabric_disk_compactions_total"`
+	// Number of streams that use too much disk space on a majority of their replicas. Publications and state updates
+	// for these streams are rejected.
+	PausedStreams int `metric:"hawser_fabric_disk_paused_streams"`
+	// Number of publications and state updates rejected because their stream was using too much disk space.
+	DiskRefusals uint64 `metric:"hawser_fabric_disk_refused_total"`
 }
 
 // Stats returns the current statistics. It is cheap enough to call for every metrics

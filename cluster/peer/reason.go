@@ -40,12 +40,13 @@ func (e *RefusedError) Error() string {
 
 // Stats holds the statistics of a Port. Counters are cumulative since Open.
 type Stats struct {
-	Accepted  map[string]uint64 // number of accepted connections, by protocol
-	Refused   map[Reason]uint64
-	Dialed    uint64 // number of outgoing connections that completed the handshake
-	DialFails uint64
-	Greetings int // number of handshakes in progress
-	Probers   int // number of open incoming probe connections
+	Accepted map[string]uint64 // number of accepted connections, by protocol
+	Refused  map[Reason]uint64
+	Dialed   uint64 // number of outgoing connections that completed the handshake
+	// Number of failed attempts to connect to another node's peer port.
+	DialFails uint64 `metric:"hawser_cluster_peer_dial_errors_total"`
+	Greetings int    // number of handshakes in progress
+	Probers   int    // number of open incoming probe connections
 }
 
 // counters holds the values that Stats reports. The maps are read-only after init.

@@ -9,16 +9,23 @@ import (
 
 // Counters contains the metrics of a Group.
 type Counters struct {
-	Leading        bool   // see IsLeader
-	Term           uint64 // current Raft term
-	LastIndex      uint64 // last index in the log
-	CommitIndex    uint64 // highest index known to be committed
-	AppliedIndex   uint64 // highest index applied to View
-	Voters         int    // number of voters in the configuration
-	LeaderChanges  uint64 // leader changes observed since Open
-	Decided        uint64 // commands that returned a result
-	Refused        uint64 // commands that failed without changing anything
-	Unknown        uint64 // commands that failed with ErrUnknownOutcome
+	// 1 if this node is the Raft leader, otherwise 0.
+	Leading bool `metric:"hawser_cluster_leader"`
+	// Current Raft term. The Raft term increases by one with each election.
+	Term         uint64 `metric:"hawser_cluster_raft_term"`
+	LastIndex    uint64 // last index in the log
+	CommitIndex  uint64 // highest index known to be committed
+	AppliedIndex uint64 // highest index applied to View
+	// Number of voters in this node's copy of the Raft configuration.
+	Voters int `metric:"hawser_cluster_voters"`
+	// Number of Raft leader changes that this node has observed.
+	LeaderChanges uint64 `metric:"hawser_cluster_leader_changes_total"`
+	// Number of Raft commands that this node committed as the leader.
+	Decided uint64 `metric:"hawser_cluster_commands_total"`
+	Refused uint64 // commands that failed without changing anything
+	// Number of Raft commands that this node proposed without learning the outcome. These commands may or may not have
+	// been applied.
+	Unknown        uint64 `metric:"hawser_cluster_commands_unknown_total"`
 	StreamsRefused uint64 // connections rejected because their header was invalid or too many others were still sending a header
 }
 

@@ -277,17 +277,29 @@ func (s *Service) enqueue(m inbound) {
 
 // Stats is a snapshot of a Service's sizes and counters.
 type Stats struct {
-	Claims    int    // memberships of this node's sessions in channels and in users' session lists
-	Watched   int    // channels that this node's clients watch
-	Rolls     int    // number of session lists (one per channel or user) that this node maintains
-	Members   int    // memberships recorded in the lists that this node maintains
-	Waiting   int    // pending Members requests
-	Dropped   uint64 // messages from other nodes dropped because the queue was full
-	Repairs   uint64 // requests to resend the full state after a checksum mismatch
-	Evictions uint64 // sessions on this node that were ended by the per-user session limit
+	// Number of presence entries for this node's sessions. Each subscription to a presence-enabled channel adds one
+	// entry. If a per-user session limit applies, each session also adds one.
+	Claims int `metric:"hawser_presence_claims"`
+	// Number of channels whose join and leave events are delivered to clients on this node.
+	Watched int `metric:"hawser_presence_watched_channels"`
+	// Number of channel member lists and user session lists that this node maintains for the cluster.
+	Rolls int `metric:"hawser_presence_rolls"`
+	// Number of entries in the presence lists that this node maintains for the cluster.
+	Members int `metric:"hawser_presence_members"`
+	// Number of presence queries waiting for a response.
+	Waiting int `metric:"hawser_presence_waiting_questions"`
+	// Number of presence messages from other nodes dropped because the queue was full. The missing data is sent again
+	// later.
+	Dropped uint64 `metric:"hawser_presence_dropped_total"`
+	// Number of times that this node detected missing presence updates and requested the full state.
+	Repairs uint64 `metric:"hawser_presence_repairs_total"`
+	// Number of sessions closed on this node because their user opened newer sessions and exceeded the per-user
+	// session limit.
+	Evictions uint64 `metric:"hawser_presence_evictions_total"`
 	Settling  bool   // true while waiting for other nodes to report their sessions after a ring change
 
-	WatchTimeouts uint64 // watches whose subscribers stopped waiting for the owner's first list
+	// Number of times that subscriptions began without a response from the node that tracks the channel's presence.
+	WatchTimeouts uint64 `metric:"hawser_presence_watch_timeouts_total"`
 }
 
 // Stats returns the current statistics. It may be called at any time.

@@ -50,10 +50,15 @@ type region struct {
 
 // RegionStats holds the sizes and counters for one linked region.
 type RegionStats struct {
-	Region   string
-	Members  int    // memberships that the region's nodes have reported to this node
-	Rejected uint64 // messages and memberships that were invalid, or not for a shared channel and tenant
-	Repairs  uint64 // requests to resend the full state
+	Region string `label:"region"`
+	// Number of presence entries that the nodes of a linked region have reported to this node.
+	Members int `metric:"hawser_region_presence_members"`
+	// Number of presence messages and entries from a linked region that this node discarded because they were invalid
+	// or their channel is not shared here.
+	Rejected uint64 `metric:"hawser_region_presence_rejected_total"`
+	// Number of times that this node detected missing presence updates from a linked region and requested the full
+	// state.
+	Repairs uint64 `metric:"hawser_region_presence_repairs_total"`
 }
 
 // A regionMessage is a message from a node of another region.

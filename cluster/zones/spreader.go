@@ -83,7 +83,12 @@ type backoff struct {
 }
 
 // Stats counts the completed and failed replica moves that this node started as the leader.
-type Stats struct{ Moved, Failed uint64 }
+type Stats struct {
+	// Number of JetStream stream replicas that this node moved to another zone while it was the leader.
+	Moved uint64 `metric:"hawser_cluster_replica_moves_total"`
+	// Number of JetStream replica moves that were either rejected by NATS or canceled.
+	Failed uint64 `metric:"hawser_cluster_replica_move_failures_total"`
+}
 
 // Stats returns the numbers of completed and failed replica moves. It may be called from
 // any goroutine.

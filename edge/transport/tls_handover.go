@@ -33,14 +33,28 @@ var TLSPaths = [...]TLSPath{TLSPoll, TLSOldVersion, TLSMultiplexed, TLSFIPS, TLS
 // TLSStats describes the TLS connections of the poll engine. All values are zero if the server
 // uses the goroutine engine or does not terminate TLS.
 type TLSStats struct {
-	Paths         map[TLSPath]uint64 // WebSockets opened, by path
-	Polled        int                // TLS connections that are currently in an epoll loop
-	Waiting       int                // handshakes that are waiting for a CPU
-	QueueFull     uint64             // handshakes dropped because too many were waiting
-	TimedOut      uint64             // handshakes that timed out while waiting for a CPU
-	RecordErrors  map[string]uint64  // connections closed by the record layer, by tlsrecord.Error.Reason
-	CachedCiphers int
-	CipherMisses  uint64 // ciphers that had to be expanded because they were not cached
+	// Number of WebSockets opened over TLS in the poll engine. Those labeled kind="poll" need no goroutine. The others
+	// use a goroutine and more memory, because of TLS 1.2 ("tls12"), HTTP/2 or HTTP/3 ("multiplexed"), FIPS 140 mode
+	// ("fips") or a failed handover from Go's TLS library ("failed"), for example after an early key update. Such a
+	// connection still works.
+	Paths map[TLSPath]uint64 `metric:"hawser_edge_tls_websockets_total" label:"kind"`
+	// Number of open TLS connections that the poll engine serves without a goroutine.
+	Polled int `metric:"hawser_edge_tls_polled_connections"`
+	// Number of TLS handshakes that are waiting for a CPU. The poll engine uses at most half of the CPUs for
+	// handshakes.
+	Waiting int `metric:"hawser_edge_tls_handshakes_waiting"`
+	// Number of TLS handshakes that were dropped while waiting for a CPU. The reason is "queue_full" or "timeout".
+	QueueFull uint64 `metric:"hawser_edge_tls_handshakes_dropped_total" label:"reason=queue_full"`
+	TimedOut  uint64 `metric:"hawser_edge_tls_handshakes_dropped_total" label:"reason=timeout"`
+	// Number of connections that the poll engine closed because of a TLS record. The reason is "bad_mac", "oversized",
+	// "malformed", "bad_key_update", "flood" (too many key updates or empty records) or "peer_alert" (the client
+	// reported an error).
+	RecordErrors map[string]uint64 `metric:"hawser_edge_tls_record_errors_total" label:"reason"`
+	// Number of expanded ciphers that the poll engine keeps for busy TLS connections. Each takes about 800 bytes.
+	CachedCiphers int `metric:"hawser_edge_tls_cached_ciphers"`
+	// Number of times that the poll engine had to expand the cipher of a TLS connection, because the connection was
+	// idle or the cache was full.
+	CipherMisses uint64 `metric:"hawser_edge_tls_cipher_misses_total"`
 }
 
 // TLSStats returns the current TLS statistics.
@@ -48,6 +62,12 @@ func (s *Server) TLSStats() TLSStats {
 	stats := TLSStats{Paths: map[TLSPath]uint64{}, RecordErrors: map[string]uint64{}}
 	h := s.engine.sharedCore().handover
 	if h == nil {
+		for _, path := range TLSPaths {
+			stats.Paths[path] = 0
+		}
+		for _, err := range tlsrecord.Errors {
+			stats.RecordErrors[err.Reason] = 0
+		}
 		return stats
 	}
 	for i, path := range TLSPaths {

@@ -58,10 +58,16 @@ type Clients struct {
 
 // Stats describes the connections of a Clients gate.
 type Stats struct {
-	Plaintext         int    // open connections that do not use TLS
-	Tenant            int    // open connections with a tenant's credentials
-	RefusedLogins     uint64 // connections refused by the gate
-	RefusedOperations uint64 // publications and subscriptions of tenants that were refused
+	// Number of connections to the embedded NATS server that do not use TLS. It is 0 if nats.tls is off.
+	Plaintext int `metric:"hawser_fabric_plaintext_backends"`
+	// Number of connections to the embedded NATS server that use a tenant's credentials. It is 0 if nats.tls is off.
+	Tenant int `metric:"hawser_fabric_tenant_backends"`
+	// Number of connections to the embedded NATS server that were rejected because of TLS, a tenant's credentials or a
+	// connection limit. It is 0 if nats.tls is off.
+	RefusedLogins uint64 `metric:"hawser_fabric_backends_refused_total"`
+	// Number of NATS publications and subscriptions that were rejected because a tenant's credentials or limits do not
+	// allow them. It is 0 if nats.tls is off.
+	RefusedOperations uint64 `metric:"hawser_fabric_tenant_operations_refused_total"`
 }
 
 // NewClients returns a gate that owns socket.

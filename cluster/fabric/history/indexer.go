@@ -84,12 +84,21 @@ type indexedStream struct {
 
 // IndexStats describes this node's work on the history index.
 type IndexStats struct {
-	Bytes    uint64 // size of the index stream at the last check; 0 unless this node is the leader
-	Updates  uint64 // successful updates of a stream's index
-	Failures uint64 // failed updates
-	Evicted  uint64 // channels that were evicted because an index was full
-	Skips    uint64 // updates that found messages removed before they were indexed
-	Dropped  uint64 // overflows of the queue of live messages or of a tally
+	// Size of the history index, which lets clients of quiet channels recover, in bytes. Only the leader node reports
+	// it.
+	Bytes uint64 `metric:"hawser_fabric_history_index_bytes"`
+	// Number of times that this node added the latest publications of a stream to the history index.
+	Updates uint64 `metric:"hawser_fabric_history_index_updates_total"`
+	// Number of updates of the history index that failed. A failed update is retried.
+	Failures uint64 `metric:"hawser_fabric_history_index_errors_total"`
+	// Number of channels that were evicted from a full history index. Their clients cannot recover.
+	Evicted uint64 `metric:"hawser_fabric_history_index_evicted_total"`
+	// Number of times that a stream removed publications before they were in the history index. Clients with older
+	// positions cannot recover.
+	Skips uint64 `metric:"hawser_fabric_history_index_skips_total"`
+	// Number of times that this node dropped publications that were waiting for the history index. It reads them from
+	// their streams instead.
+	Dropped uint64 `metric:"hawser_fabric_history_index_overflows_total"`
 }
 
 func newIndexer(h *History) *indexer {

@@ -20,29 +20,53 @@ type journalCount struct {
 // Stats is a snapshot of a Journal's counters and state. Counters are cumulative since
 // Open.
 type Stats struct {
-	Opened     uint64 // new connections accepted for recording
-	Closed     uint64 // recorded connections that have ended
-	Unrecorded uint64 // connections that were not recorded because the queue was full
-	Late       uint64 // connections that stopped waiting before their record was written
-	Batches    uint64 // batches written, including those appended to other nodes' segments
-	Records    uint64 // records written for this node's connections
-	Retries    uint64 // failed attempts to write a batch
-	Fenced     uint64 // close records that arrived after another node had locked their segment
-	Sealed     uint64 // segments of failed nodes that this node has sealed
-	NodeLost   uint64 // connections recorded as lost when this node sealed the segments of failed nodes
-	Events     uint64 // events sent to backends
-	// EventsDropped is the number of events dropped because Config.EventRate was exceeded,
-	// the publish queue was full, or NATS was down.
-	EventsDropped   uint64
-	Unexplained     uint64 // TCP failures that could not be recorded
-	Uncorrected     uint64 // corrections of node_lost records that were dropped because the queue was full
-	MembersDeferred uint64 // joins and leaves that were delayed because their session had used up its budget
-	Pending         int    // records waiting to be written
-	Waiting         int    // connections waiting for their open record to be written
-	Usable          bool   // true if the stream is writable
-	Err             error  // why the stream is not usable, or nil
-	Stream          string
-	Replicas        streams.ReplicaSet // the stream's replicas
+	// Number of connections that the session journal started tracking.
+	Opened uint64 `metric:"hawser_journal_opened_total"`
+	// Number of connections that closed while the session journal was tracking them.
+	Closed uint64 `metric:"hawser_journal_closed_total"`
+	// Number of connections not recorded in the session journal because the journal.queue limit was reached.
+	Unrecorded uint64 `metric:"hawser_journal_unrecorded_total"`
+	// Number of connections that were not recorded in the session journal in time. Either journal.wait expired or the
+	// journal's JetStream stream had no leader. These connections are rejected if journal.mode is "require".
+	Late uint64 `metric:"hawser_journal_late_total"`
+	// Number of record batches written to the session journal's JetStream stream.
+	Batches uint64 `metric:"hawser_journal_batches_total"`
+	// Number of session journal records written for this node's connections.
+	Records uint64 `metric:"hawser_journal_records_total"`
+	// Number of writes to the session journal that failed and were retried.
+	Retries uint64 `metric:"hawser_journal_retries_total"`
+	// Number of connection closures that this node did not write to the session journal. The cluster had declared this
+	// node dead and had already recorded these connections as closed.
+	Fenced uint64 `metric:"hawser_journal_fenced_total"`
+	// Number of times that this node closed a failed node's part of the session journal to further writes.
+	Sealed uint64 `metric:"hawser_journal_sealed_total"`
+	// Number of connections that were lost when another node failed and that this node marked as closed in the session
+	// journal.
+	NodeLost uint64 `metric:"hawser_journal_node_lost_total"`
+	// Number of session events sent to backends.
+	Events uint64 `metric:"hawser_journal_events_total"`
+	// Number of session events dropped because journal.event_rate was exceeded, the publish queue was full, or NATS
+	// was unavailable.
+	EventsDropped uint64 `metric:"hawser_journal_events_dropped_total"`
+	// Number of TCP failures detected by eBPF that the node could not write to the session journal. This happens if
+	// the journal's queue is full or the start of the connection has not been recorded yet.
+	Unexplained uint64 `metric:"hawser_journal_unexplained_total"`
+	// Number of connections that the session journal wrongly lists as lost ("node_lost") because this node was evicted
+	// while it was still running. The node could not correct these records because the journal.queue limit was
+	// reached.
+	Uncorrected uint64 `metric:"hawser_journal_uncorrected_total"`
+	// Number of presence joins and leaves whose webhook events were delayed because their session joined and left
+	// channels too often.
+	MembersDeferred uint64 `metric:"hawser_journal_members_deferred_total"`
+	// Number of records waiting to be written to the session journal.
+	Pending int `metric:"hawser_journal_pending_records"`
+	// Number of new connections that are waiting to be recorded in the session journal.
+	Waiting int `metric:"hawser_journal_waiting_connections"`
+	// 1 if the session journal's JetStream stream is writable, otherwise 0.
+	Usable   bool  `metric:"hawser_journal_usable"`
+	Err      error // why the stream is not usable, or nil
+	Stream   string
+	Replicas streams.ReplicaSet // the stream's replicas
 }
 
 // Stats returns the current statistics.

@@ -58,21 +58,40 @@ type counters struct {
 
 // Stats contains the gauges and counters of a Store.
 type Stats struct {
-	Channels                  int     // copies in memory
-	MemoryBytes, WaitingBytes int     // see Limits
-	Workers                   int     // running goroutines, apart from a fixed number
-	StorageUsed               float64 // the highest Stream.StateUsage of the shared streams
+	// Number of state channels of which this node has a copy in memory.
+	Channels int `metric:"hawser_fabric_state_channels"`
+	// Estimated memory of this node's copies of state channels, in bytes.
+	MemoryBytes int `metric:"hawser_fabric_state_memory_bytes"`
+	// Estimated memory of the requests for state channels that are waiting for NATS, in bytes.
+	WaitingBytes int `metric:"hawser_fabric_state_waiting_bytes"`
+	Workers      int // running goroutines, apart from a fixed number
+	// Used share of the storage or the channel count of the fullest state rule. Updates that add data or channels are
+	// rejected at 0.75 for clients, and at 1 for backends.
+	StorageUsed float64 `metric:"hawser_fabric_state_storage_used_ratio"`
 
-	Updates     uint64 // updates that succeeded
-	Writes      uint64 // records with changes that this node stored
-	Conflicts   uint64 // records that NATS rejected because another node had written first
-	Compactions uint64
-	Loads       uint64 // copies that were read from the start of their log
-	Reclaimed   uint64 // abandoned channels that this node deleted
-	Failures    uint64 // reads and writes that failed and are retried
-	Dropped     uint64 // times that live messages were dropped
+	// Number of successful updates of state channels.
+	Updates uint64 `metric:"hawser_fabric_state_updates_total"`
+	// Number of messages with changes to state channels that this node stored. One message can contain many updates.
+	Writes uint64 `metric:"hawser_fabric_state_writes_total"`
+	// Number of writes to state channels that were repeated because another node had written first.
+	Conflicts uint64 `metric:"hawser_fabric_state_conflicts_total"`
+	// Number of times that this node replaced the stored changes of a state channel with a snapshot.
+	Compactions uint64 `metric:"hawser_fabric_state_compactions_total"`
+	// Number of times that this node read a whole state channel from its stream.
+	Loads uint64 `metric:"hawser_fabric_state_loads_total"`
+	// Number of state channels that this node deleted because they had been unused for state_age.
+	Reclaimed uint64 `metric:"hawser_fabric_state_reclaimed_total"`
+	// Number of reads and writes of state streams that failed.
+	Failures uint64 `metric:"hawser_fabric_state_failures_total"`
+	// Number of times that this node dropped live changes of a state channel because it was behind. The node then
+	// reads them from the stream.
+	Dropped uint64 `metric:"hawser_fabric_state_dropped_total"`
 
-	RefusedMemory, RefusedWaiting, RefusedStorage uint64 // requests that were refused, by limit
+	// Number of requests for state channels that were rejected because a limit was reached. The reason is "storage"
+	// (state_bytes), "memory" (the node's copies) or "waiting" (the requests that wait for NATS).
+	RefusedMemory  uint64 `metric:"hawser_fabric_state_refused_total" label:"reason=memory"`
+	RefusedWaiting uint64 `metric:"hawser_fabric_state_refused_total" label:"reason=waiting"`
+	RefusedStorage uint64 `metric:"hawser_fabric_state_refused_total" label:"reason=storage"`
 }
 
 // Stats returns the current gauges and counters.

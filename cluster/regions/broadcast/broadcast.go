@@ -70,13 +70,23 @@ type Service struct {
 
 // Stats holds the counters of one link.
 type Stats struct {
-	Region      string
-	QueuedBytes int    // size of the longest queue to one of the region's nodes
-	Sent        uint64 // publications, counted once for each recipient node
-	Dropped     uint64 // publications, counted once for each recipient node, or once if no node is reachable
-	Received    uint64
-	Rejected    uint64 // received publications that were invalid, or whose channel or tenant is not accepted here
-	Losses      uint64 // number of times that this node may have missed publications
+	Region string `label:"region"`
+	// Size of this node's longest queue of publications without history for a node of a linked region, in bytes.
+	QueuedBytes int `metric:"hawser_region_broadcast_queued_bytes"`
+	// Number of publications without history that this node sent to a linked region, counted once for each recipient
+	// node.
+	Sent uint64 `metric:"hawser_region_broadcast_sent_total"`
+	// Number of publications without history that this node did not send to a linked region because a queue was full
+	// or the recipient was unreachable.
+	Dropped uint64 `metric:"hawser_region_broadcast_dropped_total"`
+	// Number of publications without history that this node received from a linked region.
+	Received uint64 `metric:"hawser_region_broadcast_received_total"`
+	// Number of publications from a linked region that this node discarded because they were invalid, their channel is
+	// not shared here, or their tenant is suspended or removed.
+	Rejected uint64 `metric:"hawser_region_broadcast_rejected_total"`
+	// Number of times that this node may have missed publications without history from a linked region. Subscribers
+	// are notified.
+	Losses uint64 `metric:"hawser_region_broadcast_losses_total"`
 }
 
 // New returns a Service that queues publications until Open is called.

@@ -11,20 +11,30 @@ import (
 
 // Stats holds the gauges and counters of a Service.
 type Stats struct {
-	Homes         []HomeStats // sorted by region
-	Subscriptions int         // subscriptions that this node serves to other regions
-	DisputedRules int         // rules whose home has moved or is in dispute
-	Refused       uint64      // requests that exceeded a limit, in either direction, and invalid messages
-	Overflows     uint64      // subscriptions that were ended because their queue was full
+	Homes []HomeStats `metric:"*"`
+	// Number of channel subscriptions that this node serves to the nodes of other regions.
+	Subscriptions int `metric:"hawser_region_home_served_subscriptions"`
+	// Number of channel rules that this node does not serve because their home has moved or is in dispute.
+	DisputedRules int `metric:"hawser_region_home_disputed_rules"`
+	// Number of requests to or from a home region that this node refused because a limit was reached or the request
+	// was invalid.
+	Refused uint64 `metric:"hawser_region_home_refused_total"`
+	// Number of times that a channel produced publications faster than a node of another region received them, so that
+	// the node had to catch up.
+	Overflows uint64 `metric:"hawser_region_home_overflows_total"`
 }
 
 // HomeStats describes this node's use of one other region's channels.
 type HomeStats struct {
-	Region    string
-	Available bool   // a stream is open, and the home has not reported an outage
-	Channels  int    // channels that this node is subscribed to
-	Stale     int    // channels that are not receiving publications
-	Gaps      uint64 // losses that were reported to the Receiver
+	Region string `label:"region"`
+	// 1 if this node can use the channels whose home is another region, and 0 otherwise.
+	Available bool `metric:"hawser_region_home_up"`
+	// Number of channels that this node is subscribed to and whose home is another region.
+	Channels int `metric:"hawser_region_home_channels"`
+	// Number of subscribed channels that are not receiving publications from their home region.
+	Stale int `metric:"hawser_region_home_stale_channels"`
+	// Number of gaps that this node reported on channels whose home is another region.
+	Gaps uint64 `metric:"hawser_region_home_gaps_total"`
 }
 
 // Stats returns the current values.

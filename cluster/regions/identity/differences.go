@@ -74,9 +74,11 @@ func (s *Service) Trouble() (text string) {
 
 // Stats holds the metrics of one link on this node.
 type Stats struct {
-	Region      string
-	Differing   int    // names that do not mean the same tenant in both regions
-	FetchErrors uint64 // failed attempts to fetch the registrations of a reachable region
+	Region string `label:"region"`
+	// Number of tenants that are not shared with a linked region because their registrations differ.
+	Differing int `metric:"hawser_region_tenants_differing"`
+	// Number of failed attempts to fetch the registered tenants of a reachable region.
+	FetchErrors uint64 `metric:"hawser_region_tenants_fetch_errors_total"`
 }
 
 // Stats returns the metrics of each link, sorted by region.

@@ -16,16 +16,30 @@ const (
 
 // Stats holds the metrics of one link on this node.
 type Stats struct {
-	Region     string
-	Reachable  int // nodes
-	RoundTrip  time.Duration
-	SummaryAge time.Duration // since the link started, if there is no summary
-	Streams    int
+	Region string `label:"region"`
+	// 1 if this node can reach at least one node of a linked region, and 0 otherwise.
+	IsUp bool `metric:"hawser_region_link_up"`
+	// Number of nodes in a linked region that respond to this node's canary.
+	Reachable int `metric:"hawser_region_reachable_nodes"`
+	// Latest round-trip time of the canary to a linked region, in seconds. It is 0 while the link is down.
+	RoundTrip time.Duration `metric:"hawser_region_round_trip_seconds"`
+	// Time since this node last received a summary from the leader of a linked region, in seconds.
+	SummaryAge time.Duration `metric:"hawser_region_summary_age_seconds"`
+	// Number of open byte streams between this node and a linked region.
+	Streams int `metric:"hawser_region_streams"`
 
-	SentBytes, ReceivedBytes uint64
-	Refused                  uint64 // messages, requests and streams that were not sent because of a limit
-	Dropped                  uint64 // received frames that were discarded
-	Resets                   uint64 // times that a reachable node was lost or lost frames
+	// Size of the messages that this node sent to a linked region, in bytes.
+	SentBytes uint64 `metric:"hawser_region_sent_bytes_total"`
+	// Size of the messages that this node received from a linked region, in bytes.
+	ReceivedBytes uint64 `metric:"hawser_region_received_bytes_total"`
+	// Number of messages, requests and streams for a linked region that this node refused because a queue was full.
+	Refused uint64 `metric:"hawser_region_refused_total"`
+	// Number of messages from a linked region that this node discarded because a queue was full or the message was
+	// invalid.
+	Dropped uint64 `metric:"hawser_region_dropped_total"`
+	// Number of times that a node of a linked region became unreachable or messages between that node and this node
+	// were lost.
+	Resets uint64 `metric:"hawser_region_resets_total"`
 }
 
 // Stats returns the metrics of each link, sorted by region.
@@ -34,6 +48,7 @@ func (m *Mesh) Stats() (all []Stats) {
 		l.locked(func() {
 			s := l.stats
 			s.Region, s.Reachable, s.RoundTrip, s.SummaryAge = l.region, len(l.reachable), l.state.RoundTrip, time.Since(l.started)
+			s.IsUp = s.Reachable > 0
 			if l.summary != nil {
 				s.SummaryAge = time.Since(l.summarized)
 			}

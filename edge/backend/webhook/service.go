@@ -269,16 +269,28 @@ func (s *sender) repeat(ctx context.Context, serve func(context.Context) error) 
 
 // Stats holds the totals for all receivers on this node.
 type Stats struct {
-	Sent     uint64        // events that a receiver accepted
-	Failed   uint64        // requests that failed
-	Dead     uint64        // events whose delivery was abandoned (dead letters)
-	Lost     uint64        // batches that the journal discarded before they were read
-	Dropped  uint64        // direct events that were discarded
-	Waiting  int           // undelivered events in memory
-	Oldest   time.Duration // age of the oldest undelivered event in memory
-	Down     int           // receivers that are not accepting any events
-	Failing  int           // users whose events are failing
-	Backlogs int           // number of sessions, users or tenants whose events were left in the journal because delivery is failing
+	// Number of webhook events accepted by a receiver.
+	Sent uint64 `metric:"hawser_webhook_sent_total"`
+	// Number of failed webhook requests.
+	Failed uint64 `metric:"hawser_webhook_failed_total"`
+	// Number of undeliverable webhook events saved as dead letters. Use "hawser webhook replay" to resend them.
+	Dead uint64 `metric:"hawser_webhook_dead_total"`
+	// Number of record batches that the session journal discarded before their webhook events were delivered.
+	Lost uint64 `metric:"hawser_webhook_lost_total"`
+	// Number of client_event and cache_miss events for Pusher webhooks that were discarded because the queue was full,
+	// the retries expired or delivery was stopped.
+	Dropped uint64 `metric:"hawser_webhook_dropped_total"`
+	// Number of undelivered webhook events held in memory.
+	Waiting int `metric:"hawser_webhook_waiting"`
+	// Age of the oldest undelivered webhook event, in seconds.
+	Oldest time.Duration `metric:"hawser_webhook_oldest_seconds"`
+	// Number of webhook receivers that are not accepting any events.
+	Down int `metric:"hawser_webhook_receivers_down"`
+	// Number of users for whom a failed webhook delivery is waiting to be retried.
+	Failing int `metric:"hawser_webhook_failing_users"`
+	// Number of sessions, users and tenants whose webhook deliveries are failing. Their later events remain in the
+	// session journal until delivery succeeds.
+	Backlogs int `metric:"hawser_webhook_backlogs"`
 }
 
 // Stats returns the current totals. The receivers of tenants do not count toward Oldest, Down,

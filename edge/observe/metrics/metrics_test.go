@@ -38,7 +38,7 @@ import (
 	"hawser/proto/cause"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the table of metrics.md")
+var rewrite = flag.Bool("rewrite", false, "write help.txt and the table of metrics.md")
 
 // metric is one row of metrics.md.
 type metric struct{ name, kind, labels, help string }
@@ -192,9 +192,14 @@ func get(t *testing.T, url string) string {
 // TestDocument verifies that metrics.md lists every metric, and that each metric follows
 // the naming conventions.
 func TestDocument(t *testing.T) {
-	all := described{}
+	all, declared := described{}, checkHelp(t)
 	metrics.New(all)
 	all.scrape(t)
+	for _, name := range declared {
+		if _, ok := all[name]; !ok {
+			t.Errorf("%s is declared on a field, but its struct is not registered", name)
+		}
+	}
 	for _, m := range all {
 		checkForm(t, m)
 	}
@@ -236,15 +241,7 @@ func compare(t *testing.T, file string, all described) {
 		t.Fatalf("%s has no table", file)
 	}
 	want := block.ReplaceAllString(string(text), "${1}\n"+strings.ReplaceAll(table(all), "$", "$$")+"\n${2}")
-	switch {
-	case string(text) == want:
-	case *rewrite:
-		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	default:
-		t.Errorf("%s is not what the code says: run go test ./edge/observe/metrics -rewrite", file)
-	}
+	update(t, file, want)
 }
 
 func table(all described) string {

@@ -21,9 +21,8 @@ const (
 
 // Tenants is a prometheus.Collector for the usage of registered tenants on this node.
 type Tenants struct {
-	// Immutable after NewTenants.
-	isRegistered                                                     func(tenant string) bool
-	connections, messages, deliveries, bytes, refused, stored, limit *prometheus.Desc
+	prometheus.Collector
+	isRegistered func(tenant string) bool
 
 	mu    sync.Mutex
 	named map[string]*tenantSeries // guarded by mu
@@ -38,18 +37,9 @@ type tenantSeries struct {
 
 // NewTenants returns a collector without any tenants.
 func NewTenants(isRegistered func(tenant string) bool) *Tenants {
-	desc := func(name, help string, labels ...string) *prometheus.Desc {
-		return prometheus.NewDesc("hawser_tenant_"+name, help, append([]string{"tenant"}, labels...), nil)
-	}
-	return &Tenants{isRegistered: isRegistered, named: make(map[string]*tenantSeries),
-		connections: desc("connections", "Number of authenticated connections of a registered tenant on this node. The first 100 active tenants have their own series, and all others share the name \"(other)\"."),
-		messages:    desc("messages_total", "Number of publications, state updates, RPCs and direct messages that this node accepted from a registered tenant."),
-		deliveries:  desc("deliveries_total", "Number of publications, state changes and direct messages that this node queued for a registered tenant's clients."),
-		bytes:       desc("delivered_bytes_total", "Size of the deliveries to a registered tenant's clients, in bytes."),
-		refused:     desc("refused_total", "Number of connections and requests that this node refused because a registered tenant had reached the given limit.", "limit"),
-		stored:      desc("stored_bytes", "Size of an active tenant's stored data in the whole cluster, in bytes. The class is \"history\" or \"state\".", "class"),
-		limit:       desc("limit", "Value of a limit of an active tenant, for the whole cluster. The value 0 means no limit.", "limit"),
-	}
+	t := &Tenants{isRegistered: isRegistered, named: make(map[string]*tenantSeries)}
+	t.Collector = newCollector(t.read)
+	return t
 }
 
 // Observe adds the samples of all tenants that are active at the given time.
@@ -80,39 +70,54 @@ func (t *Tenants) Observe(samples []usage.Sample, now time.Time) {
 	}
 }
 
-// Describe implements prometheus.Collector.
-func (t *Tenants) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{t.connections, t.messages, t.deliveries, t.bytes, t.refused, t.stored, t.limit} {
-		ch <- d
-	}
+type tenantStats struct {
+	Tenant string `label:"tenant"`
+	// Number of authenticated connections of a registered tenant on this node. The first 100 active tenants have their
+	// own series, and all others share the name "(other)".
+	Connections int64 `metric:"hawser_tenant_connections"`
+	// Number of publications, state updates, RPCs and direct messages that this node accepted from a registered
+	// tenant.
+	Messages uint64 `metric:"hawser_tenant_messages_total"`
+	// Number of publications, state changes and direct messages that this node queued for a registered tenant's
+	// clients.
+	Deliveries uint64 `metric:"hawser_tenant_deliveries_total"`
+	// Size of the deliveries to a registered tenant's clients, in bytes.
+	DeliveredBytes uint64 `metric:"hawser_tenant_delivered_bytes_total"`
+	// Number of connections and requests that this node refused because a registered tenant had reached the given
+	// limit.
+	Refused map[string]uint64 `metric:"hawser_tenant_refused_total" label:"limit"`
+	// Size of an active tenant's stored data in the whole cluster, in bytes. The class is "history" or "state".
+	Stored map[string]int64 `metric:"hawser_tenant_stored_bytes" label:"class"`
+	// Value of a limit of an active tenant, for the whole cluster. The value 0 means no limit.
+	Limits map[string]int64 `metric:"hawser_tenant_limit" label:"limit"`
 }
 
-// Collect implements prometheus.Collector.
-func (t *Tenants) Collect(ch chan<- prometheus.Metric) {
+func (t *Tenants) read() []tenantStats {
 	t.mu.Lock()
-	all := map[string]usage.Sample{rtt.Other: t.other.Sample}
+	defer t.mu.Unlock()
+	all := []tenantStats{t.other.stats(rtt.Other)}
 	for name, s := range t.named {
-		all[name] = s.Sample
+		all = append(all, s.stats(name))
 	}
-	t.mu.Unlock()
-	for name, s := range all {
-		gauge := func(d *prometheus.Desc, value int64, labels ...string) {
-			ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(value), append([]string{name}, labels...)...)
-		}
-		counter := func(d *prometheus.Desc, value uint64, labels ...string) {
-			ch <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(value), append([]string{name}, labels...)...)
-		}
-		gauge(t.connections, s.Connections)
-		counter(t.messages, s.Messages)
-		counter(t.deliveries, s.Deliveries)
-		counter(t.bytes, s.DeliveredBytes)
-		gauge(t.stored, s.HistoryBytes, "history")
-		gauge(t.stored, s.StateBytes, "state")
-		for i, limit := range tenants.LimitNames {
-			counter(t.refused, s.Refused[i], limit)
-		}
-		for _, limit := range []string{tenants.LimitConnections, tenants.LimitMessages, tenants.LimitHistoryBytes, tenants.LimitStateBytes} {
-			gauge(t.limit, s.Limits.Of(limit), limit)
-		}
+	return all
+}
+
+func (s *tenantSeries) stats(name string) tenantStats {
+	stats := tenantStats{
+		Tenant:         name,
+		Connections:    s.Connections,
+		Messages:       s.Messages,
+		Deliveries:     s.Deliveries,
+		DeliveredBytes: s.DeliveredBytes,
+		Refused:        map[string]uint64{},
+		Stored:         map[string]int64{"history": s.HistoryBytes, "state": s.StateBytes},
+		Limits:         map[string]int64{},
 	}
+	for i, limit := range tenants.LimitNames {
+		stats.Refused[limit] = s.Refused[i]
+	}
+	for _, limit := range []string{tenants.LimitConnections, tenants.LimitMessages, tenants.LimitHistoryBytes, tenants.LimitStateBytes} {
+		stats.Limits[limit] = s.Limits.Of(limit)
+	}
+	return stats
 }

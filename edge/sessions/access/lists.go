@@ -225,10 +225,21 @@ func (l *blockList) handleSync(ask *clusterv1.BlocksAsk) *clusterv1.BlocksAnswer
 
 // Stats describes the access lists of one node.
 type Stats struct {
-	Blocks, Revocations, Kicks int    // number of entries in each list
-	BlocksRejected             uint64 // number of requests to block a user that were rejected because too many users were blocked
-	RevocationsReplaced        uint64 // number of recent entries for revocations and kicked sessions that were replaced by a single cutoff time to save space
-	SaveErrors                 uint64 // number of failed writes to the list files
+	// Number of entries in the list of blocked users, including blocks that have been lifted.
+	Blocks int `metric:"hawser_node_blocks"`
+	// Number of entries in the list of subscriptions revoked by the backend.
+	Revocations int `metric:"hawser_node_revocations"`
+	// Number of entries in the list of kicked sessions.
+	Kicks int `metric:"hawser_node_kicks"`
+	// Number of times that a user could not be blocked because too many users were already blocked.
+	BlocksRejected uint64 `metric:"hawser_node_blocks_rejected_total"`
+	// Number of entries removed from the list of revoked subscriptions or kicked sessions because the list was full.
+	// Only entries less than 24 hours old are counted. To stay safe, the node then rejects all of the tenant's older
+	// grants or resume tokens, including ones that were never revoked.
+	RevocationsReplaced uint64 `metric:"hawser_node_revocations_overflow_total"`
+	// Number of failed attempts to save the lists of blocked users, revoked subscriptions and kicked sessions to the
+	// data directory.
+	SaveErrors uint64 `metric:"hawser_node_list_save_errors_total"`
 }
 
 // Stats returns the current sizes and counters.

@@ -39,11 +39,19 @@ type Deps struct {
 // Stats reports whether an evacuation is in progress, along with totals since the node
 // started.
 type Stats struct {
-	Active       bool   // true while an evacuation is in progress
-	Invitations  uint64 // number of times a client was asked to move to another node
-	Closed       uint64 // number of connections closed because the client did not move to another node when asked
-	Rejected     uint64 // rejected attempts to resume a session on this node
-	Applications uint64 // number of backend connections to NATS that were closed
+	// 1 if this node cannot deliver messages and is asking its clients to move to other nodes, otherwise 0.
+	Active bool `metric:"hawser_cluster_evacuating"`
+	// Number of times that this node asked a client to move to another node because this node could not deliver
+	// messages.
+	Invitations uint64 `metric:"hawser_cluster_evacuation_invitations_total"`
+	// Number of connections closed because this node could not deliver messages and the client did not move to another
+	// node.
+	Closed uint64 `metric:"hawser_cluster_evacuation_closes_total"`
+	// Number of session resume attempts that this node rejected because it could not deliver messages.
+	Rejected uint64 `metric:"hawser_cluster_evacuation_rejected_resumes_total"`
+	// Number of times that this node disconnected a backend from the embedded NATS server to make the backend fail
+	// over to another node.
+	Applications uint64 `metric:"hawser_cluster_evacuation_nats_closes_total"`
 }
 
 // Evacuator moves clients off a node that cannot deliver messages. Its methods are safe for

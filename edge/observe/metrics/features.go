@@ -1,0 +1,174 @@
+package metrics
+
+import (
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"hawser/cluster/admin/api"
+	"hawser/cluster/anomaly"
+	"hawser/cluster/backup"
+	"hawser/cluster/fabric/gate"
+	"hawser/cluster/fabric/state"
+	"hawser/cluster/presence"
+	"hawser/cluster/regions/broadcast"
+	"hawser/cluster/regions/homes"
+	"hawser/cluster/regions/identity"
+	"hawser/cluster/regions/mesh"
+	"hawser/cluster/regions/users"
+	"hawser/edge/sessions/access"
+	"hawser/edge/sessions/evacuate"
+	"hawser/edge/transport"
+	"hawser/proto/cause"
+)
+
+// These functions register the metrics of the features.
+var (
+	RegisterNATSGate        = Register[gate.Stats]
+	RegisterStateStore      = Register[state.Stats]
+	RegisterTLS             = Register[transport.TLSStats]
+	RegisterAnomalies       = Register[anomaly.Stats]
+	RegisterBackups         = Register[backup.Stats]
+	RegisterRegionUsers     = Register[users.Stats]
+	RegisterRegionTenants   = Register[[]identity.Stats]
+	RegisterHomes           = Register[homes.Stats]
+	RegisterRegionBroadcast = Register[[]broadcast.Stats]
+	RegisterRegionPresence  = Register[[]presence.RegionStats]
+)
+
+// The statistics of components.
+type (
+	Lists      = access.Stats
+	Evacuation = evacuate.Stats
+)
+
+type appends struct {
+	// Number of application API requests that are currently streaming text into a state channel.
+	Appends int `metric:"hawser_app_appends"`
+}
+
+// RegisterAppends registers the number of append requests.
+func RegisterAppends(r prometheus.Registerer, read func() int) {
+	Register(r, func() appends { return appends{read()} })
+}
+
+type skippedCounts struct {
+	// Number of subscription changes that were not reported to Pusher clients with a subscription_count event, because
+	// too many channels were waiting to be counted.
+	Skipped uint64 `metric:"hawser_edge_subscription_counts_skipped_total"`
+}
+
+// RegisterSkippedCounts registers the number of subscription counts that were not sent.
+func RegisterSkippedCounts(r prometheus.Registerer, read func() uint64) {
+	Register(r, func() skippedCounts { return skippedCounts{read()} })
+}
+
+type tenantCopy struct {
+	// Number of registered tenants, including suspended tenants.
+	Registered int `metric:"hawser_cluster_tenants"`
+	// 1 if the cluster has changed a tenant and this node has not applied the change yet, and 0 otherwise.
+	Outdated bool `metric:"hawser_cluster_tenants_outdated"`
+}
+
+// RegisterTenantCopy registers the metrics of the node's copy of the registered tenants.
+func RegisterTenantCopy(r prometheus.Registerer, registered func() int, outdated func() bool) {
+	Register(r, func() tenantCopy { return tenantCopy{registered(), outdated()} })
+}
+
+type regionLinks struct {
+	Links []mesh.Stats `metric:"*"`
+	// Number of connections to region.listen that were rejected because of a failed handshake, an unknown link or an
+	// invalid token.
+	Rejected uint64 `metric:"hawser_region_rejected_total"`
+}
+
+// RegisterRegions registers the metrics of the links to other regions.
+func RegisterRegions(r prometheus.Registerer, stats func() []mesh.Stats, rejected func() uint64) {
+	Register(r, func() regionLinks { return regionLinks{stats(), rejected()} })
+}
+
+type disconnects struct {
+	// Number of connections on all nodes that hawser, its machines or a deploy ended in the last five minutes, by
+	// cause. The leader updates this metric every 30 seconds. Other nodes report 0.
+	ByCause map[string]int `metric:"hawser_journal_disconnects" label:"cause"`
+}
+
+// RegisterDisconnects registers the numerator of the disconnect rate.
+func RegisterDisconnects(r prometheus.Registerer, read func() map[cause.Code]int) {
+	Register(r, func() disconnects {
+		s, recent := disconnects{map[string]int{}}, read()
+		for _, c := range cause.All() {
+			if c.Code.IsDisconnect(cause.EndNode) {
+				s.ByCause[c.Name] = recent[c.Code]
+			}
+		}
+		return s
+	})
+}
+
+// Settings lists the configuration keys that need an operator's attention.
+type Settings struct {
+	Different      map[string][]string // by node ID; empty unless this node is the leader
+	PendingRestart []string
+}
+
+type settingStats struct {
+	// 1 for each changed setting that the last reload could not apply, because it requires a restart.
+	PendingRestart map[string]bool    `metric:"hawser_node_setting_pending_restart" label:"setting"`
+	Different      []differentSetting `metric:"*"`
+}
+
+type differentSetting struct {
+	Node    string `label:"node"`
+	Setting string `label:"setting"`
+	// 1 for each setting that must be equal on all nodes, but in which the given node differs from the others. Only
+	// the leader reports this metric.
+	Differs bool `metric:"hawser_cluster_setting_differs"`
+}
+
+// RegisterSettings registers the metrics about the configuration.
+func RegisterSettings(r prometheus.Registerer, read func() Settings) {
+	Register(r, func() settingStats {
+		now, s := read(), settingStats{PendingRestart: map[string]bool{}}
+		for _, key := range now.PendingRestart {
+			s.PendingRestart[key] = true
+		}
+		for node, keys := range now.Different {
+			for _, key := range keys {
+				s.Different = append(s.Different, differentSetting{node, key, true})
+			}
+		}
+		return s
+	})
+}
+
+// UpgradeRefused is the outcome of an in-place upgrade that did not pass its checks. The other
+// outcomes are the final values of api.Upgrade.State.
+const UpgradeRefused = "refused"
+
+// Upgrades describes a node's in-place upgrades.
+type Upgrades struct {
+	// Number of in-place upgrades since the process was started. The outcome is "done", "refused" (a check failed),
+	// "failed" (the node could not pause) or "rolled_back" (the new binary could not start). Unlike other counters,
+	// this one is not reset by an upgrade.
+	Outcomes map[string]uint64 `metric:"hawser_node_upgrades_total" label:"outcome"`
+	// Time during which the node did not read from its clients in the last in-place upgrade, in seconds.
+	Pause time.Duration `metric:"hawser_node_upgrade_pause_seconds"`
+	// Number of connections in the last in-place upgrade. The outcome is "carried" (the socket stayed open), "moved"
+	// or "closed".
+	Carried int `metric:"hawser_node_upgrade_connections" label:"outcome=carried"`
+	Moved   int `metric:"hawser_node_upgrade_connections" label:"outcome=moved"`
+	Closed  int `metric:"hawser_node_upgrade_connections" label:"outcome=closed"`
+}
+
+// RegisterUpgrades registers the metrics of in-place upgrades.
+func RegisterUpgrades(r prometheus.Registerer, read func() Upgrades) {
+	Register(r, func() Upgrades {
+		u, outcomes := read(), map[string]uint64{}
+		for _, outcome := range []string{api.UpgradeDone, UpgradeRefused, api.UpgradeFailed, api.UpgradeRolledBack} {
+			outcomes[outcome] = u.Outcomes[outcome]
+		}
+		u.Outcomes = outcomes
+		return u
+	})
+}
