@@ -145,6 +145,7 @@ func (s *Service) inherit(state *pausev1.Presence) {
 		s.registry.applyClaims(now, m)
 		if source := s.registry.nodes[m.GetNode()]; source != nil {
 			source.requestedAt = time.Time{} // no request was sent
+			source.staleData = source.data != 0
 		}
 	}
 	for _, m := range state.GetMirrors() {
