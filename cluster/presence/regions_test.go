@@ -276,7 +276,7 @@ func TestRegions_HandoverLearnsOfUnsignedData(t *testing.T) {
 		eachCopy := func(do func(m *member)) (copies int) {
 			for _, id := range p.east.live() {
 				s := p.east.nodes[id].service
-				if err := s.Suspend(t.Context()); err != nil { // synchronizes with the loop, which owns the registry
+				if err := s.Suspend(p.east.t.Context()); err != nil { // synchronizes with the loop, which owns the registry
 					t.Fatal(err)
 				}
 				synctest.Wait()
