@@ -7,6 +7,7 @@ import (
 
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/status"
+	"hawser/proto/support/fair"
 )
 
 // Limits for outboxes, most of which are relative to Config.PendingPublishes and
@@ -27,12 +28,13 @@ const (
 // cluster has registered tenants. It has no goroutine, and an empty outbox does not exist.
 type outboxes struct {
 	// Immutable after newOutboxes.
-	window, windowBytes, maxBytes int
+	window, windowBytes int
+	share               fair.Share // of waiting.Capacity, in bytes
 
 	mu          sync.Mutex
 	all         map[outboxKey]*outbox
-	bytes       int            // waiting in all outboxes
-	overflowing map[string]int // by tenant, the number of outboxes that have overflowed
+	waiting     fair.Counter[*outbox] // bytes
+	overflowing fair.Counter[string]  // by tenant, the number of outboxes that have overflowed
 }
 
 // An outboxKey identifies an outbox. The stream is nil for forwarded publications on channels
@@ -47,10 +49,9 @@ type outboxKey struct {
 type outbox struct {
 	outboxKey
 	queue                   []parcel
-	bytes                   int
 	inFlight, inFlightBytes int
 	overflowed              bool // the outbox has refused a parcel and has not drained by an eighth since
-	resumeAt                int  // the value of bytes at which overflowed ends
+	resumeAt                int  // the number of waiting bytes at which overflowed ends
 	sending                 bool // a goroutine is in pump
 	checking                bool // the queue waits for a check of the stream
 	checks                  int  // checks since the last publication was sent
@@ -65,30 +66,34 @@ type parcel struct {
 }
 
 func newOutboxes(cfg Config) *outboxes {
-	return &outboxes{window: max(cfg.PendingPublishes/outboxWindowShare, 1), windowBytes: cfg.PendingPublishBytes / outboxBytesShare,
-		maxBytes: cfg.PendingPublishBytes, all: map[outboxKey]*outbox{}, overflowing: map[string]int{}}
+	bytes := cfg.PendingPublishBytes
+	return &outboxes{
+		window:      max(cfg.PendingPublishes/outboxWindowShare, 1),
+		windowBytes: bytes / outboxBytesShare,
+		share:       fair.Share{Num: 1, Den: 1, Min: bytes / outboxFloorShare, Max: bytes},
+		all:         map[outboxKey]*outbox{},
+		waiting:     fair.Counter[*outbox]{Capacity: fullOutboxes * bytes},
+	}
 }
 
 // add queues a parcel, or returns false if its outbox is full. It does not block.
 func (o *outboxes) add(key outboxKey, p parcel) bool {
 	p.bytes, p.queued = p.bytes+parcelBytes, time.Now()
 	o.mu.Lock()
-	b, limit := o.all[key], o.maxBytes
-	if o.bytes >= fullOutboxes*o.maxBytes {
-		limit /= outboxFloorShare
-	}
+	b := o.all[key]
 	if b == nil {
 		b = &outbox{outboxKey: key}
 		o.all[key] = b
-	} else if len(b.queue) > 0 && b.bytes+p.bytes > limit {
+	} else if held := o.waiting.Held(b); !o.share.Admits(held, o.waiting.Free(), p.bytes) {
 		if !b.overflowed {
-			b.overflowed, b.resumeAt = true, b.bytes-b.bytes/8
-			o.overflowing[b.tenant]++
+			b.overflowed, b.resumeAt = true, held-held/8
+			o.overflowing.Add(1, b.tenant)
 		}
 		o.mu.Unlock()
 		return false
 	}
-	b.queue, b.bytes, o.bytes = append(b.queue, p), b.bytes+p.bytes, o.bytes+p.bytes
+	b.queue = append(b.queue, p)
+	o.waiting.Add(p.bytes, b)
 	o.pump(b)
 	return true
 }
@@ -98,7 +103,7 @@ func (o *outboxes) add(key outboxKey, p parcel) bool {
 func (o *outboxes) isOverflowing(tenant string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.overflowing[tenant] > 0
+	return o.overflowing.Held(tenant) > 0
 }
 
 // pump sends what the window and the stream allow. The caller must hold mu, which pump releases.
@@ -140,12 +145,10 @@ func (o *outboxes) pump(b *outbox) {
 func (o *outboxes) shift(b *outbox) parcel {
 	p := b.queue[0]
 	b.queue[0], b.queue = parcel{}, b.queue[1:]
-	b.bytes, o.bytes = b.bytes-p.bytes, o.bytes-p.bytes
-	if b.overflowed && b.bytes <= b.resumeAt {
+	o.waiting.Add(-p.bytes, b)
+	if b.overflowed && o.waiting.Held(b) <= b.resumeAt {
 		b.overflowed = false
-		if o.overflowing[b.tenant]--; o.overflowing[b.tenant] == 0 {
-			delete(o.overflowing, b.tenant)
-		}
+		o.overflowing.Add(-1, b.tenant)
 	}
 	return p
 }

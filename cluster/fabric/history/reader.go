@@ -156,7 +156,7 @@ func (r *Reader) step(now time.Time) time.Duration {
 	}
 	r.timers.run(now)
 	r.expireGets(now)
-	if len(r.waiting.order) > 1 {
+	if r.waiting.Keys() > 1 {
 		r.startWaiting() // a sweep takes all capacity, so one tenant's sweeps could otherwise block the others
 	}
 	r.maybeStartSweep()

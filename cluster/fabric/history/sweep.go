@@ -46,7 +46,7 @@ type sweep struct {
 // maybeStartSweep starts a sweep if enough waiting fetches use the same stream as the first
 // fetch in the queue.
 func (r *Reader) maybeStartSweep() {
-	if r.sweep != nil || r.waiting.fetches < r.SweepThreshold {
+	if r.sweep != nil || r.waiting.fetches() < r.SweepThreshold {
 		return
 	}
 	members := r.waiting.takeStream(r.SweepThreshold)

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"hawser/proto/names"
+	"hawser/proto/support/fair"
 )
 
 // turns holds the reads that have not started yet. The tenants take turns, so that a read waits for
@@ -12,106 +13,85 @@ import (
 // recovering a client is more urgent than browsing history. The zero value is empty. It is owned
 // by readLoop.
 type turns struct {
-	order   []*tenantReads // the tenants that have waiting reads, in the order of their next turns
-	byName  map[string]*tenantReads
-	fetches int // total number of waiting fetches
+	fair.Queue[string, waitingRead]
 }
 
-// tenantReads holds one tenant's waiting reads, oldest first.
-type tenantReads struct {
-	name    string
-	fetches []*fetch
-	pages   []*page
+// waitingRead is either a fetch or a page.
+type waitingRead struct {
+	fetch *fetch
+	page  *page
 }
 
-// queueOf returns the queue of the tenant that owns a channel. The tenant is identified by the
-// part of the subject that precedes the channel.
-func (ts *turns) queueOf(subject, channel string) *tenantReads {
-	name := strings.TrimSuffix(subject, names.Subject(channel))
-	t := ts.byName[name]
-	if t == nil {
-		if ts.byName == nil {
-			ts.byName = make(map[string]*tenantReads)
-		}
-		t = &tenantReads{name: name}
-		ts.byName[name], ts.order = t, append(ts.order, t)
+// Cost implements fair.Item. Only fetches count, so that Held returns a tenant's number of fetches.
+func (w waitingRead) Cost() int {
+	if w.fetch != nil {
+		return 1
 	}
-	return t
+	return 0
+}
+
+// tenantPrefix returns the part of a channel's subject that identifies the tenant.
+func tenantPrefix(subject, channel string) string {
+	return strings.TrimSuffix(subject, names.Subject(channel))
 }
 
 func (ts *turns) addFetch(f *fetch) {
-	t := ts.queueOf(f.subject, f.channel)
-	t.fetches = append(t.fetches, f)
-	ts.fetches++
+	ts.Push(tenantPrefix(f.subject, f.channel), waitingRead{fetch: f})
 }
 
 func (ts *turns) addPage(p *page) {
-	t := ts.queueOf(p.query.subject, p.query.channel)
-	t.pages = append(t.pages, p)
+	ts.Push(tenantPrefix(p.query.subject, p.query.channel), waitingRead{page: p})
 }
+
+// fetches returns the total number of waiting fetches.
+func (ts *turns) fetches() int { return ts.Used() }
 
 // next removes the read whose turn it is. At most one result is not nil, and both are nil if no
 // read is waiting.
-func (ts *turns) next() (f *fetch, p *page) {
-	if len(ts.order) == 0 {
+func (ts *turns) next() (*fetch, *page) {
+	tenant, reads := ts.Next()
+	if len(reads) == 0 {
 		return nil, nil
 	}
-	t := takeFirst(&ts.order)
-	if len(t.fetches) > 0 {
-		f = takeFirst(&t.fetches)
-		ts.fetches--
-	} else {
-		p = takeFirst(&t.pages)
+	i := 0
+	if ts.Held(tenant) > 0 {
+		i = slices.IndexFunc(reads, func(w waitingRead) bool { return w.fetch != nil })
 	}
-	if !ts.forgetIfEmpty(t) {
-		ts.order = append(ts.order, t)
-	}
-	return f, p
-}
-
-func (ts *turns) forgetIfEmpty(t *tenantReads) bool {
-	empty := len(t.fetches)+len(t.pages) == 0
-	if empty {
-		delete(ts.byName, t.name)
-	}
-	return empty
+	w := ts.Take(tenant, i)
+	return w.fetch, w.page
 }
 
 // takeStream removes and returns the waiting fetches that use the same stream as the next fetch,
 // provided that there are at least the given number.
 func (ts *turns) takeStream(least int) (members []*fetch) {
 	var s *Stream
-	for _, t := range ts.order {
-		for _, f := range t.fetches {
-			if s == nil || f.stream == s {
-				s, members = f.stream, append(members, f)
+	for _, reads := range ts.All {
+		for _, w := range reads {
+			if w.fetch != nil && (s == nil || w.fetch.stream == s) {
+				s, members = w.fetch.stream, append(members, w.fetch)
 			}
 		}
 	}
 	if len(members) < least {
 		return nil
 	}
-	ts.fetches -= len(members)
-	ts.order = slices.DeleteFunc(ts.order, func(t *tenantReads) bool {
-		t.fetches = slices.DeleteFunc(t.fetches, func(f *fetch) bool { return f.stream == s })
-		return ts.forgetIfEmpty(t)
-	})
+	for tenant := range ts.All {
+		ts.Delete(tenant, func(w waitingRead) bool { return w.fetch != nil && w.fetch.stream == s })
+	}
 	return members
 }
 
 // takePages removes and returns all waiting pages.
 func (ts *turns) takePages() (all []*page) {
-	ts.order = slices.DeleteFunc(ts.order, func(t *tenantReads) bool {
-		all, t.pages = append(all, t.pages...), nil
-		return ts.forgetIfEmpty(t)
-	})
+	for tenant := range ts.All {
+		ts.Delete(tenant, func(w waitingRead) bool {
+			if w.page != nil {
+				all = append(all, w.page)
+			}
+			return w.page != nil
+		})
+	}
 	return all
-}
-
-func takeFirst[T any](queue *[]*T) *T {
-	first := (*queue)[0]
-	(*queue)[0], *queue = nil, (*queue)[1:]
-	return first
 }
 
 // startWaiting starts waiting reads until the concurrency limit is reached.

@@ -25,7 +25,7 @@ func TestTenantsTakeTurns(t *testing.T) {
 	if want := []string{"a", "room", "b.c", "d", "page"}; !slices.Equal(got, want) {
 		t.Errorf("order: got %v, want %v", got, want)
 	}
-	if len(ts.byName) != 0 || ts.fetches != 0 {
-		t.Errorf("got %d queues and %d fetches after the last read, want none", len(ts.byName), ts.fetches)
+	if ts.Keys() != 0 || ts.fetches() != 0 {
+		t.Errorf("got %d queues and %d fetches after the last read, want none", ts.Keys(), ts.fetches())
 	}
 }

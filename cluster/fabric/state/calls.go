@@ -78,7 +78,7 @@ func (s *Store) enqueue(tenant, name string, r *request) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case r.kind == kindUpdate && session != "" && s.bySession[session]+r.bytes > maxSessionBytes:
+	case r.kind == kindUpdate && session != "" && s.bySession.Held(session)+r.bytes > maxSessionBytes:
 		s.count.refusedWaiting.Add(1)
 		return errSessionFull
 	case !s.waiting.hasRoom(tenant, r.bytes, r.share()):
@@ -97,9 +97,9 @@ func (s *Store) enqueue(tenant, name string, r *request) error {
 
 // countWaiting adds n to the waiting bytes. The caller must hold mu.
 func (s *Store) countWaiting(tenant string, r *request, n int) {
-	s.waiting.add(tenant, n)
+	s.waiting.Add(n, tenant)
 	if r.writer.Session != "" {
-		addCount(s.bySession, r.writer.Session, n)
+		s.bySession.Add(n, r.writer.Session)
 	}
 }
 
@@ -193,9 +193,11 @@ func (s *Store) Leave(tenant, name, session string, forGood bool) {
 	var mayOwn bool
 	s.visit(tenant, name, func(c *channel) {
 		if c.sessions != nil {
-			addCount(c.sessions, session, -1)
+			if c.sessions[session]--; c.sessions[session] <= 0 {
+				delete(c.sessions, session)
+			}
 		}
-		mayOwn = s.bySession[session] > 0 || c.hasOwner(session)
+		mayOwn = s.bySession.Held(session) > 0 || c.hasOwner(session)
 	})
 	if forGood && mayOwn && session != "" {
 		s.submit(tenant, name, &request{kind: kindRelease, writer: statemap.Writer{Session: session}, done: func(*channel, *clientv1.Position, error) {}})

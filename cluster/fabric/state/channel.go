@@ -277,7 +277,7 @@ func (c *channel) finishStep() {
 		delete(s.channels, c.channelID)
 		delete(s.bySubject, c.live)
 	}
-	s.memory.add(c.tenant, bytes-c.memoryBytes)
+	s.memory.Add(bytes-c.memoryBytes, c.tenant)
 	c.memoryBytes, c.currentUntil = bytes, currentUntil
 	c.dirty = c.dirty || !next.After(now)
 	removed := c.removed

@@ -1,6 +1,10 @@
 package state
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"hawser/proto/support/fair"
+)
 
 const (
 	channelBytes    = 4 << 10 // estimated memory of a channel without keys
@@ -26,29 +30,14 @@ type Limits struct {
 func DefaultLimits() Limits { return Limits{MemoryBytes: 512 << 20, WaitingBytes: 128 << 20} }
 
 // A quota counts the bytes of the node and of each tenant.
-type quota struct {
-	limit, total int
-	byTenant     map[string]int
-}
+type quota struct{ fair.Counter[string] }
 
-func newQuota(limit int) quota { return quota{limit: limit, byTenant: map[string]int{}} }
+func newQuota(limit int) quota { return quota{fair.Counter[string]{Capacity: limit}} }
 
 // hasRoom reports whether n more bytes fit into the given share of the limits.
 func (q *quota) hasRoom(tenant string, n int, share float64) bool {
-	limit := int(float64(q.limit) * share)
-	return q.total+n <= limit && q.byTenant[tenant]+n <= limit/2
-}
-
-func (q *quota) add(tenant string, n int) {
-	q.total += n
-	addCount(q.byTenant, tenant, n)
-}
-
-// addCount adds n to a count, and removes counts that are not positive.
-func addCount(counts map[string]int, key string, n int) {
-	if counts[key] += n; counts[key] <= 0 {
-		delete(counts, key)
-	}
+	limit := int(float64(q.Capacity) * share)
+	return q.Used()+n <= limit && q.Held(tenant)+n <= limit/2
 }
 
 type counters struct {
@@ -107,7 +96,7 @@ func (s *Store) Stats() Stats {
 			used = max(used, stream.StateUsage())
 		}
 	}
-	return Stats{Workers: workers, StorageUsed: used, Channels: len(s.channels), MemoryBytes: s.memory.total, WaitingBytes: s.waiting.total,
+	return Stats{Workers: workers, StorageUsed: used, Channels: len(s.channels), MemoryBytes: s.memory.Used(), WaitingBytes: s.waiting.Used(),
 		Updates: n.updates.Load(), Writes: n.writes.Load(), Conflicts: n.conflicts.Load(), Compactions: n.compactions.Load(),
 		Loads: n.loads.Load(), Reclaimed: n.reclaimed.Load(), Failures: n.failures.Load(), Dropped: n.dropped.Load(),
 		RefusedMemory: n.refusedMemory.Load(), RefusedWaiting: n.refusedWaiting.Load(), RefusedStorage: n.refusedStorage.Load()}

@@ -16,6 +16,7 @@ import (
 	"hawser/cluster/fabric/streams"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/fair"
 )
 
 const (
@@ -72,8 +73,8 @@ type Store struct {
 	inboxBytes    int
 	memory        quota
 	waiting       quota
-	bySession     map[string]int // waiting bytes
-	checkEvery    time.Duration  // differs from the constant only in tests
+	bySession     fair.Counter[string] // waiting bytes
+	checkEvery    time.Duration        // differs from the constant only in tests
 }
 
 type channelID struct{ tenant, name string }
@@ -98,7 +99,7 @@ func New(cfg Config) *Store {
 	}
 	s := &Store{cfg: cfg, api: streams.APIPrefix(cfg.JetStreamDomain), writer: rand.Uint64() | 1, groups: map[*history.Stream]*group{},
 		received: make(chan *nats.Msg, maxReceived), channels: map[channelID]*channel{}, bySubject: map[string]*channel{},
-		memory: newQuota(cfg.Limits.MemoryBytes), waiting: newQuota(cfg.Limits.WaitingBytes), bySession: map[string]int{}, checkEvery: checkEvery}
+		memory: newQuota(cfg.Limits.MemoryBytes), waiting: newQuota(cfg.Limits.WaitingBytes), checkEvery: checkEvery}
 	s.ctx, s.cancel = context.WithCancel(context.Background()) // Close ends the lifetime of the Store
 	s.Link = &bus.Link{Name: "state", Log: cfg.Log, Outage: cfg.Outage, InOrder: true, OnConnect: s.Recheck, OnSlow: s.handleSlow}
 	for _, stream := range all {
@@ -231,7 +232,7 @@ func (s *Store) findOrAdd(stream *history.Stream, tenant, name string, share flo
 		defer s.mu.Unlock()
 		s.schedule(c)
 	})
-	s.memory.add(tenant, channelBytes)
+	s.memory.Add(channelBytes, tenant)
 	s.channels[id], s.bySubject[c.live] = c, c
 	return c, nil
 }

@@ -187,7 +187,7 @@ func (s *Service) Stats() (all []Stats) {
 		st := *s.stats[region]
 		for to, o := range s.outlets {
 			if to.Region == region {
-				st.QueuedBytes = max(st.QueuedBytes, o.queue.bytes)
+				st.QueuedBytes = max(st.QueuedBytes, o.queue.Used())
 			}
 		}
 		all = append(all, st)

@@ -18,7 +18,7 @@
 //
 //	resource                           limit                 behavior at the limit
 //	an outlet's queue                  maxQueueBytes         dropped, and the recipient is notified; Stats.Dropped
-//	a tenant's share of that queue     the free space        as above, for that tenant only
+//	a tenant's share of that queue     tenantShare           as above, for that tenant only
 //	publications during startup        maxQueueBytes         as above
 //	a publication                      maxPublicationBytes   as above
 //	incoming publications              the stream's window   the sender's queue grows

@@ -56,7 +56,7 @@ func (s *Service) startOutlet(ctx context.Context, to regions.Address) {
 // discard drops the queued publications and records the loss for the recipient. The
 // caller holds service.mu.
 func (o *outlet) discard() {
-	o.stats.Dropped += uint64(o.queue.length)
+	o.stats.Dropped += uint64(o.queue.Len())
 	o.queue = queue{missed: !o.queue.isIdle()}
 }
 
@@ -74,7 +74,7 @@ func (o *outlet) sendLoop(ctx context.Context) {
 			wait = slowRedialInterval
 			s.locked(func() {
 				// A node also has no listener while it starts or stops, but only for a short time.
-				if errors.Is(err, regions.ErrNoListener) && o.queue.length > 0 && time.Since(waitingSince) >= maxUnaccepted {
+				if errors.Is(err, regions.ErrNoListener) && o.queue.Len() > 0 && time.Since(waitingSince) >= maxUnaccepted {
 					s.mismatchAt[o.to.Region] = time.Now()
 				}
 				o.discard()

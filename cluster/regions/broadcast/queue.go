@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/fair"
 )
 
 const (
@@ -25,45 +26,32 @@ const (
 // queue holds the publications for one recipient. The tenants take turns, and each tenant's
 // publications stay in order. The zero value is an empty queue.
 type queue struct {
-	tenants map[string]*backlog
-	turns   []*backlog // the values of tenants
-	bytes   int
-	length  int
+	fair.Queue[string, queued]
 
 	// The losses that the next batch reports.
 	missed  bool
 	dropped map[string]bool // by tenant
 }
 
-// backlog holds the publications of one tenant.
-type backlog struct {
-	tenant       string
-	publications []*clusterv1.BroadcastPublication // shared between queues, and immutable
-	bytes        int
+// tenantShare is a tenant's share of maxQueueBytes.
+var tenantShare = fair.Share{Num: 1, Den: 2}
+
+// queued is a publication in a queue. It is shared between queues, and immutable.
+type queued struct {
+	*clusterv1.BroadcastPublication
 }
 
-func costOf(p *clusterv1.BroadcastPublication) int { return len(p.Publication) + overheadBytes }
+// Cost implements fair.Item.
+func (p queued) Cost() int { return len(p.Publication) + overheadBytes }
 
-// add queues p and reports whether there was room for it. A tenant's backlog cannot grow beyond the
-// remaining free space, so one tenant fills at most half of the queue and leaves room for the others.
+// add queues p and reports whether there was room for it.
 func (q *queue) add(p *clusterv1.BroadcastPublication) bool {
-	b, cost := q.tenants[p.Tenant], costOf(p)
-	isNew := b == nil
-	if isNew {
-		b = &backlog{tenant: p.Tenant}
-	}
-	if len(p.Publication) > maxPublicationBytes || b.bytes+cost > maxQueueBytes-q.bytes {
+	cost, free := queued{p}.Cost(), maxQueueBytes-q.Used()
+	if len(p.Publication) > maxPublicationBytes || cost > free || !tenantShare.Admits(q.Held(p.Tenant), free, cost) {
 		q.recordDrop(p.Tenant)
 		return false
 	}
-	if isNew {
-		if q.tenants == nil {
-			q.tenants = map[string]*backlog{}
-		}
-		q.tenants[p.Tenant], q.turns = b, append(q.turns, b)
-	}
-	b.publications, b.bytes = append(b.publications, p), b.bytes+cost
-	q.bytes, q.length = q.bytes+cost, q.length+1
+	q.Push(p.Tenant, queued{p})
 	return true
 }
 
@@ -78,25 +66,16 @@ func (q *queue) recordDrop(tenant string) {
 	}
 }
 
-func (q *queue) isIdle() bool { return q.length == 0 && !q.missed && len(q.dropped) == 0 }
+func (q *queue) isIdle() bool { return q.Len() == 0 && !q.missed && len(q.dropped) == 0 }
 
 // nextBatch removes a batch from the queue.
 func (q *queue) nextBatch() *clusterv1.BroadcastBatch {
 	batch := &clusterv1.BroadcastBatch{Missed: q.missed, DroppedTenants: slices.Sorted(maps.Keys(q.dropped))}
 	q.missed, q.dropped = false, nil
-	for start := q.bytes; len(q.turns) > 0 && start-q.bytes < batchBytes; {
-		b, n, bytes := q.turns[0], 0, 0
-		for ; n < len(b.publications) && bytes < turnBytes; n++ {
-			bytes += costOf(b.publications[n])
-		}
-		batch.Publications = append(batch.Publications, b.publications[:n]...)
-		clear(b.publications[:n])
-		b.publications, b.bytes = b.publications[n:], b.bytes-bytes
-		q.turns, q.bytes, q.length = q.turns[1:], q.bytes-bytes, q.length-n
-		if len(b.publications) > 0 {
-			q.turns = append(q.turns, b)
-		} else {
-			delete(q.tenants, b.tenant)
+	for start := q.Used(); q.Len() > 0 && start-q.Used() < batchBytes; {
+		tenant, _ := q.Next()
+		for end := max(q.Held(tenant)-turnBytes, 0); q.Held(tenant) > end; {
+			batch.Publications = append(batch.Publications, q.Take(tenant, 0).BroadcastPublication)
 		}
 	}
 	return batch
@@ -104,10 +83,11 @@ func (q *queue) nextBatch() *clusterv1.BroadcastBatch {
 
 // clone returns an independent copy.
 func (q *queue) clone() queue {
-	c := queue{tenants: map[string]*backlog{}, bytes: q.bytes, length: q.length, missed: q.missed, dropped: maps.Clone(q.dropped)}
-	for _, b := range q.turns {
-		c.tenants[b.tenant] = &backlog{b.tenant, slices.Clone(b.publications), b.bytes}
-		c.turns = append(c.turns, c.tenants[b.tenant])
+	c := queue{missed: q.missed, dropped: maps.Clone(q.dropped)}
+	for tenant, publications := range q.All {
+		for _, p := range publications {
+			c.Push(tenant, p)
+		}
 	}
 	return c
 }

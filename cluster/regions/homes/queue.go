@@ -1,6 +1,10 @@
 package homes
 
-import "sync"
+import (
+	"sync"
+
+	"hawser/proto/support/fair"
+)
 
 // Limits of a queue. A frame counts as the size of its body plus frameOverhead.
 const (
@@ -32,104 +36,74 @@ type frame struct {
 	request bool // the frame counts toward the window until finish is called
 }
 
-func (f frame) cost() int { return len(f.body) + frameOverhead }
+// Cost implements fair.Item.
+func (f frame) Cost() int { return len(f.body) + frameOverhead }
 
 // queue holds the frames for one stream. The frames of each tenant stay in order, and the tenants
 // take turns. Its methods do not block.
 type queue struct {
 	changed chan struct{} // wakes the writer; capacity 1, never closed
 
-	mu      sync.Mutex
-	tenants map[string]*backlog
-	turns   []*backlog // the backlogs whose first frame can be sent
-	bytes   int
-	closed  bool
+	mu       sync.Mutex
+	frames   fair.Queue[string, frame]
+	inFlight fair.Counter[string] // requests
+	closed   bool
 }
 
-type backlog struct {
-	tenant          string
-	frames          []frame
-	bytes, inFlight int
-	listed          bool // in queue.turns
-}
-
-func newQueue() *queue {
-	return &queue{changed: make(chan struct{}, 1), tenants: map[string]*backlog{}}
-}
+func newQueue() *queue { return &queue{changed: make(chan struct{}, 1)} }
 
 // push adds a frame, or returns false if it does not fit or the queue is closed.
 func (q *queue) push(tenant string, f frame, p priority) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	b, limit := q.tenants[tenant], tenantBytes
-	if b == nil {
-		b = &backlog{tenant: tenant}
-	}
-	if q.bytes > busyBytes {
-		limit = floorBytes
-	}
+	used, share := q.frames.Used(), fair.Share{Num: 1, Den: 1, Min: floorBytes, Max: tenantBytes}
 	if p == bulk {
-		limit /= 2
+		share.Min, share.Max = share.Min/2, share.Max/2
 	}
-	switch {
-	case q.closed:
-		return false
-	case p != essential && (q.bytes > fullBytes || b.bytes > 0 && b.bytes+f.cost() > limit):
-		return false
-	case q.bytes > fatalBytes:
-		q.closed = true
-		signal(q.changed)
+	if q.closed || p != essential && (used > fullBytes || !share.Admits(q.frames.Held(tenant), busyBytes-used, f.Cost())) {
 		return false
 	}
-	q.tenants[tenant] = b
-	b.frames, b.bytes, q.bytes = append(b.frames, f), b.bytes+f.cost(), q.bytes+f.cost()
-	q.schedule(b)
-	return true
-}
-
-// schedule gives b a turn if it can send, and removes b if it is idle. The caller holds mu.
-func (q *queue) schedule(b *backlog) {
-	switch {
-	case b.listed:
-	case len(b.frames) == 0 && b.inFlight == 0:
-		delete(q.tenants, b.tenant)
-	case len(b.frames) > 0 && (b.inFlight < window || !b.frames[0].request):
-		q.turns, b.listed = append(q.turns, b), true
-		signal(q.changed)
+	if q.closed = used > fatalBytes; !q.closed {
+		q.frames.Push(tenant, f)
 	}
+	signal(q.changed)
+	return !q.closed
 }
 
 // pop removes the next frame that can be sent.
 func (q *queue) pop() (f frame, found, open bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.closed || len(q.turns) == 0 {
-		return frame{}, false, !q.closed
+	if q.closed {
+		return frame{}, false, false
 	}
-	b := q.turns[0]
-	f = b.frames[0]
-	q.turns, b.frames[0], b.frames, b.listed = q.turns[1:], frame{}, b.frames[1:], false
-	b.bytes, q.bytes = b.bytes-f.cost(), q.bytes-f.cost()
-	if f.request {
-		b.inFlight++
+	for tenant, frames := range q.frames.All {
+		if frames[0].request {
+			if q.inFlight.Held(tenant) >= window {
+				continue
+			}
+			q.inFlight.Add(1, tenant)
+		}
+		return q.frames.Take(tenant, 0), true, true
 	}
-	q.schedule(b)
-	return f, true, true
+	return frame{}, false, true
 }
 
 // finish records that a request of the tenant has received its response.
 func (q *queue) finish(tenant string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if b := q.tenants[tenant]; b != nil && b.inFlight > 0 {
-		b.inFlight--
-		q.schedule(b)
+	if q.inFlight.Held(tenant) > 0 {
+		q.inFlight.Add(-1, tenant)
+	}
+	if q.frames.Held(tenant) > 0 {
+		signal(q.changed)
 	}
 }
 
 func (q *queue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.closed, q.tenants, q.turns = true, nil, nil
+	q.closed, q.frames = true, fair.Queue[string, frame]{}
 	signal(q.changed)
 }

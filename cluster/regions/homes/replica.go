@@ -6,6 +6,7 @@ import (
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/fair"
 	"hawser/proto/support/statemap"
 )
 
@@ -32,16 +33,11 @@ func (r *replica) wakeWaiters() {
 
 // hasRoomForState reports whether a tenant may add a replica. One tenant can use half of the limit.
 func (u *uplink) hasRoomForState(tenant string) bool {
-	limit := u.service.deps.MaxStateBytes
-	return u.stateBytes[""] < limit && u.stateBytes[tenant] < limit/2
+	return u.stateBytes.Admits(tenant, 1, fair.Fixed(u.stateBytes.Capacity/2))
 }
 
 func (u *uplink) countState(f *follower, bytes int) {
-	for _, key := range [...]string{"", f.key.tenant} {
-		if u.stateBytes[key] += bytes - f.bytes; u.stateBytes[key] == 0 {
-			delete(u.stateBytes, key)
-		}
-	}
+	u.stateBytes.Add(bytes-f.bytes, f.key.tenant)
 	f.bytes = bytes
 }
 

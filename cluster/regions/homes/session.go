@@ -16,6 +16,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/names"
+	"hawser/proto/support/fair"
 	"hawser/proto/support/ticks"
 )
 
@@ -44,8 +45,7 @@ type session struct {
 
 	mu            sync.Mutex
 	subscriptions map[uint64]*subscription
-	inFlight      int
-	byTenant      map[string]int // requests in flight
+	inFlight      fair.Counter[string] // requests, by tenant
 }
 
 // serve runs a session until its stream ends. Closing the stream makes the other node try the next
@@ -57,7 +57,7 @@ func (s *Service) serve(ctx context.Context, region string, conn net.Conn) {
 	s.sessions.Add(1)
 	defer s.sessions.Add(-1)
 	ctx, cancel := context.WithCancel(ctx)
-	c := &session{service: s, region: region, out: newQueue(), ctx: ctx, subscriptions: map[uint64]*subscription{}, byTenant: map[string]int{}}
+	c := &session{service: s, region: region, out: newQueue(), ctx: ctx, subscriptions: map[uint64]*subscription{}}
 	outage := s.deps.Outage() != nil
 	c.sendStatus(outage)
 	c.workers.Go(func() { writeFrames(conn, c.out) })
@@ -166,16 +166,17 @@ func (s *Service) checkRequest(region string, q *clusterv1.HomeRequest) error {
 	return s.deps.Admit(region, q.Tenant)
 }
 
+// requestShare is a tenant's share of one half of maxRequests. The other half ensures that a tenant
+// with few requests is not refused because of the others.
+var requestShare = fair.Share{Num: 1, Den: 1, Min: window / 32, Max: window}
+
 // countRequest adds n to the requests in flight, and reports whether they are within the limits.
 func (c *session) countRequest(tenant string, n int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.inFlight += n
-	if c.byTenant[tenant] += n; c.byTenant[tenant] == 0 {
-		delete(c.byTenant, tenant)
-	}
-	own := c.byTenant[tenant] // a tenant with few requests is not refused because of the others
-	return own <= window && (c.inFlight <= maxRequests/2 || own <= window/32 && c.inFlight <= maxRequests)
+	held, used := c.inFlight.Held(tenant), c.inFlight.Used()
+	c.inFlight.Add(n, tenant)
+	return used+n <= maxRequests && requestShare.Admits(held, maxRequests/2-used, n)
 }
 
 // respond sends the response to one request. It reports whether the response was a success.

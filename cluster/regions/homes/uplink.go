@@ -14,6 +14,7 @@ import (
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/regions"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/fair"
 )
 
 const (
@@ -73,9 +74,9 @@ type uplink struct {
 
 	followers  map[channelKey]*follower
 	byID       map[uint64]*follower
-	stale      map[*follower]bool // followers that have a position but no subscription
-	restoring  int                // stale followers whose request is in flight
-	stateBytes map[string]int     // by tenant; the key "" has the total
+	stale      map[*follower]bool   // followers that have a position but no subscription
+	restoring  int                  // stale followers whose request is in flight
+	stateBytes fair.Counter[string] // by tenant
 	gaps       uint64
 }
 
@@ -94,7 +95,8 @@ func newUplink(s *Service, region string) *uplink {
 	_, _ = h.Write([]byte(s.self + "/" + s.deps.Node)) // spreads the nodes of other regions over those of the home
 	return &uplink{service: s, region: region, attempts: h.Sum32(), kick: make(chan struct{}, 1), out: newQueue(), downSince: time.Now(),
 		unreachable: status.Unavailable("the channel is unavailable because its home region " + region + " cannot be reached"),
-		calls:       map[uint64]*call{}, followers: map[channelKey]*follower{}, byID: map[uint64]*follower{}, stale: map[*follower]bool{}, stateBytes: map[string]int{}}
+		calls:       map[uint64]*call{}, followers: map[channelKey]*follower{}, byID: map[uint64]*follower{}, stale: map[*follower]bool{},
+		stateBytes: fair.Counter[string]{Capacity: s.deps.MaxStateBytes}}
 }
 
 // later schedules a callback for when the caller releases mu with unlock.

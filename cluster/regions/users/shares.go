@@ -1,33 +1,34 @@
 package users
 
-import "sync"
+import (
+	"sync"
 
-// shares divides a limit between tenants. A tenant gets another slot only while it holds fewer
-// slots than are free, so one tenant cannot take the slots that the others need.
+	"hawser/proto/support/fair"
+)
+
+// tenantShare is a tenant's share of each limit.
+var tenantShare = fair.Share{Num: 1, Den: 2}
+
+// shares divides a limit among tenants. It is safe for concurrent use.
 type shares struct {
-	mu   sync.Mutex
-	free int
-	held map[string]int // by tenant
+	mu    sync.Mutex
+	slots fair.Counter[string]
 }
 
-func newShares(limit int) *shares { return &shares{free: limit, held: map[string]int{}} }
+func newShares(limit int) *shares { return &shares{slots: fair.Counter[string]{Capacity: limit}} }
 
 func (s *shares) acquire(tenant string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.held[tenant] >= s.free {
-		return false
+	admitted := s.slots.Admits(tenant, 1, tenantShare)
+	if admitted {
+		s.slots.Add(1, tenant)
 	}
-	s.held[tenant]++
-	s.free--
-	return true
+	return admitted
 }
 
 func (s *shares) release(tenant string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.free++
-	if s.held[tenant]--; s.held[tenant] == 0 {
-		delete(s.held, tenant)
-	}
+	s.slots.Add(-1, tenant)
 }

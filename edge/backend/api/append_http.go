@@ -67,7 +67,7 @@ type appendPosition struct {
 func (s *Server) Appends() int {
 	s.appendSlots.mu.Lock()
 	defer s.appendSlots.mu.Unlock()
-	return s.appendSlots.used
+	return s.appendSlots.held.Used()
 }
 
 // serveAppend serves /v1/append. The duration that it records excludes the time during which the

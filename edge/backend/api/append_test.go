@@ -326,7 +326,7 @@ func TestSlowCallEndsWithItsKey(t *testing.T) {
 	testkit.Eventually(t, "the call is admitted", func() bool {
 		s.slots.mu.Lock()
 		defer s.slots.mu.Unlock()
-		return s.slots.used == 1
+		return s.slots.held.Used() == 1
 	})
 	s.Reload(Access{Rules: rules})
 	u.write(`"data":1}`)

@@ -204,8 +204,8 @@ func TestSlotShares(t *testing.T) {
 		for _, slot := range held {
 			slot.release()
 		}
-		if slots.used != 0 || len(slots.held) != 0 {
-			t.Errorf("%s: after the release, %d slots and %d accounts remain", name, slots.used, len(slots.held))
+		if slots.held.Used() != 0 || slots.held.Keys() != 0 {
+			t.Errorf("%s: after the release, %d slots and %d accounts remain", name, slots.held.Used(), slots.held.Keys())
 		}
 	}
 }
@@ -235,8 +235,8 @@ func TestPendingBudgetPacesMessages(t *testing.T) {
 			if got := <-response; most != c.most || !strings.HasSuffix(got, `"failed":0}`) {
 				t.Errorf("%s of %d bytes: %d were pending, want %d; response %.80s", c.method, len(c.body), most, c.most, got)
 			}
-			if err := s.Close(t.Context()); err != nil || s.pending.used != 0 || len(s.pending.tenants) != 0 {
-				t.Errorf("Close: %v; %d bytes of %d tenants remain", err, s.pending.used, len(s.pending.tenants))
+			if err := s.Close(t.Context()); err != nil || s.pending.granted.Used() != 0 || s.pending.granted.Keys()+s.pending.waiting.Keys() != 0 {
+				t.Errorf("Close: %v; %d bytes of %d tenants remain", err, s.pending.granted.Used(), s.pending.granted.Keys()+s.pending.waiting.Keys())
 			}
 		})
 	}
@@ -287,8 +287,8 @@ func TestPendingBudgetIsFairBetweenTenants(t *testing.T) {
 				t.Errorf("reservation %d: got %v", i, err)
 			}
 		}
-		if b.used != 300 || len(b.turns) != 0 {
-			t.Errorf("after the cancellation %d bytes are used and %d tenants wait, want 300 and 0", b.used, len(b.turns))
+		if b.granted.Used() != 300 || b.waiting.Keys() != 0 {
+			t.Errorf("after the cancellation %d bytes are used and %d tenants wait, want 300 and 0", b.granted.Used(), b.waiting.Keys())
 		}
 	})
 }

@@ -1,10 +1,10 @@
 package api
 
 import (
-	"container/list"
 	"context"
-	"slices"
 	"sync"
+
+	"hawser/proto/support/fair"
 )
 
 // pendingBudget throttles publications and direct messages, so that a broadcast or a batch
@@ -16,21 +16,14 @@ import (
 // wait queues cannot grow beyond the number of call slots.
 type pendingBudget struct {
 	// Immutable after newPendingBudget.
-	limit, tenantLimit      int
+	tenantLimit             int
 	publicationMin, sendMin int
 	admit                   func(tenant string) error // Deps.AdmitMessage; set before the first reservation
 
+	// Guarded by mu.
 	mu      sync.Mutex
-	used    int
-	tenants map[string]*tenantBudget // tenants that are using part of the budget or are waiting for a reservation
-	turns   []*tenantBudget          // tenants that are waiting for a reservation, in the order in which they will be served
-}
-
-// tenantBudget holds one tenant's usage and wait queue. It is guarded by pendingBudget.mu.
-type tenantBudget struct {
-	name    string
-	used    int
-	waiting list.List // list of *reservation, oldest first
+	granted fair.Counter[string] // by tenant
+	waiting fair.Queue[string, *reservation]
 }
 
 // reservation is a request for some of the bytes in a pendingBudget.
@@ -39,9 +32,16 @@ type reservation struct {
 	granted chan struct{} // closed, with pendingBudget.mu held, when the reservation is granted
 }
 
+// Cost implements fair.Item.
+func (r *reservation) Cost() int { return r.cost }
+
 func newPendingBudget(maxBytes, maxPublications, maxSends int) *pendingBudget {
-	return &pendingBudget{limit: maxBytes, tenantLimit: maxBytes - maxBytes/4, tenants: make(map[string]*tenantBudget),
-		publicationMin: (maxBytes + maxPublications - 1) / maxPublications, sendMin: (maxBytes + maxSends - 1) / maxSends}
+	return &pendingBudget{
+		tenantLimit:    maxBytes - maxBytes/4,
+		publicationMin: (maxBytes + maxPublications - 1) / maxPublications,
+		sendMin:        (maxBytes + maxSends - 1) / maxSends,
+		granted:        fair.Counter[string]{Capacity: maxBytes},
+	}
 }
 
 // reservePublication waits until there is room for a publication of the given size in
@@ -68,21 +68,12 @@ func (b *pendingBudget) reserve(ctx context.Context, tenant string, cost int) (r
 	cost = min(cost, b.tenantLimit)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	t := b.tenants[tenant]
-	if t == nil {
-		t = &tenantBudget{name: tenant}
-		b.tenants[tenant] = t
-	}
-	if len(b.turns) == 0 && t.used+cost <= b.tenantLimit && b.used+cost <= b.limit { // no tenant is waiting, and there is room
-		b.used += cost
-		t.used += cost
-		return b.releaseFunc(t, cost), nil
+	if b.waiting.Len() == 0 && b.granted.Admits(tenant, cost, fair.Fixed(b.tenantLimit)) {
+		b.granted.Add(cost, tenant)
+		return b.releaseFunc(tenant, cost), nil
 	}
 	r := &reservation{cost: cost, granted: make(chan struct{})}
-	element := t.waiting.PushBack(r)
-	if t.waiting.Len() == 1 {
-		b.turns = append(b.turns, t)
-	}
+	b.waiting.Push(tenant, r)
 	if b.grantWaiting(); !r.isGranted() {
 		b.mu.Unlock()
 		select {
@@ -92,12 +83,9 @@ func (b *pendingBudget) reserve(ctx context.Context, tenant string, cost int) (r
 		b.mu.Lock()
 	}
 	if r.isGranted() {
-		return b.releaseFunc(t, cost), nil
+		return b.releaseFunc(tenant, cost), nil
 	}
-	if t.waiting.Remove(element); t.waiting.Len() == 0 {
-		b.turns = slices.DeleteFunc(b.turns, func(other *tenantBudget) bool { return other == t })
-	}
-	b.removeIfUnused(t)
+	b.waiting.Delete(tenant, func(other *reservation) bool { return other == r })
 	b.grantWaiting()
 	return nil, errNotStarted
 }
@@ -119,48 +107,32 @@ func (r *reservation) isGranted() bool {
 	}
 }
 
-func (b *pendingBudget) releaseFunc(t *tenantBudget, cost int) func() {
-	return func() { b.release(t, cost) }
+func (b *pendingBudget) releaseFunc(tenant string, cost int) func() {
+	return func() {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.granted.Add(-cost, tenant)
+		b.grantWaiting()
+	}
 }
 
-func (b *pendingBudget) release(t *tenantBudget, cost int) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.used -= cost
-	t.used -= cost
-	b.removeIfUnused(t)
-	b.grantWaiting()
-}
-
-// grantWaiting grants waiting reservations as long as there is room. It skips any tenant
-// that has reached its own limit. It does not skip a message that is too large for the
-// remaining budget, because smaller messages could then delay that message indefinitely.
-// The caller must hold mu.
+// grantWaiting grants waiting reservations as long as there is room. It does not skip a message
+// that is too large for the remaining budget, because smaller messages could then delay that
+// message indefinitely. The caller must hold mu.
 func (b *pendingBudget) grantWaiting() {
-	for i := 0; i < len(b.turns); {
-		t := b.turns[i]
-		r := t.waiting.Front().Value.(*reservation)
-		if t.used+r.cost > b.tenantLimit {
-			i++
-			continue
-		}
-		if b.used+r.cost > b.limit {
-			return
-		}
-		b.used += r.cost
-		t.used += r.cost
-		t.waiting.Remove(t.waiting.Front())
-		close(r.granted)
-		if b.turns = slices.Delete(b.turns, i, i+1); t.waiting.Len() > 0 {
-			b.turns = append(b.turns, t)
-		}
+	for tenant, r := b.nextWaiting(); r != nil && r.cost <= b.granted.Free(); tenant, r = b.nextWaiting() {
+		b.granted.Add(r.cost, tenant)
+		close(b.waiting.Take(tenant, 0).granted)
 	}
 }
 
-// removeIfUnused removes an idle tenant, so that the tenants map does not grow without
-// bound. The caller must hold mu.
-func (b *pendingBudget) removeIfUnused(t *tenantBudget) {
-	if t.used == 0 && t.waiting.Len() == 0 {
-		delete(b.tenants, t.name)
+// nextWaiting returns the oldest reservation of the next tenant that is within its own limit, or
+// nil. The caller must hold mu.
+func (b *pendingBudget) nextWaiting() (string, *reservation) {
+	for tenant, waiting := range b.waiting.All {
+		if b.granted.Held(tenant)+waiting[0].cost <= b.tenantLimit {
+			return tenant, waiting[0]
+		}
 	}
+	return "", nil
 }

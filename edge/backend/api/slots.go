@@ -3,6 +3,8 @@ package api
 import (
 	"crypto/sha256"
 	"sync"
+
+	"hawser/proto/support/fair"
 )
 
 // Rejection identifies the concurrency limit that a request exceeded.
@@ -19,16 +21,11 @@ const (
 // Rejections lists all reasons for a rejection.
 var Rejections = []Rejection{RejectedNodeLimit, RejectedShare, RejectedAppendLimit, RejectedStreamLimit}
 
-// callSlots limits the number of API calls in progress. Each call occupies one slot. To
-// prevent one caller from taking every slot, each API key and tenant is limited to a fixed
-// multiple of the number of free slots. A busy caller therefore always leaves slots for
-// other callers. A key or tenant without any calls in progress may always take a free slot.
+// callSlots limits the number of API calls in progress. Each call occupies one slot, and counts
+// toward the shares of its API key and its tenant.
 type callSlots struct {
-	limit int // immutable
-
 	mu   sync.Mutex
-	used int
-	held map[account]int // slots in use per account; an entry is deleted when its count reaches zero
+	held fair.Counter[account] // guarded by mu
 }
 
 // account identifies a group of API calls that share a concurrency quota.
@@ -46,15 +43,11 @@ const (
 	wholeTenant
 )
 
-// slotsPerFreeSlot returns the number of slots that the account may use for each free slot. On an
-// otherwise idle node, one key can use 3/4 of the slots for a single tenant. All keys of a
-// tenant together can use 7/8 of the slots. The same 7/8 limit applies to one key across
-// all tenants.
-func (a account) slotsPerFreeSlot() int {
-	if a.scope == keyInTenant {
-		return 3
-	}
-	return 7
+// accountShares holds the share of the slots for each scope.
+var accountShares = [...]fair.Share{
+	keyInTenant: {Num: 3, Den: 4, Spare: 1},
+	wholeKey:    {Num: 7, Den: 8, Spare: 1},
+	wholeTenant: {Num: 7, Den: 8, Spare: 1},
 }
 
 // callSlot is a slot that is occupied by one call. Only the goroutine of that call may use
@@ -66,7 +59,7 @@ type callSlot struct {
 }
 
 func newCallSlots(limit int) *callSlots {
-	return &callSlots{limit: limit, held: make(map[account]int)}
+	return &callSlots{held: fair.Counter[account]{Capacity: limit}}
 }
 
 // acquire returns a slot for a call that uses key k. It does not block, and returns errBusy
@@ -113,12 +106,11 @@ func (s *callSlot) accounts() [3]account {
 // check returns an error if allocating the given slot would exceed a limit. The caller must
 // hold mu.
 func (cs *callSlots) check(slot *callSlot) error {
-	remaining := cs.limit - cs.used - 1
-	if remaining < 0 {
+	if cs.held.Free() <= 0 {
 		return errBusy
 	}
 	for _, a := range slot.accounts() {
-		if held := cs.held[a]; held > 0 && held+1 > a.slotsPerFreeSlot()*remaining {
+		if !cs.held.Admits(a, 1, accountShares[a.scope]) {
 			return errOverShare
 		}
 	}
@@ -128,10 +120,6 @@ func (cs *callSlots) check(slot *callSlot) error {
 // addUsage adds n to the usage of each account that the given slot belongs to. The caller
 // must hold mu.
 func (cs *callSlots) addUsage(slot *callSlot, n int) {
-	cs.used += n
-	for _, a := range slot.accounts() {
-		if cs.held[a] += n; cs.held[a] == 0 {
-			delete(cs.held, a)
-		}
-	}
+	accounts := slot.accounts()
+	cs.held.Add(n, accounts[:]...)
 }

@@ -1,16 +1,13 @@
 package filter
 
-import "sync"
+import (
+	"sync"
 
-// load is the amount of queued or running work.
+	"hawser/proto/support/fair"
+)
+
+// load is an amount of queued or running work.
 type load struct{ requests, bytes int }
-
-func (l *load) add(j job, sign int) { l.requests, l.bytes = l.requests+sign, l.bytes+sign*j.bytes }
-
-// admits reports whether the job fits within the limit. The first job always fits.
-func (l load) admits(j job, limit load) bool {
-	return l.requests == 0 || l.requests < limit.requests && l.bytes+j.bytes <= limit.bytes
-}
 
 // queueLimits holds the limits for one session, one tenant and the node.
 var queueLimits = struct{ session, tenant, node load }{load{512, 4 << 20}, load{8192, 32 << 20}, load{32768, 128 << 20}}
@@ -21,52 +18,33 @@ type job struct {
 	request
 }
 
-// fifo is a queue without a limit of its own.
-type fifo[T any] []T
+type sessionKey struct{ tenant, session string }
 
-func (f *fifo[T]) pop() (first T) {
-	first, (*f)[0] = (*f)[0], first
-	if len(*f) == 1 {
-		*f = (*f)[:0] // keeps the capacity, because most queues have only one element
-	} else {
-		*f = (*f)[1:]
-	}
-	return first
-}
-
+// sessionQueue holds the jobs of one session.
 type sessionQueue struct {
-	id     string
-	tenant *tenantQueue
-	load   load
-	jobs   fifo[job] // the first job stays here while it runs
+	key   sessionKey
+	jobs  []job // the first job stays here while it runs
+	bytes int
 }
 
-type tenantQueue struct {
-	name     string
-	load     load
-	sessions map[string]*sessionQueue
-	turns    fifo[*sessionQueue] // the sessions that have jobs, but no running job
-}
+// Cost implements fair.Item.
+func (*sessionQueue) Cost() int { return 1 }
 
 // queue hands out jobs fairly. It has entries only for the sessions that have jobs.
 type queue struct {
-	mu       sync.Mutex
-	wake     sync.Cond
-	closed   bool
-	load     load
-	rejected uint64
-	tenants  map[string]*tenantQueue
-	turns    fifo[*tenantQueue] // the tenants whose own turns are not empty
-
-	// The entries that were removed last are reused, because a queue is usually empty again before
-	// its next job arrives.
-	spareTenant  *tenantQueue
-	spareSession *sessionQueue
+	mu              sync.Mutex
+	wake            sync.Cond
+	closed          bool
+	rejected        uint64
+	requests, bytes fair.Counter[string] // by tenant
+	sessions        map[sessionKey]*sessionQueue
+	runnable        fair.Queue[string, *sessionQueue] // by tenant, the sessions that have jobs, but no running job
+	spare           *sessionQueue                     // reused, because a session's queue is usually empty again before its next job arrives
 }
 
 func newQueue() *queue {
-	q := &queue{tenants: map[string]*tenantQueue{}}
-	q.wake.L = &q.mu
+	q := &queue{sessions: map[sessionKey]*sessionQueue{}}
+	q.wake.L, q.requests.Capacity, q.bytes.Capacity = &q.mu, queueLimits.node.requests, queueLimits.node.bytes
 	return q
 }
 
@@ -74,29 +52,22 @@ func newQueue() *queue {
 func (q *queue) push(tenant, session string, j job) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	t := q.tenants[tenant]
-	if t == nil {
-		if t, q.spareTenant = q.spareTenant, nil; t == nil {
-			t = &tenantQueue{sessions: map[string]*sessionQueue{}}
-		}
-		t.name = tenant
-	}
-	s := t.sessions[session]
-	if s == nil {
-		if s, q.spareSession = q.spareSession, nil; s == nil {
-			s = new(sessionQueue)
-		}
-		s.id, s.tenant = session, t
-	}
-	if q.closed || !s.load.admits(j, queueLimits.session) || !t.load.admits(j, queueLimits.tenant) || !q.load.admits(j, queueLimits.node) {
+	key := sessionKey{tenant, session}
+	s := q.sessions[key]
+	if q.closed || s != nil && (len(s.jobs) >= queueLimits.session.requests || s.bytes+j.bytes > queueLimits.session.bytes) ||
+		!q.requests.Admits(tenant, 1, fair.Fixed(queueLimits.tenant.requests)) || !q.bytes.Admits(tenant, j.bytes, fair.Fixed(queueLimits.tenant.bytes)) {
 		q.rejected++
 		return false
 	}
-	q.tenants[tenant], t.sessions[session] = t, s
-	q.account(s, j, 1)
-	if s.jobs = append(s.jobs, j); len(s.jobs) == 1 {
+	if s == nil {
+		if s, q.spare = q.spare, nil; s == nil {
+			s = new(sessionQueue)
+		}
+		s.key, q.sessions[key] = key, s
 		q.schedule(s)
 	}
+	s.jobs = append(s.jobs, j)
+	q.account(s, j, 1)
 	return true
 }
 
@@ -104,21 +75,17 @@ func (q *queue) push(tenant, session string, j job) bool {
 func (q *queue) hasJobs(tenant, session string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	t := q.tenants[tenant]
-	return t != nil && t.sessions[session] != nil
+	return q.sessions[sessionKey{tenant, session}] != nil
 }
 
 func (q *queue) account(s *sessionQueue, j job, sign int) {
-	s.load.add(j, sign)
-	s.tenant.load.add(j, sign)
-	q.load.add(j, sign)
+	s.bytes += sign * j.bytes
+	q.requests.Add(sign, s.key.tenant)
+	q.bytes.Add(sign*j.bytes, s.key.tenant)
 }
 
 func (q *queue) schedule(s *sessionQueue) {
-	t := s.tenant
-	if t.turns = append(t.turns, s); len(t.turns) == 1 {
-		q.turns = append(q.turns, t)
-	}
+	q.runnable.Push(s.key.tenant, s)
 	q.wake.Signal()
 }
 
@@ -129,17 +96,14 @@ func (q *queue) work(run func(request, *[]byte) error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for {
-		for len(q.turns) == 0 {
+		for q.runnable.Len() == 0 {
 			if q.closed {
 				return
 			}
 			q.wake.Wait()
 		}
-		t := q.turns.pop()
-		s := t.turns.pop()
-		if len(t.turns) > 0 {
-			q.turns = append(q.turns, t)
-		}
+		tenant, _ := q.runnable.Next()
+		s := q.runnable.Take(tenant, 0)
 		j, closed := s.jobs[0], q.closed
 		q.mu.Unlock()
 		if closed {
@@ -154,15 +118,14 @@ func (q *queue) work(run func(request, *[]byte) error) {
 
 // finish removes a session's first job.
 func (q *queue) finish(s *sessionQueue) {
-	if q.account(s, s.jobs.pop(), -1); len(s.jobs) > 0 {
+	q.account(s, s.jobs[0], -1)
+	if s.jobs[0] = (job{}); len(s.jobs) > 1 {
+		s.jobs = s.jobs[1:]
 		q.schedule(s)
 		return
 	}
-	q.spareSession = s
-	if delete(s.tenant.sessions, s.id); len(s.tenant.sessions) == 0 {
-		delete(q.tenants, s.tenant.name)
-		q.spareTenant = s.tenant
-	}
+	s.jobs, q.spare = s.jobs[:0], s
+	delete(q.sessions, s.key)
 }
 
 func (q *queue) close() {
@@ -175,5 +138,5 @@ func (q *queue) close() {
 func (q *queue) stats() (queued int, rejected uint64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.load.requests, q.rejected
+	return q.requests.Used(), q.rejected
 }

@@ -151,8 +151,8 @@ func TestQueue(t *testing.T) {
 	if want := []string{"a1", "b1", "a2", "b1", "a3", "a1"}; len(order) != queueLimits.session.requests+4 || !slices.Equal(order[:6], want) {
 		t.Errorf("%d jobs ran, starting with %v; want %v", len(order), order[:6], want)
 	}
-	if queued, rejected := q.stats(); queued != 0 || rejected != 1 || len(q.tenants) != 0 {
-		t.Errorf("got %d queued and %d rejected jobs, and %d tenants", queued, rejected, len(q.tenants))
+	if queued, rejected := q.stats(); queued != 0 || rejected != 1 || len(q.sessions) != 0 {
+		t.Errorf("got %d queued and %d rejected jobs, and %d sessions", queued, rejected, len(q.sessions))
 	}
 }
 

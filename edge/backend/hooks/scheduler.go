@@ -1,10 +1,10 @@
 package hooks
 
 import (
-	"container/list"
-	"slices"
 	"sync"
 	"time"
+
+	"hawser/proto/support/fair"
 )
 
 const (
@@ -34,42 +34,80 @@ const (
 // A request that exceeds a limit is queued, and requesters are served in round-robin order.
 // The queue capacity is divided according to the same rules.
 type scheduler struct {
-	// Immutable after newScheduler.
-	capacity int
-	maxWait  time.Duration
+	maxWait time.Duration // immutable
 
-	mu        sync.Mutex // guards all other fields, and all lanes, tickets and usages
-	closed    bool
-	total     usage
-	anonymous usage
-	tenants   map[string]*usage
-	lanes     map[requester]*lane
-	turns     list.List // lanes that have queued requests, in the order in which they will be served
+	mu       sync.Mutex // guards all other fields, and the timers of the tickets
+	closed   bool
+	inFlight fair.Counter[account]
+	waiting  fair.Counter[account] // the costs of the tickets in queue
+	queue    fair.Queue[requester, *ticket]
 }
 
-type usage struct{ inFlight, waiting int }
+// groupShare is the share of a tenant, and of all anonymous clients together.
+var groupShare = fair.Share{Num: 3, Den: 4, Spare: 1}
 
-// lane holds the hook requests of one user or IP address.
-type lane struct {
-	usage
-	limit    int
-	sessions map[string]int // number of requests in flight per session
-	queue    []*ticket
-	turn     *list.Element // this lane's element in scheduler.turns; nil if the queue is empty
+// account identifies a group of requests that are counted together.
+type account struct {
+	scope     accountScope
+	requester requester
+	name      string // of the tenant or the session
 }
+
+type accountScope int
+
+const (
+	sessionScope accountScope = iota
+	requesterScope
+	tenantScope
+	anonymousScope
+)
 
 // ticket is a hook request that is queued or in flight.
 type ticket struct {
 	*request
-	lane   *lane
-	pools  []*usage // counters that the request is charged to: its tenant's counter and, for an anonymous client, scheduler.anonymous
 	start  func(release func())
 	reject func(*Failure)
 	timer  *time.Timer // limits the time in the queue; nil unless the request is queued
 }
 
+// Cost implements fair.Item.
+func (t *ticket) Cost() int { return 1 + t.bytes/queueUnitBytes }
+
+func (t *ticket) account(scope accountScope) account {
+	switch scope {
+	case sessionScope:
+		return account{scope, t.requester, t.session}
+	case requesterScope:
+		return account{scope: scope, requester: t.requester}
+	case tenantScope:
+		return account{scope: scope, name: t.tenant}
+	}
+	return account{scope: scope}
+}
+
+// charge adds n to all of the ticket's accounts.
+func (t *ticket) charge(c *fair.Counter[account], n int) {
+	accounts := append(make([]account, 0, 4), t.account(requesterScope), t.account(tenantScope))
+	if t.session != "" {
+		accounts = append(accounts, t.account(sessionScope))
+	}
+	if t.requester.user == "" {
+		accounts = append(accounts, t.account(anonymousScope))
+	}
+	c.Add(n, accounts...)
+}
+
+// isWithinShares reports whether the ticket's groups may take one more unit.
+func (t *ticket) isWithinShares(c *fair.Counter[account]) bool {
+	return c.Admits(t.account(tenantScope), 1, groupShare) && (t.requester.user != "" || c.Admits(t.account(anonymousScope), 1, groupShare))
+}
+
 func newScheduler(capacity int, maxWait time.Duration) *scheduler {
-	return &scheduler{capacity: capacity, maxWait: maxWait, tenants: make(map[string]*usage), lanes: make(map[requester]*lane)}
+	return &scheduler{
+		maxWait:  maxWait,
+		inFlight: fair.Counter[account]{Capacity: capacity},
+		waiting:  fair.Counter[account]{Capacity: nodeQueueFactor * capacity},
+	}
 }
 
 // submit schedules a request. It calls either the start callback or the reject callback,
@@ -84,153 +122,79 @@ func (s *scheduler) submit(r *request, start func(release func()), reject func(*
 func (s *scheduler) admit(t *ticket) *Failure {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed {
+	switch {
+	case s.closed:
 		return errStopping
-	}
-	s.attach(t)
-	defer s.removeIdle(t)
-	if s.hasRoom(t) && t.lane.sessions[t.session] < maxPerSession {
+	case s.hasRoom(t) && s.inFlight.Held(t.account(sessionScope)) < maxPerSession:
 		s.startTicket(t)
 		return nil
-	}
-	if t.lane.waiting >= laneQueueFactor*t.lane.limit {
+	case s.queue.Held(t.requester) >= laneQueueFactor*s.limitOf(t.requester):
 		return errOwnQueueFull
+	case !t.isWithinShares(&s.waiting):
+		return errQueueFull
 	}
-	for _, pool := range t.pools {
-		if !isFairShare(pool.waiting, nodeQueueFactor*s.capacity-s.total.waiting) {
-			return errQueueFull
-		}
-	}
-	s.addUsage(t, 0, t.weight())
-	t.lane.queue = append(t.lane.queue, t)
-	if t.lane.turn == nil {
-		t.lane.turn = s.turns.PushBack(t.lane)
-	}
+	t.charge(&s.waiting, t.Cost())
+	s.queue.Push(t.requester, t)
 	t.timer = time.AfterFunc(s.maxWait, func() { s.expire(t) })
 	return nil
 }
 
-func (t *ticket) weight() int { return 1 + t.bytes/queueUnitBytes }
-
-// isFairShare reports whether a group of clients that already holds the given amount of
-// capacity may take one more unit. A quarter of the units (at least one) is reserved for
-// other groups.
-func isFairShare(held, free int) bool { return free > 0 && (held == 0 || held < 3*(free-1)) }
-
-// attach links a request to its queue and its usage counters, creating them if necessary.
-func (s *scheduler) attach(t *ticket) {
-	if t.lane = s.lanes[t.requester]; t.lane == nil {
-		share := s.capacity / 32
-		if t.requester.user == "" && t.requester.tenant != "" {
-			share = s.capacity / 8
-		}
-		t.lane = &lane{limit: max(min(max(share, 16), s.capacity/4), 1), sessions: make(map[string]int)}
-		s.lanes[t.requester] = t.lane
+// limitOf returns the number of requests that a requester may have in flight.
+func (s *scheduler) limitOf(r requester) int {
+	capacity, parts := s.inFlight.Capacity, 32
+	if r.user == "" && r.tenant != "" {
+		parts = 8
 	}
-	if s.tenants[t.tenant] == nil {
-		s.tenants[t.tenant] = new(usage)
-	}
-	t.pools = []*usage{s.tenants[t.tenant]}
-	if t.requester.user == "" {
-		t.pools = append(t.pools, &s.anonymous)
-	}
-}
-
-// removeIdle removes the ticket's lane and tenant if they do not have any remaining
-// requests.
-func (s *scheduler) removeIdle(t *ticket) {
-	if t.lane.usage == (usage{}) {
-		delete(s.lanes, t.requester)
-	}
-	if *t.pools[0] == (usage{}) {
-		delete(s.tenants, t.tenant)
-	}
-}
-
-func (s *scheduler) addUsage(t *ticket, inFlight, waiting int) {
-	add := func(u *usage) { u.inFlight, u.waiting = u.inFlight+inFlight, u.waiting+waiting }
-	add(&s.total)
-	add(&t.lane.usage)
-	for _, pool := range t.pools {
-		add(pool)
-	}
-	if t.session != "" {
-		if t.lane.sessions[t.session] += inFlight; t.lane.sessions[t.session] == 0 {
-			delete(t.lane.sessions, t.session)
-		}
-	}
+	return max(min(max(capacity/parts, 16), capacity/4), 1)
 }
 
 // hasRoom reports whether a ticket can start without exceeding any limit other than the
 // per-session limit.
 func (s *scheduler) hasRoom(t *ticket) bool {
-	for _, pool := range t.pools {
-		if !isFairShare(pool.inFlight, s.capacity-s.total.inFlight) {
-			return false
-		}
-	}
-	return t.lane.inFlight < t.lane.limit
+	return t.isWithinShares(&s.inFlight) && s.inFlight.Held(t.account(requesterScope)) < s.limitOf(t.requester)
 }
 
 func (s *scheduler) startTicket(t *ticket) {
-	s.addUsage(t, 1, 0)
+	t.charge(&s.inFlight, 1)
 	t.start(func() { s.release(t) })
 }
 
+// release ends a request, and starts as many queued requests as the limits allow.
 func (s *scheduler) release(t *ticket) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.addUsage(t, -1, 0)
-	s.removeIdle(t)
-	s.dispatch()
+	t.charge(&s.inFlight, -1)
+	for from, i := s.next(); i >= 0; from, i = s.next() {
+		s.startTicket(s.endWait(s.queue.Take(from, i)))
+	}
 }
 
-// dispatch starts as many queued requests as the limits allow. Each time a request starts,
-// its lane moves to the back of the round-robin list s.turns.
-func (s *scheduler) dispatch() {
-	for turn := s.turns.Front(); turn != nil; {
-		t := s.nextTicket(turn.Value.(*lane))
-		if t == nil {
-			turn = turn.Next()
+// next returns the first requester that can start a request, and the index of that request, or -1.
+// It selects the oldest request of the session that has the fewest requests in flight.
+func (s *scheduler) next() (_ requester, best int) {
+	for from, tickets := range s.queue.All {
+		if !s.hasRoom(tickets[0]) {
 			continue
 		}
-		next := turn.Next()
-		s.turns.MoveToBack(turn)
-		s.dequeue(t)
-		s.startTicket(t)
-		if turn = next; turn == nil {
-			turn = t.lane.turn
-		}
-	}
-}
-
-// nextTicket returns the oldest queued request of the session that has the fewest requests
-// in flight. It returns nil if none of the requests in l can start.
-func (s *scheduler) nextTicket(l *lane) (best *ticket) {
-	if !s.hasRoom(l.queue[0]) {
-		return nil
-	}
-	fewest := maxPerSession
-	for _, t := range l.queue {
-		if n := l.sessions[t.session]; n < fewest {
-			if best, fewest = t, n; n == 0 {
-				break
+		fewest := maxPerSession
+		for i := 0; i < len(tickets) && fewest > 0; i++ {
+			if n := s.inFlight.Held(tickets[i].account(sessionScope)); n < fewest {
+				best, fewest = i, n
 			}
 		}
+		if fewest < maxPerSession {
+			return from, best
+		}
 	}
-	return best
+	return requester{}, -1
 }
 
-func (s *scheduler) dequeue(t *ticket) {
-	l := t.lane
-	i := slices.Index(l.queue, t)
-	if l.queue = slices.Delete(l.queue, i, i+1); len(l.queue) == 0 {
-		s.turns.Remove(l.turn)
-		l.turn = nil
-	}
-	s.addUsage(t, 0, -t.weight())
+// endWait must be called for each ticket that has been removed from the queue. It returns t.
+func (s *scheduler) endWait(t *ticket) *ticket {
+	t.charge(&s.waiting, -t.Cost())
 	t.timer.Stop()
 	t.timer = nil
+	return t
 }
 
 // expire rejects a hook request if it is still queued.
@@ -238,8 +202,8 @@ func (s *scheduler) expire(t *ticket) {
 	s.mu.Lock()
 	waits := t.timer != nil
 	if waits {
-		s.dequeue(t)
-		s.removeIdle(t)
+		s.queue.Delete(t.requester, func(other *ticket) bool { return other == t })
+		s.endWait(t)
 	}
 	s.mu.Unlock()
 	if waits {
@@ -252,10 +216,9 @@ func (s *scheduler) close() {
 	var waiting []*ticket
 	s.mu.Lock()
 	s.closed = true
-	for turn := s.turns.Front(); turn != nil; turn = s.turns.Front() {
-		t := turn.Value.(*lane).queue[0]
-		s.dequeue(t)
-		waiting = append(waiting, t)
+	for s.queue.Len() > 0 {
+		from, _ := s.queue.Next()
+		waiting = append(waiting, s.endWait(s.queue.Take(from, 0)))
 	}
 	s.mu.Unlock()
 	for _, t := range waiting {

@@ -102,17 +102,16 @@ func TestSchedulerInvariants(t *testing.T) {
 				ended++
 				release()
 			}
-			if len(releases) > capacity || s.total.waiting > nodeQueueFactor*capacity {
-				t.Fatalf("capacity %d: %d in flight and %d waiting", capacity, len(releases), s.total.waiting)
+			if len(releases) > capacity || s.waiting.Used() > nodeQueueFactor*capacity {
+				t.Fatalf("capacity %d: %d in flight and %d waiting", capacity, len(releases), s.waiting.Used())
 			}
-			for turn := s.turns.Front(); turn != nil; turn = turn.Next() {
-				if s.nextTicket(turn.Value.(*lane)) != nil {
-					t.Fatalf("capacity %d, step %d: a request waits although it could start", capacity, step)
-				}
+			if _, i := s.next(); i >= 0 {
+				t.Fatalf("capacity %d, step %d: a request waits although it could start", capacity, step)
 			}
 		}
-		if ended != submitted || len(s.lanes)+len(s.tenants) > 0 || s.total != (usage{}) || s.anonymous != (usage{}) {
-			t.Errorf("capacity %d: %d of %d requests ended; left %d lanes, %d tenants and %+v", capacity, ended, submitted, len(s.lanes), len(s.tenants), s.total)
+		accounts, used := s.inFlight.Keys()+s.waiting.Keys()+s.queue.Keys(), s.inFlight.Used()+s.waiting.Used()
+		if ended != submitted || accounts != 0 || used != 0 {
+			t.Errorf("capacity %d: %d of %d requests ended; left %d accounts that use %d", capacity, ended, submitted, accounts, used)
 		}
 	}
 }

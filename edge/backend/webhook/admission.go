@@ -4,12 +4,21 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"time"
+
+	"hawser/proto/support/fair"
 )
 
 // stalledAfter is how long a user or tenant may block the journal reader while none of its
 // events are being delivered. The limit applies once that user or tenant has used up its
 // share of the queue.
 const stalledAfter = 2 * time.Second
+
+// Shares of the queue. userShare also applies to a tenant's request slots.
+var (
+	tenantShare      = fair.Share{Num: 9, Den: 10}
+	userShare        = fair.Share{Num: 1, Den: 2}
+	failingUserShare = fair.Share{Num: 1, Den: 5}
+)
 
 // Names of the pseudo-users that represent a tenant's anonymous sessions and its channels.
 // These names cannot collide with real user IDs.
@@ -45,10 +54,8 @@ func (o origin) idOf(s scope) string {
 // free up room. Any other value of "overflowing" identifies a scope that is failing and has
 // used up its share of the queue. That scope's events should stay in the journal.
 //
-// The shares depend on the free space, so that a single scope cannot fill the queue. A user
-// may have as many queued events as the queue has free slots. A tenant may have nine times
-// that number. Scopes below the "narrowest" scope are not checked. Each scope's size is
-// multiplied by "factor" before it is compared with the scope's share.
+// Scopes below the "narrowest" scope are not checked. Each scope's size is multiplied by
+// "factor" before it is compared with the scope's share.
 func (q *queue) checkRoom(o origin, narrowest scope, factor int, now time.Time) (fits bool, overflowing scope) {
 	free := q.capacity - q.len()
 	t := q.tenants[o.tenant]
@@ -63,14 +70,15 @@ func (q *queue) checkRoom(o origin, narrowest scope, factor int, now time.Time) 
 		// there is room for several such users. This does not apply to the pseudo-users
 		// that represent anonymous sessions and channels.
 		fails := !u.isShared() && (u.breaker.isOpen() || u.failedLanes >= openAfter)
-		if size := factor * u.size; fails && 4*size >= free || size >= free && q.isStuck(&u.group, now) {
+		full := !userShare.Admits(factor*u.size, free, 1)
+		if fails && !failingUserShare.Admits(factor*u.size, free, 1) || full && q.isStuck(&u.group, now) {
 			return false, userScope
-		} else if size >= free {
+		} else if full {
 			return false, noScope
 		}
 	}
 	switch {
-	case factor*t.size < 9*free:
+	case tenantShare.Admits(factor*t.size, free, 1):
 		return true, noScope
 	case q.isStuck(&t.group, now):
 		return false, tenantScope

@@ -3,6 +3,8 @@ package webhook
 import (
 	"container/list"
 	"time"
+
+	"hawser/proto/support/fair"
 )
 
 // maxWaiting is the maximum number of events per receiver that are kept in memory. Further
@@ -22,7 +24,7 @@ type queue struct {
 	tenants  map[string]*tenant
 	lanes    map[string]*lane
 	turns    map[channelKey]*turn // the last turn of each channel; nil unless Receiver.Enclose is set
-	ready    list.List            // list of *tenant that have events ready to send, in round-robin order
+	ready    fair.Turns[*tenant]  // tenants that have events ready to send
 	retrying list.List            // list of *lane that are waiting for a retry or for their turn
 	wakeAt   time.Time            // no retry is due before this time
 	inFlight int                  // requests in flight
@@ -41,10 +43,9 @@ type queue struct {
 // group holds the queue state that is tracked for each tenant and for each user.
 type group struct {
 	name     string
-	size     int           // events in the queue
-	inFlight int           // requests in flight
-	turn     *list.Element // this group's place in the round-robin order; nil if it has no events ready to send
-	progress time.Time     // time of the group's last successful request, or its creation time if no request has succeeded
+	size     int       // events in the queue
+	inFlight int       // requests in flight
+	progress time.Time // time of the group's last successful request, or its creation time if no request has succeeded
 	breaker  breaker
 	hold     time.Time // earliest start time for the group's next request
 }
@@ -52,7 +53,8 @@ type group struct {
 type tenant struct {
 	group
 	users map[string]*user
-	ready list.List // list of *user that have events ready to send, in round-robin order
+	turn  fair.Turn[*tenant] // in queue.ready
+	ready fair.Turns[*user]  // users that have events ready to send
 }
 
 // user holds the event queues (lanes) of one user's sessions. All anonymous sessions of a
@@ -61,8 +63,9 @@ type tenant struct {
 type user struct {
 	group
 	tenant         *tenant
-	fresh, retries list.List // lanes that are ready to send, split into those that have not failed and those that have
-	retryNext      bool      // whether the next request comes from the retries list, which alternates with the fresh list
+	turn           fair.Turn[*user] // in tenant.ready
+	fresh, retries list.List        // lanes that are ready to send, split into those that have not failed and those that have
+	retryNext      bool             // whether the next request comes from the retries list, which alternates with the fresh list
 	failedLanes    int
 	failedSince    time.Time // when failedLanes last became nonzero
 	lastFailed     bool      // whether the last request with this user's events failed
@@ -146,10 +149,11 @@ func (q *queue) userOf(o origin, now time.Time) *user {
 	t := q.tenants[o.tenant]
 	if t == nil {
 		t = &tenant{group: group{name: o.tenant, progress: now}, users: make(map[string]*user)}
-		q.tenants[o.tenant] = t
+		q.tenants[o.tenant], t.turn.Member = t, t
 	}
 	if t.users[o.user] == nil {
-		t.users[o.user] = &user{group: group{name: o.user, progress: now}, tenant: t}
+		u := &user{group: group{name: o.user, progress: now}, tenant: t}
+		t.users[o.user], u.turn.Member = u, u
 	}
 	return t.users[o.user]
 }
@@ -167,10 +171,10 @@ func (q *queue) preferAsProbe(l *lane) {
 		return
 	}
 	if t.breaker.isOpen() || q.breaker.isOpen() {
-		t.ready.MoveToFront(u.turn)
+		t.ready.MoveToFront(&u.turn)
 	}
 	if q.breaker.isOpen() && !t.breaker.isOpen() {
-		q.ready.MoveToFront(t.turn)
+		q.ready.MoveToFront(&t.turn)
 	}
 }
 
@@ -191,21 +195,8 @@ func (q *queue) move(l *lane, to *list.List) {
 		l.element = to.PushBack(l)
 	}
 	u, t := l.user, l.user.tenant
-	u.setReady(&t.ready, u, u.fresh.Len()+u.retries.Len() > 0)
-	t.setReady(&q.ready, t, t.ready.Len() > 0)
-}
-
-// setReady adds a tenant or user to the given round-robin list if the "ready" parameter is
-// true, and removes it otherwise. The "owner" parameter is the tenant or user that embeds
-// g.
-func (g *group) setReady(turns *list.List, owner any, ready bool) {
-	switch {
-	case ready && g.turn == nil:
-		g.turn = turns.PushBack(owner)
-	case !ready && g.turn != nil:
-		turns.Remove(g.turn)
-		g.turn = nil
-	}
+	t.ready.SetWaiting(&u.turn, u.fresh.Len()+u.retries.Len() > 0)
+	q.ready.SetWaiting(&t.turn, !t.ready.IsEmpty())
 }
 
 // requeue makes a lane ready for its next request, unless it has to wait for its turn.

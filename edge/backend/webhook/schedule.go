@@ -35,8 +35,7 @@ func (q *queue) nextRequest(now time.Time) (r *request, next time.Time) {
 	}
 	q.requeueDue(now)
 	next = q.wakeAt
-	for turn := q.ready.Front(); turn != nil; turn = turn.Next() {
-		t := turn.Value.(*tenant)
+	for t := range q.ready.All {
 		if t.inFlight >= q.slotsOf(t) {
 			continue
 		}
@@ -44,8 +43,8 @@ func (q *queue) nextRequest(now time.Time) (r *request, next time.Time) {
 			next = earlierOf(next, at)
 			continue
 		}
-		for turn := t.ready.Front(); turn != nil; turn = turn.Next() {
-			l, at := q.nextLane(turn.Value.(*user), now)
+		for u := range t.ready.All {
+			l, at := q.nextLane(u, now)
 			if l != nil {
 				return q.startRequest(l, now), time.Time{}
 			}
@@ -82,7 +81,7 @@ func (q *queue) hasSlot(u *user) bool {
 	if u.isShared() {
 		return u.inFlight == 0 || u.inFlight < slots-1
 	}
-	return u.inFlight == 0 || u.inFlight < slots-u.tenant.inFlight
+	return userShare.Admits(u.inFlight, slots-u.tenant.inFlight, 1)
 }
 
 // nextLane returns one of the user's lanes whose events can be sent now. If there is no
@@ -154,13 +153,9 @@ func (q *queue) startRequest(first *lane, now time.Time) *request {
 	}
 	q.countInFlight(r, 1)
 	for _, u := range r.users {
-		if u.turn != nil {
-			t.ready.MoveToBack(u.turn)
-		}
+		t.ready.MoveToBack(&u.turn)
 	}
-	if t.turn != nil {
-		q.ready.MoveToBack(t.turn)
-	}
+	q.ready.MoveToBack(&t.turn)
 	return r
 }
 
@@ -179,11 +174,14 @@ func (q *queue) fillBatch(r *request, first *user) {
 	if addLanes(first); !first.canShareBatch() {
 		return
 	}
-	for turn := first.tenant.ready.Front(); turn != nil && len(r.events) < q.batch && budget > 0; budget-- {
-		u := turn.Value.(*user)
-		if turn = turn.Next(); u != first && u.canShareBatch() {
+	for u := range first.tenant.ready.All {
+		if len(r.events) >= q.batch || budget <= 0 {
+			return
+		}
+		if u != first && u.canShareBatch() {
 			addLanes(u)
 		}
+		budget--
 	}
 }
 

@@ -8,12 +8,13 @@ import (
 
 	"hawser/edge/backend/outbound"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/fair"
 	"hawser/proto/support/ticks"
 )
 
 const (
-	// The outlets together hold about maxTenantEvents events. One outlet may hold an eighth of the
-	// free space, but it may always hold minOutletEvents, however many other receivers are failing.
+	// The outlets together hold about maxTenantEvents events. One outlet may always hold
+	// minOutletEvents, however many other receivers are failing.
 	maxTenantEvents = 100_000
 	minOutletEvents = 64
 	// outletLinger is how long an empty outlet keeps its goroutine and its connections.
@@ -65,7 +66,8 @@ func (t *tenantTerm) offer(r *tenantReceiver, c candidate) {
 // hasRoom reports whether the outlet would be below its limit if it held "factor" times as many
 // events. The caller must hold mu.
 func (t *tenantTerm) hasRoom(o *outlet, factor int) bool {
-	return factor*o.queue.len() < min(t.capacity, max(minOutletEvents, (maxTenantEvents-t.queued)/8))
+	share := fair.Share{Num: 1, Den: 9, Min: minOutletEvents, Max: t.capacity}
+	return share.Admits(factor*o.queue.len(), maxTenantEvents-t.queued, 1)
 }
 
 // push adds an event to an outlet. The caller must hold mu.
