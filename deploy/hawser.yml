@@ -1009,10 +1009,10 @@ routes:
   # timeout: The time limit for a unary call. Default 5s. Streaming RPCs have no
   # timeout. Accepts 10ms to 5m. (live)
   # max_in_flight: The maximum number of concurrent calls from this node, including
-  # streaming RPCs. Default 1000. Additional calls fail with error 503. A single user
-  # can use up to 50% of this capacity, and a single tenant can use up to 90%. For a
-  # route to NATS, this key has no default; if you do not set it, only nats.max_requests
-  # applies. Accepts 1 to 1000000. (live)
+  # streaming RPCs. Default 1000. Additional calls fail with error 503. Each user and
+  # each tenant is limited to a share of this capacity. For a route to NATS, this key
+  # has no default; if you do not set it, only nats.max_requests applies. Accepts 1 to
+  # 1000000. (live)
   # authenticates: Requires clients that do not have a user ID to log in by calling this
   # route. Default false. These clients must call the route within edge.connect_timeout
   # and before any other command. If the call fails, the connection is closed with code

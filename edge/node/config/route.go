@@ -44,9 +44,9 @@ type Route struct {
 	// timeout.
 	Timeout time.Duration `yaml:"timeout,omitempty" range:"10ms..5m"`
 	// MaxInFlight is the maximum number of concurrent calls from this node, including
-	// streaming RPCs. Default 1000. Additional calls fail with error 503. A single user can
-	// use up to 50% of this capacity, and a single tenant can use up to 90%. For a route to
-	// NATS, this key has no default; if you do not set it, only nats.max_requests applies.
+	// streaming RPCs. Default 1000. Additional calls fail with error 503. Each user and each
+	// tenant is limited to a share of this capacity. For a route to NATS, this key has no
+	// default; if you do not set it, only nats.max_requests applies.
 	MaxInFlight int `yaml:"max_in_flight,omitempty" range:"1..1000000"`
 	// Authenticates requires clients that do not have a user ID to log in by calling this route.
 	// Default false. These clients must call the route within edge.connect_timeout and before any
