@@ -222,6 +222,22 @@ func TestBadRequests(t *testing.T) {
 	wantReason(t, g.ask("n1", "POST", "/v1/freeze", large), api.ReasonTooLarge)
 	wantReason(t, g.ask("n2", "POST", "/v1/freeze", large), api.ReasonTooLarge) // the limit also applies to forwarded requests
 	wantReason(t, g.ask("n1", "GET", "/v1/nothing", nil), api.ReasonNotFound)
+	for _, c := range []struct {
+		method, path, body string
+		reason             api.Reason
+		unknown            api.Unknown
+	}{
+		{"POST", "/v1/nothing", `{}`, api.ReasonNotFound, api.UnknownOperation},
+		{"PATCH", "/v1/freeze", `{}`, api.ReasonMethodNotAllowed, api.UnknownOperation},
+		{"POST", "/v1/freeze?newer=1", `{}`, api.ReasonBadRequest, api.UnknownOption},
+		{"POST", "/v1/freeze", `{"newer":1}`, api.ReasonBadRequest, api.UnknownOption},
+		{"POST", "/v1/freeze", `[]`, api.ReasonBadRequest, ""},
+		{"PUT", "/v1/nodes/n9/weight", `{"weight":1}`, api.ReasonNotFound, ""},
+	} {
+		if got := wantReason(t, g.ask("n2", c.method, c.path, c.body), c.reason).Unknown; got != c.unknown {
+			t.Errorf("%s %s %s: got unknown %q, want %q", c.method, c.path, c.body, got, c.unknown)
+		}
+	}
 	a := g.ask("n1", "PATCH", "/v1/nodes/n1/drain", nil)
 	wantReason(t, a, api.ReasonMethodNotAllowed)
 	if got := a.header.Get("Allow"); got != "GET, POST" {

@@ -306,7 +306,11 @@ func (c *call) decode(into any) error {
 		return err
 	}
 	if err != nil {
-		return api.Errorf(api.ReasonBadRequest, "body: %s", strings.TrimPrefix(err.Error(), "json: "))
+		refusal := api.Errorf(api.ReasonBadRequest, "body: %s", strings.TrimPrefix(err.Error(), "json: "))
+		if strings.HasPrefix(err.Error(), "json: unknown field ") { // encoding/json has no type for this error
+			refusal.Unknown = api.UnknownOption
+		}
+		return refusal
 	}
 	c.detail = into
 	return nil

@@ -85,14 +85,14 @@ func operationTable() []operation {
 // checkQuery validates the query parameters. It rejects unknown parameters, so that a
 // misspelled dry_run cannot cause a real change.
 //
-// The hawser command matches the error prefix "unknown parameter " to detect an older node,
-// so do not change the prefix.
+// The commands of release 7398eeef and earlier match the prefix "unknown parameter ".
 func (o *operation) checkQuery(r *http.Request) *api.Error {
 	known := o.allParameters()
 	values := r.URL.Query()
 	for name := range values {
 		if !hasParameter(known, name) {
-			return api.Errorf(api.ReasonBadRequest, "unknown parameter %q; accepted parameters: %s", access.Clip(name), parameterNames(known))
+			return api.Errorf(api.ReasonBadRequest, "unknown parameter %q; accepted parameters: %s",
+				access.Clip(name), parameterNames(known)).WithUnknown(api.UnknownOption)
 		}
 	}
 	for _, p := range known {

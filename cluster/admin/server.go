@@ -135,16 +135,16 @@ func (s *Server) registerRoutes() {
 
 // noRoute responds with 405 for an unsupported method and 404 for an unknown path.
 //
-// The hawser command matches the error prefix "no such path " to detect an older node, so
-// do not change the prefix.
+// The commands of release 7398eeef and earlier match the prefix "no such path ".
 func (s *Server) noRoute(w http.ResponseWriter, r *http.Request) {
 	c := s.newCall(&operation{id: "none"}, w, r)
 	if allowed := s.methodsOf(r); len(allowed) > 0 {
 		w.Header().Set("Allow", strings.Join(allowed, ", "))
-		c.fail(api.Errorf(api.ReasonMethodNotAllowed, "method %s is not allowed for %s; use %s", access.Clip(r.Method), access.Clip(r.URL.Path), strings.Join(allowed, " or ")))
+		c.fail(api.Errorf(api.ReasonMethodNotAllowed, "method %s is not allowed for %s; use %s",
+			access.Clip(r.Method), access.Clip(r.URL.Path), strings.Join(allowed, " or ")).WithUnknown(api.UnknownOperation))
 		return
 	}
-	c.fail(api.Errorf(api.ReasonNotFound, "no such path %s; see /v1/openapi.json", access.Clip(r.URL.Path)))
+	c.fail(api.Errorf(api.ReasonNotFound, "no such path %s; see /v1/openapi.json", access.Clip(r.URL.Path)).WithUnknown(api.UnknownOperation))
 }
 
 // methodsOf returns the methods that have a route for the request's path.

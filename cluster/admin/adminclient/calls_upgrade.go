@@ -75,5 +75,5 @@ func isPortClosed(err error) bool {
 // Linux, for example.
 func CannotUpgrade(err error) bool {
 	e, ok := errors.AsType[*api.Error](err)
-	return ok && (e.Reason == api.ReasonUnsupported || e.Reason == api.ReasonNotFound && strings.HasPrefix(e.Message, "no such path "))
+	return ok && (e.Reason == api.ReasonUnsupported || e.Unknown == api.UnknownOperation)
 }

@@ -107,6 +107,25 @@ type Error struct {
 	Leader string `json:"leader,omitempty"`
 	// LeaderURL is the URL of the leader's admin API.
 	LeaderURL string `json:"leader_url,omitempty"`
+	// Unknown is "operation" if the node does not know the request's path or method, and "option"
+	// if it does not know a parameter or a field. If the request is correct, the node runs an
+	// older release. Release 7398eeef and earlier omit this field.
+	Unknown Unknown `json:"unknown,omitempty"`
+}
+
+// Unknown identifies the part of a request that a node does not know.
+type Unknown string
+
+// The values of Error.Unknown.
+const (
+	UnknownOperation Unknown = "operation"
+	UnknownOption    Unknown = "option"
+)
+
+// WithUnknown sets e.Unknown and returns e.
+func (e *Error) WithUnknown(part Unknown) *Error {
+	e.Unknown = part
+	return e
 }
 
 // Failure is the body of every error response.

@@ -211,7 +211,7 @@ func (x *restart) requestRestart(ctx context.Context, n api.Node, opts ...adminc
 		case !errors.As(err, &refused):
 		case refused.Reason == api.ReasonConflict:
 			return nil // an earlier attempt succeeded, but its response was lost
-		case refused.Reason == api.ReasonNotFound || refused.Reason == api.ReasonMethodNotAllowed:
+		case refused.Unknown == api.UnknownOperation:
 			return errors.New("either the node being restarted or the node that received the request runs an older version that does not support restarts")
 		}
 		return err

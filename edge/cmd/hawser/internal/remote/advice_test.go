@@ -4,11 +4,15 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
 
+	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
 )
 
@@ -28,9 +32,44 @@ func TestAdviceNamesCommands(t *testing.T) {
 		{api.ReasonUnknownOutcome, "it may have happened: repeat it with the same Idempotency-Key", "check the result"},
 		{api.ReasonUnknownOutcome, "request timed out; retry with the same Idempotency-Key", "check the result"},
 	} {
-		got := errorWithAdvice(api.Errorf(c.reason, "%s", c.message)).Error()
+		got := explainResponse(t, api.Errorf(c.reason, "%s", c.message))
 		if !strings.Contains(got, c.want) || strings.Contains(got, "/v1/") || strings.Contains(got, "Idempotency-Key") {
 			t.Errorf("%s: got %q, want %q and no HTTP terms", c.message, got, c.want)
+		}
+	}
+}
+
+// explainResponse returns the text that a command prints if a node responds with the given error.
+func explainResponse(t *testing.T, e *api.Error) string {
+	t.Helper()
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(e.Code)
+		json.NewEncoder(w).Encode(api.Failure{Error: *e})
+	}))
+	defer node.Close()
+	c, err := adminclient.New(adminclient.Config{URLs: []string{node.URL}, Attempts: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = c.Nodes(t.Context())
+	return new(Access).Explain(err).Error()
+}
+
+func TestOlderNodeIsRecognizedInAnyWording(t *testing.T) {
+	for reason, part := range map[api.Reason]api.Unknown{api.ReasonNotFound: api.UnknownOperation, api.ReasonBadRequest: api.UnknownOption} {
+		if got := explainResponse(t, api.Errorf(reason, "reworded").WithUnknown(part)); !strings.Contains(got, "older version") {
+			t.Errorf("unknown %s: got %q, want advice about an older version", part, got)
+		}
+		if got := explainResponse(t, api.Errorf(reason, "reworded")); strings.Contains(got, "older version") {
+			t.Errorf("%s: got %q for an ordinary error", reason, got)
+		}
+	}
+}
+
+func TestNoAdviceMentionsHeadersOrParameters(t *testing.T) {
+	for _, info := range api.Reasons {
+		if got := errorWithAdvice(api.Errorf(info.Reason, "failed")).Error(); strings.Contains(got, "Idempotency-Key") || strings.Contains(got, "consistency=") {
+			t.Errorf("%s: got %q", info.Reason, got)
 		}
 	}
 }
