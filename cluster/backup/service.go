@@ -13,6 +13,7 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/cluster/fabric"
 	"hawser/cluster/fabric/journal"
+	"hawser/cluster/nodecall"
 	"hawser/cluster/placement"
 	"hawser/cluster/ring"
 	"hawser/proto/textfile"
@@ -100,7 +101,7 @@ func Open(d Deps) (s *Service, err error) {
 		s.stats.LastBackup, _ = time.Parse(time.RFC3339, strings.TrimSpace(string(text))) // a damaged file counts as no backup
 	}
 	s.lifetime, s.cancel = context.WithCancelCause(context.Background())
-	if s.unlisten, err = d.Fabric.Listen(subjectStep+d.Node, "", s.receiveStep); err != nil {
+	if s.unlisten, err = d.Fabric.Listen(nodecall.Subject(stepCall, d.Node), "", s.receiveStep); err != nil {
 		s.cancel(err)
 		return nil, err
 	}

@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"hawser/cluster/membership"
+	"hawser/cluster/nodecall"
 	"hawser/proto/support/ticks"
 )
 
 const (
-	// subjectStep, followed by a node's ID, is the subject on which the node receives steps.
-	subjectStep = "restore."
-	maxSteps    = 8
+	// stepCall is the name of the call with which a node receives steps.
+	stepCall = "restore.*"
+	maxSteps = 8
 	// holdTime is how long a node leaves the streams alone after the last message from a restore.
 	holdTime  = 15 * time.Second
 	holdEvery = 2 * time.Second
@@ -153,28 +154,27 @@ func (r *restore) encodeStep(name, node string) []byte {
 // runStep has every live node perform a step. It returns the error of one of the nodes that did not.
 func (r *restore) runStep(ctx context.Context, name string) error {
 	nodes := r.liveNodes()
-	errs := make([]error, len(nodes))
-	var asking sync.WaitGroup
-	for i, node := range nodes {
-		asking.Go(func() { errs[i] = retry(ctx, func(ctx context.Context) error { return r.askNode(ctx, name, node) }) })
-	}
-	asking.Wait()
-	for i, err := range errs {
-		if err != nil {
-			return fmt.Errorf("node %s: %w", nodes[i], err)
+	_, failures := nodecall.All(nodes, len(nodes), func(node string) (struct{}, error) {
+		return struct{}{}, retry(ctx, func(ctx context.Context) error { return r.askNode(ctx, name, node) })
+	})
+	for _, node := range nodes {
+		if err := failures[node]; err != nil {
+			return fmt.Errorf("node %s: %w", node, err)
 		}
 	}
 	return nil
 }
 
 func (r *restore) askNode(ctx context.Context, name, node string) error {
-	response, err := r.Fabric.Ask(ctx, subjectStep+node, r.encodeStep(name, node))
+	response, err := nodecall.OverNATS(r.Fabric)(ctx, node, stepCall, r.encodeStep(name, node))
 	if record := r.View().Node(node); err != nil && node != r.Node && (record == nil || membership.HasGone(record)) {
 		return nil
 	}
 	switch {
+	case errors.Is(err, nodecall.ErrNotServed):
+		return errors.New("the node is not connected to NATS or runs a release that cannot restore backups")
 	case err != nil:
-		return fmt.Errorf("no response, so the node is unreachable or runs a release that cannot restore backups: %w", err)
+		return fmt.Errorf("no response: %w", err)
 	case len(response) > 0:
 		return errors.New(string(response))
 	}
@@ -211,7 +211,7 @@ func (r *restore) holdStreams(ctx context.Context) (release func() error, err er
 	renewing.Go(func() {
 		for range ticks.Each(holding, holdEvery) {
 			for node, data := range hold {
-				_ = r.Fabric.Tell(subjectStep+node, data) // Activate detects the effects of a lost hold
+				_ = r.Fabric.Tell(nodecall.Subject(stepCall, node), data) // Activate detects the effects of a lost hold
 			}
 		}
 	})
@@ -224,7 +224,7 @@ func (r *restore) holdStreams(ctx context.Context) (release func() error, err er
 			return r.runStep(ctx, stepRelease)
 		}
 		for node := range hold { // waiting for the node that refused would delay the error
-			_ = r.Fabric.Tell(subjectStep+node, r.encodeStep(stepRelease, node)) // otherwise the hold expires
+			_ = r.Fabric.Tell(nodecall.Subject(stepCall, node), r.encodeStep(stepRelease, node)) // otherwise the hold expires
 		}
 		return nil
 	}), err

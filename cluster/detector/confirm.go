@@ -9,8 +9,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"hawser/cluster/health"
+	"hawser/cluster/nodecall"
 	clusterv1 "hawser/proto/cluster/v1"
 )
+
+// confirmCall requests a voter's vote on an eviction.
+var confirmCall = nodecall.Proto[*clusterv1.Confirm, *clusterv1.Confirmed]("confirm.*")
 
 // A vote is based on three probes, so that a single lost packet or a brief pause of the
 // suspected node does not cause an eviction.
@@ -89,16 +93,8 @@ func (c *Monitor) requestVote(ctx context.Context, voter string, request *cluste
 	if voter == c.cfg.NodeID {
 		return c.vote(ctx, request)
 	}
-	data, err := proto.Marshal(request)
-	if err != nil {
-		return nil
-	}
-	answer, err := c.deps.Gossip.Ask(ctx, "confirm."+voter, data)
-	if err != nil {
-		return nil
-	}
-	vote := new(clusterv1.Confirmed)
-	if proto.Unmarshal(answer, vote) != nil || vote.GetVoter() != voter {
+	vote, err := confirmCall.Call(ctx, nodecall.OverNATS(c.deps.Gossip), voter, request)
+	if err != nil || vote.GetVoter() != voter {
 		return nil
 	}
 	return vote

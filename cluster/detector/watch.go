@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"hawser/cluster/health"
+	"hawser/cluster/nodecall"
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/ticks"
@@ -80,8 +81,8 @@ func (c *Monitor) becomeVoter(r *role, now time.Time) bool {
 	c.mu.Unlock()
 	r.voter = true
 	for subject, fn := range map[string]func(string, []byte, func([]byte)){
-		"hb.*":                    c.handleHeartbeat,
-		"confirm." + c.cfg.NodeID: c.handleConfirm,
+		"hb.*": c.handleHeartbeat,
+		nodecall.Subject(confirmCall.Name, c.cfg.NodeID): c.handleConfirm,
 	} {
 		stop, err := c.deps.Gossip.Listen(subject, "", fn)
 		if err != nil {

@@ -2,6 +2,7 @@ package fabric
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 
@@ -10,6 +11,8 @@ import (
 
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/status"
+	"hawser/cluster/nodecall"
+	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/tests/testkit"
 )
 
@@ -140,6 +143,31 @@ func TestAskIsAnswered(t *testing.T) {
 
 func asksOf(f *Fabric) int {
 	return f.nodes.Requests.InFlight()
+}
+
+func TestTypedCallDistinguishesMissingHandlers(t *testing.T) {
+	f := openFabric(t, testConfig(), newRecorder())
+	known := nodecall.Proto[*clusterv1.KnownAsk, *clusterv1.KnownAnswer]("node.*.known")
+	stop, err := known.Listen(f, "n1", func(ask *clusterv1.KnownAsk) (*clusterv1.KnownAnswer, error) {
+		return &clusterv1.KnownAnswer{Known: ask.GetSession() == "s1"}, nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stop()
+	for session, want := range map[string]bool{"s1": true, "s2": false} {
+		if got, err := known.Call(t.Context(), nodecall.OverNATS(f), "n1", &clusterv1.KnownAsk{Session: session}); err != nil || got.GetKnown() != want {
+			t.Errorf("%s: got %v and %v, want %v", session, got, err, want)
+		}
+	}
+	if _, err := known.Call(t.Context(), nodecall.OverNATS(f), "n2", nil); !errors.Is(err, nodecall.ErrNotServed) {
+		t.Errorf("got %v from a node without a handler, want ErrNotServed", err)
+	}
+	listen(t, f, "node.n2.known") // never responds
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, err = known.Call(ctx, nodecall.OverNATS(f), "n2", nil)
+	wantError(t, err, status.CodeTimeout, true)
 }
 
 func TestAskFails(t *testing.T) {

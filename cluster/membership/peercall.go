@@ -6,21 +6,32 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+
+	"hawser/cluster/nodecall"
+	"hawser/cluster/ring"
 )
 
-// maxCallBytes limits the request and the response of CallPeer.
-const maxCallBytes = 1 << 20
+// Limits of CallPeer. The largest response contains all tenant records.
+const (
+	maxCallBytes     = 1 << 20
+	maxResponseBytes = 2 * ring.MaxAllTenantsBytes
+)
 
 // HandleCalls adds a POST route to the peer API for another component of the node. If the
 // handler returns an error, CallPeer returns the error's text.
 func (m *Member) HandleCalls(path string, handle func(request []byte) ([]byte, error)) {
+	m.handleCalls(path, func(_ context.Context, _ string, request []byte) ([]byte, error) { return handle(request) })
+}
+
+// handleCalls is like HandleCalls, but also passes the request's context and the calling node.
+func (m *Member) handleCalls(path string, handle func(ctx context.Context, caller string, request []byte) ([]byte, error)) {
 	m.server.Handler.(*http.ServeMux).HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxCallBytes))
 		if err == nil {
-			body, err = handle(body)
+			body, err = handle(r.Context(), callingNode(r), body)
 		}
 		if err != nil {
-			http.Error(w, err.Error(), http.StatusBadRequest)
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
 		}
 		w.Header().Set("Content-Type", "application/octet-stream")
@@ -29,19 +40,19 @@ func (m *Member) HandleCalls(path string, handle func(request []byte) ([]byte, e
 }
 
 // CallPeer sends a request to a route that another node has added with HandleCalls, and returns
-// the response.
+// the response. It is a nodecall.Transport.
 func (m *Member) CallPeer(ctx context.Context, node, path string, request []byte) ([]byte, error) {
 	response, err := m.requestPeer(ctx, http.MethodPost, node, path, request)
 	if err != nil {
 		return nil, err
 	}
 	defer response.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(response.Body, maxCallBytes))
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
 	switch {
 	case err != nil:
 		return nil, err
 	case response.StatusCode == http.StatusNotFound:
-		return nil, fmt.Errorf("the node does not serve %s; it has different settings or runs an older release", path)
+		return nil, fmt.Errorf("%s: %w", path, nodecall.ErrNotServed)
 	case response.StatusCode != http.StatusOK:
 		return nil, fmt.Errorf("the node responded with %s: %.200q", response.Status, bytes.TrimSpace(body))
 	}

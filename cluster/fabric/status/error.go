@@ -30,6 +30,8 @@ type Error struct {
 	// FromService is true if the error came from a service rather than from the node or
 	// NATS.
 	FromService bool
+	// NoResponders is true if no node was listening for a request between nodes.
+	NoResponders bool
 }
 
 // Error implements the error interface.

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"hawser/cluster/nodecall"
 	"hawser/cluster/ring"
 	"hawser/cluster/tenants"
 	clusterv1 "hawser/proto/cluster/v1"
@@ -46,7 +47,7 @@ type Deps struct {
 	// Incarnation returns the node's incarnation. A ring that contains it is not from an earlier run.
 	Incarnation func() uint64
 	// Call sends a request to a route of another node.
-	Call func(ctx context.Context, node, path string, request []byte) ([]byte, error)
+	Call nodecall.Transport
 }
 
 // Feed maintains a node's copy of the tenant records and fills its Registry.

@@ -4,20 +4,22 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
-	"sync"
 	"time"
 
-	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/emptypb"
 
+	"hawser/cluster/nodecall"
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Routes of the peer API.
-const (
-	pathFetch = "/tenants/fetch" // a TenantsAsk; the response is a TenantsCopy
-	pathApply = "/tenants/apply" // a TenantsCopy without records; the node responds when it has caught up with it
+// Calls on the peer port.
+var (
+	fetchCall = nodecall.Proto[*clusterv1.TenantsAsk, *clusterv1.TenantsCopy]("/tenants/fetch")
+	// The request of applyCall has no records. The node responds when it has caught up with it.
+	applyCall = nodecall.Proto[*clusterv1.TenantsCopy, *emptypb.Empty]("/tenants/apply")
 )
 
 const (
@@ -28,67 +30,58 @@ const (
 
 // Routes returns the handlers that the node must serve to other members of its cluster.
 func (f *Feed) Routes() map[string]func(ctx context.Context, caller string, request []byte) ([]byte, error) {
-	return map[string]func(context.Context, string, []byte) ([]byte, error){pathFetch: f.serveFetch, pathApply: f.serveApply}
+	return map[string]func(context.Context, string, []byte) ([]byte, error){
+		fetchCall.Name: func(_ context.Context, _ string, request []byte) ([]byte, error) {
+			return fetchCall.Serve(request, f.serveFetch)
+		},
+		applyCall.Name: f.serveApply,
+	}
 }
 
-func (f *Feed) serveFetch(_ context.Context, _ string, request []byte) ([]byte, error) {
-	ask := new(clusterv1.TenantsAsk)
-	if err := proto.Unmarshal(request, ask); err != nil {
-		return nil, err
-	}
+func (f *Feed) serveFetch(ask *clusterv1.TenantsAsk) (*clusterv1.TenantsCopy, error) {
 	f.ReadLocal()
 	have := f.copy.Load()
 	if have == nil {
 		return nil, ErrLoading
 	}
-	response := &clusterv1.TenantsCopy{ClusterId: have.GetClusterId(), Term: have.GetTerm(), ModifyIndex: have.GetModifyIndex(), TenantsHash: have.GetTenantsHash()}
+	response := withoutRecords(have)
 	for _, r := range have.GetTenants() {
 		if r.GetModifyIndex() > ask.GetAfterIndex() {
 			response.Tenants = append(response.Tenants, r)
 		}
 	}
-	return proto.Marshal(response)
+	return response, nil
 }
 
 func (f *Feed) serveApply(ctx context.Context, caller string, request []byte) ([]byte, error) {
-	target := new(clusterv1.TenantsCopy)
-	if err := proto.Unmarshal(request, target); err != nil {
-		return nil, err
-	}
-	if target.GetClusterId() != f.deps.View().State.GetClusterId() {
-		return nil, errors.New("the request is for another cluster")
-	}
-	return nil, f.catchUp(ctx, target, caller)
+	return applyCall.Serve(request, func(target *clusterv1.TenantsCopy) (*emptypb.Empty, error) {
+		if target.GetClusterId() != f.deps.View().State.GetClusterId() {
+			return nil, errors.New("the request is for another cluster")
+		}
+		return nil, f.catchUp(ctx, target, caller)
+	})
+}
+
+// withoutRecords returns the version of a copy.
+func withoutRecords(c *clusterv1.TenantsCopy) *clusterv1.TenantsCopy {
+	return &clusterv1.TenantsCopy{ClusterId: c.GetClusterId(), Term: c.GetTerm(), ModifyIndex: c.GetModifyIndex(), TenantsHash: c.GetTenantsHash()}
 }
 
 // Distribute waits until the running nodes have applied every change that this node's Raft
 // member has applied. It returns the sorted IDs of the nodes that did not confirm in time.
 func (f *Feed) Distribute(ctx context.Context) (pending []string) {
 	f.ReadLocal()
-	have := f.copy.Load()
-	request, _ := proto.Marshal(&clusterv1.TenantsCopy{ClusterId: have.GetClusterId(), Term: have.GetTerm(), ModifyIndex: have.GetModifyIndex(), TenantsHash: have.GetTenantsHash()}) // the cluster ID is valid UTF-8
+	target := withoutRecords(f.copy.Load())
 	ctx, cancel := context.WithTimeout(ctx, distributeWithin)
 	defer cancel()
-	var mu sync.Mutex
-	var calls sync.WaitGroup
-	slots := make(chan struct{}, maxParallel)
+	var others []string
 	for _, n := range f.deps.View().State.GetNodes() {
-		if n.GetId() == f.deps.Self || !ring.IsUp(n) {
-			continue
+		if n.GetId() != f.deps.Self && ring.IsUp(n) {
+			others = append(others, n.GetId())
 		}
-		slots <- struct{}{}
-		calls.Go(func() {
-			defer func() { <-slots }()
-			if _, err := f.deps.Call(ctx, n.GetId(), pathApply, request); err != nil {
-				mu.Lock()
-				defer mu.Unlock()
-				pending = append(pending, n.GetId())
-			}
-		})
 	}
-	calls.Wait()
-	slices.Sort(pending)
-	return pending
+	_, failures := nodecall.All(others, maxParallel, func(node string) (*emptypb.Empty, error) { return applyCall.Call(ctx, f.deps.Call, node, target) })
+	return slices.Sorted(maps.Keys(failures))
 }
 
 // catchUp updates the copy until it covers the target. It asks the node named "first" before
@@ -174,14 +167,5 @@ func (f *Feed) fetch(ctx context.Context, node, cluster string) error {
 func (f *Feed) request(ctx context.Context, node string, afterIndex uint64) (*clusterv1.TenantsCopy, error) {
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
-	request, err := proto.Marshal(&clusterv1.TenantsAsk{AfterIndex: afterIndex})
-	if err != nil {
-		return nil, err
-	}
-	data, err := f.deps.Call(ctx, node, pathFetch, request)
-	if err != nil {
-		return nil, err
-	}
-	response := new(clusterv1.TenantsCopy)
-	return response, proto.Unmarshal(data, response)
+	return fetchCall.Call(ctx, f.deps.Call, node, &clusterv1.TenantsAsk{AfterIndex: afterIndex})
 }

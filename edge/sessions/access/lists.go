@@ -28,9 +28,9 @@ const (
 // Nodes use these topics to exchange their lists. Each topic is appended to the NATS
 // subject node.<id>.
 const (
-	BlocksTopic   = ".blocks" // exchanges blocked users and revocations; the request is a BlocksAsk and the response is a BlocksAnswer
-	KicksTopic    = ".kicks"  // exchanges kicked sessions; the request is a BlocksAsk with a digest, and the response is a BlocksAnswer
-	SnapshotTopic = ".kicked" // the request is empty, and the response is the result of KickSnapshot
+	BlocksTopic   = "node.*.blocks" // exchanges blocked users and revocations; the request is a BlocksAsk and the response is a BlocksAnswer
+	KicksTopic    = "node.*.kicks"  // exchanges kicked sessions; the request is a BlocksAsk with a digest, and the response is a BlocksAnswer
+	SnapshotTopic = "node.*.kicked" // the request is empty, and the response is the result of KickSnapshot
 )
 
 // Peers sends requests to the other nodes of the cluster.

@@ -11,6 +11,7 @@ import (
 	"hawser/actors/ports"
 	"hawser/cluster/fabric"
 	"hawser/cluster/membership"
+	"hawser/cluster/nodecall"
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/conditions"
@@ -31,11 +32,11 @@ type Fence struct {
 
 var _ ports.Fence = (*Fence)(nil)
 
-// These suffixes are appended to the NATS subject node.<id>.
-const (
-	takeoverSubject = ".takeover" // carries a Takeover message
-	knownSubject    = ".known"    // checks whether a node has a session; the request is a KnownAsk and the response is a KnownAnswer
-)
+// takeoverSubject is appended to the NATS subject node.<id>. It carries a Takeover message.
+const takeoverSubject = ".takeover"
+
+// knownCall checks whether a node has a session.
+var knownCall = nodecall.Proto[*clusterv1.KnownAsk, *clusterv1.KnownAnswer]("node.*.known")
 
 // knownTimeout limits how long a resuming client waits for another node to confirm the
 // session. The limit is needed because a node that has crashed never responds.
@@ -47,14 +48,7 @@ func (f *Fence) CheckSession(node, tenant, session string, ifSilent bool, done f
 	f.Pending.Go(func() {
 		ctx, cancel := context.WithTimeout(f.Context, knownTimeout)
 		defer cancel()
-		answer := new(clusterv1.KnownAnswer)
-		question, err := proto.Marshal(&clusterv1.KnownAsk{Tenant: tenant, Session: session})
-		if err == nil {
-			var data []byte
-			if data, err = f.Fabric.Ask(ctx, "node."+node+knownSubject, question); err == nil {
-				err = proto.Unmarshal(data, answer)
-			}
-		}
+		answer, err := knownCall.Call(ctx, nodecall.OverNATS(f.Fabric), node, &clusterv1.KnownAsk{Tenant: tenant, Session: session})
 		done(err != nil && ifSilent || err == nil && answer.GetKnown())
 	})
 }
@@ -70,14 +64,8 @@ func (f *Fence) Listen(s *actors.System) (stop func(), err error) {
 
 // serveKnown responds to the requests that CheckSession sends, until stop is called.
 func (f *Fence) serveKnown(s *actors.System) (stop func(), err error) {
-	return f.Fabric.Listen("node."+f.Node+knownSubject, "", func(_ string, data []byte, reply func([]byte)) {
-		m := new(clusterv1.KnownAsk)
-		if proto.Unmarshal(data, m) != nil {
-			return
-		}
-		if answer, err := proto.Marshal(&clusterv1.KnownAnswer{Known: s.HasRecentSession(m.GetTenant(), m.GetSession())}); err == nil {
-			reply(answer)
-		}
+	return knownCall.Listen(f.Fabric, f.Node, func(ask *clusterv1.KnownAsk) (*clusterv1.KnownAnswer, error) {
+		return &clusterv1.KnownAnswer{Known: s.HasRecentSession(ask.GetTenant(), ask.GetSession())}, nil
 	})
 }
 

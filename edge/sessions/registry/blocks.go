@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"hawser/cluster/nodecall"
 	"hawser/edge/sessions/access"
 	clusterv1 "hawser/proto/cluster/v1"
 )
@@ -36,7 +37,7 @@ func (r *Registry) Unblock(ctx context.Context, tenant, user string) (blocked bo
 
 // SendBlock sends an entry that blocks or unblocks a user to all nodes, including this one.
 func (r *Registry) SendBlock(ctx context.Context, b *clusterv1.Block) (sessions int, unanswered []string) {
-	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), access.BlocksTopic, &clusterv1.BlocksAsk{Blocks: []*clusterv1.Block{b}}, decode[*clusterv1.BlocksAnswer])
+	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), blocksCall, &clusterv1.BlocksAsk{Blocks: []*clusterv1.Block{b}})
 	for _, a := range answers {
 		sessions += int(a.GetSessions())
 	}
@@ -56,6 +57,7 @@ func (r *Registry) OtherNodes() []string { return r.sessionNodeIDs()[1:] }
 
 // Request implements access.Peers.
 func (r *Registry) Request(ctx context.Context, nodes []string, topic string, request proto.Message) map[string][]byte {
-	responses, _ := requestAll(ctx, r, nodes, topic, request, func(data []byte) ([]byte, error) { return data, nil })
+	m := nodecall.Method[proto.Message, []byte]{Name: topic, Request: nodecall.ProtoCodec[proto.Message](), Response: nodecall.Bytes}
+	responses, _ := requestAll(ctx, r, nodes, m, request)
 	return responses
 }

@@ -10,10 +10,6 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// busiestTopic is the NATS subject suffix for requesting a node's busiest channels. The
-// request is a BusiestAsk, and the response is a BusiestAnswer.
-const busiestTopic = ".busiest"
-
 // maxBusiest is the maximum number of channels in one response.
 const maxBusiest = 200
 
@@ -33,7 +29,7 @@ func (r *Registry) handleBusiest(ask *clusterv1.BusiestAsk) *clusterv1.BusiestAn
 // Busiest implements admin.Overview. It requests more channels from each node than it
 // returns. A channel can rank high across the cluster without ranking high on any one node.
 func (r *Registry) Busiest(ctx context.Context, tenant string, limit int) (*api.Channels, error) {
-	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), busiestTopic, &clusterv1.BusiestAsk{Tenant: tenant}, decode[*clusterv1.BusiestAnswer])
+	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), busiestCall, &clusterv1.BusiestAsk{Tenant: tenant})
 	type key struct{ tenant, channel string }
 	all := map[key]api.BusyChannel{}
 	for _, a := range answers {

@@ -14,12 +14,6 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Topics for changing sessions and for listing channels.
-const (
-	changeTopic   = ".change"   // the request is a ChangeAsk and the response is a ChangeAnswer
-	channelsTopic = ".channels" // the request is a ChannelsAsk and the response is a ChannelsAnswer
-)
-
 const (
 	// changeTimeout limits how long a node waits for its sessions to apply a change. It is
 	// shorter than requestTimeout so that the node can respond in time even if one session
@@ -37,7 +31,7 @@ func (r *Registry) Change(ctx context.Context, ask *clusterv1.ChangeAsk) (all *c
 		ask.User = r.findUser(ctx, ask.GetTenant(), ask.GetSession()) // any node may have cached the backend's authorization decisions for the user
 	}
 	ask.Withdrawn = r.Access.NewRevocations(ask)
-	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), changeTopic, ask, decode[*clusterv1.ChangeAnswer])
+	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), changeCall, ask)
 	all = &clusterv1.ChangeAnswer{}
 	all.Refusals, unanswered = r.changeOlder(ctx, ask, unanswered)
 	for _, a := range answers {
@@ -70,7 +64,7 @@ func (r *Registry) findUser(ctx context.Context, tenant, session string) string 
 		return user
 	}
 	ask := &clusterv1.SessionsAsk{Tenant: tenant, Session: session, Limit: 1, Absent: true}
-	answers, _ := requestAll(ctx, r, r.sessionNodeIDs()[1:], sessionsTopic, ask, decode[*clusterv1.SessionsAnswer])
+	answers, _ := requestAll(ctx, r, r.sessionNodeIDs()[1:], sessionsCall, ask)
 	for _, a := range answers {
 		for _, s := range a.GetSessions() {
 			return s.GetUser()
@@ -122,7 +116,7 @@ func (r *Registry) handleChannels(ask *clusterv1.ChannelsAsk) *clusterv1.Channel
 
 // Channels returns a sorted page of the channels that have subscribers on any node.
 func (r *Registry) Channels(ctx context.Context, ask *clusterv1.ChannelsAsk) (all *clusterv1.ChannelsAnswer, unanswered []string) {
-	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), channelsTopic, ask, decode[*clusterv1.ChannelsAnswer])
+	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), channelsCall, ask)
 	all = &clusterv1.ChannelsAnswer{}
 	end := "" // if any node truncated its list, the merged list must stop at this channel
 	subscribers := make(map[string]uint32)

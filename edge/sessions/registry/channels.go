@@ -19,10 +19,6 @@ import (
 	"hawser/proto/support/channelrule"
 )
 
-// channelTopic is the NATS subject suffix for requesting the state of a channel on a node.
-// The request is a ChannelAsk, and the response is a ChannelAnswer.
-const channelTopic = ".channel"
-
 // handleChannel returns the state of a channel on this node.
 func (r *Registry) handleChannel(ask *clusterv1.ChannelAsk) *clusterv1.ChannelAnswer {
 	listeners, at := r.System.Listeners(ask.GetTenant(), ask.GetChannel())
@@ -89,7 +85,7 @@ func (r *Registry) Channel(ctx context.Context, tenant, channel string) (*api.Ch
 			c.RuleOptions = append(c.RuleOptions, api.RuleOption{Key: key, Value: value})
 		}
 	}
-	byNode, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), channelTopic, &clusterv1.ChannelAsk{Tenant: tenant, Channel: channel}, decode[*clusterv1.ChannelAnswer])
+	byNode, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), channelCall, &clusterv1.ChannelAsk{Tenant: tenant, Channel: channel})
 	c.Unanswered = unanswered
 	answers := slices.SortedFunc(maps.Values(byNode), func(a, b *clusterv1.ChannelAnswer) int { return cmp.Compare(a.GetNode(), b.GetNode()) })
 	for _, a := range answers {

@@ -32,7 +32,7 @@ func (r *Registry) findOnOlderNodes(ctx context.Context, unanswered []string, as
 	if len(older) == 0 {
 		return nil, unanswered
 	}
-	answers, _ := requestAll(ctx, r, older, sessionsTopic, ask, decode[*clusterv1.SessionsAnswer])
+	answers, _ := requestAll(ctx, r, older, sessionsCall, ask)
 	for _, node := range unanswered {
 		switch a := answers[node]; {
 		case a == nil:

@@ -2,16 +2,16 @@ package registry
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"hawser/actors"
 	"hawser/cluster/admin/api"
 	"hawser/cluster/fabric"
 	"hawser/cluster/fabric/journal"
 	"hawser/cluster/membership"
+	"hawser/cluster/nodecall"
 	"hawser/cluster/presence"
 	"hawser/cluster/ring"
 	"hawser/edge/sessions/access"
@@ -55,8 +55,8 @@ type Overview struct {
 // responses of all nodes. Its methods are safe for concurrent use.
 type Registry struct {
 	Deps
-	handlers map[string]func(request []byte) (answer []byte) // keyed by topic; if a handler returns nil, no response is sent
-	queue    chan func()                                     // read-only requests from other nodes; never closed
+	handlers map[string]handler // by the name of the call
+	queue    chan func()        // read-only requests from other nodes; never closed
 
 	changeSlots chan struct{}  // limits how many session changes from other nodes run at once; never closed
 	changes     sync.WaitGroup // tracks the session changes that are in progress
@@ -66,22 +66,8 @@ type Registry struct {
 // Run have been called.
 func New(d Deps) *Registry {
 	r := &Registry{Deps: d, queue: make(chan func(), maxQueuedRequests), changeSlots: make(chan struct{}, maxConcurrentChanges)}
-	r.handlers = map[string]func([]byte) []byte{
-		sessionsTopic:        protoHandler(r.handleSessions),
-		kickTopic:            protoHandler(r.Access.HandleKick),
-		channelTopic:         protoHandler(r.handleChannel),
-		access.KicksTopic:    protoHandler(r.Access.HandleKicks),
-		access.SnapshotTopic: func([]byte) []byte { return r.Access.KickSnapshot() },
-		trafficTopic:         protoHandler(r.handleTraffic),
-		busiestTopic:         protoHandler(r.handleBusiest),
-		fateTopic:            protoHandler(r.handleFate),
-		followTopic:          protoHandler(func(ask *clusterv1.FollowAsk) *clusterv1.FollowAnswer { return r.Tracer.Handle(ask, time.Now()) }),
-		linksTopic:           protoHandler(func(*clusterv1.LinksAsk) *clusterv1.LinksAnswer { return r.Links() }),
-		access.BlocksTopic:   protoHandler(r.Access.HandleBlocks),
-		changeTopic:          protoHandler(r.handleChange),
-		channelsTopic:        protoHandler(r.handleChannels),
-		subscribersTopic:     protoHandler(r.handleSubscribers),
-	}
+	r.handlers = map[string]handler{}
+	r.addHandlers()
 	return r
 }
 
@@ -104,14 +90,8 @@ func (r *Registry) Listen() (stop func(), err error) {
 		func() (func(), error) { return r.Fabric.Listen(whereSubject, "", r.handleWhere) },
 		func() (func(), error) { return r.Fabric.Serve(presenceService, r.handlePresence) },
 	}
-	for topic, answer := range r.handlers {
-		queue := r.enqueue
-		if topic == changeTopic || topic == access.BlocksTopic || topic == kickTopic || topic == access.KicksTopic {
-			queue = r.runConcurrently
-		} else if topic == subscribersTopic {
-			queue = func(answer func()) bool { answer(); return true }
-		}
-		listens = append(listens, func() (func(), error) { return r.subscribeTopic(topic, answer, queue) })
+	for name, h := range r.handlers {
+		listens = append(listens, func() (func(), error) { return r.subscribeTopic(name, h) })
 	}
 	return membership.ListenAll(listens...)
 }
@@ -143,14 +123,16 @@ func (r *Registry) runConcurrently(answer func()) bool {
 	return true
 }
 
-// subscribeTopic passes each request on the given topic to the "queue" callback, until stop
-// is called. If the callback rejects a request, no response is sent. The requesting node
-// then reports this node as unresponsive.
-func (r *Registry) subscribeTopic(topic string, answer func([]byte) []byte, queue func(func()) bool) (stop func(), err error) {
-	end, err := r.Fabric.Listen("node."+r.Node+topic, "", func(_ string, request []byte, reply func([]byte)) {
-		queue(func() {
-			if text := r.runHandler(answer, request); text != nil {
-				reply(text)
+// subscribeTopic serves a call until stop is called. If a request is invalid or cannot be
+// scheduled, no response is sent. The requesting node then reports this node as unresponsive.
+func (r *Registry) subscribeTopic(name string, h handler) (stop func(), err error) {
+	end, err := r.Fabric.Listen(nodecall.Subject(name, r.Node), "", func(_ string, request []byte, reply func([]byte)) {
+		h.schedule(func() {
+			switch response, err := r.runHandler(h, request); err {
+			case nil:
+				reply(response)
+			case errPaused:
+				reply([]byte(pausedResponse))
 			}
 		})
 	})
@@ -167,32 +149,12 @@ func (r *Registry) subscribeTopic(topic string, answer func([]byte) []byte, queu
 // upgrade. It is neither valid protobuf nor valid JSON, so earlier releases treat it as no response.
 const pausedResponse = "\x00"
 
-// runHandler returns the response of a topic's handler, or pausedResponse.
-func (r *Registry) runHandler(handler func([]byte) []byte, request []byte) (response []byte) {
-	if !r.Access.Gate.Run(func() { response = handler(request) }) {
-		return []byte(pausedResponse)
-	}
-	return response
-}
+var errPaused = errors.New("registry: the node is being upgraded")
 
-// protoHandler adapts a function on protobuf messages to a topic handler.
-func protoHandler[Q, A proto.Message](answer func(Q) A) func([]byte) []byte {
-	return func(data []byte) []byte {
-		request, err := decode[Q](data)
-		if err != nil {
-			return nil
-		}
-		text, err := proto.Marshal(answer(request))
-		if err != nil {
-			return nil
-		}
-		return text
+// runHandler returns the response of a handler, or errPaused.
+func (r *Registry) runHandler(h handler, request []byte) (response []byte, err error) {
+	if !r.Access.Gate.Run(func() { response, err = h.serve(request) }) {
+		return nil, errPaused
 	}
-}
-
-// decode unmarshals data into a new message of type M.
-func decode[M proto.Message](data []byte) (M, error) {
-	var kind M
-	m := kind.ProtoReflect().New().Interface().(M)
-	return m, proto.Unmarshal(data, m)
+	return response, err
 }

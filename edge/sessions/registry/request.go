@@ -3,13 +3,13 @@ package registry
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"hawser/cluster/membership"
+	"hawser/cluster/nodecall"
 	"hawser/cluster/ring"
 	"hawser/proto/support/ticks"
 )
@@ -44,58 +44,26 @@ func (r *Registry) sessionNodeIDs() []string {
 
 // requestAll sends a request to the given nodes in parallel. It returns the responses by
 // node ID, and the sorted IDs of the nodes that did not respond.
-func requestAll[A any](ctx context.Context, r *Registry, nodes []string, topic string, request proto.Message,
-	decode func([]byte) (A, error)) (answers map[string]A, silent []string) {
+func requestAll[Q, A any](ctx context.Context, r *Registry, nodes []string, m nodecall.Method[Q, A], request Q) (answers map[string]A, silent []string) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	answers = map[string]A{}
-	var mu sync.Mutex // guards answers and silent
-	var asking sync.WaitGroup
-	slots := make(chan struct{}, maxParallelRequests)
-	for _, node := range nodes {
-		slots <- struct{}{}
-		asking.Go(func() {
-			defer func() { <-slots }()
-			text, err := r.request(ctx, node, topic, request)
-			var answer A
-			if err == nil {
-				answer, err = decode(text)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				silent = append(silent, node)
-				return
-			}
-			answers[node] = answer
-		})
-	}
-	asking.Wait()
-	slices.Sort(silent)
-	return answers, silent
+	answers, failures := nodecall.All(nodes, maxParallelRequests, func(node string) (A, error) { return m.Call(ctx, r.request, node, request) })
+	return answers, slices.Sorted(maps.Keys(failures))
 }
 
-// request sends a message to one node, which may be the local node, and returns the
-// response.
-func (r *Registry) request(ctx context.Context, node, topic string, request proto.Message) ([]byte, error) {
-	data, err := proto.Marshal(request)
-	if err != nil {
-		return nil, err
+// request is a nodecall.Transport that also reaches the local node.
+func (r *Registry) request(ctx context.Context, node, name string, request []byte) ([]byte, error) {
+	if node == r.Node {
+		return r.runHandler(r.handlers[name], request)
 	}
-	if node != r.Node {
-		return r.requestRemote(ctx, node, topic, data)
-	}
-	if answer := r.runHandler(r.handlers[topic], data); answer != nil && string(answer) != pausedResponse {
-		return answer, nil
-	}
-	return nil, fmt.Errorf("registry: no response on topic %s", topic)
+	return r.requestRemote(ctx, node, name, request)
 }
 
 // requestRemote sends a request to another node. It stops waiting if that node's heartbeats
 // have stopped. This check is needed because a failed node can stay in the placement ring
 // for a long time, for example while the ring is frozen. If the node is being upgraded in
 // place, requestRemote repeats the request until the node responds or ctx is done.
-func (r *Registry) requestRemote(ctx context.Context, node, topic string, request []byte) ([]byte, error) {
+func (r *Registry) requestRemote(ctx context.Context, node, name string, request []byte) ([]byte, error) {
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -111,7 +79,7 @@ func (r *Registry) requestRemote(ctx context.Context, node, topic string, reques
 	}
 	for {
 		wasPaused := ring.IsPaused(r.View().Node(node), time.Now())
-		response, err := r.Fabric.Ask(ctx, "node."+node+topic, request)
+		response, err := nodecall.OverNATS(r.Fabric)(ctx, node, name, request)
 		if retry := string(response) == pausedResponse || err != nil && wasPaused; !retry {
 			return response, err
 		}

@@ -15,12 +15,6 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Topics for listing and kicking sessions.
-const (
-	sessionsTopic = ".sessions" // the request is a SessionsAsk and the response is a SessionsAnswer
-	kickTopic     = ".kick"     // the request is a KickAsk and the response is a KickAnswer
-)
-
 var _ admin.Sessions = (*Registry)(nil)
 
 // maxListed is the maximum number of sessions in one response. A full response is about 100
@@ -61,7 +55,7 @@ func (r *Registry) List(ctx context.Context, q api.SessionQuery) (*api.Sessions,
 		}
 		nodes = []string{q.Node}
 	}
-	answers, unanswered := requestAll(ctx, r, nodes, sessionsTopic, &clusterv1.SessionsAsk{Tenant: q.Tenant, User: q.User, After: q.After, Limit: uint32(q.Limit)}, decode[*clusterv1.SessionsAnswer])
+	answers, unanswered := requestAll(ctx, r, nodes, sessionsCall, &clusterv1.SessionsAsk{Tenant: q.Tenant, User: q.User, After: q.After, Limit: uint32(q.Limit)})
 	page := &api.Sessions{Sessions: []api.Session{}, Unanswered: unanswered}
 	more := false
 	for _, a := range answers {
@@ -93,7 +87,7 @@ func sessionOf(node string, s *clusterv1.SessionInfo) api.Session {
 
 // Get implements admin.Sessions.
 func (r *Registry) Get(ctx context.Context, tenant, session string) (*api.Session, error) {
-	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), sessionsTopic, &clusterv1.SessionsAsk{Tenant: tenant, Session: session, Limit: 1}, decode[*clusterv1.SessionsAnswer])
+	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), sessionsCall, &clusterv1.SessionsAsk{Tenant: tenant, Session: session, Limit: 1})
 	var found *api.Session
 	for _, a := range answers {
 		for _, s := range a.GetSessions() {
@@ -124,7 +118,7 @@ func (r *Registry) Kick(ctx context.Context, tenant, session string) (*api.Kicke
 // session's resume tokens. It does not clear the hook cache.
 func (r *Registry) EndSession(ctx context.Context, tenant, session string) *api.Kicked {
 	ask := &clusterv1.KickAsk{Tenant: tenant, Session: session, TimeMs: time.Now().UnixMilli()}
-	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), kickTopic, ask, decode[*clusterv1.KickAnswer])
+	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), kickCall, ask)
 	kicked := &api.Kicked{Refusing: append([]string{}, slices.Sorted(maps.Keys(answers))...), Unanswered: unanswered}
 	for node, answer := range answers {
 		if answer.GetHad() {

@@ -6,11 +6,6 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// subscribersTopic is the NATS subject suffix for counting the subscribers of named channels. The
-// request is a SubscribersAsk, and the response is a ChannelsAnswer. Unlike a request on
-// channelsTopic, it needs no scan, so it does not wait in the queue.
-const subscribersTopic = ".subscribers"
-
 // handleSubscribers returns those of the requested channels that have subscribers on this node.
 func (r *Registry) handleSubscribers(ask *clusterv1.SubscribersAsk) *clusterv1.ChannelsAnswer {
 	answer := &clusterv1.ChannelsAnswer{}
@@ -43,7 +38,7 @@ func (r *Registry) Subscribers(ctx context.Context, tenant string, channels []st
 			ask.Changed++
 		}
 	}
-	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), subscribersTopic, ask, decode[*clusterv1.ChannelsAnswer])
+	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), subscribersCall, ask)
 	if err := r.CheckResponses(unanswered); err != nil {
 		return nil, err
 	}
@@ -57,7 +52,7 @@ func (r *Registry) Subscribers(ctx context.Context, tenant string, channels []st
 
 // TenantConnections returns the number of a tenant's connections on all nodes.
 func (r *Registry) TenantConnections(ctx context.Context, tenant string) (n int, err error) {
-	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), subscribersTopic, &clusterv1.SubscribersAsk{Tenant: tenant, Node: r.Node}, decode[*clusterv1.ChannelsAnswer])
+	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), subscribersCall, &clusterv1.SubscribersAsk{Tenant: tenant, Node: r.Node})
 	for node, a := range answers {
 		if a.Connections == nil { // the node runs an earlier release
 			unanswered = append(unanswered, node)

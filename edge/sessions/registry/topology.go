@@ -15,10 +15,6 @@ import (
 	"hawser/proto/codec"
 )
 
-// linksTopic is the NATS subject suffix for requesting a node's connections to other
-// components. The request is a LinksAsk, and the response is a LinksAnswer.
-const linksTopic = ".links"
-
 const (
 	// maxRelayLinks limits the number of node-to-node relay links in one response. A
 	// cluster of 100 nodes can have about 10,000 such links.
@@ -40,7 +36,7 @@ func nodePart(id string) string { return "node/" + id }
 
 // Topology implements admin.Overview.
 func (r *Registry) Topology(ctx context.Context) (*api.Topology, error) {
-	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), linksTopic, new(clusterv1.LinksAsk), decode[*clusterv1.LinksAnswer])
+	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), linksCall, new(clusterv1.LinksAsk))
 	t := &topology{nodes: r.View().State.GetNodes(), answers: answers, silent: unanswered, nats: r.NATS()}
 	if all, err := r.Webhooks(ctx); err == nil { // errors are ignored, because the topology view already shows unavailable JetStream streams under NATS
 		t.webhooks = all.Webhooks

@@ -23,7 +23,6 @@ import (
 var _ admin.Tracer = (*Registry)(nil)
 
 const (
-	followTopic        = ".follow"   // starts, renews or stops a trace; the request is a FollowAsk and the response is a FollowAnswer
 	traceEventsSubject = "follow."   // subject prefix for FollowNews messages; the trace ID is appended
 	maxQueuedBatches   = 64          // maximum number of queued batches of trace events; events in further batches are dropped and counted as omitted
 	traceStopTimeout   = time.Second // if a node misses the stop request, its trace expires anyway
@@ -69,8 +68,8 @@ type traceRequest struct {
 
 // receiveBatch queues a batch of events from a node.
 func (f *traceRequest) receiveBatch(_ string, data []byte, _ func([]byte)) {
-	news, err := decode[*clusterv1.FollowNews](data)
-	if err != nil {
+	news := new(clusterv1.FollowNews)
+	if proto.Unmarshal(data, news) != nil {
 		return
 	}
 	select {
@@ -112,7 +111,7 @@ func (f *traceRequest) run(ctx context.Context, show func(api.TraceEvent)) {
 
 // renew starts or renews the trace on all nodes.
 func (f *traceRequest) renew(ctx context.Context) {
-	answers, silent := requestAll(ctx, f.registry, f.registry.sessionNodeIDs(), followTopic, f.ask, decode[*clusterv1.FollowAnswer])
+	answers, silent := requestAll(ctx, f.registry, f.registry.sessionNodeIDs(), followCall, f.ask)
 	var with []string
 	text := ""
 	for _, node := range slices.Sorted(maps.Keys(answers)) {
@@ -139,7 +138,7 @@ func (f *traceRequest) stop() {
 	ctx, cancel := context.WithTimeout(context.Background(), traceStopTimeout)
 	defer cancel()
 	f.ask.Stop = true
-	requestAll(ctx, f.registry, f.registry.sessionNodeIDs(), followTopic, f.ask, decode[*clusterv1.FollowAnswer])
+	requestAll(ctx, f.registry, f.registry.sessionNodeIDs(), followCall, f.ask)
 }
 
 func (f *traceRequest) eventsOf(news *clusterv1.FollowNews) (events []api.TraceEvent) {

@@ -10,10 +10,6 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// fateTopic is the NATS subject suffix for requesting a publication's delivery outcome on a
-// node. The request is a FateAsk, and the response is a FateAnswer.
-const fateTopic = ".fate"
-
 // handleFate returns the delivery outcome of a publication on this node.
 func (r *Registry) handleFate(ask *clusterv1.FateAsk) *clusterv1.FateAnswer {
 	listeners, at := r.System.Listeners(ask.GetTenant(), ask.GetChannel())
@@ -40,7 +36,7 @@ func (r *Registry) Message(ctx context.Context, tenant, channel string, seq uint
 	}
 	m := &api.MessageTrace{Tenant: tenant, Channel: channel, Seq: stored.Seq, Stored: stored.Time, Stream: stored.Stream, Bytes: stored.Bytes,
 		Sender: stored.Sender, MessageID: stored.ID, Nodes: []api.MessageNode{}}
-	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), fateTopic, &clusterv1.FateAsk{Tenant: tenant, Channel: channel, Seq: stored.Seq}, decode[*clusterv1.FateAnswer])
+	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), fateCall, &clusterv1.FateAsk{Tenant: tenant, Channel: channel, Seq: stored.Seq})
 	m.Unanswered = unanswered
 	for node, a := range answers {
 		m.Nodes = append(m.Nodes, messageNode(node, stored.Seq, a))

@@ -15,10 +15,6 @@ import (
 
 var _ admin.Overview = (*Registry)(nil)
 
-// trafficTopic is the NATS subject suffix for requesting a node's traffic history. The
-// request is a TrafficAsk, and the response is a TrafficAnswer.
-const trafficTopic = ".traffic"
-
 // stepGrace is how long to wait before showing a completed interval of the traffic history.
 // The delay gives every node time to record the interval, despite small differences between
 // the nodes' clocks and timers.
@@ -31,8 +27,7 @@ func (r *Registry) handleTraffic(ask *clusterv1.TrafficAsk) *clusterv1.TrafficAn
 
 // Traffic implements admin.Overview.
 func (r *Registry) Traffic(ctx context.Context, step time.Duration, after int64) (*api.Traffic, error) {
-	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), trafficTopic, &clusterv1.TrafficAsk{StepSeconds: uint32(step / time.Second), After: after},
-		decode[*clusterv1.TrafficAnswer])
+	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), trafficCall, &clusterv1.TrafficAsk{StepSeconds: uint32(step / time.Second), After: after})
 	all := map[int64]*clusterv1.TrafficStep{}
 	nodes := map[int64]int{} // number of nodes that recorded each step
 	for _, a := range answers {

@@ -53,7 +53,9 @@ func NewNodes(ctx context.Context, prefix string, control *Link, p *Publisher) *
 	}
 	n.Requests.errFull = status.Unavailable("too many pending requests to other nodes")
 	n.Requests.NoResponders = func(subject string) *status.Error {
-		return status.Unavailable("no node is listening on " + subject + "; check that the voters are running and connected to NATS")
+		err := status.Unavailable("no node is listening on " + subject + "; check that the voters are running and connected to NATS")
+		err.NoResponders = true
+		return err
 	}
 	return n
 }
