@@ -14,6 +14,8 @@
 //   - membership bootstraps, joins and leaves a cluster, and keeps the node's ring up to date.
 //   - detector sends heartbeats and probes, and evicts failed nodes after a vote.
 //   - peer implements the mutually authenticated TCP port between nodes.
+//   - nodecall sends typed requests to other nodes, over NATS or the peer port.
+//   - shared keeps a copy of a value on each node, and merges the copies.
 //   - fabric carries publications, requests and history over NATS. Only fabric and its
 //     subpackages import NATS.
 //   - presence tracks which sessions are subscribed to each channel and how many sessions

@@ -12,8 +12,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
+
+	"hawser/cluster/nodecall"
 )
 
 const (
@@ -62,7 +63,11 @@ func newSealing(secret string) (cipher.AEAD, error) {
 // Exchange handles an exchange that another node has started, and returns the response. A
 // replayed request cannot restore an earlier state, because only newer versions are accepted.
 func (k *Keeper) Exchange(request []byte) ([]byte, error) {
-	if err := k.receiveMessage(request); err != nil {
+	other, err := k.openMessage(request)
+	if err == nil {
+		err = k.state.Merge(other)
+	}
+	if err != nil {
 		return nil, err
 	}
 	return k.sealMessage()
@@ -79,27 +84,29 @@ func (k *Keeper) sealMessage() ([]byte, error) {
 	return k.sealing.Seal(nil, nil, plain, nil), nil
 }
 
-func (k *Keeper) receiveMessage(sealed []byte) error {
+// openMessage records the needs of the node that sent a message, and returns that node's state.
+func (k *Keeper) openMessage(sealed []byte) (*state, error) {
 	plain, err := k.sealing.Open(nil, nil, sealed, nil)
 	if err != nil {
-		return errSecret
+		return nil, errSecret
 	}
 	var m message
 	if err := json.Unmarshal(plain, &m); err != nil {
-		return err
+		return nil, err
 	}
 	k.mu.Lock()
+	defer k.mu.Unlock()
 	k.peers[m.From] = m.Needs
-	k.mu.Unlock()
-	if own := k.state.Load(); m.State.Certificate.Version > own.Certificate.Version || m.State.Orders.Version > own.Orders.Version {
-		k.update(func(s *state) {
-			old := s.Certificate.ChainPEM
-			if err = s.merge(m.State); s.Certificate.ChainPEM != old {
-				k.logCertificate("received the ACME certificate from another node", s.Certificate)
-			}
-		})
+	return &m.State, nil
+}
+
+// merge is like mergeStates, but logs a new certificate.
+func (k *Keeper) merge(own, other *state) (*state, error) {
+	merged, err := mergeStates(own, other)
+	if err == nil && merged.Certificate.ChainPEM != own.Certificate.ChainPEM {
+		k.logCertificate("received the ACME certificate from another node", merged.Certificate)
 	}
-	return err
+	return merged, err
 }
 
 // exchangeWith exchanges the state with one node.
@@ -108,10 +115,7 @@ func (k *Keeper) exchangeWith(ctx context.Context, node string) error {
 	defer cancel()
 	sealed, err := k.sealMessage()
 	if err == nil {
-		sealed, err = k.deps.Call(ctx, node, sealed)
-	}
-	if err == nil {
-		err = k.receiveMessage(sealed)
+		_, err = k.state.Exchange(ctx, node, sealed)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot exchange the certificate with node %s: %w", node, err)
@@ -122,25 +126,12 @@ func (k *Keeper) exchangeWith(ctx context.Context, node string) error {
 // exchangeWithAll exchanges the state with all other running nodes, and reports whether they
 // all responded. A node that was missed catches up in its next exchange with the leader.
 func (k *Keeper) exchangeWithAll(ctx context.Context) bool {
-	nodes := k.deps.Nodes()
-	failures, slots := make([]error, len(nodes)), make(chan struct{}, maxExchanges)
-	var calls sync.WaitGroup
-	for i, node := range nodes {
-		if node == k.deps.Self {
-			continue
-		}
-		slots <- struct{}{}
-		calls.Go(func() {
-			failures[i] = k.exchangeWith(ctx, node)
-			<-slots
-		})
-	}
-	calls.Wait()
-	err := errors.Join(failures...)
-	if err != nil {
+	others := slices.DeleteFunc(slices.Clone(k.deps.Nodes()), func(node string) bool { return node == k.deps.Self })
+	_, failures := nodecall.All(others, maxExchanges, func(node string) (struct{}, error) { return struct{}{}, k.exchangeWith(ctx, node) })
+	for _, err := range failures {
 		k.deps.Log.Debug("cannot share the ACME state with every node", "err", err)
 	}
-	return err == nil
+	return len(failures) == 0
 }
 
 // follow exchanges the state with the leader if an exchange is due.

@@ -11,7 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"hawser/cluster/nodecall"
 	"hawser/cluster/regions"
+	"hawser/cluster/shared"
 	"hawser/proto/support/conditions"
 	"hawser/proto/support/ticks"
 )
@@ -62,11 +64,10 @@ type Keeper struct {
 
 	limitAttempt func(context.Context) (context.Context, context.CancelFunc)
 
-	state            atomic.Pointer[state] // replaced while holding saving, never modified
-	started          atomic.Bool           // see Ready
-	issued, failed   atomic.Uint64         // orders by this node
-	httpLimitReached atomic.Uint64         // see Status
-	saving           sync.Mutex            // serializes changes of the state and its file
+	state            *shared.Value[state]
+	started          atomic.Bool   // see Ready
+	issued, failed   atomic.Uint64 // orders by this node
+	httpLimitReached atomic.Uint64 // see Status
 
 	mu          sync.Mutex
 	config      Config                      // guarded by mu
@@ -75,7 +76,6 @@ type Keeper struct {
 	retry       time.Time                   // guarded by mu; start time of the last order before the last SetConfig
 	exchangeAt  time.Time                   // guarded by mu; time of the next exchange with the leader
 	exchangeErr error                       // guarded by mu; set if exchanges with the leader keep failing
-	saveErr     error                       // guarded by mu; set if the state file is out of date
 
 	// Owned by Run.
 	firstStep    time.Time
@@ -97,11 +97,18 @@ func New(c Config, d Deps) (*Keeper, error) {
 		foreign: map[string]regionChallenges{}, limitAttempt: limitAttempt,
 		problem: d.Log.New(conditions.Kind{Began: "the ACME certificate needs attention", Over: "the ACME certificate is up to date"}, "node", d.Self)}
 	k.expired = d.Log.New(conditions.Kind{Began: "the ACME certificate has expired, so clients cannot connect", Over: "the expired ACME certificate has been replaced", Level: slog.LevelError}, "node", d.Self)
-	s, err := loadState(d.File)
+	k.state, err = shared.Open(shared.Config[state]{
+		Merge:    k.merge,
+		Exchange: nodecall.Method[[]byte, *state]{Request: nodecall.Bytes, Response: nodecall.Codec[*state]{Decode: k.openMessage}},
+		Transport: func(ctx context.Context, node, _ string, request []byte) ([]byte, error) {
+			return d.Call(ctx, node, request)
+		},
+		File:   d.File,
+		Stored: fileCodec,
+	})
 	if err != nil {
 		d.Log.Warn("cannot read the stored ACME certificate; the node will fetch or order a certificate", "file", d.File, "err", err)
 	}
-	k.state.Store(&s)
 	return k, nil
 }
 
@@ -168,12 +175,7 @@ func (k *Keeper) step(ctx context.Context) {
 	} else if k.readySince.IsZero() {
 		k.readySince = now
 	}
-	k.mu.Lock()
-	unsaved := k.saveErr != nil
-	k.mu.Unlock()
-	if unsaved {
-		k.update(func(*state) {})
-	}
+	k.state.RetrySave()
 	switch leader, ok := k.deps.Leader(); {
 	case !ok:
 	case leader == k.deps.Self:
@@ -186,15 +188,11 @@ func (k *Keeper) step(ctx context.Context) {
 // update applies a change to a copy of the state, saves the copy and starts to use it. The
 // change takes effect even if the file cannot be written.
 func (k *Keeper) update(change func(*state)) {
-	k.saving.Lock()
-	defer k.saving.Unlock()
-	next := *k.state.Load()
-	change(&next)
-	err := saveState(k.deps.File, next)
-	k.state.Store(&next)
-	k.mu.Lock()
-	k.saveErr = err
-	k.mu.Unlock()
+	k.state.Update(func(own *state) *state {
+		next := *own
+		change(&next)
+		return &next
+	})
 }
 
 func (k *Keeper) logCertificate(message string, c certificate) {

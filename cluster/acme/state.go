@@ -3,13 +3,10 @@ package acme
 import (
 	"crypto/tls"
 	"encoding/json"
-	"errors"
-	"io/fs"
-	"os"
 	"slices"
 	"time"
 
-	"hawser/proto/textfile"
+	"hawser/cluster/nodecall"
 )
 
 // state is the data that the nodes share. Its JSON encoding is the format of both the state
@@ -80,19 +77,19 @@ type challenge struct {
 // so that a node that has lost its state still supersedes older changes.
 func nextVersion(last int64, now time.Time) int64 { return max(last+1, now.UnixMicro()) }
 
-// merge replaces each part of s with the corresponding part of other if that part is newer.
-// If it returns an error, s is unchanged.
-func (s *state) merge(other state) error {
-	if other.Certificate.Version > s.Certificate.Version {
-		if err := other.Certificate.parse(); err != nil {
-			return err
+// mergeStates returns a state with the newer version of each part.
+func mergeStates(own, other *state) (*state, error) {
+	merged := own
+	if other.Certificate.Version > own.Certificate.Version {
+		merged = &state{other.Certificate, own.Orders}
+		if err := merged.Certificate.parse(); err != nil {
+			return nil, err
 		}
-		s.Certificate = other.Certificate
 	}
-	if other.Orders.Version > s.Orders.Version {
-		s.Orders = other.Orders
+	if other.Orders.Version > own.Orders.Version {
+		merged = &state{merged.Certificate, other.Orders}
 	}
-	return nil
+	return merged, nil
 }
 
 func (c *certificate) parse() error {
@@ -120,28 +117,14 @@ func (c certificate) lifetime() time.Duration {
 	return c.pair.Leaf.NotAfter.Sub(c.pair.Leaf.NotBefore)
 }
 
-// loadState reads the state file. It returns an empty state if the file does not exist.
-func loadState(path string) (s state, err error) {
-	text, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return s, nil
-	}
-	if err != nil {
-		return s, err
-	}
-	var stored state
-	if err := json.Unmarshal(text, &stored); err != nil {
-		return s, err
-	}
-	err = s.merge(stored)
-	return s, err
-}
-
-// saveState replaces the state file atomically. Only its owner can read the file.
-func saveState(path string, s state) error {
-	text, err := json.MarshalIndent(s, "", "  ")
-	if err != nil {
-		return err
-	}
-	return textfile.Replace(path, text)
+// fileCodec is the encoding of the state file.
+var fileCodec = nodecall.Codec[*state]{
+	Encode: func(s *state) ([]byte, error) { return json.MarshalIndent(s, "", "  ") },
+	Decode: func(text []byte) (*state, error) {
+		var stored state
+		if err := json.Unmarshal(text, &stored); err != nil {
+			return nil, err
+		}
+		return mergeStates(new(state), &stored)
+	},
 }

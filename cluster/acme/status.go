@@ -40,7 +40,7 @@ func (k *Keeper) findProblem(s *state) error {
 		}
 	}
 	k.mu.Lock()
-	exchangeErr, saveErr := k.exchangeErr, k.saveErr
+	exchangeErr, saveErr := k.exchangeErr, k.state.SaveError()
 	k.mu.Unlock()
 	c, o := s.Certificate, s.Orders
 	switch {

@@ -6,14 +6,11 @@ import (
 	"slices"
 	"time"
 
+	"hawser/cluster/nodecall"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
 const (
-	// subjectPrefix is followed by a node ID. The request is empty, and the response is that
-	// node's checkpoint as JSON, or "null" if it has none.
-	subjectPrefix = "anomaly."
-
 	copyEvery   = 15 * time.Second // how often a voter copies the leader's checkpoint
 	copyTimeout = time.Second
 	// retention is how long the nodes keep their steps. A leader cannot continue from an older
@@ -21,10 +18,18 @@ const (
 	retention = 15 * time.Minute
 )
 
-// Bus carries requests between nodes. It is implemented by fabric.Fabric.
-type Bus interface {
-	Ask(ctx context.Context, subject string, data []byte) ([]byte, error)
-	Listen(subject, queue string, fn func(subject string, data []byte, reply func([]byte))) (stop func(), err error)
+// checkpointCall has an empty request. The response is the node's checkpoint as JSON. If the node
+// has none, the response is an empty checkpoint or "null".
+var checkpointCall = nodecall.Method[[]byte, *checkpoint]{
+	Name:    "anomaly.*",
+	Request: nodecall.Bytes,
+	Response: nodecall.Codec[*checkpoint]{
+		Encode: func(c *checkpoint) ([]byte, error) { return json.Marshal(c) },
+		Decode: func(data []byte) (c *checkpoint, err error) {
+			err = json.Unmarshal(data, &c)
+			return c, err
+		},
+	},
 }
 
 // A checkpoint lets the next leader continue with the baselines of its predecessor. Without
@@ -80,9 +85,12 @@ func (c *checkpoint) restore() *Detector {
 	return d
 }
 
-func (w *Watcher) encodeCheckpoint() []byte {
-	data, _ := json.Marshal(w.checkpoint.Load()) // an error yields an empty response, which the other node ignores
-	return data
+// mergeCheckpoints returns the newer of the usable checkpoints.
+func (w *Watcher) mergeCheckpoints(own, other *checkpoint) (*checkpoint, error) {
+	if other.isUsable(w.polled) && (!own.isUsable(w.polled) || other.Last.After(own.Last)) {
+		return other, nil
+	}
+	return own, nil
 }
 
 // copyFrom fetches a node's checkpoint, and keeps it unless this node has a newer one. A
@@ -90,15 +98,9 @@ func (w *Watcher) encodeCheckpoint() []byte {
 func (w *Watcher) copyFrom(ctx context.Context, node string, now time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
-	var c *checkpoint
-	data, err := w.deps.Bus.Ask(ctx, subjectPrefix+node, nil)
-	if err != nil || json.Unmarshal(data, &c) != nil || !c.isUsable(now) {
-		return
+	if c, err := w.checkpoint.Exchange(ctx, node, nil); err == nil && c.isUsable(now) {
+		w.copied = now
 	}
-	if own := w.checkpoint.Load(); !own.isUsable(now) || c.Last.After(own.Last) {
-		w.checkpoint.Store(c)
-	}
-	w.copied = now
 }
 
 // followLeader keeps a recent checkpoint on each node that can become the leader.

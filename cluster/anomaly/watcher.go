@@ -4,10 +4,11 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"hawser/cluster/admin/api"
+	"hawser/cluster/nodecall"
+	"hawser/cluster/shared"
 	"hawser/proto/cause"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/ticks"
@@ -29,7 +30,7 @@ const (
 // Deps holds the dependencies of a Watcher. All fields are required.
 type Deps struct {
 	Node   string // ID of this node
-	Bus    Bus
+	Bus    nodecall.Bus
 	Leader func() (id string, ok bool)
 	// Traffic returns the cluster's steps that began after the given Unix time.
 	Traffic func(ctx context.Context, step time.Duration, after int64) (*api.Traffic, error)
@@ -85,9 +86,10 @@ type Watcher struct {
 	last      time.Time // start of the last step that the detector has seen
 	suspended []string
 	work      workLog
+	polled    time.Time // start of the current poll
 	copied    time.Time // when a checkpoint was last copied from another node
 
-	checkpoint atomic.Pointer[checkpoint] // written only by Run
+	checkpoint *shared.Value[checkpoint] // written only by Run
 
 	// Guarded by mu, and written only by Run.
 	mu      sync.Mutex
@@ -97,11 +99,19 @@ type Watcher struct {
 }
 
 // NewWatcher returns a Watcher, which does nothing until Run is called.
-func NewWatcher(deps Deps) *Watcher { return &Watcher{deps: deps, total: map[Signal]uint64{}} }
+func NewWatcher(deps Deps) *Watcher {
+	w := &Watcher{deps: deps, total: map[Signal]uint64{}}
+	w.checkpoint, _ = shared.Open(shared.Config[checkpoint]{ // cannot fail without a file
+		Merge:     w.mergeCheckpoints,
+		Exchange:  checkpointCall,
+		Transport: nodecall.OverNATS(deps.Bus),
+	})
+	return w
+}
 
 // Run watches the cluster until ctx is done.
 func (w *Watcher) Run(ctx context.Context) {
-	stop, err := w.deps.Bus.Listen(subjectPrefix+w.deps.Node, "", func(_ string, _ []byte, reply func([]byte)) { reply(w.encodeCheckpoint()) })
+	stop, err := checkpointCall.Listen(w.deps.Bus, w.deps.Node, func([]byte) (*checkpoint, error) { return w.checkpoint.Load(), nil })
 	if err != nil {
 		return // the NATS connection has been closed
 	}
@@ -124,6 +134,7 @@ func (w *Watcher) Run(ctx context.Context) {
 // poll processes the steps that have ended. On a new leader, these are all steps since the
 // checkpoint. Only anomalies that continue at the end of those steps are reported.
 func (w *Watcher) poll(ctx context.Context, now time.Time) {
+	w.polled = now
 	if leader, ok := w.deps.Leader(); !ok || leader != w.deps.Node {
 		w.detector = nil
 		w.publish(nil, false)
@@ -153,7 +164,7 @@ func (w *Watcher) poll(ctx context.Context, now time.Time) {
 			Evicted: wasEvicted(state, s.Time)})
 		w.last, w.suspended = s.Time, suspended
 	}
-	w.checkpoint.Store(newCheckpoint(w.detector, w.last, w.work))
+	w.checkpoint.Update(func(*checkpoint) *checkpoint { return newCheckpoint(w.detector, w.last, w.work) })
 	w.report(ctx, now)
 }
 

@@ -205,9 +205,13 @@ func TestBaselineSurvivesRestarts(t *testing.T) {
 		r := newRig(t)
 		r.leads = true
 		r.run(t, StepLength, r.traffic.next)
-		r.peers = map[string][]byte{subjectPrefix + c.holder: r.encodeCheckpoint()}
+		encoded, err := checkpointCall.Response.Encode(r.checkpoint.Load())
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.peers = map[string][]byte{"anomaly." + c.holder: encoded}
 		if c.response != "" {
-			r.peers[subjectPrefix+c.holder] = []byte(c.response)
+			r.peers["anomaly."+c.holder] = []byte(c.response)
 		}
 		r.state = &clusterv1.State{Nodes: []*clusterv1.Node{{Id: "a", VoterEligible: true}, {Id: "c", VoterEligible: true}}}
 		r.Watcher, r.leads = NewWatcher(r.deps), false

@@ -2,25 +2,19 @@ package forecast
 
 import (
 	"context"
-	"errors"
-	"io/fs"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"hawser/cluster/admin/api"
+	"hawser/cluster/nodecall"
+	"hawser/cluster/shared"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/ticks"
 )
 
 const (
-	// subjectPrefix is followed by a node ID. The request is an inventory, and the response is
-	// an encoded history.
-	subjectPrefix = "forecast."
-
 	syncEvery   = time.Minute
 	syncTimeout = 10 * time.Second
 
@@ -29,17 +23,30 @@ const (
 	minSteps = 12
 )
 
-// Bus carries requests between nodes. It is implemented by fabric.Fabric.
-type Bus interface {
-	Ask(ctx context.Context, subject string, data []byte) ([]byte, error)
-	Listen(subject, queue string, fn func(subject string, data []byte, reply func([]byte))) (stop func(), err error)
+// historyCodec is the encoding of both the file and a response.
+var historyCodec = nodecall.Codec[*history]{
+	Encode: func(h *history) ([]byte, error) { return h.encode(), nil },
+	Decode: func(data []byte) (*history, error) {
+		samples, err := decodeSamples(data)
+		return new(history(nil).with(samples)), err
+	},
+}
+
+// samplesCall sends an inventory. The response holds samples that are missing from it.
+var samplesCall = nodecall.Method[[]byte, *history]{Name: "forecast.*", Request: nodecall.Bytes, Response: historyCodec}
+
+func mergeHistories(own, other *history) (*history, error) {
+	if len(*other) == 0 {
+		return own, nil
+	}
+	return new(own.with(*other)), nil
 }
 
 // Deps holds the dependencies of a Keeper. All fields are required.
 type Deps struct {
 	Node   string // ID of this node
 	File   string // path of this node's copy of the history
-	Bus    Bus
+	Bus    nodecall.Bus
 	Leader func() (id string, ok bool)
 	State  func() *clusterv1.State
 	// Traffic returns the cluster's steps that began after the given Unix time.
@@ -50,13 +57,11 @@ type Deps struct {
 // Keeper maintains this node's copy of the history, and computes forecasts from it.
 type Keeper struct {
 	deps    Deps
-	history atomic.Pointer[history]
+	history *shared.Value[history]
 	// keptAs is the new name of the file if Open could not read it, and empty otherwise.
 	keptAs string
 
 	// Owned by Run.
-	saved      *history // content of the file
-	unreadable bool     // the file must be renamed to keptAs before it is replaced
 	saveFailed bool
 	turn       int // selects the node that the leader asks next
 
@@ -75,32 +80,21 @@ type forecastInput struct {
 // Open reads the history from its file. If the file is damaged or unreadable, Open renames it,
 // and the Keeper starts without samples and copies them from the other nodes.
 func Open(deps Deps) *Keeper {
-	data, err := os.ReadFile(deps.File)
-	var samples []sample
-	if err == nil {
-		samples, err = decodeSamples(data)
-	}
-	k := &Keeper{deps: deps, saved: new(history(nil).with(samples))}
-	k.history.Store(k.saved)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		k.unreadable, k.keptAs = true, deps.File+".damaged-"+time.Now().UTC().Format("20060102T150405Z")
+	value, err := shared.Open(shared.Config[history]{
+		Merge:     mergeHistories,
+		Exchange:  samplesCall,
+		Transport: nodecall.OverNATS(deps.Bus),
+		File:      deps.File,
+		Stored:    historyCodec,
+	})
+	k := &Keeper{deps: deps, history: value}
+	if err != nil {
+		k.keptAs = deps.File + ".damaged-" + time.Now().UTC().Format("20060102T150405Z")
 		deps.Log.Warn("cannot read the forecast data; keeping the file under another name; the forecast starts over unless another node has the data",
 			"file", deps.File, "kept_as", k.keptAs, "err", err)
-		_ = k.setAside() // save tries again and reports a failure
+		value.SetAside(k.keptAs)
 	}
 	return k
-}
-
-// setAside renames the file if Open could not read it.
-func (k *Keeper) setAside() error {
-	if !k.unreadable {
-		return nil
-	}
-	if err := os.Rename(k.deps.File, k.keptAs); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	k.unreadable = false
-	return nil
 }
 
 // Forecast returns the current forecast. The caller must not modify the result.
@@ -118,8 +112,8 @@ func (k *Keeper) Forecast() *api.Forecast {
 
 // Run records, copies and saves samples until ctx is done.
 func (k *Keeper) Run(ctx context.Context) {
-	stop, err := k.deps.Bus.Listen(subjectPrefix+k.deps.Node, "", func(_ string, inventory []byte, reply func([]byte)) {
-		reply(k.history.Load().missingFrom(inventory).encode())
+	stop, err := samplesCall.Listen(k.deps.Bus, k.deps.Node, func(inventory []byte) (*history, error) {
+		return new(k.history.Load().missingFrom(inventory)), nil
 	})
 	if err != nil {
 		return // the NATS connection has been closed
@@ -147,9 +141,7 @@ func (k *Keeper) update(ctx context.Context, now time.Time) {
 }
 
 func (k *Keeper) add(samples []sample) {
-	if len(samples) > 0 {
-		k.history.Store(new(k.history.Load().with(samples)))
-	}
+	_ = k.history.Merge(new(history(samples))) // mergeHistories does not fail
 }
 
 // record adds the last two slots if they are missing. The nodes retain their steps for 15
@@ -210,49 +202,23 @@ func (k *Keeper) copyFromNextNode(ctx context.Context, now time.Time) {
 // while that node restarts, runs an older release or has the forecast disabled.
 func (k *Keeper) copyFrom(ctx context.Context, node string, now time.Time) {
 	for range retention / maxTransfer {
-		response, err := k.deps.Bus.Ask(ctx, subjectPrefix+node, k.history.Load().inventory(slotOf(now)))
-		var samples []sample
-		if err == nil {
-			samples, err = decodeSamples(response)
-		}
+		received, err := k.history.Exchange(ctx, node, k.history.Load().inventory(slotOf(now)))
 		if err != nil {
 			k.deps.Log.Debug("cannot copy the forecast data from another node", "node", node, "err", err)
 			return
 		}
-		k.add(samples)
-		if len(samples) < maxTransfer {
+		if len(*received) < maxTransfer {
 			return
 		}
 	}
 }
 
-// save writes the history if it has changed. After a failure, the next round tries again.
+// save repeats a write of the file that has failed, and logs the first failure.
 func (k *Keeper) save() {
-	h := k.history.Load()
-	if h == k.saved {
-		return
-	}
-	err := k.setAside()
-	if err == nil {
-		err = replaceFile(k.deps.File, h.encode())
-	}
-	if err == nil {
-		k.saved = h
-	} else if !k.saveFailed {
+	k.history.RetrySave()
+	err := k.history.SaveError()
+	if err != nil && !k.saveFailed {
 		k.deps.Log.Warn("cannot save the forecast data; retrying every minute", "file", k.deps.File, "err", err)
 	}
 	k.saveFailed = err != nil
-}
-
-// replaceFile leaves either the old or the new content in the file, even after a crash.
-func replaceFile(path string, data []byte) error {
-	f, err := os.OpenFile(path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return os.Rename(f.Name(), path)
 }

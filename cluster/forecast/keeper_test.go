@@ -28,7 +28,7 @@ func newCluster(t *testing.T) *cluster {
 }
 
 func (c *cluster) Ask(_ context.Context, subject string, data []byte) ([]byte, error) {
-	k := c.keepers[strings.TrimPrefix(subject, subjectPrefix)]
+	k := c.keepers[strings.TrimPrefix(subject, "forecast.")]
 	if k == nil {
 		return nil, errors.New("no responders")
 	}
@@ -106,9 +106,14 @@ func TestFailedSaveIsRepeated(t *testing.T) {
 	c := newCluster(t)
 	c.dir = filepath.Join(c.dir, "absent")
 	k := c.start("a")
+	if err := os.WriteFile(c.dir, nil, 0o600); err != nil { // takes the place of the directory
+		t.Fatal(err)
+	}
 	k.add(synthetic(1, 6*week))
-	k.save()
-	if err := os.Mkdir(c.dir, 0o700); err != nil {
+	if k.save(); !k.saveFailed {
+		t.Fatal("the first save did not fail")
+	}
+	if err := os.Remove(c.dir); err != nil {
 		t.Fatal(err)
 	}
 	k.save()
