@@ -30,7 +30,8 @@ func (c *call) groupError(err error) *api.Error {
 	case errors.Is(err, placement.ErrNoLeader):
 		return api.Errorf(api.ReasonNoLeader, "the cluster has no leader; a majority of the voters must be running")
 	case errors.Is(err, placement.ErrUnknownOutcome):
-		return api.Errorf(api.ReasonUnknownOutcome, "contact with the leader was lost, so the command may or may not have been applied; check the result before you retry")
+		return api.Errorf(api.ReasonUnknownOutcome,
+			"contact with the leader was lost, so the command may or may not have been applied; check the result before you retry")
 	case errors.Is(err, placement.ErrConflict):
 		return api.Errorf(api.ReasonPreconditionFailed, "the Raft configuration has changed; run hawser raft servers to review it before you retry")
 	case errors.Is(err, placement.ErrBusy), errors.Is(err, placement.ErrClosed):
@@ -45,7 +46,8 @@ func (c *call) groupError(err error) *api.Error {
 // states that the outcome is unknown.
 func (c *call) timeoutError() *api.Error {
 	if c.op.isWrite() {
-		return api.Errorf(api.ReasonUnknownOutcome, "request timed out after %v, so the command may or may not have been applied; check the result before you retry", c.s.cfg.Timeout)
+		return api.Errorf(api.ReasonUnknownOutcome,
+			"request timed out after %v, so the command may or may not have been applied; check the result before you retry", c.s.cfg.Timeout)
 	}
 	return api.Errorf(api.ReasonUnavailable, "request timed out after %v; retry", c.s.cfg.Timeout)
 }

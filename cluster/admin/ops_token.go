@@ -102,7 +102,8 @@ func (c *call) checkCreated(token *clusterv1.JoinToken) error {
 			return nil
 		}
 	}
-	return api.Errorf(api.ReasonConflict, "an earlier attempt of this request already created a token, and its secret cannot be shown again; delete that token and create a new one")
+	return api.Errorf(api.ReasonConflict,
+		"an earlier attempt of this request already created a token, and its secret cannot be shown again; delete that token and create a new one")
 }
 
 // newJoinToken generates a join token with a 256-bit secret.

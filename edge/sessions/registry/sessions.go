@@ -55,7 +55,8 @@ func (r *Registry) List(ctx context.Context, q api.SessionQuery) (*api.Sessions,
 		}
 		nodes = []string{q.Node}
 	}
-	answers, unanswered := requestAll(ctx, r, nodes, sessionsCall, &clusterv1.SessionsAsk{Tenant: q.Tenant, User: q.User, After: q.After, Limit: uint32(q.Limit)})
+	answers, unanswered := requestAll(ctx, r, nodes, sessionsCall,
+		&clusterv1.SessionsAsk{Tenant: q.Tenant, User: q.User, After: q.After, Limit: uint32(q.Limit)})
 	page := &api.Sessions{Sessions: []api.Session{}, Unanswered: unanswered}
 	more := false
 	for _, a := range answers {
