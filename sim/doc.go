@@ -12,7 +12,8 @@
 //   - fleet is tier S2, which models millions of connections by counting them instead of
 //     simulating each one. Its results are computed from assumptions, not measured.
 //   - chaos is tier S3, which runs real processes.
-//   - soak also belongs to tier S3, and measures the disconnect rate in runs of any length.
+//   - soak also belongs to tier S3. It measures the disconnect rate, and tests random combinations of features.
+//   - testbed provides the processes, proxies, clients and delivery ledger for all tests of real processes.
 //   - scenario parses and shrinks scenario files.
 //   - fault schedules and injects the faults that a scenario describes.
 //   - driver and clients provide the operations, monitoring and clients for S1 and S3.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"hawser/cluster/admin/api"
+	"hawser/sim/testbed"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -56,14 +57,14 @@ func (f *fronted) admin() string {
 
 // dial returns a dialer that connects clients to this load balancer instead of the test
 // cluster's built-in balancer.
-func (f *front) dial() *harness.RoundRobin {
+func (f *front) dial() *testbed.Balancer {
 	f.t.Helper()
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM([]byte(f.read("ca.crt"))) {
 		f.t.Fatal("no CA")
 	}
 	dialer := &tls.Dialer{Config: &tls.Config{RootCAs: roots}}
-	return &harness.RoundRobin{Through: func(ctx context.Context) (net.Conn, error) { return dialer.DialContext(ctx, "tcp", f.listen) }}
+	return &testbed.Balancer{Through: func(ctx context.Context) (net.Conn, error) { return dialer.DialContext(ctx, "tcp", f.listen) }}
 }
 
 // haproxyFor runs HAProxy with the configuration that hawser generates for the cluster.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"hawser/sim/soak"
+	"hawser/sim/testbed/subscriber"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -17,8 +18,9 @@ func TestDisconnectSoak(t *testing.T) {
 	t.Parallel()
 	const each = 8
 	cfg := soak.DefaultConfig()
-	cfg.Program, cfg.Nodes, cfg.Clients, cfg.Rate, cfg.DropEvery = harness.HawserBinary(t), 1, each*len(soak.Kinds), 10, 0
+	cfg.Program, cfg.Nodes, cfg.Clients, cfg.Rate, cfg.DropEvery = harness.HawserBinary(t), 1, each*len(subscriber.Kinds), 10, 0
 	cfg.Length, cfg.Schedule = 8*time.Second, soak.Schedule{Upgrade: 8 * time.Second, Crash: 8 * time.Second}
+	defer testkit.CountNodes(t, cfg.Nodes)()
 	r, err := soak.Run(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -32,7 +34,7 @@ func TestDisconnectSoak(t *testing.T) {
 	crashes := r.Causes[3].Performed // 0 if the upgrade took the whole run on a busy machine
 	for _, k := range r.Kinds {
 		upgrade := 0
-		if k.Kind == soak.EventStream {
+		if k.Kind == subscriber.EventStream {
 			upgrade = each
 		}
 		if d := k.Disconnects; d[soak.Upgrade] != upgrade || d[soak.Crash] != each*crashes || d[soak.Unexplained] != 0 || k.Received == 0 {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"hawser/edge/frame"
-	"hawser/sim/chaos"
+	"hawser/sim/testbed/proxy"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -64,14 +64,14 @@ func TestEarlyData_Time(t *testing.T) {
 	t.Parallel()
 	f := newFront(t)
 	f.runNginx(harness.Start(t, harness.Setup{Config: harness.OpenConfig + "\nedge: {balancer_timeout: 75s}\n"}))
-	network := chaos.NewNetwork(1)
+	network := proxy.NewNetwork(1)
 	t.Cleanup(network.Close)
 	// All of the latency is on the return path, so that the TCP handshake takes as long as
 	// any other round trip.
-	network.Link([]string{"node*"}, []string{"client*"}, chaos.Toxic{Latency: roundTrip})
+	network.Link([]string{"node*"}, []string{"client*"}, proxy.Toxic{Latency: roundTrip})
 	begun := make(chan time.Time, 1)
 	var err error
-	if f.listen, err = network.Listen("127.0.0.1", "n1", f.listen, func(net.Conn) (string, []byte, error) {
+	if f.listen, err = network.Listen("n1", f.listen, func(net.Conn) (string, []byte, error) {
 		begun <- time.Now()
 		return "c1", nil, nil
 	}); err != nil {

@@ -160,7 +160,7 @@ func TestRemovedNodeStaysOut(t *testing.T) {
 	gone.Up = false
 	testkit.Eventually(t, "the removed node stops by itself", gone.Gone)
 	if gone.Exit() == 0 || !strings.Contains(gone.Log.String(), "hawser token join") {
-		t.Errorf("exit code %d, want a failure that says what to do:\n%s", gone.Code, gone.Log)
+		t.Errorf("exit code %d, want a failure that says what to do:\n%s", gone.Exit(), gone.Log)
 	}
 	c.awaitSpare(1)
 
@@ -168,7 +168,7 @@ func TestRemovedNodeStaysOut(t *testing.T) {
 	c.Launch(gone, edge, admin, gone.Peer)
 	testkit.Eventually(t, "it is refused", gone.Gone)
 	if gone.Exit() != 78 || !strings.Contains(gone.Log.String(), "was removed from its cluster") {
-		t.Errorf("exit code %d, want 78, as nobody need start it again, and why:\n%s", gone.Code, gone.Log)
+		t.Errorf("exit code %d, want 78, as nobody need start it again, and why:\n%s", gone.Exit(), gone.Log)
 	}
 	if n := len(c.Nodes[0].MustView().State.GetNodes()); n != 3 {
 		t.Errorf("the ring has %d nodes, want 3", n)

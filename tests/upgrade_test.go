@@ -126,7 +126,7 @@ func (s *site) await(nodes ...*machine) {
 			return n.Gone() || err == nil && got.State == "active"
 		})
 		if n.Gone() {
-			s.t.Fatalf("%s ended with %d", n.id, n.Code)
+			s.t.Fatalf("%s ended with %d", n.id, n.Exit())
 		}
 	}
 }
@@ -166,7 +166,7 @@ func (s *site) replace(n *machine, operator, binary string) {
 	n.Signal(syscall.SIGTERM)
 	testkit.Within(s.t, harness.DrainTime, n.id+" exits", n.Gone)
 	if n.Exit() != 0 {
-		s.t.Errorf("%s: exit code %d after TERM, want 0", n.id, n.Code)
+		s.t.Errorf("%s: exit code %d after TERM, want 0", n.id, n.Exit())
 	}
 	stopped := time.Now()
 	s.launch(n, binary)

@@ -14,7 +14,6 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -127,10 +126,9 @@ func openCentrifugoAPI(ctx context.Context, launch server.Launcher, o apiOptions
 		return nil, fmt.Errorf("bench: %w", err)
 	}
 	file := filepath.Join(dir, "centrifugo.json")
-	m := &server.Server{Name: "centrifugo", Launch: func(args ...string) (*exec.Cmd, error) { return exec.Command(o.centrifugo, args...), nil },
-		Args: []string{"--config=" + file}, Admin: "http://" + at[0], Healthy: "/health"}
-	t := &apiTarget{name: m.Name, address: at[0], path: "/api/publish", batch: "/api/batch", header: "X-API-Key: " + apiKey,
-		meters: []server.Meter{server.NewMeter("http://"+broker.Addrs.Admin, 0), server.NewMeter(m.Admin, 0)},
+	m := centrifugoNode("centrifugo", o.centrifugo, file, at[0])
+	t := &apiTarget{name: m.ID, address: at[0], path: "/api/publish", batch: "/api/batch", header: "X-API-Key: " + apiKey,
+		meters: []server.Meter{server.NewMeter("http://"+broker.Addrs.Admin, 0), meterOf(m)},
 		close: func() {
 			m.Kill()
 			broker.Stop()
@@ -141,7 +139,7 @@ func openCentrifugoAPI(ctx context.Context, launch server.Launcher, o apiOptions
 		err = m.Start()
 	}
 	if err == nil {
-		err = m.Ready(ctx, func(map[string]float64) bool { return true })
+		err = m.Await(ctx, nil)
 	}
 	if err != nil {
 		t.close()

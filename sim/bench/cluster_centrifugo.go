@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 
 	"hawser/cluster/fabric"
 	"hawser/sim/bench/server"
+	"hawser/sim/testbed"
 )
 
 // centrifugoBuild is the command that installs the binary for --centrifugo. Centrifugo is
@@ -27,11 +27,9 @@ var centrifugoPhases = []string{"connect", "deliver", "reconnect", "kill"}
 // to the same NATS subjects as hawser, so one publisher works for both products. The caller
 // must close the cluster even if an error is returned.
 func openCentrifugoCluster(ctx context.Context, launch server.Launcher, name string, o clusterOptions) (*cluster, error) {
-	c := &cluster{name: name, path: "/connection/websocket?cf_protocol=protobuf", dialect: centrifugal{},
-		phases:       centrifugoPhases,
-		seesAllNodes: func(map[string]float64) bool { return true }} // Centrifugo does not need to wait for other members
+	c := &cluster{name: name, path: "/connection/websocket?cf_protocol=protobuf", dialect: centrifugal{}, phases: centrifugoPhases}
 	var err error
-	if c.dir, err = os.MkdirTemp("", "hawser-bench-"); err != nil {
+	if c.Cluster, err = testbed.NewCluster(testbed.Config{}); err != nil {
 		return c, fmt.Errorf("bench: %w", err)
 	}
 	if c.broker, err = server.StartHawser(ctx, launch); err != nil {
@@ -44,16 +42,25 @@ func openCentrifugoCluster(ctx context.Context, launch server.Launcher, name str
 	}
 	for i, address := range at {
 		edge := netip.MustParseAddrPort(address)
-		file := filepath.Join(c.dir, strconv.Itoa(i+1)+".json")
+		file := filepath.Join(c.Dir, strconv.Itoa(i+1)+".json")
 		if err := writeCentrifugoConfig(file, edge, c.nats); err != nil {
 			return c, err
 		}
-		c.servers = append(c.servers, &server.Server{Name: "node-" + strconv.Itoa(i+1), Edge: edge,
-			Launch: func(args ...string) (*exec.Cmd, error) { return exec.Command(o.centrifugo, args...), nil },
-			Args:   []string{"--config=" + file},
-			Admin:  "http://" + address, Healthy: "/health", Meter: server.NewMeter("http://"+address, 0)})
+		c.Add(centrifugoNode("node-"+strconv.Itoa(i+1), o.centrifugo, file, address))
 	}
-	return c, c.start(ctx, c.servers...)
+	return c, c.Start(ctx, c.Nodes()...)
+}
+
+// centrifugoNode returns a Centrifugo server whose configuration file makes it listen on address.
+func centrifugoNode(id, program, file, address string) *testbed.Node {
+	return &testbed.Node{
+		ID:     id,
+		Launch: testbed.Program(program),
+		Args:   []string{"--config=" + file},
+		Edge:   address,
+		Admin:  address,
+		Health: "/health",
+	}
 }
 
 // writeCentrifugoConfig writes the configuration file of one server. It disables usage

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"hawser/cluster/fabric"
+	"hawser/sim/testbed/ledger"
 )
 
 // runDeliver publishes a message to every channel through NATS and waits until every client
@@ -19,7 +20,7 @@ func runDeliver(ctx context.Context, s *clusterRun, r *Run) error {
 	s.swarm.setScript(func(l *loop) script { return counter{l} })
 	s.swarm.forEachLoop(func(l *loop) {
 		for _, p := range l.peers {
-			p.order = stampOrder{next: s.number}
+			p.order = ledger.Sequence{Last: uint64(s.number)}
 			p.visit.client.moved = false
 		}
 	})

@@ -85,14 +85,14 @@ const quietPeriod = 2 * time.Second
 
 // runKill kills the second node to simulate a crash, then restarts it.
 func runKill(ctx context.Context, s *clusterRun, r *Run) error {
-	victim := s.cluster.servers[1]
+	victim := s.cluster.Nodes()[1]
 	s.clients.takeCounts()
 	victim.Kill()
 	if err := s.awaitClients(ctx, quietPeriod); err != nil {
 		return err
 	}
 	s.addCuts(r, s.clients.takeCounts())
-	if err := s.cluster.start(ctx, victim); err != nil {
+	if err := s.cluster.Start(ctx, victim); err != nil {
 		return err
 	}
 	return s.addPlaces(ctx, r)
@@ -111,11 +111,11 @@ func (s *clusterRun) addCuts(r *Run, count clientStats) {
 func runRestart(ctx context.Context, s *clusterRun, r *Run) error {
 	s.clients.takeCounts()
 	began := time.Now()
-	for _, m := range s.cluster.servers {
-		if err := m.Terminate(ctx); err != nil {
+	for _, m := range s.cluster.Nodes() {
+		if err := m.Drain(ctx); err != nil {
 			return err
 		}
-		if err := s.cluster.start(ctx, m); err != nil {
+		if err := s.cluster.Start(ctx, m); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	clientv1 "hawser/proto/client/v1"
+	"hawser/sim/testbed/ledger"
 )
 
 // roamer is a reconnecting client in the cluster benchmark. It reconnects and follows move
@@ -19,17 +20,17 @@ type roamer struct {
 	channel string
 
 	// Guarded by loop.mu.
-	token      string         // latest resume token, or "" if the client has never connected
-	active     *peer          // the client's subscribed connection, or nil while disconnected
-	next       *peer          // connection being opened in order to reconnect or to move to another node
-	moving     bool           // true if the server has asked the client to move to another node
-	redirect   netip.AddrPort // address that the server redirected the client to; if zero, dial the load balancer
-	retryAfter time.Duration  // minimum retry delay given by the server
-	lost       time.Duration  // time at which the client was disconnected
-	failures   int            // number of consecutive failed connection attempts
-	refusals   int            // number of consecutive connection attempts that were refused
-	order      stampOrder     // tracks the sequence numbers received so far; kept here while disconnected
-	moved      bool           // true if the client has changed nodes since message counting began
+	token      string          // latest resume token, or "" if the client has never connected
+	active     *peer           // the client's subscribed connection, or nil while disconnected
+	next       *peer           // connection being opened in order to reconnect or to move to another node
+	moving     bool            // true if the server has asked the client to move to another node
+	redirect   netip.AddrPort  // address that the server redirected the client to; if zero, dial the load balancer
+	retryAfter time.Duration   // minimum retry delay given by the server
+	lost       time.Duration   // time at which the client was disconnected
+	failures   int             // number of consecutive failed connection attempts
+	refusals   int             // number of consecutive connection attempts that were refused
+	order      ledger.Sequence // tracks the sequence numbers received so far; kept here while disconnected
+	moved      bool            // true if the client has changed nodes since message counting began
 }
 
 // visit is one connection of a roamer (a reconnecting client). Callers of its methods must

@@ -36,7 +36,7 @@ func newClusterRun(ctx context.Context, c *cluster, o clusterOptions, progress i
 	if s.empty, err = c.measureMemory(ctx, o.rest); err != nil {
 		return nil, err
 	}
-	at := c.servers[0].Edge
+	at := c.clientAddrs()[0]
 	u, err := url.Parse("ws://" + at.String() + c.path)
 	if err != nil {
 		return nil, fmt.Errorf("bench: %w", err)
@@ -91,7 +91,7 @@ func (c *cluster) measureMemory(ctx context.Context, rest time.Duration) (w clus
 
 // sumMetric returns the total of a metric across all nodes.
 func (c *cluster) sumMetric(ctx context.Context, name string) (sum float64, err error) {
-	for _, m := range c.servers {
+	for _, m := range c.Nodes() {
 		values, err := m.Metrics(ctx)
 		if err != nil {
 			return 0, err
@@ -145,10 +145,10 @@ func (s *clusterRun) addPlaces(ctx context.Context, r *Run) error {
 		weights += w
 	}
 	off := 0.0
-	for i, m := range s.cluster.servers {
+	for i, m := range s.cluster.Nodes() {
 		due := float64(s.options.weights[i]) / float64(weights)
 		share := p.sessions[i] / p.total
-		r.add(strings.ReplaceAll(m.Name, "-", "_")+"_sessions_percent", 100*share)
+		r.add(strings.ReplaceAll(m.ID, "-", "_")+"_sessions_percent", 100*share)
 		off = max(off, math.Abs(share/due-1))
 	}
 	r.add("off_weight_percent", 100*off)
@@ -170,7 +170,7 @@ type clusterPlaces struct {
 func (s *clusterRun) readPlacement(ctx context.Context) (p clusterPlaces, err error) {
 	for began := time.Now(); ; {
 		p = clusterPlaces{health: 1}
-		for _, m := range s.cluster.servers {
+		for _, m := range s.cluster.Nodes() {
 			values, err := m.Metrics(ctx)
 			if err != nil {
 				return p, err

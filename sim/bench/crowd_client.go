@@ -182,7 +182,7 @@ func (c *crowdClient) report(ctx context.Context) (crowdReport, error) {
 	select {
 	case r := <-c.reports:
 		return r, nil
-	case <-c.Exited:
+	case <-c.Exited():
 		return crowdReport{}, c.EndError()
 	case <-ctx.Done():
 		return crowdReport{}, fmt.Errorf("bench: %s: %w", c.Name, context.Cause(ctx))

@@ -62,7 +62,7 @@
 //     per connection. A loop's state is guarded by its mu, so the command's goroutine can
 //     also access the peers. swarm.close waits for these goroutines.
 //   - A TLS handshake is a coroutine of its loop. It ends at the latest when its peer closes.
-//   - Each child process has three goroutines, which server.Process.Stop waits for.
+//   - Each child process has the goroutines of a testbed.Process, which server.Process.Stop waits for.
 //   - The dialLoop and expireLoop goroutines run until roamers.close is called.
 //   - A bare server's goroutines end with its process. A crowd client reads commands on its
 //     main goroutine and exits at the end of its input.

@@ -12,6 +12,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
 	"hawser/proto/latency"
+	"hawser/sim/testbed/ledger"
 )
 
 // socket is a client's network connection, as provided by an I/O engine. Its methods are
@@ -234,11 +235,11 @@ func (l *loop) recordStamp(p *peer, data []byte) (sent time.Duration, ok bool) {
 		l.tally.unstamped++
 		return 0, false
 	}
-	switch p.order.observe(number) {
-	case arrivedTwice:
+	switch p.order.Record(uint64(number) + 1) {
+	case ledger.Twice:
 		l.tally.duplicated++
 		return 0, false
-	case arrivedLate:
+	case ledger.Late:
 		l.tally.reordered++
 	}
 	l.tally.deliveries.Add(l.swarm.now()-sent, 1)

@@ -51,7 +51,9 @@ func serveNode(args []string) error {
 		key, value, _ := strings.Cut(strings.TrimPrefix(arg, "--"), "=")
 		flags[key] = value
 	}
-	cfg, err := config.Load(config.Sources{Base: config.Default(), Flags: flags})
+	file := flags["config"]
+	delete(flags, "config")
+	cfg, err := config.Load(config.Sources{Base: config.Default(), File: file, Flags: flags})
 	if err != nil {
 		return err
 	}

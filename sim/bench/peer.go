@@ -17,6 +17,7 @@ import (
 	"hawser/proto/cause"
 	"hawser/proto/codec"
 	"hawser/sim/bench/bare"
+	"hawser/sim/testbed/ledger"
 )
 
 // peer holds the protocol state of one client connection. Received bytes are passed to
@@ -30,13 +31,13 @@ type peer struct {
 	tls         *tlsClient // nil without TLS
 	began       time.Duration
 	phase       phase
-	order       stampOrder
-	in          []byte // incomplete frame or HTTP response header, or nil
-	text        []byte // fragments of an incomplete message, or nil
-	number      uint32 // sequence number of the next message in the echo scenario
-	waits       bool   // in the echo scenario, true if the last publication was rejected and must be retried
-	pingPending bool   // true while a ping command awaits its response; used by `hawser bench crowd`
-	visit       *visit // links this connection to its client in the cluster benchmark; nil in other benchmarks
+	order       ledger.Sequence // counts from 1, whereas stamps count from 0
+	in          []byte          // incomplete frame or HTTP response header, or nil
+	text        []byte          // fragments of an incomplete message, or nil
+	number      uint32          // sequence number of the next message in the echo scenario
+	waits       bool            // in the echo scenario, true if the last publication was rejected and must be retried
+	pingPending bool            // true while a ping command awaits its response; used by `hawser bench crowd`
+	visit       *visit          // links this connection to its client in the cluster benchmark; nil in other benchmarks
 }
 
 // phase is the state of a peer's connection.

@@ -405,7 +405,7 @@ func (s *swarm) closedLoop(ctx context.Context, d time.Duration) error {
 		s.eachPeer(func(e *echo, p *peer) {
 			if p.waits {
 				p.waits = false
-				p.order.next = p.number // skip the rejected message
+				p.order.Last = uint64(p.number) // skip the rejected message
 				e.send(p, s.now())
 			}
 		})

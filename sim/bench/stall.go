@@ -126,7 +126,7 @@ func (s *swarm) replaceStalled(ctx context.Context, n int, number uint32) error 
 	s.forEachLoop(func(l *loop) {
 		for _, p := range l.peers {
 			if p.index >= first {
-				p.order.next = number
+				p.order.Last = uint64(number)
 			}
 		}
 	})

@@ -224,7 +224,7 @@ func (s *swarm) lossBreakdown(sent uint32) (all, inMoves int) {
 			if p.phase != ready {
 				continue
 			}
-			n := p.order.lostCount(sent)
+			n := p.order.Missing(uint64(sent))
 			all += n
 			if p.visit != nil && p.visit.client.moved {
 				inMoves += n

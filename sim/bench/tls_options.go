@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"hawser/proto/textfile"
-	"hawser/sim/bench/server"
+	"hawser/sim/testbed"
 )
 
 // tlsOptions holds the TLS settings of the clients and of the servers that the command starts.
@@ -83,7 +83,7 @@ func (o *tlsOptions) createCertificate() (remove func(), err error) {
 		return nil, err
 	}
 	remove = func() { _ = os.RemoveAll(dir) }
-	c, err := server.WriteCertificate(dir)
+	c, err := testbed.WriteCertificate(dir)
 	if err != nil {
 		remove()
 	}

@@ -10,6 +10,7 @@ import (
 	"hawser/sim/clients"
 	"hawser/sim/event"
 	"hawser/sim/fault"
+	"hawser/sim/testbed/proxy"
 )
 
 // brokersOf returns the NATS servers that a fault affects. Depending on the fault, the
@@ -84,8 +85,8 @@ func (w *world) splitBrokers(_ context.Context, f *fault.Fault) error {
 		}
 	}
 	w.driver.RecordEvent(event.Event{Kind: event.Note, Text: one[0] + " is cut off from the other NATS servers"})
-	w.network.Break(f.ID, one, others, Toxic{Cut: true})
-	w.network.Break(f.ID, others, one, Toxic{Cut: true})
+	w.network.Break(f.ID, one, others, proxy.Toxic{Cut: true})
+	w.network.Break(f.ID, others, one, proxy.Toxic{Cut: true})
 	return nil
 }
 

@@ -5,12 +5,9 @@
 // # Terms
 //
 //   - Programs lists the binaries that a run starts.
-//   - A Process is a child process that never outlives its parent.
 //   - A machine runs successive processes of one node on the same disk.
 //   - A broker is a NATS server that runs in its own process.
-//   - The Network proxies the traffic between all of these. A stream is one proxied
-//     connection, and a way is one direction of a stream. A Toxic describes the impairments
-//     applied to one direction.
+//   - The Network, from package testbed/proxy, carries the traffic between all of these.
 //
 // # Proxied traffic
 //
@@ -23,9 +20,6 @@
 //
 // Backends, the admin endpoint, /readyz and /metrics bypass the Network. The run uses them
 // to observe the cluster, as an operator would on a management network.
-//
-// A cut link delays all data and connection closes until it is restored. If a process dials
-// a proxy port across a cut link, the kernel accepts the connection but no data flows.
 //
 // # Fault injection
 //
@@ -41,15 +35,7 @@
 //
 // # Goroutines
 //
-// Besides the goroutines of package driver, there is one awaitExit per process and one
-// acceptLoop per port. Each stream has a run goroutine, plus a reader and a writer per
-// direction. Run waits for all of them.
-//
-// # Queues
-//
-// Each direction of a stream buffers 32 chunks of up to 16 KiB. When the buffer is full,
-// the sender blocks, as it would on a full TCP window. At most the last 64 KiB of each
-// process's log are kept.
+// Run waits for the goroutines of the packages driver, testbed and testbed/proxy.
 //
 // # Safety
 //

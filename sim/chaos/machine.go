@@ -5,13 +5,15 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 
 	"hawser/edge/node/config"
 	"hawser/sim/driver"
+	"hawser/sim/testbed"
+	"hawser/sim/testbed/proxy"
 )
 
 // machine runs one node as a local process and can restart it on the same disk. It
@@ -22,17 +24,17 @@ type machine struct {
 	id     string
 	dir    string // directory that contains hawser.yml, the node's data directory and copies of that directory
 	config *config.Config
-	log    *Tail
+	log    *testbed.Tail
 	route  string // the address behind the proxy of nats.cluster_listen; "" if the routes are not proxied
 
 	// driver.Node serializes access to these fields.
-	process *Process // current or most recent process
-	binary  string   // path of the binary to run the next time the node starts
+	process *testbed.Process // current or most recent process
+	binary  string           // path of the binary to run the next time the node starts
 }
 
 func (w *world) newMachine(id string, c *config.Config) *machine {
 	return &machine{w: w, id: id, dir: filepath.Join(w.dir, id), config: c, binary: w.binary,
-		log: NewTail(func(line []byte) { w.driver.ReadLog(id, line) })}
+		log: testbed.NewTail(func(line []byte) { w.driver.ReadLog(id, line) })}
 }
 
 func (m *machine) diskDir() string { return filepath.Join(m.dir, "disk") }
@@ -48,11 +50,9 @@ func (m *machine) Start() (driver.Process, error) {
 	if err := os.WriteFile(file, yamlOf(*m.config), 0o600); err != nil {
 		return nil, err
 	}
-	command := []string{m.binary, "serve", "--config=" + file}
-	if m.route != "" {
-		command = []string{m.binary, "sim", "node", file, m.route}
-	}
-	p, err := StartProcess(m.id, command, cleanEnviron(), m.log)
+	command := exec.Command(m.binary, testbed.ServeArgs(file, m.route)...)
+	command.Env = testbed.Environ()
+	p, err := testbed.Start(command, m.log)
 	if err != nil {
 		return nil, err
 	}
@@ -63,8 +63,8 @@ func (m *machine) Start() (driver.Process, error) {
 // Crash implements driver.Machine.
 func (m *machine) Crash(power bool, disk string) error {
 	if power {
-		m.w.network.Break(m.powerFault(), []string{m.id}, everyEnd, Toxic{Cut: true})
-		m.w.network.Break(m.powerFault(), everyEnd, []string{m.id}, Toxic{Cut: true})
+		m.w.network.Break(m.powerFault(), []string{m.id}, everyEnd, proxy.Toxic{Cut: true})
+		m.w.network.Break(m.powerFault(), everyEnd, []string{m.id}, proxy.Toxic{Cut: true})
 	}
 	m.process.Kill()
 	return m.damageDisk(disk)
@@ -78,7 +78,7 @@ func (m *machine) Resume() error { return m.process.Signal(syscall.SIGCONT) }
 
 // nodeProcess is a process that runs a node. It implements driver.Process.
 type nodeProcess struct {
-	*Process
+	*testbed.Process
 	m *machine
 }
 
@@ -87,7 +87,7 @@ func (p *nodeProcess) Result() (ok bool, text string) {
 	if p.Code() == 0 {
 		return true, "exit code 0"
 	}
-	return false, fmt.Sprintf("exit code %d: %s", p.Code(), p.m.log.lastLine())
+	return false, fmt.Sprintf("exit code %d: %s", p.Code(), p.m.log.LastLine())
 }
 
 // Ready implements driver.Process.
@@ -152,9 +152,4 @@ func yamlOf(c config.Config) []byte {
 		fmt.Fprintf(&text, "  %s: %s\n", name, quoted)
 	}
 	return []byte(text.String())
-}
-
-// cleanEnviron returns the environment without HAWSER_ variables.
-func cleanEnviron() []string {
-	return slices.DeleteFunc(os.Environ(), func(entry string) bool { return strings.HasPrefix(entry, "HAWSER_") })
 }

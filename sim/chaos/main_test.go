@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"hawser/sim/testbed"
 	"hawser/tests/testkit"
 )
 
@@ -19,11 +20,11 @@ func TestMain(m *testing.M) {
 	var err error
 	switch os.Args[1] {
 	case "serve":
-		err = ServeNode(context.Background(), strings.TrimPrefix(os.Args[2], "--config="), "", os.Stderr)
+		err = testbed.ServeNode(context.Background(), strings.TrimPrefix(os.Args[2], "--config="), "", os.Stderr)
 	case "sim":
-		err = ServeNode(context.Background(), os.Args[3], os.Args[4], os.Stderr)
+		err = testbed.ServeNode(context.Background(), os.Args[3], os.Args[4], os.Stderr)
 	case "nats-server":
-		err = ServeNATS(os.Args[2], os.Stdin)
+		err = testbed.ServeNATS(os.Args[2], os.Stdin)
 	default:
 		err = fmt.Errorf("%s: unknown command", os.Args[1])
 	}

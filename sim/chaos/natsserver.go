@@ -1,108 +1,31 @@
 package chaos
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"net"
-	"net/url"
-	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
-	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
 	"hawser/proto/support/freeport"
+	"hawser/sim/testbed"
+	"hawser/sim/testbed/proxy"
 )
-
-// NATSServer configures a nats-server process. The configuration is passed as a JSON
-// argument to the program that calls ServeNATS.
-type NATSServer struct {
-	Name   string   `json:"name"`
-	Listen string   `json:"listen"` // address on which the server accepts NATS clients
-	Route  string   `json:"route"`  // address on which the server accepts other NATS servers
-	Routes []string `json:"routes"` // cluster addresses of the other servers
-	Store  string   `json:"store"`  // JetStream storage directory
-}
-
-// natsStart is the time allowed for a server to start listening.
-const natsStart = 10 * time.Second
-
-// ServeNATS runs a NATS server until stdin is closed, which happens when the parent exits.
-// The simulator runs NATS in separate processes so that it can kill a server without
-// killing a node.
-func ServeNATS(spec string, stdin io.Reader) error {
-	var s NATSServer
-	if err := json.Unmarshal([]byte(spec), &s); err != nil {
-		return fmt.Errorf("chaos: nats-server: %w", err)
-	}
-	options, err := s.options()
-	if err != nil {
-		return fmt.Errorf("chaos: nats-server: %w", err)
-	}
-	running, err := server.NewServer(options)
-	if err != nil {
-		return fmt.Errorf("chaos: nats-server: %w", err)
-	}
-	running.Start()
-	if !running.ReadyForConnections(natsStart) {
-		return errors.New("chaos: nats-server did not start listening")
-	}
-	_, _ = io.Copy(io.Discard, stdin) // wait for EOF
-	running.Shutdown()
-	running.WaitForShutdown()
-	return nil
-}
-
-func (s NATSServer) options() (*server.Options, error) {
-	o := &server.Options{ServerName: s.Name, NoSigs: true, NoLog: true, JetStream: true, StoreDir: s.Store}
-	var err error
-	if o.Host, o.Port, err = hostPort(s.Listen); err != nil || s.Route == "" {
-		return o, err
-	}
-	// Hide the real addresses so that all traffic goes through the proxies. Each NATS
-	// server advertises an unused address, so the servers can reach each other only through
-	// their configured routes.
-	o.Cluster = server.ClusterOpts{Name: "sim", NoAdvertise: true, Advertise: "127.0.0.1:1"}
-	if o.Cluster.Host, o.Cluster.Port, err = hostPort(s.Route); err != nil {
-		return nil, err
-	}
-	for _, at := range s.Routes {
-		o.Routes = append(o.Routes, &url.URL{Scheme: "nats", Host: at})
-	}
-	return o, nil
-}
-
-func hostPort(address string) (host string, port int, err error) {
-	host, text, err := net.SplitHostPort(address)
-	if err == nil {
-		port, err = strconv.Atoi(text)
-	}
-	return host, port, err
-}
 
 // broker is one NATS server of the simulation.
 type broker struct {
 	// Immutable after planBrokers.
-	spec    NATSServer
+	spec    testbed.NATSServer
 	command []string
 
 	// Accessed only by the goroutine that runs fault.Drive.
-	process *Process
-	log     *Tail
+	process *testbed.Process
 }
 
-func (b *broker) start() error {
-	spec, err := json.Marshal(b.spec)
-	if err != nil {
-		return err
-	}
-	b.log = NewTail(nil)
-	b.process, err = StartProcess(b.spec.Name, append(append([]string(nil), b.command...), string(spec)), os.Environ(), b.log)
+func (b *broker) start() (err error) {
+	b.process, err = b.spec.Start(b.command, io.Discard)
 	return err
 }
 
@@ -135,9 +58,9 @@ func (w *world) planBrokers(n int) (all []*broker, err error) {
 	var free freeport.Reservation
 	defer free.Release()
 	for i := range n {
-		b := &broker{command: w.programs.NATS, spec: NATSServer{Name: fmt.Sprintf("nats%d", i+1)}}
+		b := &broker{command: w.programs.NATS, spec: testbed.NATSServer{Name: fmt.Sprintf("nats%d", i+1)}}
 		b.spec.Store = filepath.Join(w.dir, "nats", b.spec.Name)
-		if err := pickAll(&free, loopback(100+i), &b.spec.Listen, &b.spec.Route); err != nil {
+		if err := testbed.PickAddresses(&free, testbed.Loopback(), &b.spec.Listen, &b.spec.Route); err != nil {
 			return nil, err
 		}
 		all = append(all, b)
@@ -147,7 +70,7 @@ func (w *world) planBrokers(n int) (all []*broker, err error) {
 			if from == to {
 				continue
 			}
-			at, err := w.network.Listen(loopback(0), to.spec.Name, to.spec.Route, From(from.spec.Name))
+			at, err := w.network.Listen(to.spec.Name, to.spec.Route, proxy.From(from.spec.Name))
 			if err != nil {
 				return nil, err
 			}
@@ -155,14 +78,4 @@ func (w *world) planBrokers(n int) (all []*broker, err error) {
 		}
 	}
 	return all, nil
-}
-
-// pickAll sets each address to a free port on host.
-func pickAll(free *freeport.Reservation, host string, addresses ...*string) (err error) {
-	for _, address := range addresses {
-		if *address, err = free.Pick(host); err != nil {
-			return err
-		}
-	}
-	return nil
 }

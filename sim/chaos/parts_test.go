@@ -1,23 +1,16 @@
 package chaos
 
 import (
-	"encoding/binary"
-	"net"
 	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"hawser/edge/node/config"
-	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/sim/driver"
 	"hawser/sim/scenario"
-	"hawser/tests/testkit"
 )
 
 // TestVerbs verifies that this tier implements every verb that the scenario language allows
@@ -54,35 +47,6 @@ func TestYAML(t *testing.T) {
 	}
 }
 
-// TestGreeting verifies that the proxy identifies the sender from the hello message and
-// preserves the message for the node.
-func TestGreeting(t *testing.T) {
-	message, err := proto.Marshal(&clusterv1.PeerHello{Node: "n7", To: "n1", Protocol: "raft"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	hello := append(binary.BigEndian.AppendUint16(nil, uint16(len(message))), message...)
-	for _, c := range []struct {
-		name, sent, from string
-	}{
-		{"hello", string(hello), "n7"},
-		{"too long", "\xff\xff", ""},
-		{"none", "\x00\x02\xff\xff", ""},
-		{"cut off", string(hello[:4]), ""},
-	} {
-		near, far := net.Pipe()
-		go func() {
-			_, _ = near.Write([]byte(c.sent)) // if the reader stops early, the result check reports it
-			near.Close()
-		}()
-		from, read, err := readHello(far)
-		far.Close()
-		if from != c.from || (err == nil) != (c.from != "") || c.from != "" && string(read) != c.sent {
-			t.Errorf("%s: got %q, %q, %v; want %q", c.name, from, read, err, c.from)
-		}
-	}
-}
-
 func TestFit(t *testing.T) {
 	s := parse(t, `
 scenario long
@@ -107,43 +71,5 @@ settle 20s
 	}
 	if _, err := Fit(s, 20*time.Second); err == nil {
 		t.Error("a minute's recovery fits into 20s: want an error")
-	}
-}
-
-func TestTail(t *testing.T) {
-	var lines []string
-	tail := NewTail(func(line []byte) { lines = append(lines, string(line)) })
-	for _, part := range []string{"one\ntw", "o\n", strings.Repeat("x", 3*tailBytes), "\nlast\npart"} {
-		if n, err := tail.Write([]byte(part)); n != len(part) || err != nil {
-			t.Fatalf("write: %d, %v", n, err)
-		}
-	}
-	if len(lines) != 4 || lines[1] != "two" || lines[3] != "last" {
-		t.Errorf("got %d lines, want one, two, x… and last", len(lines))
-	}
-	if got := tail.String(); got != "last\npart" {
-		t.Errorf("the end is %.20q, want what follows the last whole line that is too long", got)
-	}
-}
-
-// TestProcess verifies that a child has exited when Kill returns, regardless of how it was
-// signaled before.
-func TestProcess(t *testing.T) {
-	testkit.SkipIfShort(t)
-	own, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	log := NewTail(nil)
-	p, err := StartProcess("broken", []string{own, "nats-server", "{"}, os.Environ(), log)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if code := p.Code(); code != 1 || p.Running() || !strings.Contains(log.String(), "JSON") {
-		t.Errorf("exit code %d, running %v, log %q; want 1 and why", code, p.Running(), log)
-	}
-	p.Kill()
-	if _, err := StartProcess("none", []string{filepath.Join(t.TempDir(), "none")}, nil, log); err == nil {
-		t.Error("a program that is not there was started")
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"hawser/sim/driver"
 	"hawser/sim/event"
 	"hawser/sim/scenario"
+	"hawser/sim/testbed/proxy"
 )
 
 // Programs specifies the binaries that a simulation starts. The zero value uses the current
@@ -58,7 +59,7 @@ func (p Programs) Run(ctx context.Context, s *scenario.Scenario, seed uint64, cf
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	w := &world{programs: p, binary: p.Hawser, scenario: s, dir: dir, network: NewNetwork(seed), web: &http.Client{Timeout: time.Second, Transport: newTransport()}}
+	w := &world{programs: p, binary: p.Hawser, scenario: s, dir: dir, network: proxy.NewNetwork(seed), web: &http.Client{Timeout: time.Second, Transport: newTransport()}}
 	defer w.network.Close()
 	defer w.web.CloseIdleConnections()
 	w.driver = driver.New(ctx, driver.Config{Tier: w, Scenario: s, Seed: seed, Log: log, Verbs: w.verbs(), Transport: newTransport(), Attempts: 20,
@@ -70,7 +71,7 @@ func (p Programs) Run(ctx context.Context, s *scenario.Scenario, seed uint64, cf
 	}()
 	defer func() { err = errors.Join(err, w.driver.Close(nil)) }()
 	for _, l := range s.Links {
-		t := Toxic{Latency: l.Latency, Jitter: l.Jitter, Loss: l.Loss, Bandwidth: l.Bandwidth}
+		t := proxy.Toxic{Latency: l.Latency, Jitter: l.Jitter, Loss: l.Loss, Bandwidth: l.Bandwidth}
 		w.network.Link([]string{l.From}, []string{l.To}, t)
 		w.network.Link([]string{l.To}, []string{l.From}, t)
 	}
@@ -123,7 +124,7 @@ func (w *world) startCluster(cfg config.Config) (err error) {
 	}
 	if err := w.driver.Start(nodes...); err != nil {
 		for _, n := range nodes {
-			err = fmt.Errorf("%w\n%s: %s", err, n.ID, n.Machine.(*machine).log.lastLine())
+			err = fmt.Errorf("%w\n%s: %s", err, n.ID, n.Machine.(*machine).log.LastLine())
 		}
 		return err
 	}

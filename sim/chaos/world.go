@@ -14,6 +14,8 @@ import (
 	"hawser/sim/driver"
 	"hawser/sim/fault"
 	"hawser/sim/scenario"
+	"hawser/sim/testbed"
+	"hawser/sim/testbed/proxy"
 )
 
 // world implements driver.Tier with local processes.
@@ -22,7 +24,7 @@ type world struct {
 	programs Programs
 	scenario *scenario.Scenario
 	dir      string
-	network  *Network
+	network  *proxy.Network
 	web      *http.Client  // client for /readyz requests
 	base     config.Config // configuration shared by all nodes
 	brokers  []*broker     // empty if Programs.Embedded is set
@@ -31,7 +33,6 @@ type world struct {
 	binary   string   // binary that new nodes run; set to Programs.Next once the cluster has formed
 	routes   []string // addresses at which the embedded NATS servers connect to each other
 	founders []string // admin endpoints of the nodes that bootstrap the cluster
-	servers  routeSenders
 }
 
 var _ driver.Tier = (*world)(nil)
@@ -68,37 +69,37 @@ func (w *world) repair(_ context.Context, f *fault.Fault) error {
 }
 
 // toxicOf converts a network fault to a Toxic.
-func toxicOf(f *fault.Fault) Toxic {
+func toxicOf(f *fault.Fault) proxy.Toxic {
 	switch f.Verb {
 	case "slow-link":
-		return Toxic{Latency: f.Duration("latency"), Jitter: f.Duration("jitter")}
+		return proxy.Toxic{Latency: f.Duration("latency"), Jitter: f.Duration("jitter")}
 	case "lossy":
-		return Toxic{Loss: f.Value("loss")}
+		return proxy.Toxic{Loss: f.Value("loss")}
 	case "throttle":
 		rate := int(f.Value("rate"))
-		return Toxic{Bandwidth: rate, Cut: rate == 0}
+		return proxy.Toxic{Bandwidth: rate, Cut: rate == 0}
 	case "slice":
-		return Toxic{Slicer: int(f.Value("size"))}
+		return proxy.Toxic{Slicer: int(f.Value("size"))}
 	}
-	return Toxic{Cut: true}
+	return proxy.Toxic{Cut: true}
 }
 
 func (w *world) dropClients(_ context.Context, f *fault.Fault) error {
-	w.network.Drop(w.driver.HitClients(f), everyEnd, Ending(f.Word("how")))
+	w.network.Drop(w.driver.HitClients(f), everyEnd, proxy.Ending(f.Word("how")))
 	return nil
 }
 
 // takeOffline resets the connections of the affected clients and prevents them from
 // reconnecting.
 func (w *world) takeOffline(_ context.Context, f *fault.Fault) error {
-	w.network.Break(f.ID, w.driver.HitClients(f), everyEnd, Toxic{Cut: true})
-	w.network.Drop(w.driver.HitClients(f), everyEnd, Reset)
+	w.network.Break(f.ID, w.driver.HitClients(f), everyEnd, proxy.Toxic{Cut: true})
+	w.network.Drop(w.driver.HitClients(f), everyEnd, proxy.Reset)
 	return nil
 }
 
 // stallClients blocks traffic to the affected clients. The clients can still send data.
 func (w *world) stallClients(_ context.Context, f *fault.Fault) error {
-	w.network.Break(f.ID, everyEnd, w.driver.HitClients(f), Toxic{Cut: true})
+	w.network.Break(f.ID, everyEnd, w.driver.HitClients(f), proxy.Toxic{Cut: true})
 	return nil
 }
 
@@ -113,7 +114,7 @@ func (w *world) Dial(ctx context.Context, client string, n *driver.Node) (net.Co
 // creates the proxies for its peer and NATS traffic.
 func (w *world) newNode(number int, free *freeport.Reservation) (*driver.Node, error) {
 	n := &driver.Node{Config: w.base}
-	c, host := &n.Config, loopback(number)
+	c, host := &n.Config, testbed.Loopback()
 	driver.SetNode(c, w.scenario, number)
 	n.ID = c.Node.ID
 	m := w.newMachine(n.ID, c)
@@ -124,7 +125,7 @@ func (w *world) newNode(number int, free *freeport.Reservation) (*driver.Node, e
 	n.Edge, n.Admin, n.API = c.Edge.Listen, c.Admin.Listen, c.Applications.Listen
 	if w.programs.Embedded {
 		c.NATS.ClusterName = "sim"
-		if err := pickAll(free, host, &c.NATS.Listen, &c.NATS.ClusterListen); err != nil {
+		if err := testbed.PickAddresses(free, host, &c.NATS.Listen, &c.NATS.ClusterListen); err != nil {
 			return nil, err
 		}
 		if err := w.proxyRoutes(m); err != nil {
@@ -135,7 +136,7 @@ func (w *world) newNode(number int, free *freeport.Reservation) (*driver.Node, e
 	}
 	var urls []string
 	for _, b := range w.brokers {
-		at, err := w.network.Listen(loopback(0), b.spec.Name, b.spec.Listen, From(n.ID))
+		at, err := w.network.Listen(b.spec.Name, b.spec.Listen, proxy.From(n.ID))
 		if err != nil {
 			return nil, err
 		}
@@ -145,18 +146,27 @@ func (w *world) newNode(number int, free *freeport.Reservation) (*driver.Node, e
 	return n, replaceDir(m.diskDir(), "")
 }
 
+// proxyRoutes puts a proxy in front of a machine's route port if the scenario asks for it.
+func (w *world) proxyRoutes(m *machine) (err error) {
+	if w.scenario.Proxied {
+		m.route = m.config.NATS.ClusterListen
+		m.config.NATS.ClusterListen, err = w.network.ListenForRoutes(m.id, m.route)
+	}
+	return err
+}
+
 // pickAddresses assigns free ports to a node process. It configures the node to advertise a
 // proxy's address in place of its own peer port.
 func (w *world) pickAddresses(id string, c *config.Config, host string, free *freeport.Reservation) (err error) {
-	if err := pickAll(free, host, &c.Edge.Listen, &c.Admin.Listen, &c.Cluster.Listen); err != nil {
+	if err := testbed.PickAddresses(free, host, &c.Edge.Listen, &c.Admin.Listen, &c.Cluster.Listen); err != nil {
 		return err
 	}
 	if clients.NeedsAPI(w.scenario) {
-		if err := pickAll(free, host, &c.Applications.Listen); err != nil {
+		if err := testbed.PickAddresses(free, host, &c.Applications.Listen); err != nil {
 			return err
 		}
 	}
-	c.Cluster.Advertise, err = w.network.Listen(loopback(0), id, c.Cluster.Listen, readHello)
+	c.Cluster.Advertise, err = w.network.Listen(id, c.Cluster.Listen, proxy.ReadHello)
 	return err
 }
 
@@ -214,7 +224,7 @@ func (w *world) Twin(n *driver.Node) (driver.Process, error) {
 		return nil, err
 	}
 	c.Node.DataDir = twin.diskDir()
-	if err := w.pickAddresses(n.ID, &c, loopback(200), &free); err != nil {
+	if err := w.pickAddresses(n.ID, &c, testbed.Loopback(), &free); err != nil {
 		return nil, err
 	}
 	if err := m.copyDisk(twin.diskDir()); err != nil {

@@ -2,78 +2,272 @@ package soak
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"syscall"
 	"time"
 
-	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
 	"hawser/proto/support/ticks"
+	"hawser/sim/testbed"
+	"hawser/sim/testbed/ledger"
+	"hawser/sim/testbed/proxy"
 )
 
-// perform carries out one action of the schedule and waits until the cluster is healthy again. The
-// turn argument selects the node for an action that affects only one.
-func (r *run) perform(ctx context.Context, action Cause, turn int) error {
-	nodes := r.cluster.nodes
-	if action == Pause || action == Crash {
-		nodes = nodes[turn%len(nodes):][:1]
+// cutOffLead is how long before its failure a node may have confirmed a publication that it has not passed on.
+const cutOffLead = 3 * time.Second
+
+// idlePause is the length of an upgrade's pause from which an idle SDK may give up its connection.
+const idlePause = 4 * time.Second
+
+// perform carries out one step and waits until the cluster is healthy again.
+func (r *run) perform(ctx context.Context, s Step) error {
+	var action func(context.Context, Step) error
+	disruptive := true
+	switch s.Action {
+	case Upgrade: // every node replaces its binary in place
+		action = r.upgradeAll
+	case Restart: // every node drains and starts again
+		action = r.restartAll
+	case Join: // another node joins
+		action = r.join
+	case ChangeClass: // two channels exchange their classes, one node at a time
+		action = r.changeClass
+	case Pause: // one node is stopped with SIGSTOP
+		action = r.pause
+	case Crash: // one node is killed
+		action = r.crash
+	case LoseQuorum: // all nodes but one are killed
+		action = r.loseQuorum
+	case CrashNATS: // the external NATS server is killed
+		action = r.crashNATS
+	case CutLink, Isolate: // one node loses its link to one other node, or all its links
+		action = r.cutLinks
+	case CutRegion: // the regions cannot reach each other
+		action = r.cutRegion
+	case FullDisk: // the disk of one node is full
+		action = r.fillDisk
+	default:
+		action, disruptive = r.operation(s.Action), false
 	}
-	steps := map[Cause]func(context.Context, *node) error{Upgrade: r.upgrade, Pause: r.pause, Restart: restart, Crash: crash}
-	for _, n := range nodes {
-		step, cancel := context.WithTimeout(ctx, stepTimeout+r.config.Schedule.PauseLength)
-		err := steps[action](step, n)
-		cancel()
-		if err != nil {
-			return fmt.Errorf("%s of %s: %w\n%s", action, n.id, err, n.log)
+	if disruptive {
+		defer r.ledger.Except(r.disruption(s.Action))()
+	}
+	if err := action(ctx, s); err != nil {
+		return err
+	}
+	return r.awaitHealthy(ctx)
+}
+
+// disruption returns the exceptions that apply whenever a node or a link is out of service.
+func (r *run) disruption(action Cause) ledger.Exception {
+	return ledger.Exception{
+		// Only hawser's own protocol has a notice for losses between regions.
+		Loss: func(c ledger.Client, f *ledger.Feed, _ string) bool {
+			return f.Shared && c.Region == "west" && !c.Warned
+		},
+		// A stream may drop publications before a leader has indexed them.
+		Gap:     func(*ledger.Feed) bool { return r.config.has(ShortRetention) },
+		Repeats: action == CutLink || action == Isolate || action == Pause,
+		Lead:    cutOffLead,
+	}
+}
+
+// exceptFailure applies the exception for publications that the given nodes confirm just before they fail.
+func (r *run) exceptFailure(nodes ...*testbed.Node) (end func()) {
+	return r.ledger.Except(ledger.Exception{
+		Loss: func(c ledger.Client, _ *ledger.Feed, node string) bool {
+			return !c.Warned && (node == "" || slices.ContainsFunc(nodes, func(n *testbed.Node) bool { return n.ID == node }))
+		},
+		Lead: cutOffLead,
+	})
+}
+
+// nodesFrom returns the nodes of the first region, starting with the node that a step affects.
+func (r *run) nodesFrom(s Step) []*testbed.Node {
+	nodes := r.regions[0].Nodes()
+	i := s.Node % len(nodes)
+	return slices.Concat(nodes[i:], nodes[:i])
+}
+
+// hold lets a fault last for the length of its step, and meanwhile runs the step's operation.
+func (r *run) hold(ctx context.Context, s Step) (err error) {
+	end := time.Now().Add(s.Length)
+	inner := Step{Action: s.During, Node: s.Node}
+	if operation := r.operation(s.During); operation != nil {
+		err = operation(ctx, inner)
+	} else if s.During != "" {
+		err = r.perform(ctx, inner)
+	}
+	ticks.Sleep(ctx, time.Until(end))
+	return errors.Join(err, ctx.Err())
+}
+
+// roll applies a change to one node after another.
+func (r *run) roll(ctx context.Context, change func(context.Context, *testbed.Node) error) error {
+	for _, n := range r.regions[0].Nodes() {
+		if err := change(ctx, n); err != nil {
+			return err
 		}
-		if err := r.cluster.awaitHealthy(ctx); err != nil {
-			return fmt.Errorf("after the %s of %s: %w", action, n.id, err)
+		if err := r.awaitHealthy(ctx); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-func (r *run) upgrade(ctx context.Context, n *node) error {
-	admin, err := adminclient.New(adminclient.Config{URLs: []string{n.admin}, HTTP: r.cluster.web})
+func (r *run) upgradeAll(ctx context.Context, _ Step) error { return r.roll(ctx, r.upgradeAndWatch) }
+
+// upgradeAndWatch checks that an upgrade closes only the connections that the node cannot carry (P4).
+func (r *run) upgradeAndWatch(ctx context.Context, n *testbed.Node) error {
+	disconnected := r.watchConnections(func(*member) bool { return true })
+	u, err := r.upgrade(ctx, n)
+	if all := disconnected(); err == nil && len(all) > u.Closed && u.PauseMs < idlePause.Milliseconds() {
+		r.ledger.Report("P4", "the upgrade of %s reports %d closed connections, but has disconnected %q", n.ID, u.Closed, all)
+	}
+	return err
+}
+
+func (r *run) upgrade(ctx context.Context, n *testbed.Node) (*api.Upgrade, error) {
+	// The run does not know which node serves a client, so the exception for the pause covers the region.
+	defer r.ledger.Except(ledger.Exception{Loss: func(c ledger.Client, _ *ledger.Feed, _ string) bool { return c.Region != "west" }})()
+	u, err := n.Upgrade(ctx)
+	if err == nil {
+		r.longestPause = max(r.longestPause, time.Duration(u.PauseMs)*time.Millisecond)
+		err = n.Await(ctx, nil) // until the node is ready, the other nodes may not know its subscriptions
+	}
+	return u, err
+}
+
+func (r *run) restartAll(ctx context.Context, _ Step) error {
+	return r.keepSDKs(Restart, func() error { return r.roll(ctx, restart) })
+}
+
+func restart(ctx context.Context, n *testbed.Node) error {
+	if err := n.Drain(ctx); err != nil {
+		return err
+	}
+	return n.Start()
+}
+
+func (r *run) join(ctx context.Context, _ Step) error {
+	g := r.regions[0]
+	n, err := g.Join(ctx)
 	if err != nil {
 		return err
 	}
-	u, err := admin.UpgradeNode(ctx, n.id, api.UpgradeNode{Reason: "soak test"})
-	if err == nil {
-		u, err = admin.AwaitUpgrade(ctx, n.id, u.ID)
-	}
-	switch {
-	case err != nil:
-		return err
-	case u.State != api.UpgradeDone:
-		return fmt.Errorf("the upgrade ended in the state %q: %s", u.State, u.Error)
-	}
-	r.longestPause = max(r.longestPause, time.Duration(u.PauseMs)*time.Millisecond)
-	return nil
+	n.Settings["channels"] = r.rules()
+	defer r.balance(g, n)
+	return r.keepSDKs(Join, func() error {
+		if err := r.startNode(g, n); err != nil {
+			return err
+		}
+		return r.awaitHealthy(ctx)
+	})
 }
 
-func (r *run) pause(ctx context.Context, n *node) error {
-	if err := n.process.Pause(); err != nil {
+func (r *run) pause(ctx context.Context, s Step) error {
+	n := r.nodesFrom(s)[0]
+	defer r.exceptFailure(n)()
+	if err := n.Process().Pause(); err != nil {
 		return err
 	}
-	ticks.Sleep(ctx, r.config.Schedule.PauseLength)
-	return n.process.Signal(syscall.SIGCONT)
+	return errors.Join(r.hold(ctx, s), n.Process().Signal(syscall.SIGCONT))
 }
 
-func restart(ctx context.Context, n *node) error {
-	if err := n.process.Signal(syscall.SIGTERM); err != nil {
+func (r *run) crash(ctx context.Context, s Step) error {
+	nodes := r.nodesFrom(s)
+	if len(nodes) == 1 {
+		s.During = "" // no node is left to perform it
+	}
+	return r.kill(nodes[:1], func() error { return r.hold(ctx, s) })
+}
+
+// loseQuorum checks that the remaining node serves all clients (P9).
+func (r *run) loseQuorum(ctx context.Context, s Step) error {
+	return r.kill(r.nodesFrom(s)[1:], func() error {
+		if err := r.hold(ctx, s); err != nil {
+			return err
+		}
+		isLocal := func(f *ledger.Feed) bool { return !f.Shared }
+		if err := r.awaitTraffic(ctx, isLocal); err != nil {
+			return err
+		}
+		return r.check(ctx, isLocal, settleTimeout)
+	})
+}
+
+// kill kills nodes, calls during, and starts the nodes again.
+func (r *run) kill(nodes []*testbed.Node, during func() error) error {
+	end := r.exceptFailure(nodes...)
+	for _, n := range nodes {
+		n.Kill()
+	}
+	end()
+	err := during()
+	for _, n := range nodes {
+		err = errors.Join(err, n.Start())
+	}
+	return err
+}
+
+func (r *run) crashNATS(ctx context.Context, s Step) error {
+	r.nats.Kill()
+	return errors.Join(r.hold(ctx, s), r.startNATS())
+}
+
+// cut blocks the traffic between two groups of endpoints until the returned function is called.
+func (r *run) cut(some, others []string) (mend func()) {
+	const id = "cut"
+	r.network.Break(id, some, others, proxy.Toxic{Cut: true})
+	r.network.Break(id, others, some, proxy.Toxic{Cut: true})
+	return func() { r.network.Mend(id) }
+}
+
+func (r *run) cutLinks(ctx context.Context, s Step) error {
+	nodes := r.nodesFrom(s)
+	others := []string{nodes[1].ID}
+	if s.Action == Isolate {
+		others = everyEnd
+		defer r.exceptFailure(nodes[0])()
+	}
+	defer r.cut([]string{nodes[0].ID}, others)()
+	if err := r.hold(ctx, s); err != nil {
 		return err
 	}
-	select {
-	case <-n.process.Exited():
-		return crash(ctx, n)
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return r.checkNotices(ctx)
 }
 
-// crash kills the node if it is still running, and starts it again.
-func crash(_ context.Context, n *node) error {
-	n.process.Kill()
-	return n.start()
+// cutRegion checks that the nodes stay ready and that local channels keep working (P17).
+func (r *run) cutRegion(ctx context.Context, s Step) error {
+	defer r.cut([]string{"east"}, []string{"west"})()
+	if err := r.hold(ctx, s); err != nil {
+		return err
+	}
+	works := func(f *ledger.Feed) bool { return !f.Shared || f.Class == ledger.Fire }
+	if err := errors.Join(r.awaitHealthy(ctx), r.awaitTraffic(ctx, works)); err != nil {
+		return fmt.Errorf("while the regions are apart: %w", err)
+	}
+	return r.check(ctx, works, settleTimeout)
+}
+
+// fillDisk checks that a node survives a full disk, even if it is asked to upgrade.
+func (r *run) fillDisk(ctx context.Context, s Step) error {
+	n := r.nodesFrom(s)[0]
+	if n.Disk == nil {
+		return nil // needsDisks has reported the reason
+	}
+	return n.Disk.Fill(ctx, func() error {
+		if s.During != Upgrade {
+			return r.hold(ctx, s)
+		}
+		ticks.Sleep(ctx, s.Length)
+		attempt, cancel := context.WithTimeout(ctx, settleTimeout)
+		defer cancel()
+		if _, err := r.upgrade(attempt, n); err != nil { // the node may refuse it
+			r.log("soak %v", err)
+		}
+		return nil
+	})
 }

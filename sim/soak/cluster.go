@@ -5,176 +5,275 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
-	"sync/atomic"
+	"slices"
 	"time"
 
+	"hawser/cluster/admin/api"
+	"hawser/edge/backend/filter/wasmtest"
+	appv1 "hawser/proto/app/v1"
+	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/freeport"
-	"hawser/proto/support/ticks"
-	"hawser/sim/bench/server"
-	"hawser/sim/chaos"
+	"hawser/sim/testbed"
+	"hawser/sim/testbed/proxy"
 )
 
+// The numbers of publications that a channel retains.
 const (
-	tenant = "soak"
-	// stepTimeout limits the wait for a node to start, drain or upgrade, and for clients to connect.
-	stepTimeout  = 3 * time.Minute
-	pollInterval = 100 * time.Millisecond
+	longRetention  = 10000
+	shortRetention = 10
 )
 
-// node is one member of the cluster. Its addresses and data survive a restart.
-type node struct {
-	// Immutable.
-	id               string
-	command          []string
-	edge, admin, api string
-	log              *chaos.Tail
+// linkLatency is the one-way delay of the proxies. It widens the races between nodes.
+const linkLatency = 2 * time.Millisecond
 
-	process *chaos.Process // owned by the goroutine that calls Run
-	ready   atomic.Bool    // the result of the load balancer's latest check
+var everyEnd = []string{"*"}
+
+// region is one cluster under test.
+type region struct {
+	*testbed.Cluster
+	name string
+	keys keyring
 }
 
-// cluster is the set of nodes under test.
-type cluster struct {
-	dir    string
-	nodes  []*node
-	apiKey string
-	tls    *tls.Config // for clients
-	web    *http.Client
-}
-
-// openCluster starts the nodes and waits until they are ready. The caller must close the cluster
-// even if an error is returned.
-func openCluster(ctx context.Context, cfg Config) (c *cluster, err error) {
-	c = &cluster{apiKey: rand.Text(), web: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: channels}}}
-	if c.dir, err = os.MkdirTemp("", "hawser-soak-"); err != nil {
-		return c, err
+// open starts the clusters and waits until they are healthy. The caller must call r.close even after an error.
+func (r *run) open(ctx context.Context) (err error) {
+	if r.dir, err = os.MkdirTemp("", "hawser-soak-"); err != nil {
+		return err
 	}
-	certificate, err := server.WriteCertificate(c.dir)
-	if err != nil {
-		return c, err
+	r.network.Link(everyEnd, everyEnd, proxy.Toxic{Latency: linkLatency})
+	names := []string{"node"}
+	if r.config.has(Regions) {
+		names = []string{"east", "west"}
 	}
-	c.tls = &tls.Config{RootCAs: certificate.Roots, ServerName: "127.0.0.1", MinVersion: tls.VersionTLS13}
-	var reserved freeport.Reservation
-	defer reserved.Release()
-	var ports [6][]string
-	for i := range ports {
-		for range cfg.Nodes {
-			address, err := reserved.Pick("127.0.0.1")
-			if err != nil {
-				return c, err
-			}
-			ports[i] = append(ports[i], address)
+	if r.config.has(TLS) {
+		if r.certificate, err = testbed.WriteCertificate(r.dir); err != nil {
+			return err
+		}
+		r.tls = &tls.Config{RootCAs: r.certificate.Roots, ServerName: "127.0.0.1", MinVersion: tls.VersionTLS13}
+	}
+	for _, name := range names {
+		if err := r.startRegion(name); err != nil {
+			return err
 		}
 	}
-	reserved.Release()
-	edges, admins, apis, peers, brokers, routes := ports[0], ports[1], ports[2], ports[3], ports[4], ports[5]
-	shared := []string{cfg.Program, "serve", "--auth.allow_anonymous=true", "--auth.resume_secret=" + rand.Text() + rand.Text(),
-		"--edge.tls_cert_file=" + certificate.CertFile, "--edge.tls_key_file=" + certificate.KeyFile, "--edge.max_connections=0",
-		"--channels=[{pattern: 'feed.*', subscribe: allow, class: history, history_messages: 10000}]",
-		fmt.Sprintf("--applications.keys=soak:%s:publish:%x", tenant, sha256.Sum256([]byte(c.apiKey))),
-		"--centrifugo.tenant=" + tenant, fmt.Sprintf("--pusher.apps=[{id: %s, key: %[1]s, secret: %s}]", tenant, rand.Text())}
-	for i := range cfg.Nodes {
-		n := &node{id: "node-" + strconv.Itoa(i+1), edge: edges[i], admin: "http://" + admins[i], api: "http://" + apis[i], log: chaos.NewTail(nil)}
-		n.command = append(append(n.command, shared...), "--node.id="+n.id, "--node.data_dir="+filepath.Join(c.dir, n.id), "--edge.listen="+edges[i],
-			"--admin.listen="+admins[i], "--applications.listen="+apis[i], "--cluster.listen="+peers[i], "--nats.listen="+brokers[i])
-		if cfg.Nodes > 1 {
-			n.command = append(n.command, "--cluster.bootstrap_expect="+strconv.Itoa(cfg.Nodes), "--cluster.join=http://"+strings.Join(admins, ",http://"),
-				"--nats.cluster_name=hawser-soak", "--nats.cluster_listen="+routes[i], "--nats.routes=nats://"+strings.Join(routes, ",nats://"))
-		}
-		c.nodes = append(c.nodes, n)
-		if err := n.start(); err != nil {
-			return c, err
+	if err := r.awaitHealthy(ctx); err != nil || r.config.Combination == nil {
+		return err
+	}
+	for _, g := range r.regions {
+		if err := retry(ctx, func() error { return testbed.DisableJitterDetector(ctx, testbed.Admin(g.Nodes()...)) }); err != nil {
+			return err
 		}
 	}
-	return c, c.awaitHealthy(ctx)
-}
-
-func (n *node) start() (err error) {
-	n.process, err = chaos.StartProcess(n.id, n.command, []string{}, n.log)
-	return err
-}
-
-// close kills the nodes and removes their data.
-func (c *cluster) close() {
-	for _, n := range c.nodes {
-		if n.process != nil {
-			n.process.Kill()
+	if r.config.has(Regions) {
+		if err := retry(ctx, func() error { return r.linkRegions(ctx) }); err != nil {
+			return fmt.Errorf("link the regions: %w", err)
 		}
 	}
-	c.web.CloseIdleConnections()
-	_ = os.RemoveAll(c.dir) // a leftover temporary directory does not affect the result
+	return r.registerTenants(ctx)
 }
 
-// awaitHealthy waits until every node is ready, can write to the journal and sees all other nodes.
-func (c *cluster) awaitHealthy(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
-	defer cancel()
-	for _, n := range c.nodes {
-		for !c.isHealthy(ctx, n) {
-			if !n.process.Running() {
-				return fmt.Errorf("%s exited with code %d:\n%s", n.id, n.process.Code(), n.log)
-			}
-			if !ticks.Sleep(ctx, pollInterval) {
-				return fmt.Errorf("%s did not become healthy: %w\n%s", n.id, ctx.Err(), n.log)
-			}
+// startRegion starts the nodes of a region. Only the first region has several nodes, external NATS and faults.
+func (r *run) startRegion(name string) (err error) {
+	g := &region{name: name}
+	g.keys.shared = newKeys()
+	cfg := testbed.Config{Name: name, Launch: testbed.Program(r.config.Program)}
+	if r.config.Log != nil {
+		cfg.OnLog = func(node string, line []byte) { r.log("%s %s", node, line) }
+	}
+	if cfg.Settings, err = r.settings(g); err != nil {
+		return err
+	}
+	nodes := 1
+	if len(r.regions) == 0 {
+		if r.config.has(Proxies) {
+			cfg.Network = r.network
+		}
+		nodes, cfg.SmallDisks = r.config.Nodes, r.needsDisks()
+		if cfg.NATS, err = r.openNATS(); err != nil {
+			return err
+		}
+	}
+	if g.Cluster, err = testbed.NewCluster(cfg); err != nil {
+		return err
+	}
+	r.regions = append(r.regions, g)
+	if err := g.Bootstrap(nodes); err != nil {
+		return err
+	}
+	for _, n := range g.Nodes() {
+		if err := r.startNode(g, n); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-func (c *cluster) isHealthy(ctx context.Context, n *node) bool {
-	if _, err := c.get(ctx, n.admin+"/readyz"); err != nil {
-		return false
-	}
-	text, _ := c.get(ctx, n.admin+"/metrics") // the text is empty after an error
-	return sumMetric(text, "hawser_cluster_nodes_placeable") == len(c.nodes) && sumMetric(text, "hawser_journal_usable") == 1
-}
-
-// reportedDisconnects returns the number of disconnects in the last five minutes according to the
-// cluster's own metric.
-func (c *cluster) reportedDisconnects(ctx context.Context) (most int) {
-	for _, n := range c.nodes {
-		text, _ := c.get(ctx, n.admin+"/metrics") // a node that is down reports nothing
-		most = max(most, sumMetric(text, "hawser_journal_disconnects"))
-	}
-	return most
-}
-
-// get returns the body of a successful response.
-func (c *cluster) get(ctx context.Context, url string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return "", err
-	}
-	response, err := c.web.Do(request)
-	if err != nil {
-		return "", err
-	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
-	if response.StatusCode != http.StatusOK {
-		return "", errors.New(response.Status)
-	}
-	return string(body), err
-}
-
-// sumMetric returns the sum of a metric's series in the Prometheus text format.
-func sumMetric(text, name string) (sum int) {
-	for line := range strings.Lines(text) {
-		if strings.HasPrefix(line, name+" ") || strings.HasPrefix(line, name+"{") {
-			value, _ := strconv.ParseFloat(strings.TrimSpace(line[strings.LastIndexByte(line, ' '):]), 64)
-			sum += int(value)
+// startNode starts a new node. A node of the region east accepts links through a proxy.
+func (r *run) startNode(g *region, n *testbed.Node) error {
+	if g.name == "east" {
+		address, err := pickAddress()
+		if err != nil {
+			return err
+		}
+		n.Settings["region.listen"] = address
+		if n.Settings["region.advertise"], err = r.network.Listen("east", address, proxy.From("west")); err != nil {
+			return err
 		}
 	}
-	return sum
+	return n.Start()
+}
+
+func pickAddress() (string, error) {
+	var free freeport.Reservation
+	defer free.Release()
+	return free.Pick(testbed.Loopback())
+}
+
+// needsDisks reports whether a step fills a disk and the system supports that.
+func (r *run) needsDisks() bool {
+	c := r.config.Combination
+	if c == nil || !slices.ContainsFunc(c.Steps, func(s Step) bool { return s.Action == FullDisk }) {
+		return false
+	}
+	d, err := testbed.NewDisk(filepath.Join(r.dir, "disk"))
+	if err != nil {
+		r.progress("%s is left out: %v", FullDisk, err)
+		return false
+	}
+	d.Close()
+	return true
+}
+
+// openNATS starts the external NATS server and returns its address, or "" if the nodes embed NATS.
+func (r *run) openNATS() (address string, err error) {
+	if !r.config.has(ExternalNATS) {
+		return "", nil
+	}
+	if address, err = pickAddress(); err != nil {
+		return "", err
+	}
+	r.natsServer = testbed.NATSServer{Name: "nats", Listen: address, Store: filepath.Join(r.dir, "nats")}
+	return address, r.startNATS()
+}
+
+func (r *run) startNATS() error {
+	p, err := r.natsServer.Start([]string{r.config.Program, "sim", "nats-server"}, io.Discard)
+	if err == nil {
+		r.nats = p
+	}
+	return err
+}
+
+// settings returns the configuration that all nodes of a region share.
+func (r *run) settings(g *region) (testbed.Settings, error) {
+	s := testbed.Settings{
+		"auth.allow_anonymous": r.config.Combination == nil,
+		"auth.hmac_secret":     g.keys.shared.secret,
+		"edge.max_connections": 0,
+		"channels":             r.rules(),
+		"applications.keys":    []string{fmt.Sprintf("soak:*:publish+read+users:%x", sha256.Sum256([]byte(g.keys.shared.api)))},
+		"centrifugo.tenant":    mainTenant,
+		"pusher.apps":          []testbed.Settings{{"id": mainTenant, "key": mainTenant, "secret": rand.Text()}},
+	}
+	if r.config.has(TLS) {
+		s["edge.tls_cert_file"], s["edge.tls_key_file"] = r.certificate.CertFile, r.certificate.KeyFile
+	}
+	if r.config.Combination != nil {
+		s["cluster.move_within"], s["node.drain_timeout"], s["edge.ebpf"] = "5s", "15s", "off" // these save time
+	}
+	if r.config.has(Regions) {
+		s["region.name"], s["region.secret"] = g.name, rand.Text()+rand.Text()
+	}
+	if !r.config.has(Filters) {
+		return s, nil
+	}
+	allow, refuse := filepath.Join(r.dir, "allow.wasm"), filepath.Join(r.dir, "refuse.wasm")
+	s["filters"] = []testbed.Settings{
+		{"name": "allow", "file": allow, "subscribe": []string{">"}, "publish": []string{">"}},
+		{"name": "refuse", "file": refuse, "subscribe": []string{screenedChannel}},
+	}
+	if err := os.WriteFile(allow, wasmtest.Module{Handler: wasmtest.Allow}.Bytes(), 0o600); err != nil {
+		return nil, err
+	}
+	refusal := &appv1.PublishDecision{Error: &clientv1.Error{Code: 451, Message: "refused by the filter"}}
+	return s, os.WriteFile(refuse, wasmtest.Respond(refusal).Bytes(), 0o600)
+}
+
+// retention returns the number of publications that a channel with history retains.
+func (r *run) retention() int {
+	if r.config.has(ShortRetention) {
+		return shortRetention
+	}
+	return longRetention
+}
+
+// rules returns the current channel rules.
+func (r *run) rules() (all []testbed.Settings) {
+	add := func(pattern, class string, more testbed.Settings) {
+		rule := testbed.Settings{"pattern": pattern, "subscribe": "allow", "class": class}
+		if class == "history" {
+			rule["history_messages"] = r.retention()
+		}
+		for key, value := range more {
+			rule[key] = value
+		}
+		all = append(all, rule)
+	}
+	if add("feed.*", "history", nil); r.config.Combination == nil {
+		return all
+	}
+	classes := []string{"history", "fire"}
+	add("live.*", "fire", nil)
+	add("room.*", "fire", testbed.Settings{"presence": true})
+	add(chatChannel, "fire", testbed.Settings{"publish": "allow", "publish_to": "channel"})
+	add(privateChannel, "history", testbed.Settings{"subscribe": "token"})
+	add(switchChannels[0], classes[r.classChanges%2], nil)
+	add(switchChannels[1], classes[1-r.classChanges%2], nil)
+	for i := range r.closedChannels {
+		add(gatedChannel(i), "fire", testbed.Settings{"subscribe": "refuse"})
+	}
+	add("gated.*", "fire", nil)
+	if r.config.has(State) {
+		add("board.*", "state", nil)
+	}
+	if r.config.has(Regions) {
+		add("shared.live", "fire", testbed.Settings{"shared": true})
+		add("shared.feed", "history", testbed.Settings{"home": "east"})
+		add("shared.board", "state", testbed.Settings{"home": "west"})
+	}
+	return all
+}
+
+func (r *run) linkRegions(ctx context.Context) error {
+	invitation, err := testbed.Admin(r.regions[0].Nodes()...).InviteRegion(ctx, api.InviteRegion{})
+	if err == nil {
+		_, err = testbed.Admin(r.regions[1].Nodes()...).LinkRegion(ctx, api.LinkRegion{URL: invitation.URL, Token: invitation.Token})
+	}
+	return err
+}
+
+func (r *run) awaitHealthy(ctx context.Context) error {
+	for _, g := range r.regions {
+		if err := g.AwaitHealthy(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// close kills all processes and removes their data.
+func (r *run) close() {
+	for _, g := range r.regions {
+		g.Close()
+	}
+	if r.nats != nil {
+		r.nats.Kill()
+	}
+	r.network.Close()
+	r.transport.CloseIdleConnections()
+	_ = os.RemoveAll(r.dir) // a leftover temporary directory does not affect the result
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"hawser/edge/client"
+	"hawser/sim/testbed/subscriber"
 )
 
 // MaxClients is the largest number of clients. Each client uses one file descriptor in this
@@ -16,26 +17,45 @@ const MaxClients = 100_000
 
 // Config describes a run.
 type Config struct {
-	Program  string        `json:"-"` // path of the hawser binary
-	Nodes    int           `json:"nodes"`
-	Clients  int           `json:"clients"`
-	Kinds    []Kind        `json:"kinds"` // the clients are divided equally among these kinds
-	Rate     float64       `json:"rate"`  // publications per second that each client receives
-	Length   time.Duration `json:"length_ns"`
-	Schedule Schedule      `json:"schedule"`
+	Program  string            `json:"-"` // path of the hawser binary
+	Nodes    int               `json:"nodes"`
+	Clients  int               `json:"clients"`
+	Kinds    []subscriber.Kind `json:"kinds"` // the clients are divided equally among these kinds
+	Rate     float64           `json:"rate"`  // publications per second that each client receives
+	Length   time.Duration     `json:"length_ns"`
+	Schedule Schedule          `json:"schedule"`
 	// DropEvery is the interval at which the connection of a single SDK client is cut, in order to
 	// measure its reconnect time. 0 disables these cuts.
 	DropEvery time.Duration `json:"drop_every_ns"`
 	// StableAfter is the SDK's setting of the same name. Only stable connections are cut.
 	StableAfter time.Duration `json:"stable_after_ns"`
 	Progress    io.Writer     `json:"-"` // receives one line for each step of the run
+
+	// Combination, if set, replaces Clients, Length and Schedule.
+	Combination *Combination `json:"-"`
+	// Log, if set, receives the output of all nodes and the progress. Writes are not concurrent.
+	Log io.Writer `json:"-"`
 }
 
 // DefaultConfig returns the configuration of a run of 30 minutes.
 func DefaultConfig() Config {
-	return Config{Nodes: 3, Clients: 2100, Kinds: slices.Clone(Kinds), Rate: 1, Length: 30 * time.Minute,
-		Schedule:  Schedule{Upgrade: 5 * time.Minute, Pause: 10 * time.Minute, PauseLength: 5 * time.Second, Restart: 30 * time.Minute, Crash: 30 * time.Minute},
-		DropEvery: 2 * time.Second, StableAfter: client.DefaultStableAfter, Progress: io.Discard}
+	return Config{
+		Nodes:   3,
+		Clients: 2100,
+		Kinds:   slices.Clone(subscriber.Kinds),
+		Rate:    1,
+		Length:  30 * time.Minute,
+		Schedule: Schedule{
+			Upgrade:     5 * time.Minute,
+			Pause:       10 * time.Minute,
+			PauseLength: 5 * time.Second,
+			Restart:     30 * time.Minute,
+			Crash:       30 * time.Minute,
+		},
+		DropEvery:   2 * time.Second,
+		StableAfter: client.DefaultStableAfter,
+		Progress:    io.Discard,
+	}
 }
 
 // Validate returns an error that describes the first invalid field.
@@ -61,29 +81,9 @@ func (c Config) Validate() error {
 		}
 	}
 	for i, k := range c.Kinds {
-		if !slices.Contains(Kinds, k) || slices.Contains(c.Kinds[:i], k) {
-			return fmt.Errorf("invalid kind of client %q: use each of %v at most once", k, Kinds)
+		if !slices.Contains(subscriber.Kinds, k) || slices.Contains(c.Kinds[:i], k) {
+			return fmt.Errorf("invalid kind of client %q: use each of %v at most once", k, subscriber.Kinds)
 		}
 	}
 	return nil
 }
-
-// Kind is a client implementation together with its protocol.
-type Kind string
-
-// The kinds of client.
-const (
-	SDKProto        Kind = "sdk-proto"
-	SDKJSON         Kind = "sdk-json"
-	Plain           Kind = "plain" // hawser's JSON protocol without an SDK; it ignores requests to move
-	EventStream     Kind = "event-stream"
-	Pusher          Kind = "pusher"
-	CentrifugoJSON  Kind = "centrifugo-json"
-	CentrifugoProto Kind = "centrifugo-proto"
-)
-
-// Kinds lists every Kind.
-var Kinds = []Kind{SDKProto, SDKJSON, Plain, EventStream, Pusher, CentrifugoJSON, CentrifugoProto}
-
-// recovers reports whether the protocol recovers publications after a reconnect.
-func (k Kind) recovers() bool { return k != Pusher }

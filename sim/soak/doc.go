@@ -1,21 +1,17 @@
-// Package soak measures the disconnect rate of a real cluster. It belongs to simulator tier S3:
-// the nodes are processes on the local machine, and the clients use real TLS connections.
+// Package soak runs clients of every protocol against a real cluster while it performs operations and
+// injects faults. It belongs to simulator tier S3, and is built on package testbed.
 //
-// [Run] connects clients of every protocol, publishes numbered messages at a steady rate, and
-// performs the actions of a [Schedule] one at a time. Every connection that ends is attributed to
-// the action in progress. The clients check that they receive each number once and in order.
+// [Run] connects the clients, publishes numbered messages at a steady rate, and performs one action at
+// a time. A ledger checks what each client receives. There are two sources of actions:
 //
-// Unlike package chaos, this package records no event log and proxies no traffic. Its memory use
-// therefore does not depend on the length of the run.
-//
-// # Clients
-//
-// The SDK clients are the Go SDK, with its own reconnect policy. The other kinds are minimal
-// clients in this package, which reconnect after a random delay. Clients reach the nodes through a
-// simulated load balancer, which polls each node's readiness.
+//   - A [Schedule] repeats four actions at fixed intervals, in order to measure the disconnect rate. Every
+//     connection that ends is attributed to the action in progress. Such a run proxies no traffic, and its
+//     memory use does not depend on its length.
+//   - A [Combination] is a random set of features and a random list of steps, which a seed selects. Such a run
+//     looks for faults that appear only where two features meet, and ends at the first violation.
 //
 // # Goroutines
 //
-// Each client, each channel's publisher and the load balancer run on their own goroutines. Run
-// waits for all of them, and stops the nodes before it returns.
+// Each client, each channel's publisher and each health check of the load balancer run on their own
+// goroutines. Run waits for all of them, and stops the nodes before it returns.
 package soak

@@ -2,32 +2,37 @@ package soak
 
 import (
 	"context"
-	"fmt"
+	"log/slog"
 	"strconv"
-	"sync/atomic"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	"hawser/edge/client"
 	"hawser/edge/client/app"
 	appv1 "hawser/proto/app/v1"
+	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/ticks"
+	"hawser/sim/testbed"
+	"hawser/sim/testbed/ledger"
+	"hawser/sim/testbed/subscriber"
 )
 
-// channels is the number of channels. Each client subscribes to one of them.
-const channels = 8
-
-// feed is a channel whose publications are the numbers 1, 2, 3 and so on.
-type feed struct {
-	channel string
-	last    atomic.Uint64 // the last number that the cluster has confirmed
-}
-
-// payload is the data of a publication.
-type payload struct {
-	N uint64 `json:"n"`
-}
+// attemptTimeout limits one attempt to publish.
+const attemptTimeout = 2 * time.Second
 
 // publishLoop publishes at the configured rate until ctx is done.
 func (r *run) publishLoop(ctx context.Context, f *feed) {
+	publish := func() { r.publishNext(ctx, f) }
+	if f.FromClient {
+		sdk, err := r.newPublishingClient(f)
+		if err != nil {
+			r.fail(err)
+			return
+		}
+		defer sdk.Close(ctx) // ctx has ended, so the connection is dropped
+		publish = func() { publishAsClient(ctx, sdk, f) }
+	}
 	ticker := ticks.New(time.Duration(float64(time.Second) / r.config.Rate))
 	defer ticker.Stop()
 	for {
@@ -35,34 +40,86 @@ func (r *run) publishLoop(ctx context.Context, f *feed) {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-			r.publishNext(ctx, f)
+			publish()
 		}
 	}
 }
 
-// publishNext publishes the feed's next number. It retries with the same idempotency key until the
-// cluster confirms the publication or ctx is done.
-func (r *run) publishNext(ctx context.Context, f *feed) {
-	n := f.last.Load() + 1
-	request := &appv1.PublishRequest{Channel: f.channel, Event: "tick", Data: fmt.Appendf(nil, `{"n":%d}`, n), IdempotencyKey: f.channel + "-" + strconv.FormatUint(n, 10)}
+// publishNext publishes through one node after another, whether or not it is ready, until a node confirms a
+// publication or ctx is done. It reports whether a node has confirmed it.
+func (r *run) publishNext(ctx context.Context, f *feed) bool {
 	for {
-		attempt, cancel := context.WithTimeout(ctx, 2*time.Second)
-		err := r.api.Call(attempt, "publish", request, nil)
+		nodes := f.region.Nodes()
+		f.turn++
+		n := nodes[f.turn%len(nodes)]
+		key := f.region.keys.of(f.tenant).api
+		method, request := f.request(f.Begin())
+		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
+		err := r.call(attempt, n, key, method, request, nil)
 		cancel()
 		if err == nil {
-			f.last.Store(n)
-			return
+			f.Confirm(n.ID)
+			return true
 		}
 		if !ticks.Sleep(ctx, pollInterval) {
-			return
+			return false
 		}
 	}
 }
 
-func (c *cluster) newAPI() (*app.Client, error) {
-	var urls []string
-	for _, n := range c.nodes {
-		urls = append(urls, n.api)
+// request returns the API call that publishes a number. Repeating the call is harmless unless the feed's class is Fire.
+func (f *feed) request(n uint64) (method string, request proto.Message) {
+	number := strconv.FormatUint(n, 10)
+	if f.Class != ledger.State {
+		return "publish", &appv1.PublishRequest{
+			Tenant:         f.tenant,
+			Channel:        f.channel,
+			Event:          subscriber.Event,
+			Data:           f.Payload(n),
+			IdempotencyKey: f.channel + "-" + number,
+		}
 	}
-	return app.New(app.Config{URLs: urls, Key: c.apiKey, Tenant: tenant, Transport: c.web.Transport})
+	ops := []*clientv1.Operation{{Op: "set", Key: number, Data: f.Payload(n)}}
+	if n > ledger.StateKeys {
+		ops = append(ops, &clientv1.Operation{Op: "delete", Key: strconv.FormatUint(n-ledger.StateKeys, 10)})
+	}
+	return "update", &appv1.UpdateRequest{Tenant: f.tenant, Channel: f.channel, Ops: ops}
+}
+
+// call calls the application API of one node.
+func (r *run) call(ctx context.Context, n *testbed.Node, key, method string, request, response proto.Message) error {
+	api, err := app.New(app.Config{URLs: []string{"http://" + n.API}, Key: key, Transport: r.transport})
+	if err != nil {
+		return err
+	}
+	return api.Call(ctx, method, request, response)
+}
+
+func (r *run) newPublishingClient(f *feed) (*client.Client, error) {
+	scheme := "ws://"
+	if r.tls != nil {
+		scheme = "wss://"
+	}
+	return client.New(client.Config{
+		URL:         scheme + testbed.BalancerAddress + "/ws/" + f.tenant,
+		TLS:         r.tls,
+		Dial:        f.region.Front.Dial,
+		StableAfter: r.config.StableAfter,
+		Logger:      slog.New(slog.DiscardHandler),
+		Token: func(context.Context, client.TokenReason) (string, error) {
+			return f.region.keys.of(f.tenant).token(f.tenant, "publisher"), nil
+		},
+	})
+}
+
+// publishAsClient makes one attempt to publish on a channel without history.
+func publishAsClient(ctx context.Context, sdk *client.Client, f *feed) {
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
+	if sdk.Connect(ctx) != nil {
+		return
+	}
+	if _, err := sdk.PublishWith(ctx, f.channel, f.Payload(f.Begin()), client.PublishOptions{Event: subscriber.Event}); err == nil {
+		f.Confirm("")
+	}
 }

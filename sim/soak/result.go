@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"hawser/proto/latency"
+	"hawser/sim/testbed/ledger"
+	"hawser/sim/testbed/subscriber"
 )
 
 // Result is the outcome of a run. Rates are in percent per five minutes, as defined in
@@ -26,6 +28,8 @@ type Result struct {
 	LongestPause time.Duration `json:"longest_pause_ns"`
 	// Stalled is the number of clients that did not receive the last publication.
 	Stalled int `json:"stalled"`
+	// Violations lists the first violations of a guarantee.
+	Violations []ledger.Violation `json:"violations,omitempty"`
 }
 
 // CauseResult describes the connections that ended for one cause.
@@ -41,18 +45,10 @@ type CauseResult struct {
 
 // KindResult describes the clients of one kind.
 type KindResult struct {
-	Kind        Kind          `json:"kind"`
-	Disconnects map[Cause]int `json:"disconnects"`
-	Rate        float64       `json:"rate_percent"` // relative to the clients of this kind
-	Deliveries
-}
-
-// Deliveries counts the publications that clients received or did not receive.
-type Deliveries struct {
-	Received uint64 `json:"received"`
-	Missed   uint64 `json:"missed"`   // not received after a reported gap, or while a Pusher client was offline
-	Lost     uint64 `json:"lost"`     // not received, without the client's knowledge
-	Repeated uint64 `json:"repeated"` // received twice or out of order
+	Kind        subscriber.Kind `json:"kind"`
+	Disconnects map[Cause]int   `json:"disconnects"`
+	Rate        float64         `json:"rate_percent"` // relative to the clients of this kind
+	ledger.Deliveries
 }
 
 // disconnectCauses lists the causes that count toward the disconnect rate.
@@ -66,32 +62,40 @@ func (r *Result) OK() bool {
 			return false
 		}
 	}
-	return r.Stalled == 0
+	return r.Stalled == 0 && len(r.Violations) == 0
 }
 
-// fill adds the ledger's figures to r.
-func (l *ledger) fill(r *Result, performed map[Cause]int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.account(time.Now())
+// Received returns the number of deliveries to all clients.
+func (r *Result) Received() (sum uint64) {
+	for _, k := range r.Kinds {
+		sum += k.Received
+	}
+	return sum
+}
+
+// fill adds the counts to r.
+func (d *disconnects) fill(r *Result, performed map[Cause]int, deliveries map[subscriber.Kind]ledger.Deliveries) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.account(time.Now())
 	rate := func(n int, clientSeconds float64) float64 {
 		return 100 * float64(n) * window.Seconds() / max(clientSeconds, 1e-9)
 	}
 	var clientSeconds float64
 	for _, kind := range r.Config.Kinds {
-		k, total := KindResult{Kind: kind, Disconnects: map[Cause]int{}, Deliveries: l.deliveries[kind]}, 0
+		k, total := KindResult{Kind: kind, Disconnects: map[Cause]int{}, Deliveries: deliveries[kind]}, 0
 		for _, cause := range disconnectCauses {
-			if row := l.rows[rowKey{cause, kind}]; row != nil {
+			if row := d.rows[rowKey{cause, kind}]; row != nil {
 				k.Disconnects[cause] = row.count
 				total += row.count
 			}
 		}
-		k.Rate = rate(total, l.connected[kind])
-		r.Kinds, r.Disconnects, clientSeconds = append(r.Kinds, k), r.Disconnects+total, clientSeconds+l.connected[kind]
+		k.Rate = rate(total, d.connected[kind])
+		r.Kinds, r.Disconnects, clientSeconds = append(r.Kinds, k), r.Disconnects+total, clientSeconds+d.connected[kind]
 	}
 	for _, cause := range append(disconnectCauses[:len(disconnectCauses):len(disconnectCauses)], Dropped) {
 		c, times := CauseResult{Cause: cause, Performed: performed[cause]}, new(latency.Histogram)
-		for key, row := range l.rows {
+		for key, row := range d.rows {
 			if key.cause == cause {
 				c.Connections += row.count
 				times.Merge(&row.reconnect)
@@ -102,7 +106,7 @@ func (l *ledger) fill(r *Result, performed map[Cause]int) {
 		}
 		r.Causes = append(r.Causes, c)
 	}
-	r.Rate, r.Peak = rate(r.Disconnects, clientSeconds), l.peak
+	r.Rate, r.Peak = rate(r.Disconnects, clientSeconds), d.peak
 }
 
 // WriteText writes r as a report with two tables.
@@ -139,6 +143,9 @@ func (r *Result) WriteText(out io.Writer) error {
 	}
 	if r.Stalled > 0 {
 		fmt.Fprintf(w, "Clients that did not receive the last publication: %d.\n", r.Stalled)
+	}
+	for _, v := range r.Violations {
+		fmt.Fprintln(w, v)
 	}
 	return w.Flush()
 }

@@ -2,17 +2,20 @@ package soak
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
-	"strconv"
+	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"hawser/edge/client/app"
-	"hawser/proto/codec"
 	"hawser/proto/support/ticks"
+	"hawser/sim/testbed"
+	"hawser/sim/testbed/ledger"
+	"hawser/sim/testbed/proxy"
+	"hawser/sim/testbed/subscriber"
 )
 
 const (
@@ -22,47 +25,93 @@ const (
 	settleTimeout = time.Minute
 	// scrapeInterval is the time between two readings of the cluster's own metric.
 	scrapeInterval = 10 * time.Second
+	pollInterval   = 100 * time.Millisecond
 )
 
 // run holds the state of one call to Run.
 type run struct {
 	// Immutable once the clients have started.
-	config      Config
-	cluster     *cluster
-	api         *app.Client
-	ledger      *ledger
-	feeds       []*feed
-	subscribers []*subscriber
+	config                     Config
+	dir                        string
+	certificate                testbed.Certificate
+	tls                        *tls.Config // for clients; nil without TLS
+	regions                    []*region
+	network                    *proxy.Network
+	natsServer                 testbed.NATSServer
+	transport                  *http.Transport // for the application API
+	ledger                     ledger.Ledger
+	disconnects                *disconnects
+	busy, private              *feed // feeds with history, in a run with a Combination
+	balancer, clients, traffic *group
+	fail                       context.CancelCauseFunc
 
 	// Owned by the goroutine that calls Run.
-	performed    map[Cause]int
-	longestPause time.Duration
+	began          time.Time
+	feeds          []*feed
+	nats           *testbed.Process
+	performed      map[Cause]int
+	longestPause   time.Duration
+	classChanges   int
+	closedChannels int
+	names          int // the number of channels and users that actions have created
 
-	acting       atomic.Bool // an action of the schedule is in progress
+	acting       atomic.Bool // an action is in progress
 	drops        atomic.Int64
 	reportedPeak atomic.Int64
+
+	mu      sync.Mutex
+	members []*member // guarded by mu
+	logMu   sync.Mutex
 }
 
-// Run performs a soak test. If ctx ends during the measurement, Run returns the result so far. It
-// returns an error if the cluster or the clients cannot start, or if an action fails.
+// group is a set of goroutines that stop together.
+type group struct {
+	ctx     context.Context
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+}
+
+func newGroup(ctx context.Context) *group {
+	g := new(group)
+	g.ctx, g.cancel = context.WithCancel(ctx)
+	return g
+}
+
+func (g *group) start(f func(context.Context)) { g.running.Go(func() { f(g.ctx) }) }
+
+func (g *group) stop() {
+	g.cancel()
+	g.running.Wait()
+}
+
+// Run performs a soak test. If ctx ends during the test, Run returns the result so far. It returns an
+// error if the cluster or the clients cannot start, or if an action of a Schedule fails.
 func Run(ctx context.Context, cfg Config) (*Result, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("soak: %w", err)
 	}
-	c, err := openCluster(ctx, cfg)
-	defer c.close()
-	if err != nil {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	r := &run{
+		config:      cfg,
+		network:     proxy.NewNetwork(0),
+		transport:   &http.Transport{MaxIdleConnsPerHost: 2 * measuredChannels},
+		disconnects: newDisconnects(),
+		balancer:    newGroup(ctx),
+		clients:     newGroup(ctx),
+		traffic:     newGroup(ctx),
+		fail:        fail,
+		began:       time.Now(),
+		performed:   map[Cause]int{},
+	}
+	defer r.close()
+	defer r.balancer.stop()
+	defer r.clients.stop()
+	defer r.traffic.stop()
+	if err := r.open(ctx); err != nil {
 		return nil, fmt.Errorf("soak: %w", err)
 	}
-	r := &run{config: cfg, cluster: c, ledger: newLedger(), performed: map[Cause]int{}}
-	var workers sync.WaitGroup
-	defer workers.Wait()
-	ctx, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
-	if r.api, err = c.newAPI(); err == nil {
-		err = r.connect(ctx, &workers, stop)
-	}
-	if err != nil {
+	if err := r.connect(ctx); err != nil {
 		return nil, fmt.Errorf("soak: %w", err)
 	}
 	result, err := r.measure(ctx)
@@ -72,149 +121,164 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	return result, nil
 }
 
-// connect starts the load balancer and the clients, and waits until all clients have subscribed.
-func (r *run) connect(ctx context.Context, workers *sync.WaitGroup, fail context.CancelCauseFunc) error {
-	for _, n := range r.cluster.nodes {
-		n.ready.Store(true)
-		workers.Go(func() { r.cluster.checkReadiness(ctx, n) })
-	}
-	warmUp, cancel := context.WithTimeout(ctx, stepTimeout)
-	defer cancel()
-	if r.publishNext(warmUp, &feed{channel: "feed.ready"}); warmUp.Err() != nil {
-		return fmt.Errorf("the cluster does not accept publications: %w", context.Cause(warmUp))
-	}
-	for i := range channels {
-		r.feeds = append(r.feeds, &feed{channel: "feed." + strconv.Itoa(i)})
-	}
-	fmt.Fprintf(r.config.Progress, "connecting %d clients\n", r.config.Clients)
-	for i := 0; i < r.config.Clients && ticks.Sleep(ctx, connectInterval); i++ {
-		kinds := r.config.Kinds
-		s := &subscriber{kind: kinds[i%len(kinds)], feed: r.feeds[i/len(kinds)%channels], ledger: r.ledger}
-		r.subscribers = append(r.subscribers, s)
-		workers.Go(func() {
-			if err := r.runClient(ctx, s); err != nil {
-				fail(fmt.Errorf("a client of the kind %s cannot start: %w", s.kind, err))
-			}
-		})
-	}
-	if offline := r.awaitAll(ctx, (*subscriber).isOnline); offline > 0 || ctx.Err() != nil {
-		return errors.Join(fmt.Errorf("%d clients did not connect; check the limit on open files", offline), context.Cause(ctx))
-	}
-	return nil
+// progress reports a step of the run.
+func (r *run) progress(format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	fmt.Fprintf(r.config.Progress, "%v: %s\n", time.Since(r.began).Round(time.Second), text)
+	r.log("soak %s %s", time.Now().Format(time.RFC3339Nano), text)
 }
 
-// runClient runs one client until ctx is done.
-func (r *run) runClient(ctx context.Context, s *subscriber) error {
-	var p socketProtocol
-	switch s.kind {
-	case SDKProto, SDKJSON:
-		return r.runSDK(ctx, s)
-	case EventStream:
-		r.reconnectLoop(ctx, s, (&streamClient{subscriber: s}).serve)
-		return nil
-	case Plain:
-		p = &plainProtocol{subscriber: s}
-	case Pusher:
-		p = pusherProtocol{s}
-	case CentrifugoJSON:
-		p = &centrifugoProtocol{subscriber: s, encoding: codec.CentrifugoJSON}
-	case CentrifugoProto:
-		p = &centrifugoProtocol{subscriber: s, encoding: codec.CentrifugoProto}
+func (r *run) log(format string, args ...any) {
+	if r.config.Log != nil {
+		r.logMu.Lock()
+		defer r.logMu.Unlock()
+		fmt.Fprintf(r.config.Log, format+"\n", args...)
 	}
-	r.reconnectLoop(ctx, s, func(conn net.Conn) { serveSocket(conn, p) })
-	return nil
 }
 
-// awaitAll waits up to settleTimeout until the condition holds for every client. It returns the
-// number of clients for which the condition does not hold.
-func (r *run) awaitAll(ctx context.Context, condition func(*subscriber) bool) (failing int) {
-	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
-	defer cancel()
-	for {
-		failing = 0
-		for _, s := range r.subscribers {
-			if !condition(s) {
-				failing++
-			}
-		}
-		if failing == 0 || !ticks.Sleep(ctx, pollInterval) {
-			return failing
+// retry calls try until it succeeds or settleTimeout has passed, and returns the last error.
+func retry(ctx context.Context, try func() error) error {
+	for deadline := time.Now().Add(settleTimeout); ; {
+		if err := try(); err == nil || time.Now().After(deadline) || !ticks.Sleep(ctx, pollInterval) {
+			return err
 		}
 	}
 }
 
-// measure publishes and follows the schedule for the length of the run.
+// balance puts a node behind its region's load balancer.
+func (r *run) balance(g *region, n *testbed.Node) {
+	g.Front.Route(n.ID, n.Edge)
+	r.balancer.start(func(ctx context.Context) { g.Balance(ctx, n) })
+}
+
+// connect starts the load balancers and the clients, and waits until all clients have subscribed.
+func (r *run) connect(ctx context.Context) error {
+	warmUp, cancel := context.WithTimeout(ctx, testbed.StepTimeout)
+	defer cancel()
+	for _, g := range r.regions {
+		for _, n := range g.Nodes() {
+			r.balance(g, n)
+		}
+		// In a Combination, this publication would stay at the start of the stream and simplify every recovery.
+		if r.config.Combination == nil && !r.publishNext(warmUp, r.newFeed(g, mainTenant, "feed.ready", ledger.Feed{})) {
+			return fmt.Errorf("the cluster does not accept publications: %w", context.Cause(warmUp))
+		}
+	}
+	if r.config.Combination == nil {
+		r.populateEvenly(ctx)
+	} else {
+		r.populateCombination()
+	}
+	if err := awaitOnline(ctx, r.permitted()); err != nil || ctx.Err() != nil {
+		return errors.Join(fmt.Errorf("%w; check the limit on open files", err), context.Cause(ctx))
+	}
+	return nil
+}
+
+// awaitOnline waits until each of the given clients has been seen online.
+func awaitOnline(ctx context.Context, all []*member) error {
+	offline := slices.Clone(all)
+	return retry(ctx, func() error {
+		if offline = slices.DeleteFunc(offline, (*member).IsOnline); len(offline) == 0 {
+			return nil
+		}
+		return fmt.Errorf("%d clients are not subscribed, including %s", len(offline), offline[0].Account)
+	})
+}
+
+// measure publishes and performs the actions.
 func (r *run) measure(ctx context.Context) (*Result, error) {
-	began := time.Now()
-	r.ledger.start()
-	traffic, stopTraffic := context.WithCancel(ctx)
-	var loops sync.WaitGroup
+	r.began = time.Now()
+	r.disconnects.start()
 	for _, f := range r.feeds {
-		loops.Go(func() { r.publishLoop(traffic, f) })
+		r.traffic.start(func(ctx context.Context) { r.publishLoop(ctx, f) })
 	}
-	loops.Go(func() { r.dropLoop(traffic) })
-	loops.Go(func() { r.scrapeLoop(traffic) })
-	err := r.followSchedule(ctx, began)
-	stopTraffic()
-	loops.Wait()
-	result := &Result{Config: r.config, LongestPause: r.longestPause, ReportedPeak: int(r.reportedPeak.Load())}
-	if ctx.Err() == nil {
-		if err != nil {
+	r.traffic.start(r.dropLoop)
+	result := &Result{Config: r.config}
+	if r.config.Combination != nil {
+		if err := r.followSteps(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, errViolation) {
+			r.ledger.Report(ledger.Availability, "%v", err)
+		}
+	} else {
+		r.traffic.start(r.scrapeLoop)
+		if err := r.followSchedule(ctx); err != nil && ctx.Err() == nil {
 			return nil, err
 		}
-		result.Stalled = r.checkLastPublication(ctx)
+		if r.traffic.stop(); ctx.Err() == nil {
+			result.Stalled = r.checkLastPublication(ctx)
+		}
+	}
+	deliveries := map[subscriber.Kind]ledger.Deliveries{}
+	for _, m := range r.permitted() {
+		sum := deliveries[m.Kind]
+		sum.Add(m.Account.Deliveries())
+		deliveries[m.Kind] = sum
 	}
 	r.performed[Dropped] = int(r.drops.Load())
-	r.ledger.fill(result, r.performed)
-	result.Elapsed = time.Since(began)
+	r.disconnects.fill(result, r.performed, deliveries)
+	result.Violations, _ = r.ledger.Violations()
+	result.LongestPause, result.ReportedPeak, result.Elapsed = r.longestPause, int(r.reportedPeak.Load()), time.Since(r.began)
 	return result, nil
 }
 
 // followSchedule performs the actions that are due before the end of the run, one at a time.
-func (r *run) followSchedule(ctx context.Context, began time.Time) error {
+func (r *run) followSchedule(ctx context.Context) error {
 	for turn := 0; ; turn++ {
 		action, at := r.config.Schedule.next(r.performed)
-		if action == "" || at >= r.config.Length || time.Since(began) >= r.config.Length {
-			ticks.Sleep(ctx, time.Until(began.Add(r.config.Length)))
+		if action == "" || at >= r.config.Length || time.Since(r.began) >= r.config.Length {
+			ticks.Sleep(ctx, time.Until(r.began.Add(r.config.Length)))
 			return nil
 		}
-		if !ticks.Sleep(ctx, time.Until(began.Add(at))) {
+		if !ticks.Sleep(ctx, time.Until(r.began.Add(at))) {
 			return nil
 		}
-		fmt.Fprintf(r.config.Progress, "%v: %s\n", time.Since(began).Round(time.Second), action)
-		r.acting.Store(true)
-		r.ledger.attribute(action)
-		r.performed[action]++
-		if err := r.perform(ctx, action, turn); err != nil {
+		step := Step{Action: action, Node: turn}
+		if action == Pause {
+			step.Length = r.config.Schedule.PauseLength
+		}
+		if err := r.performStep(ctx, step); err != nil {
 			return err
 		}
-		r.awaitAll(ctx, (*subscriber).isOnline) // clients that never return are reported at the end
-		r.ledger.attribute(Unexplained)
-		r.acting.Store(false)
 	}
+}
+
+// performStep performs a step, and waits until the cluster is healthy and the clients have returned.
+func (r *run) performStep(ctx context.Context, s Step) error {
+	r.progress("%v", s)
+	r.acting.Store(true)
+	defer r.acting.Store(false)
+	r.disconnects.attribute(s.Action)
+	defer r.disconnects.attribute(Unexplained)
+	r.performed[s.Action]++
+	if err := r.perform(ctx, s); err != nil {
+		return fmt.Errorf("%v: %w", s, err)
+	}
+	_ = awaitOnline(ctx, r.permitted()) // the next check reports the clients that never return
+	return nil
 }
 
 // checkLastPublication publishes once more on each channel, and returns the number of clients that
 // do not receive that publication.
 func (r *run) checkLastPublication(ctx context.Context) (stalled int) {
-	r.awaitAll(ctx, (*subscriber).isOnline)
+	_ = awaitOnline(ctx, r.permitted()) // a client that is offline does not receive the publication
 	publishing, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 	for _, f := range r.feeds {
-		r.publishNext(publishing, f)
+		if !r.publishNext(publishing, f) {
+			return r.config.Clients
+		}
 	}
-	if publishing.Err() != nil {
-		return len(r.subscribers)
-	}
-	return r.awaitAll(ctx, (*subscriber).isCurrent)
+	return awaitCheckpoint(ctx, r.ledger.Checkpoint(everyFeed), settleTimeout)
 }
 
-// dropLoop cuts the connection of one SDK client after another while no action is in progress.
+// dropLoop cuts the connection of one client after another while no action is in progress. A measurement
+// cuts only SDK clients, because the reconnect times of the others describe no published client.
 func (r *run) dropLoop(ctx context.Context) {
 	next := 0
 	for r.config.DropEvery > 0 && ticks.Sleep(ctx, r.config.DropEvery) {
-		for tried := 0; tried < len(r.subscribers) && !r.acting.Load(); tried++ {
-			if next = (next + 1) % len(r.subscribers); r.subscribers[next].drop(r.config.StableAfter) {
+		all := r.permitted()
+		for tried := 0; tried < len(all) && !r.acting.Load(); tried++ {
+			if next = (next + 1) % len(all); (all[next].Kind.IsSDK() || r.config.Combination != nil) && all[next].Drop() {
 				r.drops.Add(1)
 				break
 			}
@@ -222,9 +286,12 @@ func (r *run) dropLoop(ctx context.Context) {
 	}
 }
 
-// scrapeLoop records the highest value of the cluster's own count of disconnects.
+// scrapeLoop records the highest value of the cluster's own count of the disconnects in the last five minutes.
 func (r *run) scrapeLoop(ctx context.Context) {
 	for ticks.Sleep(ctx, scrapeInterval) {
-		r.reportedPeak.Store(max(r.reportedPeak.Load(), int64(r.cluster.reportedDisconnects(ctx))))
+		for _, n := range r.regions[0].Nodes() {
+			metrics, _ := n.Metrics(ctx) // a node that is down reports nothing
+			r.reportedPeak.Store(max(r.reportedPeak.Load(), int64(metrics.Sum("hawser_journal_disconnects"))))
+		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/sim/testbed"
 	"hawser/tests/testkit"
 )
 
@@ -39,6 +40,9 @@ var EvictionErrors = []string{
 	"others hold this incarnation of the node for dead; its connections are not accounted for any more",
 }
 
+// FrontAddress is the placeholder address of a cluster's load balancer.
+const FrontAddress = testbed.BalancerAddress
+
 // DrainTime is how long tests wait for a node to drain its connections.
 const DrainTime = 3 * time.Minute
 
@@ -47,7 +51,7 @@ const DrainTime = 3 * time.Minute
 type Cluster struct {
 	T      *testing.T
 	NATS   *NATSServer
-	Front  *RoundRobin
+	Front  *testbed.Balancer
 	config ClusterSetup
 	Secret string // token that nodes need in order to join the cluster
 	Nodes  []*Node
@@ -94,7 +98,7 @@ func StartCluster(t *testing.T, s ClusterSetup) *Cluster {
 		s.Config = ClusterConfig
 	}
 	testkit.ExpectNodes(t, s.Nodes)
-	c := &Cluster{T: t, config: s, Front: new(RoundRobin)}
+	c := &Cluster{T: t, config: s, Front: new(testbed.Balancer)}
 	if s.URL == "" && s.Own == nil {
 		c.NATS = StartNATS(t)
 		c.config.URL = c.NATS.URL()
@@ -106,7 +110,9 @@ func StartCluster(t *testing.T, s ClusterSetup) *Cluster {
 	}
 	c.Secret = token.Secret
 	c.Add(s.Nodes - 1)
-	c.disableJitterDetector()
+	if err := testbed.DisableJitterDetector(testkit.Context(t), c.Admin()); err != nil {
+		t.Fatal(err)
+	}
 	return c
 }
 
@@ -206,8 +212,8 @@ func (c *Cluster) Restart(n *Node) {
 	testkit.Within(c.T, DrainTime, n.ID+" drains and exits", n.Gone)
 	n.Up = false
 	c.Front.Route(n.ID, "")
-	if n.Exit() != 0 {
-		c.T.Errorf("%s: exit code %d after SIGTERM, want 0", n.ID, n.Code)
+	if code := n.Exit(); code != 0 {
+		c.T.Errorf("%s: exit code %d after SIGTERM, want 0", n.ID, code)
 	}
 	c.Start(n)
 }
@@ -360,20 +366,6 @@ func (c *Cluster) Leader() *Node {
 		return c.Node(id).Up
 	})
 	return c.Node(id)
-}
-
-// disableJitterDetector turns off the cluster's detection of network jitter. A busy test
-// machine delays heartbeats, so the detector would change the nodes' placement weights and
-// interfere with the tests.
-func (c *Cluster) disableJitterDetector() {
-	c.T.Helper()
-	v := c.Nodes[0].MustView()
-	h := v.State.GetHealth()
-	_, err := c.Admin().SetHealthPolicy(testkit.Context(c.T), api.HealthPolicy{SuspectAfter: h.GetSuspectAfter(), HeartbeatMS: h.GetHeartbeatMs(),
-		StepUpMS: h.GetStepUpMs(), DeadbandPermille: h.GetDeadbandPermille(), FreezePermille: h.GetFreezePermille(), Jitter: false})
-	if err != nil {
-		c.T.Fatal(err)
-	}
 }
 
 // Scaled returns the number of clients to use. With HAWSER_SCALE=1, it returns n. By

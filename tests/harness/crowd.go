@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"hawser/edge/client"
+	"hawser/sim/testbed/ledger"
 	"hawser/tests/testkit"
 )
 
@@ -32,40 +33,12 @@ type Listener struct {
 	mu      sync.Mutex // guards the fields below
 	via     string     // host:port that the client dialed most recently
 	conn    net.Conn   // most recently dialed connection
-	history Tally
-	fire    Tally
+	history ledger.Sequence
+	fire    ledger.Sequence
 	joined  bool                 // true once the SDK has reported the first connection
 	Changes []client.StateChange // connection state changes since the first connection
 	gaps    []client.Gap         // gaps (missed messages) that the SDK reported on the channel with history
 	resumed []client.Resubscribed
-}
-
-// Tally checks that the message numbers received on one channel form the sequence 1, 2, 3
-// and so on.
-type Tally struct {
-	last    uint64          // highest message number received
-	missing map[uint64]bool // message numbers that were skipped and have not arrived yet
-	late    uint64          // how many messages arrived out of order
-	doubled uint64
-}
-
-// record adds a received message number to the tally.
-func (a *Tally) record(n uint64) {
-	if a.missing == nil {
-		a.missing = make(map[uint64]bool)
-	}
-	switch {
-	case n > a.last:
-		for lost := a.last + 1; lost < n; lost++ {
-			a.missing[lost] = true
-		}
-		a.last = n
-	case a.missing[n]:
-		delete(a.missing, n)
-		a.late++
-	default:
-		a.doubled++
-	}
 }
 
 // Gather connects and subscribes n clients, half of which use JSON and half protobuf. Call
@@ -98,7 +71,7 @@ func (l *Listener) begin(ctx context.Context) error {
 	if err := l.Client.Connect(ctx); err != nil {
 		return fmt.Errorf("client %d: %w", l.Number, err)
 	}
-	for channel, account := range map[string]*Tally{l.channel: &l.history, "fire." + l.channel: &l.fire} {
+	for channel, account := range map[string]*ledger.Sequence{l.channel: &l.history, "fire." + l.channel: &l.fire} {
 		_, err := l.Client.Subscribe(ctx, channel, func(_ context.Context, p client.Publication) { l.recordPublication(account, p) })
 		if err != nil {
 			return fmt.Errorf("client %d: subscribe %s: %w", l.Number, channel, err)
@@ -110,15 +83,15 @@ func (l *Listener) begin(ctx context.Context) error {
 	return nil
 }
 
-func (l *Listener) recordPublication(a *Tally, p client.Publication) {
+func (l *Listener) recordPublication(a *ledger.Sequence, p client.Publication) {
 	n, err := strconv.ParseUint(string(p.Data), 10, 64)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {
-		a.doubled++ // count an invalid payload as a failure
+		a.Twice++ // count an invalid payload as a failure
 		return
 	}
-	a.record(n)
+	a.Record(n)
 }
 
 func (l *Listener) dialed(conn net.Conn) {
@@ -186,7 +159,7 @@ func (l *Listener) resetEvents() {
 func (l *Listener) lastReceived() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.history.last
+	return l.history.Last
 }
 
 // Connected reports whether the client is connected.
@@ -296,22 +269,22 @@ func (p *Publisher) LastFor(l *Listener) uint64 { return p.numbers[l.Number%len(
 // logged, because those channels do not guarantee delivery.
 func (w *Crowd) CheckHistory(p *Publisher) {
 	w.T.Helper()
-	var fire Tally
+	var fire ledger.Sequence
 	lost := 0
 	few := FirstErrors{T: w.T}
 	defer few.Done()
 	for _, l := range w.Listeners {
 		l.mu.Lock()
-		if h := l.history; len(h.missing) > 0 || h.doubled > 0 || h.late > 0 || len(l.gaps) > 0 {
-			few.Errorf("client %d on %s: %d lost, %d duplicated, %d out of order, gaps %v; want none", l.Number, l.channel, len(h.missing), h.doubled, h.late, l.gaps)
+		if h := l.history; h.Skipped() > 0 || h.Twice > 0 || h.Late > 0 || len(l.gaps) > 0 {
+			few.Errorf("client %d on %s: %d lost, %d duplicated, %d out of order, gaps %v; want none", l.Number, l.channel, h.Skipped(), h.Twice, h.Late, l.gaps)
 		}
-		lost += len(l.fire.missing)
-		fire.doubled += l.fire.doubled
-		fire.late += l.fire.late
+		lost += l.fire.Skipped()
+		fire.Twice += l.fire.Twice
+		fire.Late += l.fire.Late
 		l.mu.Unlock()
 	}
 	w.T.Logf("checked %d clients and %d publications with history; on channels without history: %d lost, %d duplicated, %d out of order; %d publish retries",
-		len(w.Listeners), p.Published(), lost, fire.doubled, fire.late, p.retries.Load())
+		len(w.Listeners), p.Published(), lost, fire.Twice, fire.Late, p.retries.Load())
 }
 
 // FirstErrors reports the first few of many similar errors and counts the rest.

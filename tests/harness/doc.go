@@ -1,16 +1,17 @@
 // Package harness provides the fixtures for the end-to-end tests in package tests: hawser
-// processes, clusters, NATS servers, clients and publishers.
+// processes, clusters, NATS servers, clients and publishers. It adapts package
+// hawser/sim/testbed to package testing.
 //
 // # Main types
 //
 //   - Process is a running hawser. The binary is built once per test run. It uses the race
 //     detector if the test binary does, except in load tests. The log and exit code of each
 //     Process are checked when the test ends.
-//   - Cluster is a group of nodes named n1, n2 and so on, behind a RoundRobin load
-//     balancer. Each node has its own loopback address.
+//   - Cluster is a group of nodes named n1, n2 and so on, behind a load balancer.
+//     Each node has its own loopback address.
 //   - Machines is a three-node cluster in separate network namespaces, which can be
 //     partitioned.
-//   - Crowd is a group of SDK clients. Each is a Listener that keeps a Tally of the
+//   - Crowd is a group of SDK clients. Each is a Listener that tracks the
 //     numbered messages from a Publisher.
 //   - RawClient implements the JSON protocol without the SDK, so that it can detect bugs in
 //     hawser's codec. Swarm opens thousands of such connections.

@@ -1,9 +1,11 @@
 package harness
 
 import (
+	"fmt"
 	"os"
 	"testing"
 
+	"hawser/sim/testbed"
 	"hawser/tests/testkit"
 )
 
@@ -11,8 +13,12 @@ import (
 // the harness started this process to act as a NATS server, RunTests runs that server
 // instead.
 func RunTests(m *testing.M) int {
-	if os.Getenv(childEnv) != "" {
-		return natsServerMain()
+	if len(os.Args) == 3 && os.Args[1] == natsArgument {
+		if err := testbed.ServeNATS(os.Args[2], os.Stdin); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			return 1
+		}
+		return 0
 	}
 	if os.Getenv(natsFileEnv) != "" {
 		return natsFileMain()

@@ -84,14 +84,9 @@ func (f *ConfiguredNATS) start(file string, environ ...string) {
 	log := new(Log)
 	command := exec.Command(os.Args[0])
 	command.Env = append(append(cleanEnviron(), natsFileEnv+"="+file), environ...)
-	command.Stderr = log
-	Tie(command)
-	if err := command.Start(); err != nil {
-		f.t.Fatal(err)
-	}
+	p := startProcess(f.t, command, log)
 	f.t.Cleanup(func() {
-		_ = command.Process.Kill()
-		_ = command.Wait() // an error is expected, because the server was killed
+		p.Kill()
 		if f.t.Failed() {
 			f.t.Logf("%s:\n%s", filepath.Base(file), log)
 		}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -12,13 +13,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 
-	"hawser/sim/chaos/suspend"
+	"hawser/sim/testbed"
 	"hawser/tests/testkit"
 )
 
@@ -42,23 +42,19 @@ type Setup struct {
 	Errors  []string // ERROR log messages that the test expects
 }
 
-// Process is a running hawser command. Its awaitExit method waits for the exec.Cmd
-// goroutine that copies the log.
+// Process is a running hawser command.
 type Process struct {
 	// Immutable once the process has started.
 	T       *testing.T
-	command *exec.Cmd
+	process *testbed.Process
 	Log     *Log
 	file    string // path of hawser.yml
 	errors  []string
-	exited  chan struct{} // closed by awaitExit when the process has exited
 
 	// Set by Start.
 	Edge, Admin string // host:port of the client endpoint and the admin endpoint
 	NATS        string // URL of the node's NATS server
 
-	// Only awaitExit may access Code until the "exited" channel is closed.
-	Code        int
 	ExitChecked bool // true if the test has already checked the exit code
 }
 
@@ -90,7 +86,7 @@ func Launch(t *testing.T, s Setup) *Process {
 	default:
 		s.Binary = HawserBinary(t)
 	}
-	h := &Process{T: t, Log: new(Log), file: filepath.Join(dir, "hawser.yml"), errors: s.Errors, exited: make(chan struct{})}
+	h := &Process{T: t, Log: new(Log), file: filepath.Join(dir, "hawser.yml"), errors: s.Errors}
 	h.Configure(s.Config)
 	at := Loopback() + ":0" // a dedicated address prevents other tests from reaching these ports
 	args := []string{cmp.Or(s.Command, "serve"), "--config=" + h.file, "--node.data_dir=" + s.DataDir,
@@ -101,21 +97,37 @@ func Launch(t *testing.T, s Setup) *Process {
 	if present && !s.Plain && !s.Kernel {
 		args = append(args, "--edge.ebpf=off")
 	}
-	h.command = exec.Command(s.Binary, append(args, s.Args...)...)
-	h.command.Env = append(cleanEnviron(), s.Environ...)
-	h.command.Stderr = h.Log
-	Tie(h.command)
-	exited := testkit.CountNodes(t, 1)
-	if err := h.command.Start(); err != nil {
-		t.Fatal(err)
-	}
-	go func() { // Process.finish waits for this goroutine
-		defer exited()
-		h.awaitExit()
-	}()
+	command := exec.Command(s.Binary, append(args, s.Args...)...)
+	command.Env, command.Stdout = append(cleanEnviron(), s.Environ...), io.Discard
+	uncount := testkit.CountNodes(t, 1)
+	h.process = startProcess(t, command, h.Log)
+	var counting sync.WaitGroup
+	counting.Go(func() {
+		<-h.process.Exited()
+		uncount()
+	})
+	t.Cleanup(counting.Wait)
 	t.Cleanup(h.finish)
 	return h
 }
+
+// startProcess starts a child process. The child stays in the test's process group, so that Ctrl-C ends it.
+func startProcess(t testing.TB, command *exec.Cmd, log io.Writer) *testbed.Process {
+	t.Helper()
+	Tie(command)
+	p, err := testbed.Start(command, log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+// Tie arranges for a child process to be killed when the test process exits, so that a test that times
+// out does not leave processes behind.
+func Tie(command *exec.Cmd) { testbed.Tie(command) }
+
+// Loopback returns a new loopback address for one server. To use one address for a whole test, see testkit.Host.
+func Loopback() string { return testbed.Loopback() }
 
 // Run executes a hawser subcommand and waits for it to exit.
 func Run(t *testing.T, environ []string, args ...string) (stdout, stderr string, code int) {
@@ -142,8 +154,7 @@ func RunBinary(t *testing.T, binary string, environ []string, args ...string) (s
 // cleanEnviron returns the environment without HAWSER_ variables. It also shortens the race
 // detector's one-second delay at exit.
 func cleanEnviron() []string {
-	own := slices.DeleteFunc(os.Environ(), func(entry string) bool { return strings.HasPrefix(entry, "HAWSER_") })
-	return append(own, "GORACE=atexit_sleep_ms=10")
+	return append(testbed.Environ(), "GORACE=atexit_sleep_ms=10")
 }
 
 // Configure writes hawser.yml. To reload the file, send SIGHUP to the process.
@@ -154,21 +165,8 @@ func (h *Process) Configure(text string) {
 	}
 }
 
-func (h *Process) awaitExit() {
-	_ = h.command.Wait() // the exit code is recorded below
-	h.Code = h.command.ProcessState.ExitCode()
-	close(h.exited)
-}
-
 // Gone reports whether the process has exited.
-func (h *Process) Gone() bool {
-	select {
-	case <-h.exited:
-		return true
-	default:
-		return false
-	}
-}
+func (h *Process) Gone() bool { return !h.process.Running() }
 
 // AwaitServing waits until the node logs the addresses that it listens on.
 func (h *Process) AwaitServing() {
@@ -179,7 +177,7 @@ func (h *Process) AwaitServing() {
 		return line != nil || h.Gone()
 	})
 	if line == nil {
-		h.T.Fatalf("hawser exited with code %d:\n%s", h.Code, h.Log)
+		h.T.Fatalf("hawser exited with code %d:\n%s", h.process.Code(), h.Log)
 	}
 	h.Edge, h.Admin, h.NATS = line["edge"].(string), line["admin"].(string), line["nats"].(string)
 }
@@ -188,16 +186,12 @@ func (h *Process) AwaitServing() {
 // stopped.
 func (h *Process) Signal(s os.Signal) {
 	h.T.Helper()
-	signal(h.T, h.command.Process, s)
+	signal(h.T, h.process, s)
 }
 
-func signal(t testing.TB, p *os.Process, s os.Signal) {
+func signal(t testing.TB, p *testbed.Process, s os.Signal) {
 	t.Helper()
-	send := func() error { return p.Signal(s) }
-	if s == syscall.SIGSTOP {
-		send = func() error { return suspend.Process(p) }
-	}
-	if err := send(); err != nil {
+	if err := p.Signal(s); err != nil {
 		t.Fatalf("signal %v: %v", s, err)
 	}
 }
@@ -208,7 +202,7 @@ func (h *Process) Exit() int {
 	h.T.Helper()
 	testkit.Eventually(h.T, "hawser exits", h.Gone)
 	h.ExitChecked = true
-	return h.Code
+	return h.process.Code()
 }
 
 // Stop sends SIGTERM and checks that the process exits with code 0.
@@ -230,21 +224,20 @@ func (h *Process) Kill() {
 // finish stops the process if it is still running, then checks its exit code and log.
 func (h *Process) finish() {
 	if !h.Gone() {
-		_ = h.command.Process.Signal(syscall.SIGTERM)
-		if !testkit.Poll(h.Gone) {
+		ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
+		defer cancel()
+		if err := h.process.Stop(ctx, syscall.SIGTERM); errors.Is(err, context.DeadlineExceeded) {
 			h.T.Errorf("process is still running %v after SIGTERM", testkit.Patience)
-			_ = h.command.Process.Kill()
 		}
 	}
-	<-h.exited
-	if !h.ExitChecked && h.Code != 0 {
-		h.T.Errorf("exit code %d, want 0", h.Code)
+	if code := h.process.Code(); !h.ExitChecked && code != 0 {
+		h.T.Errorf("exit code %d, want 0", code)
 	}
 	for _, complaint := range h.Log.Complaints(h.errors) {
 		h.T.Errorf("unexpected log output: %s", complaint)
 	}
 	if h.T.Failed() {
-		h.T.Logf("log of hawser %d:\n%s", h.command.Process.Pid, h.Log)
+		h.T.Logf("log of hawser %d:\n%s", h.process.Pid(), h.Log)
 	}
 }
 
@@ -257,7 +250,7 @@ func (h *Process) Ready() bool {
 // fds returns a sorted list of the files and sockets that the process has open.
 func (h *Process) fds() (all []string) {
 	h.T.Helper()
-	dir := fmt.Sprintf("/proc/%d/fd", h.command.Process.Pid)
+	dir := fmt.Sprintf("/proc/%d/fd", h.process.Pid())
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		h.T.Skipf("cannot count file descriptors on this system: %v", err)
@@ -287,14 +280,7 @@ func (h *Process) Metrics() map[string]float64 {
 		text = body
 		return err == nil && status == http.StatusOK
 	})
-	all := map[string]float64{}
-	for line := range strings.Lines(text) {
-		name, value, found := strings.Cut(strings.TrimSpace(line), " ")
-		if v, err := strconv.ParseFloat(value, 64); found && err == nil {
-			all[name] = v
-		}
-	}
-	return all
+	return testbed.ParseMetrics(text)
 }
 
 // ClosedBy returns the name of the metric series that counts connections closed with the
@@ -305,13 +291,8 @@ func ClosedBy(name string) string { return `hawser_actors_closed_total{cause="` 
 // have closed plus the number that are still open.
 func (h *Process) CheckAccounts() {
 	h.T.Helper()
-	all := h.Metrics()
-	closed := 0.0
-	for name, value := range all {
-		if strings.HasPrefix(name, "hawser_actors_closed_total{") {
-			closed += value
-		}
-	}
+	all := testbed.Metrics(h.Metrics())
+	closed := all.Sum("hawser_actors_closed_total")
 	opened, up := all["hawser_actors_opened_total"], all["hawser_actors_connections"]
 	if opened != closed+up {
 		h.T.Errorf("opened %v connections, want the sum of %v closed and %v connected", opened, closed, up)

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"hawser/sim/testbed/ledger"
 )
 
 // SDKApp is a running program from testdata/release that contains two SDK clients.
@@ -27,12 +28,12 @@ type SDKApp struct {
 	log     bytes.Buffer
 
 	mu       sync.Mutex
-	rest     []byte               // guarded by mu; incomplete line of output
-	Sessions [2]string            // guarded by mu; each client's session ID, set once it has subscribed to all channels
-	received [2]map[string]*Tally // guarded by mu; messages that each client received, keyed by channel
-	troubles []string             // guarded by mu; problems that the program reported
-	refused  []uint64             // guarded by mu; numbers of the messages that could not be published
-	last     uint64               // guarded by mu; number of the last message published, or 0 until Input is closed
+	rest     []byte                         // guarded by mu; incomplete line of output
+	Sessions [2]string                      // guarded by mu; each client's session ID, set once it has subscribed to all channels
+	received [2]map[string]*ledger.Sequence // guarded by mu; messages that each client received, keyed by channel
+	troubles []string                       // guarded by mu; problems that the program reported
+	refused  []uint64                       // guarded by mu; numbers of the messages that could not be published
+	last     uint64                         // guarded by mu; number of the last message published, or 0 until Input is closed
 }
 
 // sdkReport is one line of an SDKApp's output.
@@ -45,7 +46,7 @@ type sdkReport struct {
 // StartApp starts a program without waiting for it to connect.
 func StartApp(t *testing.T, name string, command []string, flags ...string) *SDKApp {
 	t.Helper()
-	a := &SDKApp{t: t, Name: name, Channel: "room." + name, received: [2]map[string]*Tally{{}, {}}}
+	a := &SDKApp{t: t, Name: name, Channel: "room." + name, received: [2]map[string]*ledger.Sequence{{}, {}}}
 	a.command = exec.Command(command[0], append(slices.Clone(command[1:]), flags...)...)
 	a.command.Env, a.command.Stdout, a.command.Stderr = cleanEnviron(), a, &a.log
 	Tie(a.command)
@@ -69,7 +70,7 @@ func (a *SDKApp) finish() {
 		for i, heard := range a.received {
 			for channel, tally := range heard {
 				numbers := last[channel]
-				numbers[i] = tally.last
+				numbers[i] = tally.Last
 				last[channel] = numbers
 			}
 		}
@@ -109,9 +110,9 @@ func (a *SDKApp) recordReport(r sdkReport) {
 		a.last = r.Said
 	default:
 		if a.received[r.Client][r.Channel] == nil {
-			a.received[r.Client][r.Channel] = new(Tally)
+			a.received[r.Client][r.Channel] = new(ledger.Sequence)
 		}
-		a.received[r.Client][r.Channel].record(r.Number)
+		a.received[r.Client][r.Channel].Record(r.Number)
 	}
 }
 
@@ -132,7 +133,7 @@ func (a *SDKApp) Least(channel string) uint64 {
 		if heard[channel] == nil {
 			return 0
 		}
-		n = min(n, heard[channel].last)
+		n = min(n, heard[channel].Last)
 	}
 	return n
 }
@@ -158,7 +159,7 @@ func (a *SDKApp) IgnoreMissing(channel string, numbers []uint64) {
 	defer a.mu.Unlock()
 	for _, heard := range a.received {
 		for _, n := range numbers {
-			delete(heard[channel].missing, n)
+			heard[channel].Excuse(n)
 		}
 	}
 }
@@ -176,8 +177,8 @@ func (a *SDKApp) Check() {
 	}
 	for i, heard := range a.received {
 		for channel, h := range heard {
-			if len(h.missing) > 0 || h.doubled > 0 || h.late > 0 {
-				few.Errorf("client %d of %s on %s: lost %v, %d duplicated, %d out of order; want none", i, a.Name, channel, slices.Sorted(maps.Keys(h.missing)), h.doubled, h.late)
+			if h.Skipped() > 0 || h.Twice > 0 || h.Late > 0 {
+				few.Errorf("client %d of %s on %s: %d lost, %d duplicated, %d out of order; want none", i, a.Name, channel, h.Skipped(), h.Twice, h.Late)
 			}
 		}
 	}

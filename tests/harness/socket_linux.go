@@ -15,7 +15,7 @@ import (
 // not accessible.
 func (h *Process) OnSocket(t testing.TB, client net.Conn, set func(fd int) error) {
 	t.Helper()
-	pid := h.command.Process.Pid
+	pid := h.process.Pid()
 	process, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
 		t.Skipf("pidfd_open is not available: %v", err)

@@ -45,7 +45,7 @@ func (h *Process) AwaitFootprint(want Footprint) {
 func (h *Process) describeSockets(fds []string) []string {
 	fds = slices.Clone(fds)
 	for _, table := range []string{"tcp", "tcp6"} {
-		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/net/%s", h.command.Process.Pid, table)) // see proc(5)
+		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/net/%s", h.process.Pid(), table)) // see proc(5)
 		for line := range strings.Lines(string(text)) {
 			column := strings.Fields(line)
 			if len(column) < 10 {
@@ -69,7 +69,7 @@ func hexPort(address string) (port uint64) {
 // RSS returns the resident set size of the process in bytes.
 func (h *Process) RSS() int {
 	h.T.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", h.command.Process.Pid))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", h.process.Pid()))
 	if err != nil {
 		h.T.Fatal(err)
 	}
@@ -86,7 +86,7 @@ func (h *Process) CPU() time.Duration {
 	h.T.Helper()
 	const processClock = 2 // combined with the PID to form a clock ID, as in clock_getcpuclockid(3)
 	var used unix.Timespec
-	if err := unix.ClockGettime(^int32(h.command.Process.Pid)<<3|processClock, &used); err != nil {
+	if err := unix.ClockGettime(^int32(h.process.Pid())<<3|processClock, &used); err != nil {
 		h.T.Fatal(err)
 	}
 	return time.Duration(used.Nano())

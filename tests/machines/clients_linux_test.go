@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"hawser/edge/client"
+	"hawser/sim/testbed/ledger"
 )
 
 const (
@@ -42,16 +43,14 @@ type listener struct {
 	since  int64  // Unix nanoseconds; earlier publications are ignored
 
 	mu       sync.Mutex
-	heard    uint64        // number of the last publication received
-	lost     uint64        // publications that never arrived
-	doubled  int           // publications that were duplicated or out of order
-	gaps     int           // number of gaps reported
-	latest   time.Duration // longest delay from the first publish attempt to delivery
-	cuts     int           // number of lost connections
-	why      string        // why the last connection was lost
-	away     time.Duration // longest time without a connection
-	gone     time.Time     // when the current disconnection began
-	degraded int           // number of degradation notices
+	heard    ledger.Sequence // begins with the first publication that the client receives
+	gaps     int             // number of gaps reported
+	latest   time.Duration   // longest delay from the first publish attempt to delivery
+	cuts     int             // number of lost connections
+	why      string          // why the last connection was lost
+	away     time.Duration   // longest time without a connection
+	gone     time.Time       // when the current disconnection began
+	degraded int             // number of degradation notices
 }
 
 // gather connects the clients and starts publishing. Everything stops when the test ends.
@@ -120,15 +119,12 @@ func (l *listener) hear(_ context.Context, p client.Publication) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch {
-	case l.heard > 0 && n <= l.heard:
-		l.doubled++
-		return
-	case l.heard > 0:
-		l.lost += n - l.heard - 1
+	if l.heard.Last == 0 {
+		l.heard.Last = n - 1
 	}
-	l.heard = n
-	l.latest = max(l.latest, time.Since(time.Unix(0, at)))
+	if l.heard.Record(n) == ledger.InOrder {
+		l.latest = max(l.latest, time.Since(time.Unix(0, at)))
+	}
 }
 
 func (l *listener) missed(context.Context, client.Gap) error {
@@ -164,7 +160,7 @@ func (l *listener) warned(_ context.Context, d client.Degraded) {
 func (l *listener) read() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.heard
+	return l.heard.Last
 }
 
 // awaitNews waits until every client has received a publication that was made after the
@@ -200,8 +196,8 @@ func (w *crowd) report(t *testing.T) {
 				continue
 			}
 			l.mu.Lock()
-			if l.lost > 0 || l.doubled > 0 || l.gaps > 0 {
-				t.Errorf("client %d: %d publications lost, %d doubled, told of %d gaps; want none", i, l.lost, l.doubled, l.gaps)
+			if lost, doubled := l.heard.Skipped(), l.heard.Late+l.heard.Twice; lost > 0 || doubled > 0 || l.gaps > 0 {
+				t.Errorf("client %d: %d publications lost, %d doubled, told of %d gaps; want none", i, lost, doubled, l.gaps)
 			}
 			if l.cuts > 0 {
 				cut++

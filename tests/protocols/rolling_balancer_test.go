@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"hawser/sim/testbed"
 	"hawser/tests/harness"
 )
 
@@ -36,7 +37,7 @@ func startBalancer(t *testing.T, c *harness.Cluster) string {
 }
 
 // forward copies between a client and a node until either side closes or ctx is done.
-func forward(ctx context.Context, front *harness.RoundRobin, client net.Conn) {
+func forward(ctx context.Context, front *testbed.Balancer, client net.Conn) {
 	defer client.Close()
 	node, err := front.Dial(ctx, "tcp", harness.FrontAddress)
 	if err != nil {

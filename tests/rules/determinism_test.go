@@ -35,7 +35,7 @@ var deterministic = []struct {
 
 // exempt lists the packages of sim that run unmodified production code with its timers
 // and sockets, either in virtual time or in real time.
-var exempt = []string{"sim/stack", "sim/chaos", "sim/driver", "sim/clients", "sim/bench", "sim/soak"}
+var exempt = []string{"sim/stack", "sim/chaos", "sim/driver", "sim/clients", "sim/bench", "sim/soak", "sim/testbed"}
 
 // ioImports perform I/O, except for the packages in harmlessImports.
 var (

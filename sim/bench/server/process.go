@@ -1,21 +1,19 @@
 package server
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"hawser/proto/support/ticks"
+	"hawser/sim/testbed"
 )
 
 // StartTimeout is the time allowed for a process to become ready.
@@ -24,25 +22,20 @@ const StartTimeout = 30 * time.Second
 const (
 	stopTimeout  = 15 * time.Second      // time allowed to exit after a signal
 	pollInterval = 50 * time.Millisecond // interval between readiness checks
-	keptLines    = 20                    // number of output lines retained for error messages
 )
 
-// Process manages a child process. If the child is a server, its listen addresses are
-// parsed from its output.
+// Process is a child process of a benchmark. If the child is a server, its listen addresses are parsed
+// from its output.
 type Process struct {
 	// Immutable after Start.
+	*testbed.Process
 	Name    string
-	Exited  chan struct{} // closed by Process.wait after the err field has been set
 	command *exec.Cmd
+	log     *testbed.Tail
 	cleanup func()        // called after the process exits
 	found   chan struct{} // closed once Addrs is set
-	reading sync.WaitGroup
 
-	err error // result of waiting for the process; set by Process.wait
-
-	mu    sync.Mutex
-	tail  []string  // guarded by mu; the last lines of output
-	Addrs Addresses // guarded by mu until the "found" channel is closed, then immutable
+	Addrs Addresses // immutable once the "found" channel is closed
 }
 
 // Addresses holds the addresses that a server listens on. They are parsed from hawser's
@@ -55,7 +48,7 @@ type Addresses struct {
 
 // Launcher builds the command for a child process with the given arguments. Tests provide
 // their own Launcher to run a different binary.
-type Launcher func(args ...string) (*exec.Cmd, error)
+type Launcher = testbed.Launcher
 
 // ThisProgram is a Launcher that runs the current executable.
 func ThisProgram(args ...string) (*exec.Cmd, error) {
@@ -137,59 +130,20 @@ func (p *Process) startServer(ctx context.Context, health string) error {
 // NewProcess returns a process that has not been started. Stop calls cleanup after the
 // process exits.
 func NewProcess(name string, command *exec.Cmd, cleanup func()) *Process {
-	return &Process{Name: name, command: command, cleanup: cleanup,
-		Exited: make(chan struct{}), found: make(chan struct{})}
+	return &Process{Name: name, command: command, cleanup: cleanup, found: make(chan struct{})}
 }
 
 // Start starts the process. It calls onLine for each line of output, never concurrently.
-func (p *Process) Start(onLine func(line string)) error {
-	stdout, err := p.command.StdoutPipe()
-	if err != nil {
-		return fmt.Errorf("bench: %w", err)
-	}
-	stderr, err := p.command.StderrPipe()
-	if err != nil {
-		return fmt.Errorf("bench: %w", err)
-	}
-	if err := p.command.Start(); err != nil {
+func (p *Process) Start(onLine func(line string)) (err error) {
+	p.log = testbed.NewTail(func(line []byte) { onLine(string(line)) })
+	if p.Process, err = testbed.Start(p.command, p.log); err != nil {
 		return fmt.Errorf("bench: start %s: %w", p.Name, err)
 	}
-	for _, r := range []io.Reader{stdout, stderr} {
-		p.reading.Go(func() { p.read(r, onLine) })
-	}
-	go p.wait() // Stop waits for this goroutine by receiving from Exited
 	return nil
 }
 
-// wait reaps the process after all its output has been read.
-func (p *Process) wait() {
-	p.reading.Wait()
-	p.err = p.command.Wait()
-	close(p.Exited)
-}
-
-// read passes each line of the process's output to onLine and retains the most recent
-// lines.
-func (p *Process) read(r io.Reader, onLine func(string)) {
-	lines := bufio.NewScanner(r)
-	lines.Buffer(nil, 1<<20)
-	for lines.Scan() {
-		p.handleLine(lines.Text(), onLine)
-	}
-	_, _ = io.Copy(io.Discard, r) // keep draining so that an overlong line cannot block the process
-}
-
-func (p *Process) handleLine(text string, onLine func(string)) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.tail = append(p.tail, text); len(p.tail) > keptLines {
-		p.tail = p.tail[1:]
-	}
-	onLine(text)
-}
-
 // findAddrs parses the server's listen addresses from a line of output, if the line
-// contains them. The caller must hold mu.
+// contains them.
 func (p *Process) findAddrs(text string) {
 	var addrs Addresses
 	if p.Addrs.Edge == "" && json.Unmarshal([]byte(text), &addrs) == nil && addrs.Edge != "" {
@@ -203,8 +157,8 @@ func (p *Process) findAddrs(text string) {
 func (p *Process) waitUntilReady(ctx context.Context, health string) error {
 	select {
 	case <-p.found:
-	case <-p.Exited:
-		return fmt.Errorf("process exited: %w", errors.Join(p.err, errors.New("it never started listening")))
+	case <-p.Exited():
+		return fmt.Errorf("process exited: %w", errors.Join(p.Wait(), errors.New("it never started listening")))
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
@@ -224,26 +178,16 @@ func (p *Process) waitUntilReady(ctx context.Context, health string) error {
 // elapses first.
 func (p *Process) Stop() {
 	defer p.cleanup()
-	if p.command.Process.Signal(os.Interrupt) == nil { // fails if the process has exited or signals are unsupported
-		select {
-		case <-p.Exited:
-			return
-		case <-time.After(stopTimeout):
-		}
-	}
-	_ = p.command.Process.Kill() // fails if the process has already exited
-	<-p.Exited
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
+	defer cancel()
+	_ = p.Process.Stop(ctx, os.Interrupt) // the process has exited in any case
 }
 
 // EndError returns an error that describes an unexpected exit. Call it only after Exited is
 // closed.
 func (p *Process) EndError() error {
-	return fmt.Errorf("bench: %s exited: %w\n%s", p.Name, p.err, p.Output())
+	return fmt.Errorf("bench: %s exited: %w\n%s", p.Name, p.Wait(), p.Output())
 }
 
 // Output returns the last lines that the process wrote.
-func (p *Process) Output() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return strings.Join(p.tail, "\n")
-}
+func (p *Process) Output() string { return p.log.String() }

@@ -13,6 +13,7 @@ import (
 	"hawser/sim/chaos"
 	"hawser/sim/report"
 	"hawser/sim/scenario"
+	"hawser/sim/testbed"
 )
 
 // chaosFlags holds the flags of "hawser sim chaos".
@@ -124,7 +125,7 @@ func newNATS() *cobra.Command {
 		Short:  "Run a NATS server for \"sim chaos\" until standard input is closed",
 		Hidden: true,
 		Args:   cobra.ExactArgs(1),
-		RunE:   func(cmd *cobra.Command, args []string) error { return chaos.ServeNATS(args[0], cmd.InOrStdin()) },
+		RunE:   func(cmd *cobra.Command, args []string) error { return testbed.ServeNATS(args[0], cmd.InOrStdin()) },
 	}
 }
 
@@ -137,7 +138,7 @@ func newNode() *cobra.Command {
 		Hidden: true,
 		Args:   cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return chaos.ServeNode(cmd.Context(), args[0], args[1], cmd.ErrOrStderr())
+			return testbed.ServeNode(cmd.Context(), args[0], args[1], cmd.ErrOrStderr())
 		},
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/sim/report"
 	"hawser/sim/soak"
+	"hawser/sim/testbed/subscriber"
 )
 
 // disconnectsFlags holds the flags of "hawser sim disconnects".
@@ -60,7 +61,7 @@ func (f *disconnectsFlags) run(cmd *cobra.Command) (err error) {
 	}
 	f.config.Kinds, f.config.Progress = nil, cmd.ErrOrStderr()
 	for _, k := range f.kinds {
-		f.config.Kinds = append(f.config.Kinds, soak.Kind(k))
+		f.config.Kinds = append(f.config.Kinds, subscriber.Kind(k))
 	}
 	if err := f.config.Validate(); err != nil {
 		return command.Usage(err)

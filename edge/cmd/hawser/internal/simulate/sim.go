@@ -18,7 +18,8 @@ func newGroup(e engine) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "sim",
 		Short: "Simulate failures and load to test a configuration",
-	}, newList(), newWords(), newRun(e), newSoak(e), newShrink(e), newChaos(e), newDisconnects(e.Process), newDiff(), newFleet(e.Process), newOne(e), newNATS(), newNode())
+	}, newList(), newWords(), newRun(e), newSoak(e), newShrink(e), newChaos(e), newDisconnects(e.Process), newCombinations(e.Process),
+		newDiff(), newFleet(e.Process), newOne(e), newNATS(), newNode())
 }
 
 // engine holds the dependencies of the commands that run scenarios.

@@ -1,7 +1,0 @@
-//go:build !linux
-
-package suspend
-
-// allThreadsStopped assumes that SIGSTOP takes effect immediately, because systems other
-// than Linux do not provide /proc.
-func allThreadsStopped(int) bool { return true }

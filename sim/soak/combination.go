@@ -1,0 +1,167 @@
+package soak
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"hawser/sim/testbed/subscriber"
+)
+
+// Feature is an optional part of a Combination.
+type Feature string
+
+// The features.
+const (
+	Tenants        Feature = "tenants" // the tenants are registered and have their own keys
+	Regions        Feature = "regions" // a second region of one node shares channels with the first
+	State          Feature = "state"
+	Filters        Feature = "filters"
+	TLS            Feature = "tls"
+	ShortRetention Feature = "short-retention"
+	ExternalNATS   Feature = "external-nats"
+	// Proxies carry the traffic between the nodes, so that links can break. With embedded NATS, the nodes can
+	// then neither reload their configuration nor upgrade in place.
+	Proxies Feature = "proxies"
+)
+
+// The actions that only a Combination performs. The methods perform and operation describe them.
+const (
+	Join             Cause = "join"
+	ChangeClass      Cause = "change-class"
+	ChangePermission Cause = "change-permission"
+	RotateSecret     Cause = "rotate-secret"
+	RevokeKey        Cause = "revoke-key"
+	Block            Cause = "block"
+	Subscribe        Cause = "subscribe"
+	Meet             Cause = "meet"
+	Takeover         Cause = "takeover"
+	Absence          Cause = "absence"
+	CutLink          Cause = "cut-link"
+	Isolate          Cause = "isolate"
+	CutRegion        Cause = "cut-region"
+	CrashNATS        Cause = "crash-nats"
+	LoseQuorum       Cause = "lose-quorum"
+	FullDisk         Cause = "full-disk"
+)
+
+// Combination is a set of features and a list of steps.
+type Combination struct {
+	Seed     uint64
+	Features []Feature
+	Steps    []Step
+}
+
+// Step is one action.
+type Step struct {
+	Action Cause
+	Node   int           // selects the affected node, modulo the number of nodes
+	Length time.Duration // the minimum duration of a fault
+	During Cause         // an operation that runs during the fault; may be empty
+}
+
+func (s Step) String() string {
+	if s.During != "" {
+		return fmt.Sprintf("%s during %s", s.During, s.Action)
+	}
+	return string(s.Action)
+}
+
+// Combine returns the configuration that a seed selects, without a Program. A run with fewer steps
+// performs the first steps of a longer run.
+func Combine(seed uint64, steps int) Config {
+	random := rand.New(rand.NewPCG(seed, 0))
+	cfg := DefaultConfig()
+	cfg.Combination, cfg.Rate, cfg.Kinds, cfg.StableAfter = &Combination{Seed: seed}, 4, nil, time.Second
+	if random.IntN(6) == 0 {
+		cfg.Nodes = 1
+	}
+	c := cfg.Combination
+	for _, f := range []Feature{Tenants, Regions, State, Filters, TLS, ShortRetention, ExternalNATS, Proxies} {
+		odds := 2
+		if f == Regions || f == ExternalNATS {
+			odds = 3
+		}
+		if random.IntN(odds) == 0 && (f != Proxies || cfg.Nodes > 1) {
+			c.Features = append(c.Features, f)
+		}
+	}
+	for len(cfg.Kinds) == 0 {
+		cfg.Kinds = slices.DeleteFunc(slices.Clone(subscriber.Kinds), func(subscriber.Kind) bool { return random.IntN(3) == 0 })
+	}
+	pick := func(among []Cause) Cause {
+		among = slices.DeleteFunc(slices.Clone(among), func(a Cause) bool { return !cfg.allows(a) })
+		if len(among) == 0 {
+			return ""
+		}
+		return among[random.IntN(len(among))]
+	}
+	for range steps {
+		s := Step{Action: pick(drawnActions), Node: random.IntN(60), Length: time.Duration(2+random.IntN(7)) * time.Second}
+		if random.IntN(3) > 0 {
+			s.During = pick(operationsDuring[s.Action])
+		}
+		c.Steps = append(c.Steps, s)
+	}
+	return cfg
+}
+
+// drawnActions lists the actions from which a seed draws. Those that need rare features appear twice.
+var drawnActions = []Cause{
+	Upgrade, Restart, Join, ChangeClass, ChangePermission, RotateSecret, RevokeKey, Block, Subscribe, Meet, Takeover,
+	Absence, Pause, Crash, FullDisk, CutLink, CutLink, Isolate, CutRegion, CutRegion, CrashNATS, CrashNATS, LoseQuorum,
+}
+
+// operationsDuring lists the operations that can run during each fault.
+var operationsDuring = map[Cause][]Cause{
+	Absence:    {Restart, Upgrade, Crash},
+	Pause:      {Subscribe},
+	Crash:      {Subscribe, Block, RotateSecret},
+	FullDisk:   {Upgrade, Upgrade, Block, Subscribe},
+	CutLink:    {Subscribe},
+	Isolate:    {Subscribe},
+	CutRegion:  {Subscribe, Upgrade, RotateSecret},
+	CrashNATS:  {Subscribe},
+	LoseQuorum: {Subscribe},
+}
+
+// has reports whether the run uses a feature. A run without a Combination uses only TLS.
+func (c Config) has(f Feature) bool {
+	if c.Combination == nil {
+		return f == TLS
+	}
+	return slices.Contains(c.Combination.Features, f)
+}
+
+// allows reports whether the features make an action possible.
+func (c Config) allows(action Cause) bool {
+	switch action {
+	case Upgrade, ChangePermission:
+		return !c.has(Proxies) || c.has(ExternalNATS)
+	case Join:
+		return c.Nodes > 1
+	case RotateSecret, RevokeKey:
+		return c.has(Tenants)
+	case CutLink, Isolate:
+		return c.has(Proxies)
+	case CutRegion:
+		return c.has(Regions)
+	case CrashNATS:
+		return c.has(ExternalNATS)
+	case LoseQuorum: // embedded NATS would lose its own quorum too
+		return c.has(ExternalNATS) && c.Nodes > 1
+	}
+	return true
+}
+
+// Describe returns the nodes, the features, the clients and the steps of a configuration that Combine has returned.
+func (c Config) Describe() string {
+	var steps []string
+	for _, s := range c.Combination.Steps {
+		steps = append(steps, s.String())
+	}
+	return fmt.Sprintf("seed %d: nodes %d, features %v, clients %v, steps [%s]",
+		c.Combination.Seed, c.Nodes, c.Combination.Features, c.Kinds, strings.Join(steps, ", "))
+}

@@ -1,0 +1,72 @@
+package testbed
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+)
+
+// BalancerAddress is the placeholder address of a cluster's load balancer. Clients dial a node
+// directly only when the server asks them to move to that node.
+const BalancerAddress = "balancer:80"
+
+// Balancer is an in-process load balancer. It sends each connection to the next node in
+// service and skips nodes that it cannot reach.
+type Balancer struct {
+	// If Through is set, Dial calls it to connect to an external load balancer instead of
+	// dialing the nodes.
+	Through func(context.Context) (net.Conn, error)
+
+	mu    sync.Mutex
+	edges map[string]string // maps node ID to host:port
+	next  int
+}
+
+// Route adds a node to the load balancer's rotation at the address edge. If edge is empty,
+// Route removes the node instead.
+func (b *Balancer) Route(id, edge string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.edges == nil {
+		b.edges = make(map[string]string)
+	}
+	if edge == "" {
+		delete(b.edges, id)
+		return
+	}
+	b.edges[id] = edge
+}
+
+// inService returns the nodes' addresses, starting with the next node in the rotation.
+func (b *Balancer) inService() []string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	all := slices.Sorted(maps.Values(b.edges))
+	if len(all) == 0 {
+		return nil
+	}
+	b.next = (b.next + 1) % len(all)
+	return slices.Concat(all[b.next:], all[:b.next])
+}
+
+// Dial connects to the next reachable node. It can be used as client.Config.Dial.
+func (b *Balancer) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	var dialer net.Dialer
+	if address != BalancerAddress {
+		return dialer.DialContext(ctx, network, address)
+	}
+	if b.Through != nil {
+		return b.Through(ctx)
+	}
+	err := errors.New("no nodes are in service behind the load balancer")
+	for _, edge := range b.inService() {
+		var conn net.Conn
+		if conn, err = dialer.DialContext(ctx, network, edge); err == nil {
+			return conn, nil
+		}
+	}
+	return nil, err
+}

@@ -1,0 +1,24 @@
+// Package testbed runs clusters of real hawser processes on the local machine. The chaos tests, the
+// soak tests, the benchmarks and the end-to-end tests all use it.
+//
+// # Terms
+//
+//   - A [Process] is a child process. On Linux, it never outlives its parent.
+//   - A [Node] runs successive processes on the same addresses and the same data.
+//   - A [Cluster] is a group of nodes that form one hawser cluster.
+//   - A [Balancer] is a load balancer inside the calling process.
+//   - A [Disk] is a small file system that can be filled.
+//
+// # Subpackages
+//
+//   - proxy impairs and cuts the links between processes.
+//   - subscriber provides a client for every protocol.
+//   - ledger compares what the clients received with what the cluster confirmed.
+//
+// # Goroutines
+//
+// Each Process has one goroutine that waits for its exit, plus the goroutines of exec.Cmd that copy
+// its output. They have ended when Process.Exited is closed.
+//
+// The package listens only on loopback addresses and needs no privileges.
+package testbed

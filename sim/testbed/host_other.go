@@ -1,0 +1,14 @@
+//go:build !linux
+
+package testbed
+
+import (
+	"os/exec"
+	"syscall"
+)
+
+// Tie has no effect on this platform. Only Linux can kill a child automatically when its parent exits.
+func Tie(command *exec.Cmd) { command.SysProcAttr = new(syscall.SysProcAttr) }
+
+// Loopback returns 127.0.0.1, the only loopback address that systems other than Linux configure by default.
+func Loopback() string { return "127.0.0.1" }

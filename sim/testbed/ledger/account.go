@@ -1,0 +1,273 @@
+package ledger
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+)
+
+const (
+	// NoticeWithin is how long after a lost publication its notice may arrive. P15 promises 15 seconds, and the
+	// rest allows for a busy machine.
+	NoticeWithin = 20 * time.Second
+	// moveWithin is how long before its report a move may have begun.
+	moveWithin = 10 * time.Second
+	// everything is above all numbers.
+	everything = math.MaxUint64
+)
+
+// Client describes the owner of an Account.
+type Client struct {
+	Name     string
+	Region   string
+	Recovers bool // its protocol has positions
+	Warned   bool // its protocol has the message "degraded"
+	// Forbidden, if set, is the guarantee that any delivery to this client violates.
+	Forbidden string
+}
+
+// Deliveries counts the publications that clients received or did not receive.
+type Deliveries struct {
+	Received uint64 `json:"received"`
+	Missed   uint64 `json:"missed"`   // not received after a reported gap, or while a Pusher client was offline
+	Lost     uint64 `json:"lost"`     // not received, without the client's knowledge
+	Repeated uint64 `json:"repeated"` // received twice or out of order
+}
+
+// Add adds other to d.
+func (d *Deliveries) Add(other Deliveries) {
+	*d = Deliveries{d.Received + other.Received, d.Missed + other.Missed, d.Lost + other.Lost, d.Repeated + other.Repeated}
+}
+
+// Account records what one client receives from one feed. Call its methods in the order of the client's events.
+type Account struct {
+	feed *Feed // immutable
+
+	// Guarded by ledger.mu.
+	client     Client
+	counts     Deliveries
+	sequence   Sequence
+	subscribed bool
+	degraded   bool
+	mayLack    uint64    // the client knows that it may miss the numbers up to this one
+	mayHave    uint64    // a forbidden client may still receive the numbers up to this one
+	advanced   time.Time // when the client's position last changed
+	warnings   []period  // when the client knew that it could miss publications without history
+	moves      []period
+	repeats    []time.Time // when publications without history arrived twice, since the last checkpoint
+	judged     int         // how many of the feed's publications a checkpoint has settled
+	state      string      // the client's current map
+}
+
+// Open returns the account of a client that is about to subscribe.
+func (f *Feed) Open(c Client) *Account {
+	f.ledger.mu.Lock()
+	defer f.ledger.mu.Unlock()
+	a := &Account{feed: f, client: c, mayLack: everything, warnings: []period{{}}}
+	f.ledger.accounts = append(f.ledger.accounts, a)
+	return a
+}
+
+func (a *Account) lock() (unlock func()) {
+	a.feed.ledger.mu.Lock()
+	return a.feed.ledger.mu.Unlock
+}
+
+func (a *Account) report(guarantee, format string, args ...any) {
+	a.feed.ledger.report(guarantee, a.String()+": "+fmt.Sprintf(format, args...))
+}
+
+// Feed returns the feed to which the account belongs.
+func (a *Account) Feed() *Feed { return a.feed }
+
+// Deliveries returns the account's counters.
+func (a *Account) Deliveries() Deliveries {
+	defer a.lock()()
+	return a.counts
+}
+
+// Subscribed records that the server has confirmed the subscription, for the first time or again.
+func (a *Account) Subscribed() {
+	defer a.lock()()
+	if a.mayLack == everything {
+		a.mayLack, a.advanced = a.feed.started, time.Now()
+	}
+	a.setStatus(true, a.degraded)
+}
+
+// Interrupted records that the client knows that its connection or its subscription has ended.
+func (a *Account) Interrupted() {
+	defer a.lock()()
+	if !a.client.Recovers {
+		a.mayLack = everything
+	}
+	a.setStatus(false, a.degraded)
+}
+
+// Degraded records the beginning or the end of a "degraded" notice. The end of a connection also ends its notice.
+func (a *Account) Degraded(on bool) {
+	defer a.lock()()
+	a.setStatus(a.subscribed, on)
+}
+
+func (a *Account) setStatus(subscribed, degraded bool) {
+	was := !a.subscribed || a.degraded
+	a.subscribed, a.degraded = subscribed, degraded
+	switch is := !subscribed || degraded; {
+	case a.feed.Class != Fire || is == was:
+	case is:
+		a.warnings = append(a.warnings, period{from: time.Now().Add(-NoticeWithin)})
+	default:
+		a.warnings[len(a.warnings)-1].to = time.Now()
+	}
+}
+
+// Moved records that an SDK has moved to another node without an interruption.
+func (a *Account) Moved() {
+	defer a.lock()()
+	now := time.Now()
+	a.moves = append(a.moves, period{now.Add(-moveWithin), now.Add(time.Second)})
+}
+
+// Gap records that the server has told the client about missing publications.
+func (a *Account) Gap() {
+	defer a.lock()()
+	f := a.feed
+	if f.Class == Fire && a.subscribed {
+		a.setStatus(false, a.degraded)
+		a.setStatus(true, a.degraded)
+	}
+	if missed := f.started - min(f.started, max(a.sequence.Last, a.mayLack)); f.Class == History && a.mayLack != everything && missed < f.Retained && !a.mayHaveGap() {
+		a.report(Recovery, "was told of a gap after publication %d, although it missed at most %d and the history retains %d", a.sequence.Last, missed, f.Retained)
+	}
+	a.mayLack, a.advanced = f.started, time.Now()
+}
+
+// mayHaveGap reports whether an exception has affected the feed since the client's position last changed.
+func (a *Account) mayHaveGap() bool {
+	return slices.ContainsFunc(a.feed.ledger.exceptions, func(e *exception) bool {
+		return e.Gap != nil && e.overlaps(period{from: a.advanced}) && e.Gap(a.feed)
+	})
+}
+
+// Abandoned records that the server has ended the subscription in a way that makes the client stay away.
+func (a *Account) Abandoned(reason string) {
+	defer a.lock()()
+	if a.client.Forbidden == "" {
+		a.report("P15", "its subscription was ended permanently: %s", reason)
+	}
+}
+
+// Exempt ends the client's right to any publication, because its access is about to be revoked.
+func (a *Account) Exempt() {
+	defer a.lock()()
+	a.client.Forbidden, a.mayHave = Revocation, everything
+}
+
+// Revoked records that the cluster has confirmed the revocation that Exempt announced.
+func (a *Account) Revoked() {
+	defer a.lock()()
+	a.mayHave = a.feed.started
+}
+
+// CheckOrigin checks whether the protocol has presented a publication as that of a client or of a backend.
+func (a *Account) CheckOrigin(fromClient bool) {
+	defer a.lock()()
+	if fromClient != a.feed.FromClient {
+		names := map[bool]string{true: "client", false: "backend"}
+		a.report(Origin, "a %s's publication arrived as a %s's", names[a.feed.FromClient], names[fromClient])
+	}
+}
+
+// Received checks the data of a publication.
+func (a *Account) Received(data []byte) {
+	defer a.lock()()
+	n, ok := a.admit(data)
+	if !ok {
+		return
+	}
+	a.counts.Received++
+	last := a.sequence.Last
+	switch arrival := a.sequence.Record(n); {
+	case a.client.Forbidden != "":
+	case a.feed.Class == Fire: // publications through different nodes may overtake each other
+		if arrival == Twice {
+			a.repeats = append(a.repeats, time.Now())
+		}
+	case arrival != InOrder:
+		a.counts.Repeated++
+		a.report("P1", "received publication %d after %d", n, last)
+	default:
+		a.countSkipped(last, n)
+	}
+	a.advanced = time.Now()
+}
+
+// countSkipped classifies the numbers between two consecutive publications with history.
+func (a *Account) countSkipped(last, n uint64) {
+	known := min(max(a.mayLack, last), n-1)
+	if !a.client.Recovers && known < n-1 && (a.mayHaveGap() || a.feed.Retained > 0 && n-1-last >= a.feed.Retained) {
+		known = n - 1 // the protocol cannot report that the history has dropped these publications
+	}
+	a.counts.Missed += known - last
+	if known < n-1 {
+		a.counts.Lost += n - 1 - known
+		a.report("P1", "received publication %d after %d without the notice of a gap", n, last)
+	}
+}
+
+// admit returns the number in a payload, and reports whether the client may receive it.
+func (a *Account) admit(data []byte) (n uint64, ok bool) {
+	var p payload
+	switch err := json.Unmarshal(data, &p); {
+	case err == nil && p.Feed != a.feed.Name:
+		a.report("P13", "received a publication of %s", p.Feed)
+	case err != nil || p.N == 0 || p.N > a.feed.started:
+		a.counts.Repeated++
+		a.report("P1", "received %q, which was never published", data)
+	case a.client.Forbidden != "" && p.N > a.mayHave:
+		a.report(a.client.Forbidden, "received publication %d without permission", p.N)
+	default:
+		return p.N, true
+	}
+	return 0, false
+}
+
+// ReceivedState checks the whole map of a state channel at a position.
+func (a *Account) ReceivedState(position string, entries map[string]string) {
+	defer a.lock()()
+	var newest uint64
+	for _, data := range entries {
+		n, ok := a.admit([]byte(data))
+		if !ok {
+			return
+		}
+		newest = max(newest, n)
+	}
+	a.counts.Received++
+	a.state = fmt.Sprint(slices.Sorted(maps.Keys(entries)))
+	if other, seen := a.feed.states[position]; seen && other != a.state {
+		a.report("P14", "has the keys %s at position %s, where another client had %s", a.state, position, other)
+	}
+	a.feed.states[position] = a.state
+	for n := newest; n > 0 && n+StateKeys > newest; n-- {
+		if entries[strconv.FormatUint(n, 10)] != string(a.feed.Payload(n)) {
+			a.report("P14", "has the keys %s, which lack the confirmed update %d", a.state, n)
+			break
+		}
+	}
+	a.sequence.Last = newest
+}
+
+// HasState reports whether the client's map has exactly the given keys.
+func (a *Account) HasState(keys []string) bool {
+	defer a.lock()()
+	return a.state == fmt.Sprint(slices.Sorted(slices.Values(keys)))
+}
+
+// String names the client and the feed.
+func (a *Account) String() string { return a.client.Name + " on " + a.feed.Name }

@@ -1,0 +1,103 @@
+package ledger
+
+import (
+	"slices"
+	"time"
+)
+
+// Checkpoint holds the publications that had been confirmed at one moment.
+type Checkpoint struct {
+	ledger    *Ledger
+	confirmed map[*Account]uint64
+	accounts  []*Account
+}
+
+// Checkpoint returns the current checkpoint for the feeds that the function selects. Wait until it has no
+// outstanding accounts or the time for deliveries and notices has passed, and then call Close.
+func (l *Ledger) Checkpoint(selects func(*Feed) bool) *Checkpoint {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c := &Checkpoint{ledger: l, confirmed: map[*Account]uint64{}}
+	for _, a := range l.accounts {
+		if selects(a.feed) {
+			c.accounts, c.confirmed[a] = append(c.accounts, a), a.feed.confirmed
+		}
+	}
+	return c
+}
+
+// Outstanding returns the number of clients that lack a publication and have not been told so.
+func (c *Checkpoint) Outstanding() (count int) {
+	c.ledger.mu.Lock()
+	defer c.ledger.mu.Unlock()
+	for _, a := range c.accounts {
+		if a.isBehind(c.confirmed[a]) || len(a.unexplainedLosses(c.confirmed[a])) > 0 || len(a.unexplainedRepeats()) > 0 {
+			count++
+		}
+	}
+	return count
+}
+
+// Close reports a violation for each client that is still outstanding.
+func (c *Checkpoint) Close() {
+	c.ledger.mu.Lock()
+	defer c.ledger.mu.Unlock()
+	for _, a := range c.accounts {
+		confirmed := c.confirmed[a]
+		if a.isBehind(confirmed) {
+			guarantee := map[Class]string{History: "P1", State: "P14"}[a.feed.Class]
+			a.report(guarantee, "stopped at number %d of %d (subscribed: %v)", a.sequence.Last, confirmed, a.subscribed)
+		}
+		if lost := a.unexplainedLosses(confirmed); len(lost) > 0 {
+			a.counts.Lost += uint64(len(lost))
+			a.report("P15", "missed %d confirmed publications without a notice, first number %d through %q at %s",
+				len(lost), lost[0].n, lost[0].node, lost[0].from.Format(timeFormat))
+		}
+		if repeats := a.unexplainedRepeats(); len(repeats) > 0 {
+			a.counts.Repeated += uint64(len(repeats))
+			a.report("P15", "received %d publications twice without a move, first at %s", len(repeats), repeats[0].Format(timeFormat))
+		}
+		for a.repeats = nil; a.judged < len(a.feed.publications) && a.feed.publications[a.judged].n <= confirmed; {
+			a.judged++
+		}
+	}
+}
+
+// isBehind reports whether a client of a feed with history or state has yet to reach the given number.
+func (a *Account) isBehind(confirmed uint64) bool {
+	if a.feed.Class == Fire || a.client.Forbidden != "" || a.sequence.Last >= confirmed {
+		return false
+	}
+	return a.feed.Class == State || a.mayLack == everything || a.mayLack < confirmed
+}
+
+// unexplainedLosses returns the publications without history, up to the given number, that the client has
+// missed without a notice and outside of all exceptions.
+func (a *Account) unexplainedLosses(confirmed uint64) (lost []publication) {
+	for _, p := range a.feed.publications[a.judged:] {
+		if p.n > confirmed || a.client.Forbidden != "" {
+			break
+		}
+		if a.sequence.Has(p.n) || slices.ContainsFunc(a.warnings, p.overlaps) || slices.ContainsFunc(a.moves, p.overlaps) {
+			continue
+		}
+		excepts := func(e *exception) bool {
+			return e.Loss != nil && e.overlaps(p.period) && e.Loss(a.client, a.feed, p.node)
+		}
+		if !slices.ContainsFunc(a.feed.ledger.exceptions, excepts) {
+			lost = append(lost, p)
+		}
+	}
+	return lost
+}
+
+// unexplainedRepeats returns when publications without history arrived twice outside of all moves and exceptions.
+func (a *Account) unexplainedRepeats() []time.Time {
+	return slices.DeleteFunc(slices.Clone(a.repeats), func(at time.Time) bool {
+		arrival := period{at, at}
+		excepts := func(e *exception) bool {
+			return e.Repeats && e.overlaps(arrival) && (slices.ContainsFunc(a.moves, e.overlaps) || slices.ContainsFunc(a.warnings, e.overlaps))
+		}
+		return slices.ContainsFunc(a.moves, arrival.overlaps) || slices.ContainsFunc(a.feed.ledger.exceptions, excepts)
+	})
+}

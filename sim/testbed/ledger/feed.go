@@ -1,0 +1,89 @@
+package ledger
+
+import (
+	"fmt"
+	"time"
+)
+
+// Class selects the guarantee that applies to a Feed.
+type Class uint8
+
+// The classes of Feed.
+const (
+	// History requires each number once and in order, or the notice of a gap (P1). The publisher must repeat
+	// a number until it is confirmed.
+	History Class = iota
+	// Fire requires each confirmed number at most once, or a notice (P15). The publisher must not repeat a number.
+	Fire
+	// State requires the same map for all clients (P14). The publisher must repeat an update until it is confirmed.
+	State
+)
+
+// StateKeys is the number of keys in a feed of the class State. Update n must set the key n to its
+// payload, and delete the key n-StateKeys.
+const StateKeys = 8
+
+// Feed is a channel whose publications are numbered. It has one publisher.
+type Feed struct {
+	// Immutable after AddFeed.
+	Name       string // unique in the ledger, even if two tenants or regions have a channel of the same name
+	Class      Class
+	Retained   uint64 // how many publications a client can recover; 0 if any gap is acceptable
+	Shared     bool   // the channel is the same in all regions
+	FromClient bool   // a client publishes, and not a backend
+	ledger     *Ledger
+
+	// Guarded by ledger.mu.
+	started, confirmed uint64
+	began              time.Time         // when the publisher started to publish the current number
+	publications       []publication     // the confirmed publications; only for Fire
+	states             map[string]string // the map at each position; only for State
+}
+
+// publication is a confirmed publication without history.
+type publication struct {
+	n    uint64
+	node string
+	period
+}
+
+// payload is the data of a publication.
+type payload struct {
+	Feed string `json:"feed"`
+	N    uint64 `json:"n"`
+}
+
+// AddFeed adds a feed to the ledger.
+func (l *Ledger) AddFeed(f Feed) *Feed {
+	f.ledger, f.states = l, map[string]string{}
+	return &f
+}
+
+// Payload returns the data of a publication.
+func (f *Feed) Payload(n uint64) []byte { return fmt.Appendf(nil, `{"feed":%q,"n":%d}`, f.Name, n) }
+
+// Begin returns the number that the publisher must send next.
+func (f *Feed) Begin() uint64 {
+	f.ledger.mu.Lock()
+	defer f.ledger.mu.Unlock()
+	if f.Class == Fire || f.confirmed == f.started {
+		f.started, f.began = f.started+1, time.Now()
+	}
+	return f.started
+}
+
+// Confirm records that a node has confirmed the number that Begin returned last. The node is empty if it is unknown.
+func (f *Feed) Confirm(node string) {
+	f.ledger.mu.Lock()
+	defer f.ledger.mu.Unlock()
+	if f.confirmed = f.started; f.Class == Fire {
+		f.publications = append(f.publications, publication{f.started, node, period{f.began, time.Now()}})
+	}
+}
+
+// Progress returns the last number that was started and the last number that was confirmed.
+func (f *Feed) Progress() (started, confirmed uint64) {
+	f.ledger.mu.Lock()
+	defer f.ledger.mu.Unlock()
+	return f.started, f.confirmed
+}

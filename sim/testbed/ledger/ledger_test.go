@@ -1,0 +1,159 @@
+package ledger
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"hawser/tests/testkit"
+)
+
+func TestSequence(t *testing.T) {
+	for _, c := range []struct {
+		name                 string
+		arrived              []uint64
+		sent                 uint64
+		missing, late, twice int
+	}{
+		{"all", []uint64{1, 2, 3, 4}, 4, 0, 0, 0},
+		{"none", nil, 4, 4, 0, 0},
+		{"tail missing", []uint64{1, 2}, 4, 2, 0, 0},
+		{"gap", []uint64{1, 4}, 4, 2, 0, 0},
+		{"late", []uint64{1, 3, 2, 4}, 4, 0, 1, 0},
+		{"twice", []uint64{1, 1, 2, 2, 2}, 2, 0, 0, 3},
+		{"late and twice", []uint64{3, 1, 2, 1}, 3, 0, 2, 1},
+		{"gap and late", []uint64{6, 4}, 6, 4, 1, 0},
+	} {
+		var s Sequence
+		arrivals := map[Arrival]int{}
+		for _, n := range c.arrived {
+			arrivals[s.Record(n)]++
+		}
+		if s.Missing(c.sent) != c.missing || arrivals[Late] != c.late || arrivals[Twice] != c.twice || int(s.Late) != c.late || int(s.Twice) != c.twice {
+			t.Errorf("%s: got %d missing and %+v, want %+v", c.name, s.Missing(c.sent), s, c)
+		}
+	}
+}
+
+// play records the events of a script for one client, closes a checkpoint, and returns the violated guarantees.
+// "p" is a confirmed publication, "try" is an unconfirmed one, and a number is a delivery.
+func play(properties Feed, c Client, script string) (violated string, counts Deliveries) {
+	var l Ledger
+	properties.Name = "acme/news"
+	f := l.AddFeed(properties)
+	a := f.Open(c)
+	var endException func()
+	events := map[string]func(){
+		"p":        func() { f.Begin(); f.Confirm("n1") },
+		"try":      func() { f.Begin() },
+		"sub":      a.Subscribed,
+		"end":      a.Interrupted,
+		"gap":      a.Gap,
+		"move":     a.Moved,
+		"exempt":   a.Exempt,
+		"revoked":  a.Revoked,
+		"degraded": func() { a.Degraded(true) },
+		"healthy":  func() { a.Degraded(false) },
+		"wait":     func() { <-time.After(NoticeWithin) },
+		"foreign":  func() { a.Received([]byte(`{"feed":"globex/news","n":1}`)) },
+		"forged":   func() { a.CheckOrigin(false) },
+		"cut":      func() { endException = l.Except(Exception{Repeats: true}) },
+		"mended":   func() { endException() },
+		"fault": func() {
+			endException = l.Except(Exception{Loss: func(c Client, _ *Feed, _ string) bool { return !c.Warned }, Gap: func(*Feed) bool { return true }})
+		},
+	}
+	for _, word := range strings.Fields(script) {
+		<-time.After(time.Millisecond)
+		if keys, isState := strings.CutPrefix(word, "map:"); isState {
+			entries := map[string]string{}
+			for _, key := range keys {
+				entries[string(key)] = string(f.Payload(uint64(key - '0')))
+			}
+			a.ReceivedState("position "+keys[len(keys)-1:], entries)
+		} else if n, err := strconv.ParseUint(word, 10, 64); err == nil {
+			a.Received(f.Payload(n))
+		} else {
+			events[word]()
+		}
+	}
+	checkpoint := l.Checkpoint(func(*Feed) bool { return true })
+	checkpoint.Close()
+	violations, _ := l.Violations()
+	for _, v := range violations {
+		violated = strings.TrimSpace(violated + " " + v.Guarantee)
+	}
+	return violated, a.Deliveries()
+}
+
+func TestGuarantees(t *testing.T) {
+	history, retained, fire, state := Feed{}, Feed{Retained: 3}, Feed{Class: Fire}, Feed{Class: State}
+	native, pusher, intruder := Client{Recovers: true, Warned: true}, Client{}, Client{Forbidden: Authorization}
+	for _, c := range []struct {
+		feed         Feed
+		client       Client
+		script, want string
+	}{
+		{history, native, "sub p 1 end p p sub 2 3", ""},
+		{history, native, "p p sub p 3", ""},
+		{history, native, "sub p p 2", "P1"},
+		{history, native, "sub p 1 end p p sub 3", "P1"},
+		{history, native, "sub p 1 1", "P1"},
+		{history, native, "sub p 1 p", "P1"},
+		{history, native, "sub 1", "P1"},
+		{history, native, "sub p p gap p 3", ""},
+		{history, native, "sub p gap p p 3", "P1"},
+		{history, pusher, "sub p 1 end p sub p 3", ""},
+		{history, pusher, "sub p 1 end sub p p 3", "P1"},
+		{retained, native, "sub end p gap sub", Recovery},
+		{retained, native, "sub end p p p gap sub", ""},
+		{retained, native, "sub end fault p mended gap sub", ""},
+		{retained, native, "fault mended sub end p gap sub", Recovery},
+		{fire, native, "p sub p p 3 2", ""},
+		{fire, native, "sub p", "P15"},
+		{fire, native, "sub try p 2", ""},
+		{fire, native, "sub p degraded p healthy", ""},
+		{fire, native, "sub degraded healthy p", "P15"},
+		{fire, native, "sub p wait degraded", "P15"},
+		{fire, native, "sub p end p sub", ""},
+		{fire, native, "sub p 1 1", "P15"},
+		{fire, native, "sub p p 1 1 move", ""},
+		{fire, native, "sub cut p 1 move wait 1 mended", ""},
+		{fire, native, "sub cut p 1 1 mended", "P15"},
+		{fire, native, "sub fault p mended", "P15"},
+		{fire, pusher, "sub fault p mended", ""},
+		{fire, pusher, "sub fault mended p", "P15"},
+		{fire, native, "sub foreign", "P13"},
+		{fire, intruder, "p", ""},
+		{fire, intruder, "p 1", Authorization},
+		{history, native, "sub exempt p revoked 1 p", ""},
+		{history, native, "sub exempt revoked p 1", Revocation},
+		{Feed{FromClient: true}, pusher, "sub forged", Origin},
+		{state, native, "sub p p map:12", ""},
+		{state, native, "sub p p map:1", "P14"},
+		{state, native, "sub p p map:2", "P14"},
+	} {
+		t.Run(fmt.Sprint(c.feed.Class, " ", c.script), func(t *testing.T) {
+			testkit.Bubble(t, func(t *testing.T) {
+				if got, _ := play(c.feed, c.client, c.script); got != c.want {
+					t.Errorf("got the violations %q, want %q", got, c.want)
+				}
+			})
+		})
+	}
+}
+
+func TestDeliveries(t *testing.T) {
+	for script, want := range map[string]Deliveries{
+		"sub p 1 p 2 end sub p 3":   {Received: 3},
+		"sub p 1 end p p p sub 4":   {Received: 2, Lost: 2},
+		"sub p 1 p p gap p p p 4 6": {Received: 3, Missed: 2, Lost: 1},
+		"sub p p p 1 2 2 1 3":       {Received: 5, Repeated: 2},
+	} {
+		if _, got := play(Feed{}, Client{Recovers: true}, script); got != want {
+			t.Errorf("%s: got %+v, want %+v", script, got, want)
+		}
+	}
+}

@@ -1,0 +1,227 @@
+package testbed
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"hawser/cluster/admin/adminclient"
+	"hawser/cluster/admin/api"
+	"hawser/proto/support/ticks"
+)
+
+const (
+	// StepTimeout limits the wait for a node to start, drain or upgrade.
+	StepTimeout    = 3 * time.Minute
+	requestTimeout = 5 * time.Second
+	pollInterval   = 100 * time.Millisecond
+)
+
+// web keeps no idle connections, which would count as resources of the server under test.
+var web = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+
+// Launcher builds the command for a child process with the given arguments.
+type Launcher func(args ...string) (*exec.Cmd, error)
+
+// Program returns a Launcher that runs the binary at the given path in the environment that Environ returns.
+func Program(path string) Launcher {
+	return func(args ...string) (*exec.Cmd, error) {
+		command := exec.Command(path, args...)
+		command.Env = Environ()
+		return command, nil
+	}
+}
+
+// Settings holds configuration keys, such as "edge.listen", with their values.
+type Settings map[string]any
+
+// Node is one server of a cluster. Its addresses and its data survive a restart. A caller can also fill in a
+// Node to run another product's server. Only one goroutine at a time may start, stop or configure a Node.
+type Node struct {
+	// Immutable after the first start.
+	ID               string
+	Launch           Launcher
+	Args             []string
+	Host             string // the node's own loopback address
+	Edge, Admin, API string // host:port
+	NATS             string // the URL of the node's NATS server
+	Health           string // the path under Admin that reports readiness; the default is /readyz
+	Log              *Tail
+	Disk             *Disk // nil unless Config.SmallDisks is set
+
+	// Settings take effect when Configure writes them and the node reads its file. Start calls Configure.
+	Settings Settings
+	file     string
+	process  atomic.Pointer[Process]
+}
+
+// ServeArgs returns the arguments that run a node with the given configuration file. If routeListen is not
+// empty, the program must call ServeNode.
+func ServeArgs(file, routeListen string) []string {
+	if routeListen != "" {
+		return []string{"sim", "node", file, routeListen}
+	}
+	return []string{"serve", "--config=" + file}
+}
+
+// Configure writes the node's configuration file.
+func (n *Node) Configure() error {
+	if n.file == "" {
+		return nil
+	}
+	document := map[string]any{}
+	for path, value := range n.Settings {
+		if section, key, nested := strings.Cut(path, "."); !nested {
+			document[path] = value
+		} else if keys, exists := document[section].(Settings); exists {
+			keys[key] = value
+		} else {
+			document[section] = Settings{key: value}
+		}
+	}
+	text, err := json.MarshalIndent(document, "", "  ") // JSON is valid YAML
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(n.file, text, 0o600)
+}
+
+// Start starts a process without waiting for it to become ready.
+func (n *Node) Start() error {
+	if n.Log == nil {
+		n.Log = NewTail(nil)
+	}
+	command, err := n.Launch(n.Args...)
+	if err := errors.Join(err, n.Configure()); err != nil {
+		return fmt.Errorf("start %s: %w", n.ID, err)
+	}
+	p, err := Start(command, n.Log)
+	if err != nil {
+		return fmt.Errorf("start %s: %w", n.ID, err)
+	}
+	n.process.Store(p)
+	return nil
+}
+
+// Process returns the current or the most recent process, or nil before the first start.
+func (n *Node) Process() *Process { return n.process.Load() }
+
+// Kill kills the node if it is running, and waits for it to exit.
+func (n *Node) Kill() {
+	if p := n.Process(); p != nil {
+		p.Kill()
+	}
+}
+
+// Drain sends SIGTERM and waits for the node to exit.
+func (n *Node) Drain(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, StepTimeout, fmt.Errorf("timed out after %v", StepTimeout))
+	defer cancel()
+	if err := n.Process().Stop(ctx, syscall.SIGTERM); err != nil {
+		return fmt.Errorf("stop %s: %w\n%s", n.ID, err, n.Log)
+	}
+	return nil
+}
+
+// Upgrade makes the node replace its binary in place. The node also applies its current Settings.
+func (n *Node) Upgrade(ctx context.Context) (*api.Upgrade, error) {
+	ctx, cancel := context.WithTimeout(ctx, StepTimeout)
+	defer cancel()
+	if err := n.Configure(); err != nil {
+		return nil, err
+	}
+	admin := Admin(n)
+	u, err := admin.UpgradeNode(ctx, n.ID, api.UpgradeNode{Reason: "soak test"})
+	if err == nil {
+		u, err = admin.AwaitUpgrade(ctx, n.ID, u.ID)
+	}
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("upgrade %s: %w", n.ID, err)
+	case u.State != api.UpgradeDone:
+		return nil, fmt.Errorf("the upgrade of %s ended in the state %q: %s", n.ID, u.State, u.Error)
+	}
+	return u, nil
+}
+
+// Admin returns a client for the admin API of the given nodes. At least one node is required.
+func Admin(nodes ...*Node) *adminclient.Client {
+	cfg := adminclient.Config{HTTP: web}
+	for _, n := range nodes {
+		cfg.URLs = append(cfg.URLs, "http://"+n.Admin)
+	}
+	c, err := adminclient.New(cfg)
+	if err != nil {
+		panic(fmt.Sprintf("testbed: invalid admin URLs %v: %v", cfg.URLs, err))
+	}
+	return c
+}
+
+// CheckReady returns an error unless the node's health check succeeds.
+func (n *Node) CheckReady(ctx context.Context) error {
+	_, err := n.get(ctx, cmp.Or(n.Health, "/readyz"))
+	return err
+}
+
+// Metrics reads the node's metrics.
+func (n *Node) Metrics(ctx context.Context) (Metrics, error) {
+	text, err := n.get(ctx, "/metrics")
+	return ParseMetrics(text), err
+}
+
+// Await waits until the node is ready and the check accepts its metrics. It fails if the node exits.
+func (n *Node) Await(ctx context.Context, check func(Metrics) error) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, StepTimeout, fmt.Errorf("timed out after %v", StepTimeout))
+	defer cancel()
+	var last error
+	for {
+		var metrics Metrics
+		err := n.CheckReady(ctx)
+		if err == nil && check != nil {
+			if metrics, err = n.Metrics(ctx); err == nil {
+				err = check(metrics)
+			}
+		}
+		switch {
+		case err == nil:
+			return nil
+		case !n.Process().Running():
+			return fmt.Errorf("%s exited with code %d:\n%s", n.ID, n.Process().Code(), n.Log)
+		case ctx.Err() == nil:
+			last = err
+		}
+		if !ticks.Sleep(ctx, pollInterval) {
+			return fmt.Errorf("%s did not become healthy: %w\n%s", n.ID, errors.Join(context.Cause(ctx), last), n.Log)
+		}
+	}
+}
+
+// get returns the body of a successful response from the admin port.
+func (n *Node) get(ctx context.Context, path string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Admin+path, nil)
+	if err != nil {
+		return "", err
+	}
+	response, err := web.Do(request)
+	if err != nil {
+		return "", err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if response.StatusCode != http.StatusOK {
+		return "", fmt.Errorf("%s: %s: %s", path, response.Status, strings.TrimSpace(string(body)))
+	}
+	return string(body), err
+}

@@ -1,0 +1,79 @@
+package testbed
+
+import (
+	"bufio"
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"hawser/tests/testkit"
+)
+
+// TestPause verifies that a continuously writing process produces no output while it is
+// suspended and continues after it is resumed.
+func TestPause(t *testing.T) {
+	testkit.SkipIfShort(t)
+	c := exec.Command("sh", "-c", "while :; do echo $((n += 1)); done")
+	out, err := c.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := Start(c, io.Discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Kill()
+	lines := bufio.NewReader(out)
+	if _, err := lines.ReadString('\n'); err != nil {
+		t.Fatal(err)
+	}
+	if err := p.Pause(); err != nil {
+		t.Fatal(err)
+	}
+	if !allThreadsStopped(p.Pid()) {
+		t.Error("the process is still running after Pause")
+	}
+	if err := p.Signal(syscall.SIGCONT); err != nil {
+		t.Fatal(err)
+	}
+	for range 100_000 { // more than the pipe can buffer
+		if _, err := lines.ReadString('\n'); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestExit(t *testing.T) {
+	log := NewTail(nil)
+	p, err := Start(exec.Command("sh", "-c", "echo broken >&2; exit 3"), log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if code := p.Code(); code != 3 || p.Running() || p.Wait() == nil || !strings.Contains(log.String(), "broken") {
+		t.Errorf("got exit code %d and the log %q, want 3 and the reason", code, log)
+	}
+	p.Kill()
+	if _, err := Start(exec.Command(filepath.Join(t.TempDir(), "none")), log); err == nil {
+		t.Error("a missing program was started")
+	}
+}
+
+func TestDisk(t *testing.T) {
+	d, err := NewDisk(t.TempDir())
+	if err != nil {
+		t.Skip(err)
+	}
+	defer d.Close()
+	write := func() error { return os.WriteFile(filepath.Join(d.Path, "file"), make([]byte, 1<<16), 0o600) }
+	if err := d.Fill(t.Context(), write); !errors.Is(err, syscall.ENOSPC) {
+		t.Errorf("a write to the full disk returned %v, want ENOSPC", err)
+	}
+	if err := write(); err != nil {
+		t.Errorf("after Fill: %v", err)
+	}
+}
