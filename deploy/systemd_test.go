@@ -45,7 +45,7 @@ func seconds(t *testing.T, value []string) time.Duration {
 }
 
 // parts is the number of components that a node closes in sequence after draining.
-// closeTimeout is the time limit for each component (see edge/node/lifecycle.go).
+// closeTimeout is the time limit for each component (see edge/node/component).
 const parts, closeTimeout = 6, 5 * time.Second
 
 func TestUnitFitsTheConfiguration(t *testing.T) {

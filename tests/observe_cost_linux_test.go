@@ -22,8 +22,8 @@ import (
 var unobserved = []struct{ file, old, new string }{
 	{"actors/conn.go", "func (c *Conn) recordStateChange(before session.State) {", "$ return"},        // state metrics
 	{"edge/transport/tcp/end_linux.go", "func readKernelState(fd int) (s kernelState) {", "$ return"}, // causes reported by the kernel
-	{"edge/node/journal.go", "	w.Run(ctx)\n", "	_ = w\n"},                                             // grouping of similar connection losses
-	{"edge/node/node.go", "n.loops.Go(func() { n.goroutines.Run(ticking) })", ""},
+	{"edge/node/journaling/losses.go", "	w.Run(ctx)\n", "	_ = w\n"},                                   // grouping of similar connection losses
+	{"edge/node/monitors/process.go", ", p.goroutines.Run)", ")"},
 }
 
 // buildUnobserved builds hawser with the unobserved edits and returns the path of the

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	appapi "hawser/edge/backend/api"
+	"hawser/edge/node/appserver"
 	"hawser/edge/node/config"
 	"hawser/tests/testkit"
 )
@@ -60,11 +61,11 @@ func TestLargeCallsFitSmallQueues(t *testing.T) {
 
 func TestWrongAPIKeyIsATrouble(t *testing.T) {
 	n := startDev(t, nil)
-	n.appFailures[appapi.FailureUnauthenticated].Record(time.Now().Add(-5*time.Second), io.EOF) // backdated to avoid a 5-second wait
+	find[*appserver.Server](n).RecordFailure(time.Now().Add(-5*time.Second), appapi.FailureUnauthenticated, io.EOF) // backdated to avoid a 5-second wait
 	for range 2 {
 		postToAPI(t, n, "hwk_secret", "publish", `{}`)
 	}
-	got := fmt.Sprint(n.collectProblems(time.Now(), nil))
+	got := fmt.Sprint(n.components.Heartbeat().Troubles)
 	if !strings.Contains(got, "api-calls-fail") || !strings.Contains(got, "publish from 127.0.0.1") || strings.Contains(got, "hwk_secret") {
 		t.Errorf("got the troubles %s, want one that names the caller and not the key", got)
 	}

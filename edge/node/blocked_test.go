@@ -11,6 +11,7 @@ import (
 	"hawser/edge/auth"
 	"hawser/edge/client"
 	"hawser/edge/node/config"
+	"hawser/edge/node/directory"
 	"hawser/proto/cause"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/tests/testkit"
@@ -43,7 +44,7 @@ func TestBlockHolds(t *testing.T) {
 	if keepsOut(first) {
 		t.Fatal("ann may not connect at first")
 	}
-	if _, err := (apiCluster{first}).Block(t.Context(), "demo", "ann", time.Now().Add(time.Hour)); err != nil || !keepsOut(first) {
+	if _, err := (find[*directory.Directory](first).Cluster()).Block(t.Context(), "demo", "ann", time.Now().Add(time.Hour)); err != nil || !keepsOut(first) {
 		t.Errorf("after the block ann may connect, or %v", err)
 	}
 	stop()
@@ -58,13 +59,13 @@ func TestBlockHolds(t *testing.T) {
 	second, leave := start(t, cfg)
 	defer leave()
 	testkit.Eventually(t, "the second node knows of the block", func() bool {
-		users, _ := apiCluster{second}.Blocked("demo", "")
+		users, _ := find[*directory.Directory](second).Cluster().Blocked("demo", "")
 		return len(users) == 1 && users[0].User == "ann"
 	})
 	if !keepsOut(second) {
 		t.Error("ann may connect to the second node")
 	}
-	if blocked, err := (apiCluster{second}).Unblock(t.Context(), "demo", "ann"); !blocked || err != nil || keepsOut(first) || keepsOut(second) {
+	if blocked, err := (find[*directory.Directory](second).Cluster()).Unblock(t.Context(), "demo", "ann"); !blocked || err != nil || keepsOut(first) || keepsOut(second) {
 		t.Errorf("after unblock: got %v, %v, want ann to be let in", blocked, err)
 	}
 }
@@ -110,7 +111,7 @@ func TestEndedWhileAway(t *testing.T) {
 	if err := c.Connect(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if done, err := (apiCluster{n}).Change(t.Context(), &clusterv1.ChangeAsk{Tenant: "demo", User: "ann", Subscribe: []string{"ended", "kept"}}); done.Sessions != 1 || err != nil {
+	if done, err := (find[*directory.Directory](n).Cluster()).Change(t.Context(), &clusterv1.ChangeAsk{Tenant: "demo", User: "ann", Subscribe: []string{"ended", "kept"}}); done.Sessions != 1 || err != nil {
 		t.Fatalf("subscribe: got %+v, %v", done, err)
 	}
 	subscriptions := map[string]*client.Subscription{}
@@ -123,10 +124,10 @@ func TestEndedWhileAway(t *testing.T) {
 		t.Helper()
 		at.Store("")
 		_ = last.Load().(net.Conn).Close()
-		testkit.Eventually(t, "the client is away", func() bool { return !n.system.HasSession("demo", session) })
+		testkit.Eventually(t, "the client is away", func() bool { return !n.system().HasSession("demo", session) })
 	}
 	leave()
-	if done, err := (apiCluster{n}).Change(t.Context(), &clusterv1.ChangeAsk{Tenant: "demo", User: "ann", Unsubscribe: []string{"ended"}}); done.Sessions != 0 || err != nil {
+	if done, err := (find[*directory.Directory](n).Cluster()).Change(t.Context(), &clusterv1.ChangeAsk{Tenant: "demo", User: "ann", Unsubscribe: []string{"ended"}}); done.Sessions != 0 || err != nil {
 		t.Errorf("unsubscribe: got %+v, %v", done, err)
 	}
 	stop()
@@ -139,7 +140,7 @@ func TestEndedWhileAway(t *testing.T) {
 		t.Errorf("got %v, want code 403", err)
 	}
 	testkit.Eventually(t, "the other subscription is there again", func() bool {
-		page, err := apiCluster{n}.Channels(t.Context(), &clusterv1.ChannelsAsk{Tenant: "demo", Limit: 10})
+		page, err := find[*directory.Directory](n).Cluster().Channels(t.Context(), &clusterv1.ChannelsAsk{Tenant: "demo", Limit: 10})
 		return err == nil && len(page.GetChannels()) == 1 && page.GetChannels()[0].GetChannel() == "kept"
 	})
 	if now := c.Session(); !now.Resumed || now.ID != session {
@@ -147,14 +148,14 @@ func TestEndedWhileAway(t *testing.T) {
 	}
 
 	// The backend can create the subscription again, and the new subscription persists.
-	if done, err := (apiCluster{n}).Change(t.Context(), &clusterv1.ChangeAsk{Tenant: "demo", User: "ann", Subscribe: []string{"ended"}}); done.Sessions != 1 || err != nil {
+	if done, err := (find[*directory.Directory](n).Cluster()).Change(t.Context(), &clusterv1.ChangeAsk{Tenant: "demo", User: "ann", Subscribe: []string{"ended"}}); done.Sessions != 1 || err != nil {
 		t.Fatalf("subscribe again: got %+v, %v", done, err)
 	}
 	<-given
 	leave()
 	at.Store(n.Addrs().Edge)
 	testkit.Eventually(t, "both are there", func() bool {
-		page, err := apiCluster{n}.Channels(t.Context(), &clusterv1.ChannelsAsk{Tenant: "demo", Limit: 10})
+		page, err := find[*directory.Directory](n).Cluster().Channels(t.Context(), &clusterv1.ChannelsAsk{Tenant: "demo", Limit: 10})
 		return err == nil && len(page.GetChannels()) == 2
 	})
 }

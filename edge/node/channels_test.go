@@ -32,7 +32,7 @@ func TestExplainChannel(t *testing.T) {
 	}
 	explain := func(channel string) *api.Channel {
 		t.Helper()
-		explained, err := n.registry.Channel(ctx, "demo", channel)
+		explained, err := n.registry().Channel(ctx, "demo", channel)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -51,7 +51,7 @@ func TestExplainChannel(t *testing.T) {
 	if other := explain("other"); other.Rule != nil || len(other.Notes) != 1 || !strings.Contains(other.Notes[0], "no channel rule matches") {
 		t.Errorf("got %+v, want that no rule matches", other)
 	}
-	session, err := n.registry.Get(ctx, "demo", c.Session().ID)
+	session, err := n.registry().Get(ctx, "demo", c.Session().ID)
 	if err != nil || session.State == nil || !slices.Equal(session.State.Channels, []string{"live", "news"}) {
 		t.Errorf("got %+v, %v, want both channels", session, err)
 	}

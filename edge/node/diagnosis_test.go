@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"hawser/edge/node/config"
 	"hawser/tests/testkit"
@@ -25,8 +24,8 @@ func TestRejectedClientsAreATrouble(t *testing.T) {
 		if response, err := http.DefaultTransport.RoundTrip(r); err == nil {
 			response.Body.Close()
 		}
-		got := fmt.Sprint(n.collectProblems(time.Now(), nil))
-		return strings.Contains(got, "edge.origins") && strings.Contains(got, rejectedRunbook)
+		got := fmt.Sprint(n.components.Heartbeat().Troubles)
+		return strings.Contains(got, "edge.origins") && strings.Contains(got, "clients-are-turned-away")
 	})
 }
 
@@ -38,6 +37,6 @@ func TestFullNodeIsATrouble(t *testing.T) {
 	}
 	defer conn.Close()
 	testkit.Eventually(t, "the node reports its limit without a rejection", func() bool {
-		return strings.Contains(fmt.Sprint(n.collectProblems(time.Now(), nil)), "it has reached edge.max_connections (1)")
+		return strings.Contains(fmt.Sprint(n.components.Heartbeat().Troubles), "it has reached edge.max_connections (1)")
 	})
 }

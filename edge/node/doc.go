@@ -1,7 +1,7 @@
-// Package node assembles a hawser node from its components: NATS, cluster membership, the
-// actor system, the client transports, the backend integrations, metrics and the admin
-// endpoint. It contains the wiring and the process lifecycle. The logic itself is in the
-// packages that it imports.
+// Package node runs a hawser node, which is a list of components: NATS, cluster membership, the
+// actor system, the client port, the backend integrations, the monitors and the admin endpoint.
+// Each feature has its own subpackage, and subpackage component defines the interfaces that its
+// components can implement. This package contains only the list (components.go) and the lifecycle.
 //
 // Subpackage config defines and loads the configuration, and subpackage setup writes it for
 // "hawser cluster init" and "hawser cluster join". Subpackage offline works on the
@@ -10,9 +10,8 @@
 // # Lifecycle
 //
 // [New] validates the configuration. [Node.Run] opens the listeners and the components,
-// serves clients, drains the node and closes the components. The file lifecycle.go lists
-// the components in order. [Node.Reload] applies the configuration keys that can change
-// without a restart.
+// serves clients, drains the node and closes the components. [Node.Reload] applies the
+// configuration keys that can change without a restart.
 //
 // [Node.Upgrade] replaces the binary of a [Process] while the client sockets stay open. Run then
 // returns [ErrHandover] instead of draining. See "In-place upgrades" in edge/transport/DESIGN.md.
@@ -30,11 +29,7 @@
 //
 // # Goroutines
 //
-// Run starts one goroutine for each background loop (see startLoops) and one for each
-// listener, and waits for all of them before it returns. A component that starts its own
-// goroutines waits for them in its Close method.
-//
-// # Queues
-//
-// The Node.failed channel has a buffer slot for every sender. The first error stops the node.
+// Run starts the background work of the components and one goroutine for each listener, and waits
+// for all of them before it closes the components. A component that starts other goroutines waits
+// for them in its Close method.
 package node

@@ -10,6 +10,7 @@ import (
 	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
 	"hawser/cluster/detector"
+	"hawser/edge/node/clustering"
 	"hawser/edge/node/config"
 )
 
@@ -34,7 +35,7 @@ func TestEventOfAnotherNode(t *testing.T) {
 		again := time.NewTicker(50 * time.Millisecond) // repeat until the second node has joined and is listening
 		defer again.Stop()
 		for ctx.Err() == nil {
-			first.member.BroadcastEvent(detector.Event{Kind: detector.Suspect, Node: "third", Reason: "3 heartbeats missed"}, first.events.Event)
+			find[*clustering.Member](first).Announce(detector.Event{Kind: detector.Suspect, Node: "third", Reason: "3 heartbeats missed"})
 			select {
 			case <-again.C:
 			case <-ctx.Done():

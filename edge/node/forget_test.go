@@ -11,6 +11,7 @@ import (
 
 	"hawser/edge/client"
 	"hawser/edge/node/config"
+	"hawser/edge/node/directory"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/tests/testkit"
 )
@@ -44,16 +45,18 @@ func TestCacheClearedForAbsentSession(t *testing.T) {
 		}
 		session = c.Session().ID
 		_ = c.Close(context.Background())
-		testkit.Eventually(t, "the session is disconnected", func() bool { return !n.system.HasSession("demo", session) })
+		testkit.Eventually(t, "the session is disconnected", func() bool { return !n.system().HasSession("demo", session) })
 		return session, requests.Load() > before
 	}
 	visit("bob")
 	for name, request := range map[string]func(session string){
-		"disconnect": func(s string) { apiCluster{n}.InvalidateApprovals(t.Context(), "demo", "", s) },
-		"unsubscribe": func(s string) {
-			_, _ = apiCluster{n}.Change(t.Context(), &clusterv1.ChangeAsk{Tenant: "demo", Session: s, Unsubscribe: []string{"room"}})
+		"disconnect": func(s string) {
+			find[*directory.Directory](n).Cluster().InvalidateApprovals(t.Context(), "demo", "", s)
 		},
-		"session kick": func(s string) { _, _ = n.registry.Kick(t.Context(), "demo", s) },
+		"unsubscribe": func(s string) {
+			_, _ = find[*directory.Directory](n).Cluster().Change(t.Context(), &clusterv1.ChangeAsk{Tenant: "demo", Session: s, Unsubscribe: []string{"room"}})
+		},
+		"session kick": func(s string) { _, _ = n.registry().Kick(t.Context(), "demo", s) },
 	} {
 		visit("ann")
 		session, called := visit("ann")

@@ -104,7 +104,7 @@ type shifted interface {
 
 // eachOf calls the do callback for each connection of the client's session.
 func (n *Node) eachOf(c *client.Client, do func(shifted)) {
-	for _, conn := range n.system.Snapshot() {
+	for _, conn := range n.system().Snapshot() {
 		if _, session, _, ok := conn.Session(); ok && session == c.Session().ID {
 			do(conn)
 		}
@@ -139,7 +139,7 @@ func startNode(t *testing.T, change func(*config.Config)) *Node {
 		t.Fatal(err)
 	}
 	await(t, func() bool { // wait for the JetStream streams that store history
-		return !slices.ContainsFunc(n.fabric.Streams(), func(s history.StreamState) bool { return s.Err != nil })
+		return !slices.ContainsFunc(n.fabric().Streams(), func(s history.StreamState) bool { return s.Err != nil })
 	})
 	return n
 }

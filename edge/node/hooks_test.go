@@ -12,14 +12,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/nats-io/nats.go"
 
 	"hawser/actors"
 	"hawser/cluster/fabric/natstest"
-	"hawser/cluster/fabric/status"
-	"hawser/edge/backend/hooks"
 	"hawser/edge/client"
 	"hawser/edge/node/config"
 	"hawser/tests/testkit"
@@ -168,7 +165,7 @@ func TestHookClaimsFollowTheLists(t *testing.T) {
 		}
 	}
 	wantClaims(`{"name":"Ann"}`, `{"role":"admin"}`)
-	n.system.Change(t.Context(), actors.Change{Tenant: "demo", User: "17", Renew: &actors.Renewal{Claims: []byte(`{"name":"Anne","role":"guest"}`)}})
+	n.system().Change(t.Context(), actors.Change{Tenant: "demo", User: "17", Renew: &actors.Renewal{Claims: []byte(`{"name":"Anne","role":"guest"}`)}})
 	wantClaims(`{"name":"Anne"}`, `{"role":"guest"}`)
 }
 
@@ -193,13 +190,8 @@ func TestNATSHookWithoutResponders(t *testing.T) {
 	if _, err := connectAnonymously(t, n).Subscribe(t.Context(), "doc", func(context.Context, client.Publication) {}); err != nil {
 		t.Errorf("got %v, want the outage to approve the subscription", err)
 	}
-	if got, want := fmt.Sprint(n.collectProblems(time.Now(), nil)), "hook requests are failing: subscribe hook: no service is available for shop.hooks.subscribe"; !strings.Contains(got, want) {
+	if got, want := fmt.Sprint(n.components.Heartbeat().Troubles), "hook requests are failing: subscribe hook: no service is available for shop.hooks.subscribe"; !strings.Contains(got, want) {
 		t.Errorf("got the troubles %s, want %q", got, want)
-	}
-	for _, full := range []error{status.ErrRequestsFull, status.ErrPublishFull} {
-		if f, _ := errors.AsType[*hooks.Failure](classifyNATSError(full)); f == nil || f.Reason != hooks.Busy {
-			t.Errorf("%v: got %#v, want the reason busy", full, f)
-		}
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"hawser/edge/frame"
 	"hawser/edge/node/config"
+	"hawser/edge/node/sessions"
 	"hawser/proto/codec"
 	"hawser/tests/testkit"
 	"hawser/tests/wsconform"
@@ -22,7 +23,7 @@ func TestNoTimeoutsWhileAdopting(t *testing.T) {
 	n := startNode(t, func(c *config.Config) {
 		c.Edge.PingInterval, c.Edge.PongTimeout, c.NATS.RPCTimeout = ping, pong, ping
 	})
-	n.upgrades.adopting.Store(true)
+	release := find[*sessions.Actors](n).HoldTicks()
 	socket, err := net.Dial("tcp", n.Addrs().Edge)
 	if err != nil {
 		t.Fatal(err)
@@ -45,7 +46,7 @@ func TestNoTimeoutsWhileAdopting(t *testing.T) {
 	if got, _ := io.ReadAll(conn); len(got) != int(head[2])<<8|int(head[3]) || !bytes.Contains(got, []byte(`"connected"`)) {
 		t.Fatalf("during the restore: got %q, want only the response to connect", got)
 	}
-	n.upgrades.adopting.Store(false)
+	release()
 	socket.SetDeadline(time.Now().Add(testkit.Patience))
 	if _, err := io.ReadFull(conn, head[:1]); err != nil || head[0] != pingFrame {
 		t.Fatalf("after the restore: got %#x, %v; want a ping", head[0], err)

@@ -9,6 +9,7 @@ import (
 
 	"hawser/edge/frame"
 	"hawser/edge/node/config"
+	"hawser/edge/node/directory"
 	"hawser/proto/codec"
 	"hawser/tests/testkit"
 	"hawser/tests/wsconform"
@@ -60,7 +61,7 @@ func TestKickHolds(t *testing.T) {
 	cfg.Node.DrainTimeout = time.Second // the clients in this test ignore move requests
 	first, stop := start(t, cfg)
 	kept, kicked := connected(t, first, ""), connected(t, first, "")
-	if first.registry.EndSession(t.Context(), "demo", kicked.Session).Node == "" {
+	if first.registry().EndSession(t.Context(), "demo", kicked.Session).Node == "" {
 		t.Fatal("the session is not here")
 	}
 	stop()
@@ -78,7 +79,7 @@ func TestKickHolds(t *testing.T) {
 	cfg.NATS.URL = first.Addrs().NATS
 	second, leave := start(t, cfg)
 	defer leave()
-	testkit.Eventually(t, "the second node has the kick", func() bool { return second.access.Stats().Kicks == 1 })
+	testkit.Eventually(t, "the second node has the kick", func() bool { return find[*directory.Directory](second).Access().Stats().Kicks == 1 })
 	if again := connected(t, second, kicked.ResumeToken); again.Resumed {
 		t.Errorf("on the second node: got %+v, want a new session", again)
 	}

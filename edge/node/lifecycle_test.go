@@ -2,52 +2,41 @@ package node
 
 import (
 	"errors"
-	"slices"
+	"log/slog"
+	"net"
 	"testing"
 )
 
-// TestPartOrder checks that only opened parts are closed, in reverse order, and that parts
-// with closeLate are closed last.
-func TestPartOrder(t *testing.T) {
-	errOpen := errors.New("cannot open")
-	for failing, want := range map[string][]string{
-		"":         {"journal", "presence", "fabric", "actors", "cluster"},
-		"journal":  {"presence", "fabric", "actors", "cluster"},
-		"actors":   {"presence", "fabric", "cluster"},
-		"presence": {"fabric", "cluster"},
-		"cluster":  {"fabric"},
-		"fabric":   nil,
-	} {
-		var parts []part
-		var closed []string
-		for _, name := range []string{"fabric", "cluster", "presence", "actors", "journal"} {
-			parts = append(parts, part{
-				open: func() error {
-					if name == failing {
-						return errOpen
-					}
-					return nil
-				},
-				close:     func() { closed = append(closed, name) },
-				closeLate: name == "cluster" || name == "actors",
-			})
+// TestFailedStartupClosesComponents verifies that NATS, which is opened before the peer port, is
+// closed if opening that port fails or panics.
+func TestFailedStartupClosesComponents(t *testing.T) {
+	errListen := errors.New("cannot listen")
+	for _, panics := range []bool{false, true} {
+		cfg := memberConfig(t, "first")
+		opened := 0
+		host := Host{Listen: func(network, address string) (net.Listener, error) {
+			if opened++; opened <= 2 { // the client port and the admin port
+				return net.Listen(network, address)
+			}
+			if panics {
+				panic(errListen)
+			}
+			return nil, errListen
+		}}
+		n, err := NewOn(host, cfg, slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
 		}
-		err := runWithParts(parts, func() error { return nil })
-		if errors.Is(err, errOpen) != (failing != "") || !slices.Equal(closed, want) {
-			t.Errorf("failing part %q: closed %v with error %v, want %v", failing, closed, err, want)
+		var reason any
+		func() {
+			defer func() { reason = recover() }()
+			err = n.Run(t.Context())
+		}()
+		if panics && reason != errListen || !panics && !errors.Is(err, errListen) {
+			t.Fatalf("panics %t: got the error %v and the panic %v", panics, err, reason)
+		}
+		if n.fabric().Ready() == nil {
+			t.Errorf("panics %t: NATS is still open", panics)
 		}
 	}
-}
-
-func TestPartsCloseAfterPanic(t *testing.T) {
-	closed := false
-	defer func() {
-		if recover() == nil || !closed {
-			t.Errorf("first part closed: %v; want it closed and the panic passed on", closed)
-		}
-	}()
-	_ = runWithParts([]part{
-		{open: func() error { return nil }, close: func() { closed = true }},
-		{open: func() error { panic("cannot open") }},
-	}, nil)
 }

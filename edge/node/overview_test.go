@@ -44,13 +44,13 @@ func TestFollowed(t *testing.T) {
 	defer cancel()
 	traced, watched := new(happenings), new(happenings)
 	looking.Go(func() {
-		if err := n.registry.Follow(ctx, api.TraceQuery{Tenant: "demo", Channel: "news"}, func(e api.TraceEvent) { traced.add(e.What, e.Channel) }); err != nil {
+		if err := n.registry().Follow(ctx, api.TraceQuery{Tenant: "demo", Channel: "news"}, func(e api.TraceEvent) { traced.add(e.What, e.Channel) }); err != nil {
 			t.Error(err)
 		}
 	})
 	for _, channel := range []string{"news", "live"} {
 		looking.Go(func() {
-			if err := n.registry.Watch(ctx, "demo", channel, func(m api.Message) { watched.add(channel, m.Text) }); err != nil {
+			if err := n.registry().Watch(ctx, "demo", channel, func(m api.Message) { watched.add(channel, m.Text) }); err != nil {
 				t.Error(err)
 			}
 		})
@@ -63,20 +63,20 @@ func TestFollowed(t *testing.T) {
 	await(t, func() bool { return traced.has("subscribed news") })
 	for _, channel := range []string{"live", "news"} {
 		await(t, func() bool { // retry, because the watch may not have started yet
-			if _, err := n.registry.Publish(ctx, "demo", channel, "key", api.PublishMessage{Data: []byte(`"hello"`)}); err != nil {
+			if _, err := n.registry().Publish(ctx, "demo", channel, "key", api.PublishMessage{Data: []byte(`"hello"`)}); err != nil {
 				t.Fatal(err)
 			}
 			return watched.has(channel+" hello") || channel == "news" // a history channel discards a retry with the same key
 		})
 	}
 	await(t, func() bool { // JSON null must not be treated as an empty string
-		if _, err := n.registry.Publish(ctx, "demo", "live", "", api.PublishMessage{Data: []byte("null")}); err != nil {
+		if _, err := n.registry().Publish(ctx, "demo", "live", "", api.PublishMessage{Data: []byte("null")}); err != nil {
 			t.Fatal(err)
 		}
 		return watched.has("live null")
 	})
 	await(t, func() bool { return traced.has("delivered news") })
-	kept, err := n.registry.Newest(ctx, "demo", "news", 10)
+	kept, err := n.registry().Newest(ctx, "demo", "news", 10)
 	if err != nil || len(kept.Messages) != 1 || kept.Messages[0].Text != "hello" {
 		t.Fatalf("got %+v, %v, want the one publication", kept, err)
 	}
@@ -84,13 +84,13 @@ func TestFollowed(t *testing.T) {
 		seq uint64
 		id  string
 	}{{seq: kept.Messages[0].Seq}, {id: "key"}, {id: "demo.news.key"}} {
-		m, err := n.registry.Message(ctx, "demo", "news", how.seq, how.id)
+		m, err := n.registry().Message(ctx, "demo", "news", how.seq, how.id)
 		if err != nil || m.Seq != kept.Messages[0].Seq || m.Bytes != 5 || m.MessageID != "demo.news.key" || m.Nodes[0].State != "delivered" || m.Nodes[0].Reached != 1 {
 			t.Errorf("%+v: got %+v, %v, want that one connection got it", how, m, err)
 		}
 	}
 	for _, channel := range []string{"news", "live"} {
-		if m, err := n.registry.Message(ctx, "demo", channel, 0, "other"); err == nil || !strings.Contains(err.Error(), "not_found") {
+		if m, err := n.registry().Message(ctx, "demo", channel, 0, "other"); err == nil || !strings.Contains(err.Error(), "not_found") {
 			t.Errorf("%s: got %+v, %v, want that it is not found", channel, m, err)
 		}
 	}
@@ -103,7 +103,7 @@ func TestTopology(t *testing.T) {
 	var top *api.Topology
 	await(t, func() (there bool) { // a link counts as failed until the node has finished starting
 		var err error
-		top, err = n.registry.Topology(t.Context())
+		top, err = n.registry().Topology(t.Context())
 		return err == nil && len(top.Unanswered) == 0 && len(top.Links) > 1 && !slices.ContainsFunc(top.Links, func(l api.Link) bool { return l.State != api.StateOK })
 	})
 	for _, l := range top.Links {

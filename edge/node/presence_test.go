@@ -17,7 +17,7 @@ func TestRollCallOfApplications(t *testing.T) {
 	n := startNode(t, func(c *config.Config) {
 		c.Channels = []config.ChannelRule{{Pattern: "room.*", Subscribe: config.Allow, Presence: true}, {Pattern: "news", Subscribe: config.Allow}}
 	})
-	app := natstest.Connect(t, n.fabric.URL())
+	app := natstest.Connect(t, n.fabric().URL())
 	until(t, "the node takes questions", func() bool {
 		_, err := app.Request("hw.presence.demo.room.1", nil, 30*time.Second)
 		return !errors.Is(err, nats.ErrNoResponders)

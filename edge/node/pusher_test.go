@@ -3,12 +3,17 @@ package node
 import (
 	"context"
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"hawser/edge/client"
 	"hawser/edge/node/config"
+	"hawser/edge/node/dialects"
+	"hawser/edge/protocols"
 	"hawser/tests/testkit"
 )
 
@@ -21,10 +26,17 @@ func TestFailedReloadKeepsImpliedRules(t *testing.T) {
 	if err := os.WriteFile(empty, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	next := n.currentConfig()
+	next := n.env.Config()
 	next.Pusher.Apps = []config.PusherApp{{ID: "blog", Key: "blog", SecretFile: empty}}
-	if err := n.Reload(next); err == nil || n.pusherApps.ByID("dev") == nil {
-		t.Fatalf("got %v and the apps %v, want an error and the old app", err, n.pusherApps.All())
+	if err := n.Reload(next); err == nil {
+		t.Fatal("got no error for an empty secret_file")
+	}
+	handshake := httptest.NewRequest(http.MethodGet, "/app/dev?protocol=7", nil)
+	if !slices.ContainsFunc(find[*dialects.Protocols](n).Endpoints(), func(e protocols.Endpoint) bool {
+		m, ok := e.Match(handshake)
+		return ok && m.Reject == nil
+	}) {
+		t.Fatal("the old app is gone")
 	}
 	c, err := client.New(client.Config{URL: n.Addrs().WebSocket("demo")})
 	if err != nil {

@@ -51,7 +51,7 @@ func TestNewDisk(t *testing.T) {
 		_, leave := start(t, cfg)
 		ticker := time.NewTicker(20 * time.Millisecond)
 		for deadline := time.After(time.Minute); ; {
-			r := first.member.View().Node("second")
+			r := first.member().View().Node("second")
 			if r.GetIncarnation() == incarnation+1 && r.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE {
 				break
 			}

@@ -40,7 +40,7 @@ func TestSettingsAreCompared(t *testing.T) {
 		second: `hawser_node_setting_pending_restart{setting="edge.compression"} 1`,
 	} {
 		if !strings.Contains(scrapeMetrics(t, n), want) {
-			t.Errorf("the metrics of %s lack %s", n.member.Self, want)
+			t.Errorf("the metrics of %s lack %s", n.member().Self, want)
 		}
 	}
 

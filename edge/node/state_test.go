@@ -17,7 +17,7 @@ func TestStateSurvivesARestart(t *testing.T) {
 	n, stop := start(t, cfg)
 	var stored *clientv1.Position
 	done := make(chan error, 1)
-	n.states().Update("demo", &clientv1.Update{Channel: "state:board", Ops: []*clientv1.Operation{{Op: "set", Key: "a", Data: []byte("12")}}}, "", "", false,
+	n.fabric().States().Update("demo", &clientv1.Update{Channel: "state:board", Ops: []*clientv1.Operation{{Op: "set", Key: "a", Data: []byte("12")}}}, "", "", false,
 		func(p *clientv1.Position, err error) { stored = p; done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
@@ -26,8 +26,8 @@ func TestStateSurvivesARestart(t *testing.T) {
 
 	n, stop = start(t, cfg)
 	defer stop()
-	testkit.Eventually(t, "the streams are usable", func() bool { return n.fabric.HistoryReady() == nil })
-	c, err := n.registry.Channel(t.Context(), "demo", "state:board")
+	testkit.Eventually(t, "the streams are usable", func() bool { return n.fabric().HistoryReady() == nil })
+	c, err := n.registry().Channel(t.Context(), "demo", "state:board")
 	if err != nil || c.State == nil || c.Subject != "" || c.Rule.Class != "state" {
 		t.Fatalf("got %+v, %v", c, err)
 	}

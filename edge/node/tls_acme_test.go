@@ -11,6 +11,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"hawser/cluster/acme/acmetest"
+	"hawser/edge/node/certs"
 	"hawser/edge/node/config"
 	"hawser/tests/testkit"
 )
@@ -79,7 +80,7 @@ func TestACMECluster(t *testing.T) {
 	if err := third.Reload(thirdConfig); err != nil {
 		t.Fatal(err)
 	}
-	testkit.Eventually(t, "the leader reports the problem", func() bool { return len(first.acmeTroubles()) == 1 })
+	testkit.Eventually(t, "the leader reports the problem", func() bool { return len(find[*certs.Edge](first).Troubles(time.Now())) == 1 })
 	testkit.Eventually(t, "the checkup behind doctor and the console has the problem", func() bool {
 		return strings.Contains(getAdmin(t, first, "/v1/checkup"), `"an-acme-order-fails"`)
 	})

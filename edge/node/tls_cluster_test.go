@@ -42,7 +42,7 @@ func TestClientCertificates(t *testing.T) {
 	defer leave()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	for changed := second.member.Changed(); second.member.View().Node("second") == nil; changed = second.member.Changed() {
+	for changed := second.member().Changed(); second.member().View().Node("second") == nil; changed = second.member().Changed() {
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -62,7 +62,7 @@ func TestClientCertificates(t *testing.T) {
 	} {
 		for _, n := range []*Node{first, second} {
 			if got := freeze(ctx, t, n, cfg.Cluster.TLSCAFile, tt.dir, tt.name); got != tt.want {
-				t.Errorf("%s: %s of %s: got %d, want %d", n.currentConfig().Node.ID, tt.name, tt.dir, got, tt.want)
+				t.Errorf("%s: %s of %s: got %d, want %d", n.env.Config().Node.ID, tt.name, tt.dir, got, tt.want)
 			}
 		}
 	}

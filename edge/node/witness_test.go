@@ -64,7 +64,7 @@ func TestWrongNATS(t *testing.T) {
 	testkit.SkipIfShort(t)
 	first, stop := start(t, memberConfig(t, "first"))
 	defer stop()
-	until(t, "a node alone is green", func() bool { return first.Ready() == nil && first.member.IsRegistered() })
+	until(t, "a node alone is green", func() bool { return first.Ready() == nil && first.member().IsRegistered() })
 
 	cfg := memberConfig(t, "second", "http://"+first.Addrs().Admin)
 	refused := func() {
@@ -74,8 +74,8 @@ func TestWrongNATS(t *testing.T) {
 		for tries := 1; ; tries++ {
 			admitted := false
 			until(t, "the node says that nobody hears it", func() bool {
-				why := n.member.NATSCheckError()
-				admitted = n.Ready() == nil || n.member.IsRegistered()
+				why := n.member().NATSCheckError()
+				admitted = n.Ready() == nil || n.member().IsRegistered()
 				return admitted || why != nil && why != membership.ErrNATSUnverified
 			})
 			if !admitted {
@@ -85,18 +85,18 @@ func TestWrongNATS(t *testing.T) {
 				t.Fatal("it was admitted three times")
 			}
 			// A node reports its departure only after its registration has been confirmed.
-			until(t, "the admitted node is registered", n.member.IsRegistered)
+			until(t, "the admitted node is registered", n.member().IsRegistered)
 			leave()
 			until(t, "the admitted node has left the ring", func() bool {
-				r := first.member.View().Node("second")
-				return r.GetIncarnation() == n.member.Incarnation() && membership.HasGone(r)
+				r := first.member().View().Node("second")
+				return r.GetIncarnation() == n.member().Incarnation() && membership.HasGone(r)
 			})
 			n, leave = start(t, cfg)
 		}
 		if status, why := readyz(t, n); status != http.StatusServiceUnavailable || !strings.Contains(why, "nats.url") {
 			t.Errorf("/readyz answers %d %s, want 503 and that nats.url is wrong", status, why)
 		}
-		if r := first.member.View().Node("second"); r.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE {
+		if r := first.member().View().Node("second"); r.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE {
 			t.Errorf("it is in the ring: %v", r)
 		}
 		if err := first.Ready(); err != nil {
@@ -107,7 +107,7 @@ func TestWrongNATS(t *testing.T) {
 
 	cfg.NATS.URL = first.Addrs().NATS
 	right, leave := start(t, cfg)
-	until(t, "a node on the same NATS is in and green", func() bool { return right.Ready() == nil && right.member.IsRegistered() })
+	until(t, "a node on the same NATS is in and green", func() bool { return right.Ready() == nil && right.member().IsRegistered() })
 	leave()
 
 	cfg.NATS.URL = ""
@@ -160,11 +160,11 @@ func TestWitnessGone(t *testing.T) {
 	second := memberConfig(t, "second", "http://"+first.Addrs().Admin)
 	second.NATS.URL = first.Addrs().NATS
 	other, leave := start(t, second)
-	until(t, "both are in", func() bool { return other.Ready() == nil && len(first.member.Others()) == 1 })
+	until(t, "both are in", func() bool { return other.Ready() == nil && len(first.member().Others()) == 1 })
 	leave()
 	stop()
 
 	first, stop = start(t, cfg)
 	defer stop()
-	until(t, "it is green alone", func() bool { return first.Ready() == nil && first.member.IsRegistered() })
+	until(t, "it is green alone", func() bool { return first.Ready() == nil && first.member().IsRegistered() })
 }

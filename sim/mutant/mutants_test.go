@@ -233,8 +233,8 @@ var mutants = []mutant{
 	{
 		name:   "degraded",
 		breaks: "clients are not notified that their node is degraded",
-		file:   "edge/node/degrade.go",
-		old:    "n.system.SetDegraded(reason != \"\", reason)",
+		file:   "edge/node/readiness/degrade.go",
+		old:    "ck.deps.System.SetDegraded(reason != \"\", reason)",
 		new:    "",
 		wants:  "I15",
 		tries:  on("S1", "green-delivers"),
@@ -404,9 +404,9 @@ var mutants = []mutant{
 	{
 		name:   "region-readiness",
 		breaks: "a node is not ready while another region is unreachable",
-		file:   "edge/node/readiness.go",
-		old:    "return n.acme.Ready()",
-		new:    "if len(n.regionTroubles()) > 0 {\n\t\treturn errDraining\n\t}\n\treturn n.acme.Ready()",
+		file:   "edge/node/components.go",
+		old:    "CertificateErr: certificateErr,",
+		new:    "CertificateErr: func() error {\nif len(regions.Troubles(n.handover.StartTime())) > 0 {\nreturn ErrRestart\n}\nreturn certificateErr()\n},",
 		wants:  "I22",
 		tries:  on("S1", "region-loss"),
 	},

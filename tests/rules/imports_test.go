@@ -112,7 +112,8 @@ var libraries = []struct {
 	{[]string{"github.com/asynkron"}, []string{"actors"}},
 	// gws trusts its input, so each importer must put a frame.Guard in front of it.
 	{[]string{"github.com/lxzan/gws"}, []string{"edge/transport/message", "edge/client"}},
-	{[]string{"github.com/prometheus"}, []string{"edge/observe/metrics", "edge/observe/host", "edge/observe/otlp", "edge/node"}},
+	{[]string{"github.com/prometheus"}, []string{"edge/observe/metrics", "edge/observe/host", "edge/observe/otlp", "edge/node",
+		"edge/node/adminserver", "edge/node/balancing", "edge/node/component", "edge/node/monitors"}},
 	{[]string{"github.com/spf13/cobra", "github.com/spf13/pflag"}, []string{"edge/cmd/hawser/internal/cli", "edge/cmd/hawser/internal/command",
 		"edge/cmd/hawser/internal/keys", "edge/cmd/hawser/internal/operate", "edge/cmd/hawser/internal/remote", "edge/cmd/hawser/internal/serve",
 		"edge/cmd/hawser/internal/simulate"}},

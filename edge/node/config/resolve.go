@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"os"
+	"path/filepath"
 	"runtime"
 	"strings"
 
@@ -68,4 +69,9 @@ func nodeID(host string) string {
 		return "node"
 	}
 	return id[:min(len(id), maxNodeIDBytes)]
+}
+
+// AuditFile returns the path of the audit log.
+func (c Config) AuditFile() string {
+	return cmp.Or(c.Admin.AuditFile, filepath.Join(c.Node.DataDir, "audit.jsonl"))
 }

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"hawser/cluster/admin"
+	"hawser/cluster/admin/api"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/node"
 	"hawser/edge/transport/handover"
@@ -66,9 +66,11 @@ func serveInProcess(ctx context.Context, p command.Process, s *command.Sources, 
 
 // upgradable is a server that can replace the binary of its process.
 type upgradable interface {
-	admin.Upgrader
+	Upgrade(ctx context.Context, dry bool) (api.Upgrade, error)
 	RunsIn(*node.Process)
 }
+
+var _ upgradable = (*node.Node)(nil)
 
 // allowUpgrades lets the server replace the process's binary, and relays the signal that requests
 // an upgrade. The returned channel reports when the server pauses and resumes.

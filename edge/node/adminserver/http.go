@@ -1,0 +1,63 @@
+package adminserver
+
+import (
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/pprof"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"hawser/edge/node/certs"
+	"hawser/edge/node/config"
+)
+
+// adminServer returns the HTTP server for admin.listen. It serves the paths of the other components,
+// and these:
+//
+//	GET /metrics         Prometheus metrics
+//	    /v1/             the admin API (see package admin)
+//	    /console/        the web console
+func (sv *Server) adminServer(cfg config.Config) *http.Server {
+	mux := http.NewServeMux()
+	for _, c := range sv.deps.Routes {
+		c.AddRoutes(mux)
+	}
+	// Exemplars require the OpenMetrics format.
+	mux.Handle(
+		"GET /metrics",
+		promhttp.HandlerFor(sv.env.Registry, promhttp.HandlerOpts{EnableOpenMetrics: cfg.Telemetry.Enabled() && cfg.Telemetry.Exemplars}),
+	)
+
+	if sv.admin != nil {
+		mux.Handle("/v1/", sv.admin)
+		mux.Handle("/console/", sv.admin)
+		mux.Handle("/console", sv.admin)
+	}
+	if cfg.Admin.Pprof {
+		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
+		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
+		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+		mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
+	}
+	return &http.Server{
+		Handler:           mux,
+		ReadHeaderTimeout: 5 * time.Second,
+		IdleTimeout:       time.Minute,
+		ErrorLog:          slog.NewLogLogger(sv.env.Log.Handler(), slog.LevelDebug),
+	}
+}
+
+// serveAdmin serves the admin endpoint until the listener is closed. It uses TLS if a
+// certificate is configured.
+func serveAdmin(server *http.Server, l net.Listener, cfg config.Config, log *slog.Logger) error {
+	if cfg.Admin.TLSCertFile == "" {
+		return server.Serve(l)
+	}
+	var err error
+	if server.TLSConfig, err = certs.AdminTLS(cfg, log); err != nil {
+		return err
+	}
+	return server.ServeTLS(l, "", "") // TLSConfig provides the certificate
+}

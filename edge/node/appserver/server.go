@@ -1,0 +1,176 @@
+package appserver
+
+import (
+	"context"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"hawser/cluster/fabric"
+	"hawser/cluster/tenants/usage"
+	appapi "hawser/edge/backend/api"
+	"hawser/edge/node/certs"
+	"hawser/edge/node/component"
+	"hawser/edge/node/config"
+	"hawser/edge/observe/metrics"
+	"hawser/edge/sessions/credentials"
+	clusterv1 "hawser/proto/cluster/v1"
+)
+
+// Deps holds the dependencies of a Server.
+type Deps struct {
+	Listener    net.Listener // nil if applications.listen is not set
+	Fabric      *fabric.Fabric
+	Broker      appapi.Broker
+	States      appapi.States
+	Cluster     appapi.Cluster
+	Credentials *credentials.Store
+	Usage       *usage.Meter
+	// Gateways returns the HTTP APIs of other products that a configuration enables.
+	Gateways     func(config.Config) []appapi.Gateway
+	Ready        func() error
+	IsEvacuating func() bool
+	// IsHandingOver reports whether the node is closing for an in-place upgrade.
+	IsHandingOver func() bool
+}
+
+// Server is a node's application API.
+type Server struct {
+	env      component.Env
+	deps     Deps
+	app      *appapi.Server
+	failures appFailures
+	keys     int           // the number of API keys at startup
+	arrivals atomic.Uint64 // connections from other machines
+}
+
+var (
+	_ component.Reloader        = (*Server)(nil)
+	_ component.TroubleReporter = (*Server)(nil)
+	_ component.LinkDescriber   = (*Server)(nil)
+)
+
+// appService is the second part of the application API's NATS subjects, which have the form
+// PREFIX.app.TENANT.METHOD.
+const appService = "app"
+
+// callsTimeout is how long calls may take to complete during a handover, while the clients are paused.
+const callsTimeout = 250 * time.Millisecond
+
+// New reads the API keys and the certificate. The server accepts no calls until it is started.
+func New(env component.Env, deps Deps) (*Server, error) {
+	sv, cfg := &Server{env: env, deps: deps, failures: newAppFailures(env.Conditions, env.Node)}, env.Config()
+	access, err := sv.appAccess(cfg)
+	if err != nil {
+		return nil, err
+	}
+	// The API may use up to half of each NATS queue. The other half is reserved for
+	// clients.
+	c := appapi.Config{
+		MaxCalls:        cfg.Applications.MaxCalls,
+		MaxPublications: max(cfg.NATS.PublishQueue/2, 1),
+		MaxSends:        max(cfg.NATS.MaxRequests/2, 1),
+		MaxPendingBytes: int(cfg.NATS.PublishQueueBytes / 2),
+	}
+	if cfg.Applications.TLSCertFile != "" {
+		if c.TLS, err = certs.NewTLS("applications", cfg.Applications.TLSCertFile, cfg.Applications.TLSKeyFile, env.Log); err != nil {
+			return nil, err
+		}
+		c.TLS.NextProtos = []string{"h2", "http/1.1"} // gRPC requires h2
+	}
+	sv.app = appapi.New(c, appapi.Deps{
+		Broker:        deps.Broker,
+		AdmitMessage:  deps.Usage.AdmitMessage,
+		AdmitMessages: deps.Usage.AdmitMessages,
+		Cluster:       deps.Cluster,
+		States:        deps.States,
+		Tenants:       deps.Credentials,
+		Recorder:      env.Metrics,
+		Logger:        env.Log,
+		Ready:         deps.Ready,
+		Evacuating:    deps.IsEvacuating,
+		Report:        func(kind appapi.Failure, cause error) { sv.RecordFailure(time.Now(), kind, cause) },
+	}, access)
+	metrics.RegisterAppends(env.Registry, sv.app.Appends)
+	sv.keys = len(access.Keys)
+	return sv, nil
+}
+
+// Start serves the API over NATS and, if there is a listener, over HTTP and gRPC. The stop function
+// waits for the calls in progress.
+func (sv *Server) Start(context.Context) (stop func(), err error) {
+	silence, err := sv.deps.Fabric.ServeTraced(appService, sv.app.ServeNATS)
+	if err != nil {
+		return nil, err
+	}
+	if l := sv.deps.Listener; l != nil {
+		sv.env.Log.Info("application API listening", "node", sv.env.Node, "app", l.Addr().String(), "keys", sv.keys)
+		if !sv.env.IsSimulated {
+			l = countingListener{l, &sv.arrivals}
+		}
+		sv.env.Life.Go(func() {
+			if err := sv.app.Serve(l); err != nil {
+				sv.env.Life.Fail(err)
+			}
+		})
+	}
+	return func() {
+		silence()
+		component.Close(sv.env.Log, "app", sv.finishCalls)
+	}, nil
+}
+
+func (sv *Server) finishCalls(ctx context.Context) error {
+	if sv.deps.IsHandingOver() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, callsTimeout)
+		defer cancel()
+	}
+	return sv.app.Close(ctx)
+}
+
+// Arrivals returns the number of connections that other machines have opened to the listener.
+func (sv *Server) Arrivals() uint64 { return sv.arrivals.Load() }
+
+// Reload applies the API keys and the channel rules of c to the application API.
+func (sv *Server) Reload(c config.Config) error {
+
+	access, err := sv.appAccess(c)
+	if err == nil {
+		sv.app.Reload(access)
+	}
+	return err
+}
+
+// appAccess returns the API keys and the channel rules that are configured in c.
+func (sv *Server) appAccess(c config.Config) (a appapi.Access, err error) {
+	a.Rules = c.EffectiveRules()
+	a.Gateways = sv.deps.Gateways(c)
+	a.Keys, err = c.Applications.ReadKeys()
+	return a, err
+}
+
+// DescribeLinks implements component.LinkDescriber.
+func (sv *Server) DescribeLinks(a *clusterv1.LinksAnswer) {
+	if l := sv.deps.Listener; l != nil {
+		a.Applications = l.Addr().String()
+	}
+	if troubles := sv.Troubles(time.Now()); len(troubles) > 0 {
+		a.ApplicationsTrouble = troubles[0].GetWhat() // the console shows the other problems in its banner
+	}
+}
+
+// countingListener counts the connections that come from other machines.
+type countingListener struct {
+	net.Listener
+	remote *atomic.Uint64
+}
+
+// Accept implements net.Listener.
+func (l countingListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err == nil && !conn.RemoteAddr().(*net.TCPAddr).IP.Equal(conn.LocalAddr().(*net.TCPAddr).IP) {
+		l.remote.Add(1)
+	}
+	return conn, err
+}

@@ -1,0 +1,3 @@
+// Package backends contains the components through which a node consults a backend about the requests
+// of clients: WebAssembly filters, hooks and RPC routes.
+package backends

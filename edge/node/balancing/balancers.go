@@ -1,0 +1,173 @@
+package balancing
+
+import (
+	"context"
+	"net"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"hawser/actors"
+	"hawser/cluster/fabric"
+	"hawser/cluster/membership"
+	"hawser/cluster/tenants"
+	"hawser/edge/balancer"
+	"hawser/edge/node/component"
+	"hawser/edge/node/machine"
+	"hawser/edge/node/readiness"
+	"hawser/edge/observe/host"
+	"hawser/edge/sessions/place"
+	"hawser/edge/transport"
+	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/ticks"
+)
+
+const balancerRunbook = "put-a-balancer-in-front"
+
+// Deps holds the dependencies of Balancers.
+type Deps struct {
+	Listeners machine.Listeners
+	Addrs     machine.Addrs
+	// LocalNodes holds the listeners of all nodes in this process. It is nil if this is the only one.
+	LocalNodes map[string]place.Listeners
+	// Previous is this node's record in the last stored placement ring. It may be nil.
+	Previous *clusterv1.Node
+
+	Member         *membership.Member
+	Leader         *membership.Leader
+	Fabric         *fabric.Fabric
+	System         *actors.System
+	Tenants        *tenants.Registry
+	Readiness      *readiness.Checker
+	DrainErr       func() error
+	DiskErr        func() error
+	CertificateErr func() error
+	Edge           func() *transport.Server // opened later; not called before that
+}
+
+// Balancers holds the state that the node needs to respond to load balancers.
+type Balancers struct {
+	// Immutable after New.
+	env     component.Env
+	deps    Deps
+	drops   map[balancer.Limit]*host.Failures
+	dropped *prometheus.CounterVec
+	probe   *balancer.Probe // nil if edge.balancer_listen is not set or the machine is simulated
+
+	server     *balancer.Server // set by Start; nil if edge.balancer_listen is not set
+	undrains   atomic.Bool      // whether to ask HAProxy to take this node out of drain mode; see balancer.MayHaveDrained
+	capacities capacities
+}
+
+var (
+	_ component.TroubleReporter = (*Balancers)(nil)
+	_ component.LinkDescriber   = (*Balancers)(nil)
+)
+
+// New returns the component. It does not serve until it is started.
+func New(env component.Env, deps Deps) *Balancers {
+	b, cfg, l := &Balancers{env: env, deps: deps}, env.Config(), deps.Listeners
+	b.dropped = prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "hawser_edge_balancer_dropped_total",
+		Help: "Number of connections and xDS streams that the load balancer listener (edge.balancer_listen) " +
+			"dropped because it reached a limit, by reason.",
+	}, []string{"reason"})
+	env.Registry.MustRegister(b.dropped)
+	b.drops = make(map[balancer.Limit]*host.Failures)
+	for limit, message := range map[balancer.Limit]string{
+		balancer.LimitConnections: "closing health check connections because edge.balancer_listen has reached its connection limit",
+		balancer.LimitXDS:         "rejecting xDS clients because edge.balancer_listen has reached one of its limits",
+	} {
+		b.drops[limit] = host.NewFailures(host.FailureKind{Message: message, Runbook: balancerRunbook}, b.env.Conditions, "node", cfg.Node.ID)
+		b.dropped.WithLabelValues(string(limit))
+	}
+	if at, ok := l.Edge.Addr().(*net.TCPAddr); ok && l.Balancer != nil && !b.env.IsSimulated {
+		b.probe = &balancer.Probe{
+			Addr:      at.AddrPort(),
+			TLS:       cfg.ServesTLS(),
+			ProxyFrom: machine.ParseNetworks(cfg.Edge.ProxyProtocolFrom),
+			Responses: func() uint64 { return b.deps.Edge().Responses() },
+		}
+		b.undrains.Store(balancer.MayHaveDrained(cfg.Node.DataDir, deps.Previous.GetProgram()))
+	}
+	return b
+}
+
+// Start starts serving edge.balancer_listen, if it is set.
+func (b *Balancers) Start(ctx context.Context) (stop func(), err error) {
+	cfg, l := b.env.Config(), b.deps.Listeners
+	if l.Balancer == nil {
+		return nil, nil
+	}
+	server := balancer.New(balancer.Node{Status: b.balancerStatus, Part: b.CheckPart, Refused: b.newXDSRejectionReporter(), Dropped: b.recordDrop}, b.env.Log)
+	b.env.Life.Go(func() { b.env.Life.Fail(server.Serve(l.Balancer)) })
+	b.env.Life.Go(func() { b.publishRing(ctx, cfg, l.Edge, l.App, server) })
+	b.env.Life.Go(func() {
+		for now := range ticks.Each(ctx, time.Second) {
+			server.SetSaturated(b.capacities.saturatedNodes(now))
+		}
+	})
+	if b.probe != nil {
+		b.env.Life.Go(func() { b.probe.Run(ctx) })
+		b.env.Life.Go(func() { b.endUndrain(ctx, cfg.Node.DataDir) })
+	}
+	b.server = server
+	return func() { server.Close() }, nil
+}
+
+// DescribeLinks implements component.LinkDescriber.
+func (b *Balancers) DescribeLinks(a *clusterv1.LinksAnswer) {
+	if b.server == nil {
+		return
+	}
+	for _, c := range b.server.Callers() {
+		a.Balancers = append(a.Balancers, &clusterv1.BalancerLink{Address: c.Addr.String(), SilentMs: uint64(c.Silent.Milliseconds())})
+	}
+}
+
+// endUndrain waits until every HAProxy instance has had time to receive the request to take
+// this node out of drain mode. It then stops sending the request and records in the data
+// directory that the request was sent.
+func (b *Balancers) endUndrain(ctx context.Context, dataDir string) {
+	if b.undrains.Load() {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(balancer.UndrainPeriod):
+		}
+		b.undrains.Store(false)
+	}
+	if dataDir == "" {
+		return
+	}
+	if err := balancer.RecordUndrained(dataDir, b.env.Version); err != nil {
+		b.env.Log.Warn("cannot write to the data directory; if this node is set to drain in HAProxy, restarting the node will clear that state",
+			"node", b.env.Node, "err", err)
+	}
+}
+
+func (b *Balancers) recordDrop(limit balancer.Limit, cause error) {
+	b.dropped.WithLabelValues(string(limit)).Inc()
+	b.drops[limit].Record(time.Now(), cause)
+}
+
+// clientPortErr returns an error if the client port is not responding. It returns nil
+// during shutdown, when the port is closed intentionally.
+func (b *Balancers) clientPortErr() error {
+	if b.probe == nil || b.env.Life.IsDraining() {
+		return nil
+	}
+	return b.probe.Err()
+}
+
+// Troubles returns the current problems with health checks and xDS clients.
+func (b *Balancers) Troubles(now time.Time) []*clusterv1.Trouble {
+	drops := b.drops
+	all := slices.Concat(drops[balancer.LimitConnections].Troubles(now), drops[balancer.LimitXDS].Troubles(now))
+	if err := b.clientPortErr(); err != nil {
+		all = append(all, &clusterv1.Trouble{What: "health checks are failing: " + err.Error(), Runbook: balancerRunbook})
+	}
+	return all
+}

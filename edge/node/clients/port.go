@@ -1,0 +1,145 @@
+package clients
+
+import (
+	"context"
+	"crypto/tls"
+	"time"
+
+	"hawser/actors"
+	"hawser/cluster/fabric"
+	"hawser/cluster/membership"
+	"hawser/cluster/peer"
+	"hawser/cluster/tenants/usage"
+	"hawser/edge/demo"
+	"hawser/edge/node/appserver"
+	"hawser/edge/node/component"
+	"hawser/edge/node/config"
+	"hawser/edge/node/machine"
+	"hawser/edge/observe/metrics"
+	"hawser/edge/protocols"
+	"hawser/edge/sessions/credentials"
+	"hawser/edge/sessions/place"
+	"hawser/edge/transport"
+	clusterv1 "hawser/proto/cluster/v1"
+)
+
+// Deps holds the dependencies of a Port.
+type Deps struct {
+	Listeners   machine.Listeners
+	Addrs       machine.Addrs
+	TLS         *tls.Config // nil if the port does not use TLS
+	Member      *membership.Member
+	Fabric      *fabric.Fabric
+	System      *actors.System
+	Placer      *place.Placer
+	Credentials *credentials.Store
+	Usage       *usage.Meter
+	Endpoints   []protocols.Endpoint // the client protocols of other products
+	Gateways    *appserver.Server    // serves the backend APIs of those products
+	// AcceptsClients returns the result of the /ws/health check.
+	AcceptsClients func() error
+	// RejectsRelays reports whether other nodes must serve their clients themselves instead of relaying
+	// them to this node.
+	RejectsRelays func() bool
+	// HasProbe is true if an eBPF probe watches the sockets.
+	HasProbe bool
+	// InheritsCompression is true if a connection of the previous process has negotiated compression.
+	InheritsCompression bool
+}
+
+// Port owns the transport server for clients.
+type Port struct {
+	env     component.Env
+	deps    Deps
+	edge    *transport.Server
+	streams *streamRouter
+}
+
+var (
+	_ component.PeerListener      = (*Port)(nil)
+	_ component.Reloader          = (*Port)(nil)
+	_ component.HeartbeatReporter = (*Port)(nil)
+	_ component.LinkDescriber     = (*Port)(nil)
+)
+
+// New creates the transport server. It does not start serving.
+func New(env component.Env, deps Deps) (p *Port, err error) {
+	cfg := env.Config()
+	p = &Port{env: env, deps: deps}
+	p.streams = &streamRouter{Self: env.Node, View: deps.Member.View, Fabric: deps.Fabric, Pending: env.Life.Goroutines()}
+	c := edgeConfig(cfg)
+	c.Fallback = demo.SDK(transport.NotFound)
+	if cfg.Edge.Demo {
+		c.Fallback = demo.Handler(p.demoSubjects)
+	}
+	c.Fallback, c.IsBackend = deps.Gateways.WithGateways(c.Fallback), deps.Gateways.IsBackend
+	c.SocketCookies, c.InheritsCompression = deps.HasProbe, deps.InheritsCompression
+	c.TLS, c.HTTP3 = deps.TLS, deps.TLS != nil && cfg.Edge.HTTP3 == "on"
+	p.edge, err = transport.NewServer(c, transport.Deps{
+		Sessions:   transport.Actors(deps.System),
+		Recorder:   env.Metrics,
+		Ready:      deps.AcceptsClients,
+		Logger:     env.Conditions.Slog(),
+		Endpoints:  deps.Endpoints,
+		Limiter:    deps.Usage,
+		Tenant:     deps.Credentials.Handshake,
+		Placer:     deps.Placer,
+		Relay:      deps.Member.Port.Layer(peer.Relay),
+		Streams:    p.streams,
+		Evacuating: deps.RejectsRelays,
+	})
+	if err != nil {
+		return nil, err
+	}
+	metrics.RegisterTLS(env.Registry, p.edge.TLSStats)
+	return p, nil
+}
+
+// Server returns the transport server.
+func (p *Port) Server() *transport.Server { return p.edge }
+
+// Start starts accepting clients, including those that other nodes relay.
+func (p *Port) Start(context.Context) (stop func(), err error) {
+	life, l := p.env.Life, p.deps.Listeners
+	life.Go(func() { life.Fail(p.edge.Serve(l.Edge)) })
+	if l.HTTP3 != nil {
+		life.Go(func() {
+			if err := p.edge.ServeHTTP3(l.HTTP3); err != nil {
+				life.Fail(err)
+			}
+		})
+	}
+	life.Go(func() { _ = p.edge.ServeRelay(p.deps.Member.Port.Layer(peer.Relay)) }) // returns when the server is closed
+	return func() { component.Close(p.env.Log, "edge", p.edge.Close) }, nil
+}
+
+// ListenToPeers implements component.PeerListener.
+func (p *Port) ListenToPeers() (stop func(), err error) { return p.streams.Listen(p.edge.Command) }
+
+// Reload implements component.Reloader.
+func (p *Port) Reload(next config.Config) error { return p.edge.SetLimits(limitsOf(next)) }
+
+// ReportHeartbeat implements component.HeartbeatReporter.
+func (p *Port) ReportHeartbeat(h *membership.HeartbeatStats) {
+	h.Saturated = p.edge.Saturated(time.Now())
+}
+
+// DescribeLinks implements component.LinkDescriber.
+func (p *Port) DescribeLinks(a *clusterv1.LinksAnswer) {
+	relayed, sockets := p.edge.GuestsFrom(), p.edge.Sockets()
+	a.Relayed = map[string]uint64{}
+	for node, guests := range relayed {
+		a.Relayed[node] = uint64(guests)
+		sockets -= guests
+	}
+	a.Sockets = uint64(max(0, sockets))
+}
+
+// demoSubjects returns the subjects and addresses for the example commands on the demo
+// page.
+func (p *Port) demoSubjects(tenant, channel string) demo.Subjects {
+	cfg := p.env.Config()
+	s := demo.Subjects{Channel: cfg.Subject(tenant, channel), Session: cfg.NATS.Prefix + ".session." + tenant, Server: cfg.NATSServer(p.deps.Addrs.NATS)}
+	s.API, s.Key = cfg.APIAccess(p.deps.Addrs.App)
+	return s
+}

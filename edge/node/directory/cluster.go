@@ -1,0 +1,124 @@
+package directory
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"hawser/cluster/admin/api"
+	appapi "hawser/edge/backend/api"
+	"hawser/edge/protocols/centrifugo/centrifugoapi"
+	appv1 "hawser/proto/app/v1"
+	clientv1 "hawser/proto/client/v1"
+	clusterv1 "hawser/proto/cluster/v1"
+)
+
+// Sessions gives the application API and its gateways access to sessions.
+type Sessions interface {
+	appapi.Cluster
+	centrifugoapi.Cluster
+}
+
+// MaxListed is the page size for lists of sessions and of blocked users.
+const MaxListed = 1000
+
+// Cluster gives the application API access to the sessions of all nodes.
+type Cluster struct{ owner *Directory }
+
+// Members implements appapi.Cluster.
+func (c Cluster) Members(tenant, channel string, done func([]*clientv1.Member, int, int, error)) {
+	c.owner.deps.Presence.Members(tenant, channel, done)
+}
+
+// Sessions implements appapi.Cluster.
+func (c Cluster) Sessions(ctx context.Context, tenant, user, after string) (*appv1.SessionsResponse, error) {
+	if after != "" {
+		after = tenant + "/" + after // convert the cursor to the format used by api.Sessions.Next
+	}
+	page, err := c.owner.registry.List(ctx, api.SessionQuery{Tenant: tenant, User: user, After: after, Limit: MaxListed})
+	if err != nil {
+		return nil, err
+	}
+	if err := c.owner.registry.CheckResponses(page.Unanswered); err != nil {
+		return nil, err
+	}
+	response := &appv1.SessionsResponse{More: page.Next != ""}
+	for _, s := range page.Sessions {
+		response.Sessions = append(response.Sessions, &appv1.SessionsResponse_Session{Session: s.Session, Node: s.Node, OpenedMs: uint64(s.Opened.UnixMilli())})
+	}
+	return response, nil
+}
+
+// InvalidateApprovals implements appapi.Cluster. Approvals are cached only if hooks or
+// authentication by RPC are in use, so the method does nothing otherwise.
+func (c Cluster) InvalidateApprovals(ctx context.Context, tenant, user, session string) {
+	if c.owner.deps.Credentials.HasHooks(tenant) || c.owner.deps.System.AuthenticatesByRPC() {
+		c.owner.registry.Change(ctx, &clusterv1.ChangeAsk{Tenant: tenant, User: user, Session: session})
+	}
+}
+
+// Kick implements appapi.Cluster.
+func (c Cluster) Kick(ctx context.Context, tenant, session string) (had bool, err error) {
+	kicked := c.owner.registry.EndSession(ctx, tenant, session)
+	return kicked.Node != "", c.owner.registry.CheckResponses(kicked.Unanswered)
+}
+
+// Change implements appapi.Cluster.
+func (c Cluster) Change(ctx context.Context, request *clusterv1.ChangeAsk) (*clusterv1.ChangeAnswer, error) {
+	response, unanswered := c.owner.registry.Change(ctx, request)
+	return response, c.owner.registry.CheckResponses(unanswered)
+}
+
+// Block implements appapi.Cluster.
+func (c Cluster) Block(ctx context.Context, tenant, user string, until time.Time) (sessions int, err error) {
+	sessions, unanswered, err := c.owner.registry.Block(ctx, tenant, user, until)
+	if err != nil {
+		return 0, err
+	}
+	return sessions, c.owner.registry.CheckResponses(unanswered)
+}
+
+// Unblock implements appapi.Cluster.
+func (c Cluster) Unblock(ctx context.Context, tenant, user string) (blocked bool, err error) {
+	blocked, unanswered := c.owner.registry.Unblock(ctx, tenant, user)
+	return blocked, c.owner.registry.CheckResponses(unanswered)
+}
+
+// Blocked implements appapi.Cluster.
+func (c Cluster) Blocked(tenant, after string) (blocks []*clusterv1.Block, more bool) {
+	return c.owner.registry.Blocked(tenant, after, MaxListed)
+}
+
+// Channels implements appapi.Cluster.
+func (c Cluster) Channels(ctx context.Context, request *clusterv1.ChannelsAsk) (*clusterv1.ChannelsAnswer, error) {
+	response, unanswered := c.owner.registry.Channels(ctx, request)
+	return response, c.owner.registry.CheckResponses(unanswered)
+}
+
+// Nodes implements centrifugoapi.Cluster.
+func (c Cluster) Nodes(ctx context.Context) (all []centrifugoapi.Node) {
+	counts := c.owner.registry.CountConnections(ctx)
+	for _, n := range c.owner.registry.View().State.GetNodes() {
+		if count, responded := counts[n.GetId()]; responded {
+			all = append(all, centrifugoapi.Node{
+				ID:          n.GetId(),
+				Version:     n.GetProgram(),
+				Connections: count,
+				Uptime:      time.Since(time.UnixMilli(n.GetStateSinceMs())),
+			})
+		}
+	}
+	return all
+}
+
+// UserOf implements centrifugoapi.Cluster.
+func (c Cluster) UserOf(ctx context.Context, tenant, session string) (user string, connected bool, err error) {
+	found, err := c.owner.registry.Get(ctx, tenant, session)
+	if err == nil {
+		return found.User, true, nil
+	}
+	if e, ok := errors.AsType[*api.Error](err); ok && e.Reason == api.ReasonNotFound {
+		return "", false, nil
+	}
+	return "", false, appapi.NewError(503, "the client may be connected to a node that did not respond; retry the request")
+}

@@ -1,0 +1,159 @@
+package directory
+
+import (
+	"context"
+
+	"hawser/actors"
+	"hawser/cluster/admin"
+	"hawser/cluster/admin/api"
+	"hawser/cluster/fabric/journal"
+	"hawser/cluster/membership"
+	"hawser/cluster/presence"
+	"hawser/edge/node/component"
+	"hawser/edge/node/config"
+	"hawser/edge/node/messaging"
+	"hawser/edge/observe/traffic"
+	"hawser/edge/sessions/access"
+	"hawser/edge/sessions/credentials"
+	"hawser/edge/sessions/registry"
+	clusterv1 "hawser/proto/cluster/v1"
+)
+
+// Deps holds the dependencies of a Directory.
+type Deps struct {
+	Member      *membership.Member
+	Broker      *messaging.Broker
+	Brokers     messaging.Brokers
+	Presence    *presence.Service
+	System      *actors.System
+	Credentials *credentials.Store
+	Grants      *access.Grants // nil if session resumption is disabled
+	// IsUpgraded is true if this process continues an earlier one.
+	IsUpgraded bool
+	// IsSettled reports whether the linked regions have had time to fetch the blocked users. It may be nil.
+	IsSettled func() bool
+
+	// The registry documents these functions.
+	Journal  func() *journal.Journal
+	HomeOf   func(channel string) string
+	Recount  func(tenant, channel string)
+	NATS     func() *api.NATS
+	Webhooks func(context.Context) (*api.Webhooks, error)
+	IsSilent func(node string) bool
+	// DescribeLinks adds the node's connections for the console's topology view.
+	DescribeLinks func(*clusterv1.LinksAnswer)
+}
+
+// Directory responds to the requests of all nodes for this node's sessions.
+type Directory struct {
+	env      component.Env
+	deps     Deps
+	access   *access.Lists
+	registry *registry.Registry
+	tracer   *registry.TracePublisher
+	traffic  traffic.History // for the console's charts
+}
+
+var (
+	_ component.Runner        = (*Directory)(nil)
+	_ component.PeerListener  = (*Directory)(nil)
+	_ component.AdminExtender = (*Directory)(nil)
+)
+
+// New creates the session registry and the access lists. The caller must load the lists.
+func New(env component.Env, deps Deps) *Directory {
+	dr, f := &Directory{env: env, deps: deps}, deps.Broker.Fabric()
+	dr.access = access.New(access.Deps{
+		Node:           env.Node,
+		DataDir:        env.Config().Node.DataDir,
+		System:         deps.System,
+		Grants:         deps.Grants,
+		Logger:         env.Log,
+		ClearDecisions: dr.clearCachedDecisions,
+		BlockCutoff:    deps.Credentials.BlockCutoff,
+		IsSettled:      deps.IsSettled,
+	})
+	if deps.IsUpgraded {
+		_ = dr.access.Gate.Close(env.Life.Killed()) // nothing is in progress yet; the adoption of the connections opens the gate
+	}
+	dr.tracer = registry.NewTracePublisher(env.Node, deps.System.SetLiveTraces, registry.NewTraceSender(f))
+	dr.registry = registry.New(registry.Deps{
+		Node:           env.Node,
+		View:           deps.Member.View,
+		System:         deps.System,
+		Fabric:         f,
+		Broker:         deps.Brokers.Channels,
+		States:         deps.Brokers.States,
+		HomeOf:         deps.HomeOf,
+		Presence:       deps.Presence,
+		Journal:        deps.Journal,
+		ClearDecisions: dr.clearCachedDecisions,
+		Access:         dr.access,
+		Recount:        deps.Recount,
+		Overview: registry.Overview{
+			Steps:    dr.traffic.Steps,
+			Links:    dr.describeLinks,
+			NATS:     deps.NATS,
+			Webhooks: deps.Webhooks,
+			Tracer:   dr.tracer,
+			IsSilent: deps.IsSilent,
+		},
+		Rule: func(tenant, channel string) (config.ChannelRule, bool) {
+			return env.Config().EffectiveRuleOf(tenant, channel)
+		},
+		Subject:  func(tenant, channel string) string { return env.Config().Subject(tenant, channel) },
+		HasHooks: func() bool { return env.Config().Hooks.URL != "" },
+	})
+	return dr
+}
+
+// Registry returns the session registry.
+func (dr *Directory) Registry() *registry.Registry { return dr.registry }
+
+// Access returns the access lists.
+func (dr *Directory) Access() *access.Lists { return dr.access }
+
+// Cluster returns the interface to the sessions for the application API.
+func (dr *Directory) Cluster() Cluster { return Cluster{dr} }
+
+// SyncAccess fetches the access lists of another node.
+func (dr *Directory) SyncAccess(ctx context.Context) { dr.access.Sync(ctx, dr.registry) }
+
+// Run implements component.Runner.
+func (dr *Directory) Run(ctx context.Context) {
+	component.RunAll(ctx, dr.registry.Run, dr.tracer.Run, dr.catchUpLoop,
+		func(ctx context.Context) { dr.access.Run(ctx, dr.registry) },
+		func(ctx context.Context) { dr.traffic.Run(ctx, dr.readTotals) })
+}
+
+// ListenToPeers implements component.PeerListener.
+func (dr *Directory) ListenToPeers() (stop func(), err error) { return dr.registry.Listen() }
+
+// ExtendAdmin implements component.AdminExtender.
+func (dr *Directory) ExtendAdmin(d *admin.Deps) {
+	r := dr.registry
+	d.Home, d.Sessions, d.Channels, d.Overview, d.Messages, d.Tracer = r.NodeOf, r, r, r, r, r
+}
+
+// clearCachedDecisions discards the cached approvals for a user or an anonymous session, so that the next
+// request goes to the backend for approval.
+func (dr *Directory) clearCachedDecisions(tenant, user, session string) {
+	dr.deps.Credentials.Invalidate(tenant, user, session)
+	dr.deps.System.InvalidateApprovals(tenant, user, session)
+}
+
+func (dr *Directory) describeLinks() *clusterv1.LinksAnswer {
+	if !dr.env.Life.HasStarted() {
+		return &clusterv1.LinksAnswer{Trouble: "the node is starting"}
+	}
+	a := new(clusterv1.LinksAnswer)
+	dr.deps.DescribeLinks(a)
+	return a
+}
+
+// readTotals reads this node's counters for the console's charts.
+func (dr *Directory) readTotals() traffic.Totals {
+	t := dr.env.Metrics.Totals()
+	t.Connections, t.NATSMessages = uint64(dr.deps.System.Conns()), dr.deps.Broker.Fabric().Stats().MessagesIn
+	return t
+}

@@ -1,0 +1,3 @@
+// Package directory finds and changes the sessions of the whole cluster on behalf of operators and
+// backends. It owns the session registry and the access lists.
+package directory

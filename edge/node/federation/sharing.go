@@ -1,0 +1,85 @@
+package federation
+
+import (
+	"context"
+	"time"
+
+	"hawser/cluster/admin/checkup"
+	"hawser/cluster/fabric"
+	"hawser/cluster/presence"
+	"hawser/cluster/regions/broadcast"
+	"hawser/edge/observe/metrics"
+	clusterv1 "hawser/proto/cluster/v1"
+)
+
+// broadcastFlushTime limits how long a stopping node waits for other regions to receive its last
+// publications. During an in-place upgrade, clients are paused for that time.
+const broadcastFlushTime = 500 * time.Millisecond
+
+// createBroadcast creates the service that exchanges publications without history with other
+// regions, and returns the hooks that the fabric needs for it. It returns nil unless the node is in
+// a region and has a shared rule without a home.
+func (rg *Regions) createBroadcast() *fabric.Export {
+	patterns := rg.sharing.BroadcastPatterns()
+	if rg.mesh == nil || len(patterns) == 0 {
+		return nil
+	}
+	rg.broadcast = broadcast.New(broadcast.Deps{
+		Links:       rg.identities.Links(),
+		CheckTenant: rg.identities.Check,
+		Deliver:     func(imports []fabric.Import) int { return rg.deps.Broker().Fabric().DeliverImports(imports) },
+		Admits:      func(tenant string) bool { return rg.deps.Credentials.Refusal(tenant) == 0 },
+		Changed:     func() { rg.deps.System().RecheckChannels() },
+	})
+	metrics.RegisterRegionBroadcast(rg.env.Registry, rg.broadcast.Stats)
+	return &fabric.Export{Patterns: patterns, Selects: rg.sharing.IsBroadcast, Send: rg.broadcast.Send, Lost: rg.broadcast.ReportLoss}
+}
+
+// ResumeBroadcast marks the shared channels as interrupted after an in-place upgrade, until the
+// links are up again. It must be called before the connections of the earlier process are adopted.
+func (rg *Regions) ResumeBroadcast(context.Context) (stop func(), err error) {
+	if rg.deps.IsUpgraded && rg.broadcast != nil && len(rg.deps.Member().NewestState().GetRegions().GetLinks()) > 0 {
+		rg.broadcast.Resume()
+	}
+	return nil, nil
+}
+
+// StartBroadcast starts exchanging publications with other regions. It must be called after the
+// connections of an earlier process have been adopted, so that they receive the publications that
+// other regions have queued. The stop function must be called while the links are still running.
+func (rg *Regions) StartBroadcast(context.Context) (stop func(), err error) {
+	if rg.broadcast == nil {
+		return nil, nil
+	}
+	rg.broadcast.Open()
+	return func() {
+		ctx, cancel := context.WithTimeout(context.Background(), broadcastFlushTime)
+		defer cancel()
+		rg.broadcast.Close(ctx)
+	}, nil
+}
+
+// missesBroadcasts reports whether a shared channel without a home may lack the publications of
+// another region.
+func (rg *Regions) missesBroadcasts(tenant, channel string) bool {
+	return rg.broadcast.Interrupted(tenant) && rg.sharing.IsBroadcast(channel)
+}
+
+// sharingTroubles reports the regions that disagree with this node about which channels without
+// history are shared.
+func (rg *Regions) sharingTroubles() (all []*clusterv1.Trouble) {
+	for _, region := range rg.broadcast.Mismatched() {
+		all = append(all, &clusterv1.Trouble{
+			Runbook: checkup.SharingRunbook,
+			What:    "publications are discarded because the channel rules of region " + region + " do not share the same channels as the rules of this node",
+		})
+	}
+	return all
+}
+
+// SharePresence makes the presence service exchange the members of shared channels, if there are any.
+func (rg *Regions) SharePresence(c *presence.Config, d *presence.Deps) {
+	if rg.mesh != nil && len(rg.sharing) > 0 {
+		c.Shared, c.Withholds, d.Links = rg.sharing.IsShared, rg.withholdsMembers, rg.identities.Links()
+	}
+}

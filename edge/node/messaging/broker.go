@@ -1,0 +1,172 @@
+package messaging
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"hawser/actors"
+	"hawser/cluster/backup"
+	"hawser/cluster/fabric"
+	"hawser/cluster/membership"
+	"hawser/cluster/presence"
+	"hawser/cluster/regions/homes"
+	"hawser/cluster/tenants"
+	"hawser/cluster/tenants/usage"
+	"hawser/edge/node/clustering"
+	"hawser/edge/node/component"
+	"hawser/edge/node/config"
+	"hawser/edge/node/machine"
+	"hawser/edge/observe/host"
+	"hawser/edge/observe/metrics"
+	"hawser/edge/observe/otlp"
+	clusterv1 "hawser/proto/cluster/v1"
+	pausev1 "hawser/proto/support/pause/v1"
+)
+
+// Deps holds the dependencies of a Broker. The functions that return a component return nil until
+// that component is open.
+type Deps struct {
+	Host      machine.Host
+	Web       *http.Client // client for the admin endpoints of other nodes
+	Standing  clustering.Standing
+	Inherited *pausev1.State // nil unless this process continues an earlier one
+	Leader    *membership.Leader
+	Tenants   *tenants.Registry
+	Usage     *usage.Meter
+	Telemetry *otlp.Telemetry
+	Hold      *backup.Hold // active while a restore replaces the streams
+	// Share adds the channels that are shared with other regions to the fabric's configuration. It
+	// returns nil unless some channels have a home.
+	Share func(*fabric.Config, homes.Receiver) *homes.Service
+
+	Member func() *membership.Member
+	System func() *actors.System
+}
+
+// Broker is the node's connection to NATS, including the embedded server.
+type Broker struct {
+	env     component.Env
+	deps    Deps
+	inbox   *receiver
+	fabric  *fabric.Fabric
+	history *host.History
+}
+
+var (
+	_ component.Runner            = (*Broker)(nil)
+	_ component.Closer            = (*Broker)(nil)
+	_ component.TroubleReporter   = (*Broker)(nil)
+	_ component.HeartbeatReporter = (*Broker)(nil)
+	_ component.LinkDescriber     = (*Broker)(nil)
+)
+
+// Open connects to NATS. It starts the embedded server first if one is configured.
+func Open(ctx context.Context, env component.Env, deps Deps) (br *Broker, err error) {
+	br = &Broker{env: env, deps: deps, inbox: &receiver{telemetry: deps.Telemetry, system: deps.System}}
+	f, err := br.configure(env.Config())
+	if err != nil {
+		return nil, err
+	}
+	br.inbox.homes = deps.Share(&f, br.inbox)
+	if br.fabric, err = fabric.Open(ctx, f, br.inbox); err != nil {
+		return nil, fmt.Errorf("nats: %w", err)
+	}
+	br.fabric.ExportOnClose(deps.Inherited != nil) // for a rollback, in case this process fails to start
+	br.history = br.newHistoryMonitor()
+	metrics.RegisterNATSGate(env.Registry, br.fabric.Backends)
+	metrics.RegisterStateStore(env.Registry, br.fabric.States().Stats)
+	return br, nil
+}
+
+// configure returns the fabric's configuration, with the callbacks into this node.
+func (br *Broker) configure(cfg config.Config) (f fabric.Config, err error) {
+	d := br.deps
+	f = FabricConfig(cfg, br.env.Log, br.env.Metrics)
+	f.Embedded.Held, f.Embedded.Alone = d.Standing.HoldsNATS(), d.Standing.IsAlone()
+	f.Embedded.Cluster.Routes = clustering.NATSRoutes(cfg, d.Standing.LastRing())
+	f.Embedded.Cluster.Listen = cmp.Or(d.Host.RouteListen, f.Embedded.Cluster.Listen)
+	f.Conditions, f.Inherited = br.env.Conditions, d.Inherited.GetServer()
+	if d.Host.Dial != nil {
+		f.Dialer = machine.Dialer(d.Host.Dial)
+	}
+	startsAlone := cfg.Cluster.BootstrapExpect == 1 && f.Embedded.Alone
+	f.Reconcile = func() bool { return !d.Hold.IsActive() && (d.Leader.IsLocal() || startsAlone && !br.HasGrown()) }
+	f.Members = func() map[string]bool { return br.otherMembers(startsAlone) }
+	f.Forward, f.Tenants = br.isForwarder, d.Tenants
+	f.Claims, f.OnStateChange = br.inbox.privateClaims, br.inbox.StateChanged
+	f.OnStateLimit = func(tenant string) { d.Usage.CountRefusal(tenant, tenants.LimitStateBytes) }
+	f.OnDiskLimit = func(tenant string) { d.Usage.CountRefusal(tenant, tenants.LimitDisk) }
+	f.Embedded.TLS, err = br.natsTLS(cfg)
+	return f, err
+}
+
+// Fabric returns the NATS layer.
+func (br *Broker) Fabric() *fabric.Fabric { return br.fabric }
+
+// PresenceSink returns the receiver that passes presence events to the actor system.
+func (br *Broker) PresenceSink() presence.Sink { return br.inbox }
+
+// Run implements component.Runner.
+func (br *Broker) Run(ctx context.Context) {
+	component.RunAll(ctx, br.history.Run, br.lossLoop, br.standAsideLoop)
+}
+
+// Troubles implements component.TroubleReporter.
+func (br *Broker) Troubles(time.Time) []*clusterv1.Trouble {
+	return slices.Concat(br.linkTroubles(), br.natsTLSTroubles(), br.storageTroubles())
+}
+
+// ReportHeartbeat implements component.HeartbeatReporter.
+func (br *Broker) ReportHeartbeat(h *membership.HeartbeatStats) {
+	h.StandsAside = br.fabric.StandsAside()
+}
+
+// DescribeLinks implements component.LinkDescriber.
+func (br *Broker) DescribeLinks(a *clusterv1.LinksAnswer) {
+	stats := br.fabric.Stats()
+	a.Nats, a.NatsUp = uint32(stats.Links), uint32(stats.LinksUp)
+}
+
+// Close implements component.Closer.
+func (br *Broker) Close(ctx context.Context) error { return br.fabric.Close(ctx) }
+
+// Err returns an error in the following cases:
+//
+//   - NATS is unavailable.
+//   - The disk that stores the JetStream streams is full.
+//   - History is unavailable on this node but works on another node.
+func (br *Broker) Err() error {
+	if err := br.fabric.Ready(); err != nil {
+		return err
+	}
+	if err := br.fabric.Halted(); err != nil {
+		return err
+	}
+	return br.history.Isolated()
+}
+
+// isForwarder reports whether this node is responsible for republishing messages that were
+// sent to the wrong NATS subject. Such mistakes are possible because each channel has two
+// possible subjects.
+func (br *Broker) isForwarder() bool {
+	return br.env.Life.HasStarted() && membership.Forwarder(br.deps.Member().View()) == br.env.Node
+}
+
+// HasGrown reports whether the running node has found other members. A node that is alone maintains
+// the streams without waiting for an election. It must then stop, because two nodes would overwrite
+// each other's changes to a stream's configuration.
+func (br *Broker) HasGrown() bool {
+	return br.env.Life.HasStarted() && len(br.deps.Member().Others()) > 0
+}
+
+// storageTroubles reports problems with the history and state of registered tenants.
+func (br *Broker) storageTroubles() (all []*clusterv1.Trouble) {
+	for _, what := range br.fabric.TenantProblems() {
+		all = append(all, &clusterv1.Trouble{What: what, Runbook: "tenant-storage"})
+	}
+	return all
+}

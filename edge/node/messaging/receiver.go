@@ -1,0 +1,96 @@
+package messaging
+
+import (
+	"hawser/actors"
+	"hawser/cluster/regions/homes"
+	"hawser/edge/observe/otlp"
+	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/trace"
+)
+
+// receiver passes messages from NATS and from other nodes to the actor system. It discards
+// messages that arrive before the actor system is open, because no clients are connected at
+// that point.
+type receiver struct {
+	telemetry *otlp.Telemetry // immutable
+	homes     *homes.Service  // immutable once the fabric is open; may be nil
+	system    func() *actors.System
+}
+
+// privateClaims returns the private claims of a session's user, which are sent to backends.
+func (r *receiver) privateClaims(session string) []byte {
+	if s := r.system(); s != nil {
+		return s.PrivateClaims(session)
+	}
+	return nil
+}
+
+// Deliver implements fabric.Receiver.
+func (r *receiver) Deliver(tenant string, p *clientv1.Publication) {
+	r.homes.Deliver(tenant, p) // first, because the actors take ownership of p
+	if s := r.system(); s != nil {
+		r.telemetry.Deliver(tenant, p.Channel, trace.Join(p.Traceparent, p.Tracestate), func(next string) {
+			p.Traceparent, p.Tracestate = trace.Split(trace.Sampled(next))
+			s.DeliverPublication(tenant, p)
+		})
+	}
+}
+
+// Lost implements fabric.Receiver.
+func (r *receiver) Lost(tenant, channel string, p *clientv1.Position) {
+	r.homes.Lost(tenant, channel, p)
+	if s := r.system(); s != nil {
+		s.Lost(tenant, channel, p)
+	}
+}
+
+// Purged implements fabric.Receiver.
+func (r *receiver) Purged(tenant, channel string, seq uint64, final bool) {
+	r.homes.Purged(tenant, channel, seq, final)
+	if s := r.system(); s != nil {
+		s.Purged(tenant, channel, seq, final)
+	}
+}
+
+// DeliverUser implements fabric.Receiver.
+func (r *receiver) DeliverUser(tenant, user string, data []byte) (sessions int) {
+	if s := r.system(); s != nil {
+		return s.DeliverUser(tenant, user, data)
+	}
+	return 0
+}
+
+// DeliverSession implements fabric.Receiver.
+func (r *receiver) DeliverSession(tenant, session string, data []byte) bool {
+	s := r.system()
+	return s != nil && s.DeliverSession(tenant, session, data)
+}
+
+// StateChanged passes a change of a state channel to the other regions and to the actor system.
+func (r *receiver) StateChanged(tenant string, change *clientv1.State) {
+	r.homes.StateChanged(tenant, change)
+	if s := r.system(); s != nil {
+		s.StateChanged(tenant, change)
+	}
+}
+
+// PresenceChanged implements presence.Sink.
+func (r *receiver) PresenceChanged(tenant, channel string, joined, left, updated []*clientv1.Member) {
+	if s := r.system(); s != nil {
+		s.PresenceChanged(tenant, channel, joined, left, updated)
+	}
+}
+
+// UsersChanged implements presence.Sink.
+func (r *receiver) UsersChanged(tenant, channel string, joined, left []*clientv1.Member) {
+	if s := r.system(); s != nil {
+		s.UsersChanged(tenant, channel, joined, left)
+	}
+}
+
+// Evict implements presence.Sink.
+func (r *receiver) Evict(tenant, session string) {
+	if s := r.system(); s != nil {
+		s.Evict(tenant, session)
+	}
+}

@@ -1,0 +1,49 @@
+package monitors
+
+import (
+	"context"
+	"time"
+
+	"hawser/cluster/fabric"
+	"hawser/edge/node/component"
+	"hawser/edge/observe/host"
+	clusterv1 "hawser/proto/cluster/v1"
+)
+
+const diskRunbook = "disk-full"
+
+// Disks watches the free space of the node's disks. It does nothing on a simulated machine.
+type Disks struct {
+	disks  host.Disks
+	fabric *fabric.Fabric
+}
+
+var (
+	_ component.Runner          = (*Disks)(nil)
+	_ component.TroubleReporter = (*Disks)(nil)
+)
+
+// NewDisks returns the monitor. The data directory must exist.
+func NewDisks(env component.Env, f *fabric.Fabric) *Disks {
+	d := &Disks{fabric: f}
+	if cfg := env.Config(); !env.IsSimulated {
+		d.disks = host.NewDisks(cfg.Node.DataDir, cfg.AuditFile(), env.Conditions)
+	}
+	env.Registry.MustRegister(d.disks)
+	return d
+}
+
+// Ready returns an error if the node must not accept clients because a disk is full.
+func (d *Disks) Ready() error { return d.disks.Ready() }
+
+// Run implements component.Runner.
+func (d *Disks) Run(ctx context.Context) { d.disks.Run(ctx) }
+
+// Troubles reports the disks that are low on space, and the streams that are responsible.
+func (d *Disks) Troubles(time.Time) []*clusterv1.Trouble {
+	all := d.disks.Troubles()
+	for _, what := range d.fabric.DiskProblems(d.disks.IsDataLow()) {
+		all = append(all, &clusterv1.Trouble{What: what, Runbook: diskRunbook})
+	}
+	return all
+}

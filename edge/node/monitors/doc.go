@@ -1,0 +1,3 @@
+// Package monitors contains the components that observe a node and its cluster and report to
+// operators: OpenTelemetry export, disks, goroutines, rejected clients, anomalies and the forecast.
+package monitors

@@ -1,0 +1,100 @@
+package monitors
+
+import (
+	"hawser/cluster/fabric"
+	"hawser/edge/auth"
+	"hawser/edge/backend/route"
+	"hawser/edge/observe/host"
+	"hawser/edge/observe/metrics"
+	"hawser/edge/transport/admission"
+	"hawser/proto/cause"
+)
+
+// stateRunbook is the anchor of the runbook's section about the limits of state channels.
+const stateRunbook = "state-channels-are-full"
+
+const rejectedRunbook = "clients-are-turned-away"
+
+// watchRejections tells r which counters of rejected and closed connections to monitor. It
+// includes only causes that an operator can fix, and omits decisions made by the backend,
+// such as kicking a session or denying a user. The node's own limits are added first so
+// that they take priority, because a heartbeat can include at most 16 problem reports.
+func (dg *Diagnosis) watchRejections(r *host.Rejections, m *metrics.Metrics) {
+	add := func(runbook, message string, count, accepted func() uint64) {
+		r.Kinds = append(r.Kinds, host.Rejection{Message: message, Runbook: runbook, Count: count, Accepted: accepted})
+	}
+	limit := func(message string, count func() uint64) { add(rejectedRunbook, message, count, nil) }
+	refused := func(with *admission.Refusal) func() uint64 { return func() uint64 { return m.RefusedCount(with) } }
+	verified := func(as auth.Reason) func() uint64 { return func() uint64 { return m.VerifiedCount(as) } }
+	closed := func(with cause.Code) func() uint64 { return func() uint64 { return m.ClosedCount(with) } }
+	stats := func(field func(fabric.Stats) uint64) func() uint64 {
+		return func() uint64 { return field(dg.deps.Fabric.Stats()) }
+	}
+
+	limit("periodic checks found that no file descriptor was available; raise the open file limit", countFileShortages())
+	limit("handshakes were rejected because edge.max_connections or the open file limit was reached", refused(admission.RefuseFull))
+	limit("handshakes were rejected because edge.accept_rate was exceeded", refused(admission.RefuseRate))
+	limit("connection attempts were dropped because the accept queue was full", dg.deps.Edge.AcceptOverflows())
+	limit("tokens were rejected because the key set (JWKS) could not be fetched", verified(auth.ReasonKeysUnavailable))
+	limit("tokens were rejected because too many verifications were waiting for the key set (JWKS) to be fetched", verified(auth.ReasonOverflow))
+	limit(
+		"publications to new channels were rejected because the history_channels limit was reached",
+		stats(func(s fabric.Stats) uint64 { return s.HistoryChannelsRefused }),
+	)
+	add(stateRunbook, "updates of state channels were rejected because the state_bytes limit was reached", func() uint64 {
+		return dg.deps.Fabric.States().Stats().RefusedStorage
+	}, nil)
+	add(stateRunbook, "requests for state channels were rejected because they would exceed the node's memory limits", func() uint64 {
+		s := dg.deps.Fabric.States().Stats()
+		return s.RefusedMemory + s.RefusedWaiting
+	}, nil)
+	add(
+		diskRunbook,
+		"publications or state updates were rejected because their stream was using too much disk space",
+		stats(func(s fabric.Stats) uint64 { return s.DiskRefusals }),
+		nil,
+	)
+	limit("publications were rejected because nats.publish_queue was full", stats(func(s fabric.Stats) uint64 { return s.PublishQueueFull }))
+	limit(
+		"subscriptions were rejected because the node or NATS had reached its channel limit",
+		stats(func(s fabric.Stats) uint64 { return s.InterestsRefused }),
+	)
+	limit("history reads were rejected because the read queue was full", stats(func(s fabric.Stats) uint64 { return s.FetchesRefused }))
+	limit("requests were rejected because nats.max_requests was reached", stats(func(s fabric.Stats) uint64 { return s.RequestsRefused }))
+	limit(
+		"RPC calls were rejected because nats.max_requests or a route's max_in_flight was reached",
+		func() uint64 { return m.RouteRejectedCount(route.LimitTotal) },
+	)
+	add(
+		"messages-were-lost",
+		"messages were dropped because the node could not read from NATS fast enough",
+		stats(func(s fabric.Stats) uint64 { return s.Dropped }),
+		nil,
+	)
+
+	handshake := func(with *admission.Refusal, why string) {
+		add(rejectedRunbook, "handshakes were rejected "+why, refused(with), m.HandshakeCount)
+	}
+	handshake(admission.RefusePerIP, "because edge.max_connections_per_ip was reached")
+	handshake(admission.RefuseOrigin, "because their origin is not listed in edge.origins or in their tenant's origins")
+	handshake(admission.RefusePath, "because their URL path is not allowed by the \"paths\" setting")
+	handshake(admission.RefuseHeaderTooBig, "because their headers exceed edge.max_header_bytes")
+	handshake(admission.RefuseNotWebSocket, "because they lack the Upgrade header, which a proxy may have removed")
+	handshake(admission.RefuseBadRequest, "as invalid; check that the load balancer and the node have matching TLS and PROXY protocol settings")
+
+	for _, reason := range auth.Reasons() {
+		if reason != auth.ReasonOK && reason != auth.ReasonKeysUnavailable && reason != auth.ReasonOverflow {
+			add(rejectedRunbook, "tokens were rejected ("+reason.String()+"): "+reason.Description(), verified(reason), verified(auth.ReasonOK))
+		}
+	}
+
+	add(rejectedRunbook, "clients were disconnected because the node was overloaded or its journal was unavailable", closed(cause.Overload), m.OpenedCount)
+	add(rejectedRunbook, "clients were disconnected for exceeding edge.max_message_bytes", closed(cause.TooBig), m.OpenedCount)
+	add(rejectedRunbook, "clients were disconnected for exceeding edge.rate_messages", closed(cause.RateLimited), m.OpenedCount)
+	add(rejectedRunbook, "clients were disconnected because edge.connect_timeout expired", closed(cause.ConnectTimeout), m.OpenedCount)
+	add("slow-clients", "clients were disconnected for exceeding edge.outbox_bytes", closed(cause.SlowConsumer), m.OpenedCount)
+	add("a-defect", "clients were disconnected after an internal error", closed(cause.Internal), m.OpenedCount)
+
+	r.Connections = dg.deps.System.Conns
+	r.Lost = func() uint64 { return m.ClosedCount(cause.PeerLost) + m.ClosedCount(cause.PongTimeout) }
+}

@@ -1,0 +1,2 @@
+// Package placing decides which node serves a session, and moves sessions to other nodes.
+package placing

@@ -1,0 +1,65 @@
+package readiness
+
+import (
+	"context"
+	"errors"
+
+	"hawser/actors"
+	"hawser/cluster/home"
+	"hawser/cluster/membership"
+	"hawser/edge/node/messaging"
+	"hawser/proto/support/conditions"
+	"hawser/proto/support/ticks"
+)
+
+// degradeLoop notifies clients when this node becomes unable to deliver messages, and again
+// when the node recovers. The response from /readyz gives operators the cause.
+func (ck *Checker) degradeLoop(ctx context.Context) {
+	told := ck.env.Conditions.New(conditions.Kind{
+		Began: "node is degraded; clients stay connected and have been notified",
+		Over:  "node is no longer degraded; clients have been notified",
+		Brief: "node was degraded briefly; clients were notified",
+		Grace: conditions.DefaultGrace,
+	}, "node", ck.env.Node)
+	headless := ck.env.Conditions.New(conditions.Kind{
+		Began: "the cluster has no leader; the placement ring cannot change",
+		Over:  "the cluster has a leader again",
+		Grace: conditions.DefaultGrace,
+	}, "node", ck.env.Node)
+	var now home.Condition
+	for at := range ticks.Each(ctx, messaging.CheckInterval) {
+		ck.deps.System.SetAtRisk(ck.deps.Broker.Fabric().AtRisk())
+		why := ck.deps.Broker.Err()
+		if ck.deps.IsSettling(at, why) {
+			continue
+		}
+		now = now.Update(at, why == nil, ck.deps.Member.IsEvicted())
+		if _, led := ck.deps.Leader.ID(); led || why != nil && ck.deps.Member.Group == nil { // a non-voter can only detect a leader through NATS
+			headless.Report(nil)
+		} else {
+			headless.Report(errLeaderless)
+		}
+		reason := now.Reason
+		if outage := ck.deps.Broker.HistoryOutage(); reason == "" && outage != nil {
+			reason, why = actors.DegradedHistory, outage
+		}
+		if reason != ck.deps.System.Degraded() {
+			ck.deps.System.SetDegraded(reason != "", reason)
+			told.Report(degradedError(reason, why), "reason", reason, "connections", ck.deps.System.Conns())
+		}
+	}
+}
+
+var errLeaderless = errors.New("run \"hawser raft servers\" to check that a majority of the voters are running and can reach each other")
+
+// degradedError returns the error that explains a degraded state, or nil if the node is not
+// degraded.
+func degradedError(reason string, fabric error) error {
+	switch {
+	case reason == "":
+		return nil
+	case reason == home.DegradedEvicted:
+		return membership.ErrEvicted
+	}
+	return fabric
+}

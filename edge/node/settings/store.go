@@ -1,0 +1,162 @@
+package settings
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"hawser/cluster/membership"
+	"hawser/edge/node/component"
+	"hawser/edge/node/config"
+	"hawser/edge/transport/admission"
+	clusterv1 "hawser/proto/cluster/v1"
+)
+
+// Store holds a node's configuration. It is safe for concurrent use.
+type Store struct {
+	// Immutable after New.
+	log         *slog.Logger
+	isSimulated bool
+	startup     config.Config // the streams, the shared channels and the homes of these rules apply until a restart
+
+	reloading sync.Mutex
+	current   atomic.Pointer[version] // replaced while reloading is held
+}
+
+var (
+	_ component.TroubleReporter   = (*Store)(nil)
+	_ component.HeartbeatReporter = (*Store)(nil)
+)
+
+// version is a configuration that the node has applied.
+type version struct {
+	config  config.Config
+	summary *clusterv1.Settings
+	// askedMaxConns is edge.max_connections before it was lowered to fit the open file limit.
+	askedMaxConns int
+}
+
+// New returns a store with the given configuration, which must be valid.
+func New(cfg config.Config, isSimulated bool, log *slog.Logger) *Store {
+	s := &Store{log: log, isSimulated: isSimulated}
+	s.startup = s.applyFileLimit(cfg.Resolve())
+	s.current.Store(&version{s.startup, summarize(s.startup, nil), cfg.Edge.MaxConnections})
+	return s
+}
+
+// Current returns the configuration that is in effect.
+func (s *Store) Current() config.Config { return s.current.Load().config }
+
+// Configured is like Current, but edge.max_connections has the value that the operator has set.
+func (s *Store) Configured() config.Config {
+	v := s.current.Load()
+	c := v.config
+	c.Edge.MaxConnections = v.askedMaxConns
+	return c
+}
+
+// Summary returns the summary of the configuration that heartbeats carry.
+func (s *Store) Summary() *clusterv1.Settings { return s.current.Load().summary }
+
+// Update takes the keys that can change at run time from next, and passes the resulting
+// configuration to apply. If apply succeeds, that configuration becomes the current one.
+func (s *Store) Update(next config.Config, apply func(config.Config) error) error {
+	s.reloading.Lock()
+	defer s.reloading.Unlock()
+	asked, before := next.Edge.MaxConnections, s.Current()
+	next = s.applyFileLimit(next.Resolve())
+	live, restart := before.Changed(next)
+	c := before.WithLive(next)
+	restart = append(restart, s.findFixedRules(before, c)...)
+	if err := apply(c); err != nil {
+		return err
+	}
+	s.current.Store(&version{c, summarize(c, restart), asked})
+	s.log.Info("configuration reloaded", "changed", live, "needs_restart", restart)
+	return nil
+}
+
+// findFixedRules returns the keys of the channel rules in c that need a restart.
+func (s *Store) findFixedRules(before, c config.Config) []string {
+	// A new home also changes the streams and the shared channels. Those are compared with the old
+	// homes in place, so that only the keys that the operator changed are reported.
+	unmoved, keys := c.WithHomesOf(s.startup.Channels)
+	if !reflect.DeepEqual(s.startup.Streams(), unmoved.Streams()) {
+		// This key is also reported for changes to a history rule's pattern or limits, which are fixed
+		// once the JetStream streams exist.
+		keys = append(keys, "channels[].class")
+		if len(before.Pusher.Apps) == 0 && len(c.Pusher.Apps) > 0 {
+			s.log.Warn("the cache channels of the new Pusher app store no events until the node is restarted")
+		}
+	}
+	if c.Region.Name != "" && !slices.Equal(s.startup.Sharing(), unmoved.Sharing()) {
+		keys = append(keys, "channels[].shared")
+	}
+	return keys
+}
+
+// summarize returns the summary of the configuration that heartbeats carry. The "restart"
+// parameter lists the changed keys that c does not apply yet.
+func summarize(c config.Config, restart []string) *clusterv1.Settings {
+	digests, keyedBy := c.Digests()
+	return &clusterv1.Settings{
+		Digests:        digests,
+		KeyedBy:        keyedBy,
+		PendingRestart: slices.DeleteFunc(slices.Clone(restart), config.IsJoinKey),
+		BackendPorts: &clusterv1.BackendPorts{
+			Api:               c.Applications.Listen != "",
+			Nats:              c.NATS.URL == "" && c.NATS.Listen != "",
+			NatsChecksTenants: c.NATS.UsesTLS(),
+		},
+	}
+}
+
+// applyFileLimit lowers edge.max_connections to fit the open file limit. Session placement
+// also uses the lowered value, so that the node is not assigned sessions that it would have
+// to reject.
+func (s *Store) applyFileLimit(c config.Config) config.Config {
+	files := admission.FileLimit()
+	if files == 0 || s.isSimulated {
+		return c
+	}
+	most := admission.ConnsWithin(files)
+	if c.Edge.MaxConnections > most {
+		level := slog.LevelWarn
+		if c.Edge.MaxConnections == config.Default().Edge.MaxConnections {
+			level = slog.LevelInfo // the operator did not set edge.max_connections, so a warning is not needed
+		}
+		s.log.Log(context.Background(), level,
+			"the open file limit is too low for edge.max_connections, so this node will accept fewer connections; "+
+				"raise the limit (ulimit -n or LimitNOFILE), or lower edge.max_connections",
+			"max_connections", c.Edge.MaxConnections, "open_files", files, "connections", most)
+	}
+	if c.Edge.MaxConnections == 0 || c.Edge.MaxConnections > most {
+		c.Edge.MaxConnections = most
+	}
+	return c
+}
+
+// Troubles reports a problem if an operator has set edge.max_connections higher than
+// the open file limit allows.
+func (s *Store) Troubles(time.Time) []*clusterv1.Trouble {
+	v := s.current.Load()
+	asked, most := v.askedMaxConns, v.config.Edge.MaxConnections
+	if asked <= most || asked == config.Default().Edge.MaxConnections {
+		return nil
+	}
+	return []*clusterv1.Trouble{{
+		What:    fmt.Sprintf("edge.max_connections is %d, but the open file limit of %d allows only %d connections", asked, admission.FileLimit(), most),
+		Runbook: "clients-are-turned-away",
+	}}
+}
+
+// ReportHeartbeat implements component.HeartbeatReporter.
+func (s *Store) ReportHeartbeat(h *membership.HeartbeatStats) {
+	v := s.current.Load()
+	h.Release, h.Settings = v.config.Node.Release, v.summary
+}

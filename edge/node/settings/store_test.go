@@ -1,0 +1,36 @@
+package settings
+
+import (
+	"bytes"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"hawser/edge/node/config"
+	"hawser/edge/transport/admission"
+)
+
+// TestConnectionsWithinFiles verifies that edge.max_connections is capped by the open file
+// limit, and that the node logs a warning if the configured value is too high.
+func TestConnectionsWithinFiles(t *testing.T) {
+	files := admission.FileLimit()
+	if files == 0 {
+		t.Skip("no limit of open files here")
+	}
+	most := admission.ConnsWithin(files)
+	for _, tt := range []struct {
+		set, want int
+		warned    bool
+	}{{0, most, false}, {10, 10, false}, {most, most, false}, {most + 1, most, true}} {
+		var text bytes.Buffer
+		log := slog.New(slog.NewTextHandler(&text, nil))
+		c := config.Dev()
+		c.Edge.MaxConnections = tt.set
+		if got := New(c, false, log).Current().Edge.MaxConnections; got != tt.want || strings.Contains(text.String(), "open_files=") != tt.warned {
+			t.Errorf("max_connections %d of %d files: got %d and %q, want %d", tt.set, files, got, text.String(), tt.want)
+		}
+		if got := New(c, true, log).Current().Edge.MaxConnections; got != tt.set {
+			t.Errorf("on another machine: got %d, want %d", got, tt.set)
+		}
+	}
+}

@@ -1,0 +1,44 @@
+package tenancy
+
+import (
+	"context"
+
+	"hawser/cluster/membership"
+	"hawser/cluster/tenants"
+	"hawser/cluster/tenants/feed"
+	"hawser/edge/node/component"
+	"hawser/edge/observe/metrics"
+)
+
+// Copy keeps the node's copy of the registered tenants up to date.
+type Copy struct {
+	feed       *feed.Feed
+	registered *tenants.Registry
+}
+
+var (
+	_ component.Runner = (*Copy)(nil)
+	_ component.Closer = (*Copy)(nil)
+)
+
+// OpenCopy loads the stored copy into the registry.
+func OpenCopy(env component.Env, member *membership.Member, registered *tenants.Registry) *Copy {
+	c := &Copy{member.OpenTenants(registered), registered}
+	metrics.RegisterTenantCopy(env.Registry, func() int { return c.Current().Len() }, c.feed.Outdated)
+	return c
+}
+
+// Current returns the tenants in the copy.
+func (c *Copy) Current() *tenants.Set { return c.registered.Current() }
+
+// Feed returns the source of the copy.
+func (c *Copy) Feed() *feed.Feed { return c.feed }
+
+// Run implements component.Runner.
+func (c *Copy) Run(ctx context.Context) { c.feed.Run(ctx) }
+
+// Close implements component.Closer.
+func (c *Copy) Close(context.Context) error {
+	c.feed.Close()
+	return nil
+}
