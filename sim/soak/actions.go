@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
 	"hawser/proto/support/ticks"
 	"hawser/sim/testbed"
@@ -58,6 +59,28 @@ func (r *run) perform(ctx context.Context, s Step) error {
 		return err
 	}
 	return r.awaitHealthy(ctx)
+}
+
+// awaitLinks waits until each node reaches all nodes of the other region. A partition lasts until then.
+func (r *run) awaitLinks(ctx context.Context) error {
+	return retry(ctx, func() error {
+		for i, g := range r.regions {
+			other := r.regions[1-i]
+			reaches := func(x api.Region) bool {
+				return x.Name == other.name && x.Link != nil && len(x.Link.Reachable) == len(other.Nodes())
+			}
+			for _, n := range g.Nodes() {
+				all, err := testbed.Admin(n).Regions(ctx, adminclient.Consistency("stale"))
+				if err != nil {
+					return err
+				}
+				if !slices.ContainsFunc(all.Regions, reaches) {
+					return fmt.Errorf("%s does not reach all nodes of %s", n.ID, other.name)
+				}
+			}
+		}
+		return nil
+	})
 }
 
 // disruption returns the exceptions that apply whenever a node or a link is out of service.
@@ -241,7 +264,15 @@ func (r *run) cutLinks(ctx context.Context, s Step) error {
 
 // cutRegion checks that the nodes stay ready and that local channels keep working (P17).
 func (r *run) cutRegion(ctx context.Context, s Step) error {
-	defer r.cut([]string{"east"}, []string{"west"})()
+	mend := r.cut([]string{"east"}, []string{"west"})
+	err := r.holdPartition(ctx, s)
+	if mend(); err != nil {
+		return err
+	}
+	return r.awaitLinks(ctx)
+}
+
+func (r *run) holdPartition(ctx context.Context, s Step) error {
 	if err := r.hold(ctx, s); err != nil {
 		return err
 	}
