@@ -16,7 +16,7 @@ import (
 // kicked during the pause.
 func TestEvictedNodeKeepsSessions(t *testing.T) {
 	t.Parallel()
-	args := append([]string{"--edge.presence_grace=1s", "--edge.ping_interval=2m", "--edge.pong_timeout=1m"}, attending...)
+	args := append([]string{harness.NoRelays, "--edge.presence_grace=1s", "--edge.ping_interval=2m", "--edge.pong_timeout=1m"}, attending...)
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Args: args, Errors: harness.EvictionErrors})
 	all := attend(c, 18, "room")
 	awaitPresent(t, "at first", all)

@@ -29,7 +29,7 @@ func wantActive(t *testing.T, n *harness.Node) *clusterv1.Node {
 // backup in which that name has a higher incarnation than the current data directory has.
 func TestSameNameAgain(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Voters: 1, Errors: harness.EvictionErrors})
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Voters: 1, Args: []string{harness.NoRelays}, Errors: harness.EvictionErrors})
 	n := c.Nodes[1]
 	awaitIncarnation := func(want uint64) {
 		t.Helper()

@@ -120,7 +120,8 @@ func TestMemberWebhooks(t *testing.T) {
 	h := &memberHook{known: make(map[string]bool)}
 	server := httptest.NewServer(h)
 	defer server.Close()
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Errors: harness.EvictionErrors, Args: attending, Config: harness.ClusterConfig +
+	args := append([]string{harness.NoRelays}, attending...)
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Errors: harness.EvictionErrors, Args: args, Config: harness.ClusterConfig +
 		fmt.Sprintf("webhooks: [{name: app, url: %q, secrets: [%s], channels: [fire.room], events: [member.joined, member.left]}]\n", server.URL, webhook.NewSecret())})
 	testkit.Eventually(t, "the webhook begins", func() bool {
 		return slices.ContainsFunc(c.Nodes, func(n *harness.Node) bool { return n.Log.Find(webhookBegins) != nil })

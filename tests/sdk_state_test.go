@@ -52,7 +52,7 @@ type sdkRig struct {
 func startSDKRig(t *testing.T, nodes int) sdkRig {
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: nodes, Voters: 1, Config: sdkChannels, Args: []string{
 		"--applications.listen=127.0.0.1:0", "--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ","),
-		"--auth.hmac_secret=" + harness.Secret, "--auth.resume_secret=" + strings.Repeat("resume-", 6)}})
+		harness.NoRelays, "--auth.hmac_secret=" + harness.Secret, "--auth.resume_secret=" + strings.Repeat("resume-", 6)}})
 	cfg := app.Config{Key: "dev", Tenant: "demo", Transport: &http.Transport{DisableKeepAlives: true}}
 	for _, n := range c.Nodes {
 		testkit.Eventually(t, "the API to listen", func() bool { return n.Log.Find("application API listening") != nil })

@@ -13,7 +13,7 @@ import (
 // their node is killed, without missing a publication.
 func TestURLs(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Voters: 1, Errors: harness.EvictionErrors})
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Voters: 1, Args: []string{harness.NoRelays}, Errors: harness.EvictionErrors})
 	lives, dies := c.Nodes[0], c.Nodes[1]
 	var clients []*client.Client
 	var sinks []*harness.Sink

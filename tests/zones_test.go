@@ -20,11 +20,16 @@ import (
 func startZones(t *testing.T, zones, config string) *harness.Cluster {
 	t.Helper()
 	at := harness.FreeAddresses(t, len(zones))
-	return harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Config: config, Errors: append(slices.Clone(harness.EvictionErrors), "nats server", "nats error"),
+	return harness.StartCluster(t, harness.ClusterSetup{
+		Nodes:  3,
+		Config: config,
+		Args:   []string{harness.NoRelays},
+		Errors: append(slices.Clone(harness.EvictionErrors), "nats server", "nats error"),
 		Own: func(n *harness.Node) []string {
 			i := int(n.ID[1] - '1')
 			return []string{"--cluster.zone=" + zones[i:i+1], "--nats.cluster_name=tests", "--nats.cluster_listen=" + at[i], "--nats.routes=nats://" + strings.Join(at[:3], ",nats://")}
-		}})
+		},
+	})
 }
 
 // awaitZoneLoss waits until all replicas are current and the summary of hawser cluster

@@ -29,7 +29,7 @@ type quietClient func(t *testing.T, n *harness.Node, channel string) (resume fun
 // that it had when the clients subscribed, and while a neighbouring channel exceeds its limit.
 func TestQuietChannels(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Voters: 1, Config: quietConfig})
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Voters: 1, Args: []string{harness.NoRelays}, Config: quietConfig})
 	nc := harness.ConnectApp(t, c.NATS.URL())
 	js, err := jetstream.New(nc)
 	if err != nil {

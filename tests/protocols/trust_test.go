@@ -61,7 +61,7 @@ func TestTrustAcrossProtocols(t *testing.T) {
 		webhooks <- string(body)
 	}))
 	t.Cleanup(backend.Close)
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Voters: 1, Config: fmt.Sprintf(trustConfig, backend.URL)})
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Voters: 1, Args: []string{harness.NoRelays}, Config: fmt.Sprintf(trustConfig, backend.URL)})
 	for _, n := range c.Nodes {
 		testkit.Eventually(t, "the history is available", func() bool {
 			return strings.Contains(trustNode{n.Process, t}.callCentrifugoAPI("history", `{"channel":"private-cache-ready"}`), `"epoch"`)

@@ -14,6 +14,7 @@ import (
 // that joins directly after its reply, on another node or in another region. It uses several channels,
 // so that they have different owners.
 func TestJoinDirectlyAfterSubscribed(t *testing.T) {
+	t.Parallel()
 	p := startPair(t, setup{Nodes: 2, Config: sharedConfig, Args: []string{"--centrifugo.token_secret=" + centrifugoSecret}})
 	home := p.East.Nodes[0]
 	subscribers := map[string]func(channel string) *transcript{

@@ -122,6 +122,7 @@ func countTo(n int) (all []string) {
 
 // TestHomes tests channels whose home is east, and then moves their home to west.
 func TestHomes(t *testing.T) {
+	t.Parallel()
 	output, _, _ := harness.Run(t, nil, "token", "app", "backend", "--tenant=demo", "--scope=publish,read")
 	key := strings.Fields(output) // key K applications.keys ENTRY
 	p := startPair(t, setup{RoundTrip: 10 * time.Millisecond, Config: homesConfig(key[3], "east", 0), Args: []string{"--applications.listen=127.0.0.1:0"}})

@@ -52,7 +52,7 @@ func startRegion(t *testing.T, name string, wan *regionstest.WAN, s setup) *regi
 	t.Helper()
 	proxies := map[string]string{} // by node, so that a restarted node keeps its address
 	own := func(n *harness.Node) []string {
-		args := []string{"--region.name=" + name, "--region.secret=" + harness.Secret + name, "--nats.listen=" + n.Host + ":4222"}
+		args := []string{harness.NoRelays, "--region.name=" + name, "--region.secret=" + harness.Secret + name, "--nats.listen=" + n.Host + ":4222"}
 		if s.Nodes > 1 {
 			args = append(args, "--nats.cluster_listen="+n.Host+":6222")
 		}

@@ -25,6 +25,7 @@ func wantText(t *testing.T, got string, wants ...string) {
 
 // TestLinkLifecycle follows a hub and an edge site through a partition, restarts and an unlink.
 func TestLinkLifecycle(t *testing.T) {
+	t.Parallel()
 	p := startPair(t, setup{RoundTrip: 20 * time.Millisecond})
 	hub, site := p.East.Nodes[0], p.West.Nodes[0]
 	local := harness.SubscribeSDK(t, harness.DialSDK(t, site.Process, client.Config{}), "fire.room")

@@ -113,6 +113,7 @@ type outages struct {
 // TestPartitionAndRegionLoss runs two regions of three nodes, 80 ms apart, through a partition that
 // is longer than the retention, and then through the loss of a region.
 func TestPartitionAndRegionLoss(t *testing.T) {
+	t.Parallel()
 	if testkit.RaceEnabled && testkit.Sampled() {
 		t.Skip("six nodes under traffic cost minutes of CPU time with the race detector")
 	}

@@ -158,6 +158,7 @@ func followWithScript(t *testing.T, program string, args ...string) *follower {
 // TestSDKsFailOver moves a client of each SDK to another region and back while both regions
 // publish, with and without WebSockets.
 func TestSDKsFailOver(t *testing.T) {
+	t.Parallel()
 	if testkit.RaceEnabled && testkit.Sampled() {
 		t.Skip("the tests of edge/client run the failover with the race detector")
 	}

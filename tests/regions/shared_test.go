@@ -134,6 +134,7 @@ func joinWithPusher(t *testing.T, n *harness.Node, user string) *transcript {
 
 // TestSharedWithoutHistory follows publications and presence through upgrades and a partition.
 func TestSharedWithoutHistory(t *testing.T) {
+	t.Parallel()
 	webhooks := &transcript{t: t}
 	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)

@@ -119,6 +119,7 @@ func wantShared(east, west *tenantSide) {
 }
 
 func TestTenantIdentity(t *testing.T) {
+	t.Parallel()
 	p := startPair(t, setup{RoundTrip: 10 * time.Millisecond, Config: tenantsConfig,
 		Args: []string{"--applications.listen=" + harness.Loopback() + ":0", "--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ",")}})
 	awaitHome(t, p.West.Nodes[0], "east")

@@ -66,6 +66,7 @@ func (v visitor) wantClosed(t *testing.T, want cause.Code) {
 }
 
 func TestUsersAcrossRegions(t *testing.T) {
+	t.Parallel()
 	p := startPair(t, setup{RoundTrip: 10 * time.Millisecond, Config: usersConfig,
 		Args: []string{"--applications.listen=" + harness.Loopback() + ":0", "--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ",")}})
 	s := &userStory{p, p.East.Nodes[0], p.West.Nodes[0], map[string]string{}}
