@@ -20,6 +20,10 @@ tasks:
     desc: Check formatting, run go vet and run the short tests
     cmds: [bash .ci/run quick]
 
+  long:
+    desc: Run the long checks, which need an idle machine
+    cmds: [bash .ci/run long]
+
   test:
     desc: Run all Go tests
     cmds: ["go test ./... {{.CLI_ARGS}}"]

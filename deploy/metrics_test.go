@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"encoding/json"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -166,7 +167,11 @@ func TestRulesByPrometheus(t *testing.T) {
 	testkit.SkipIfShort(t)
 	promtool, err := exec.LookPath("promtool")
 	if err != nil {
-		t.Skip("no promtool here")
+		stop := t.Skipf
+		if os.Getenv("HAWSER_REQUIRE_PROMTOOL") != "" {
+			stop = t.Fatalf
+		}
+		stop("install Prometheus: %v", err)
 	}
 	if out, err := exec.CommandContext(t.Context(), promtool, "check", "rules", rulesFile).CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)

@@ -22,8 +22,6 @@ func TestMain(m *testing.M) {
 	// -parallel flag overrides this setting.
 	_ = flag.Set("test.parallel", strconv.Itoa(max(6, runtime.GOMAXPROCS(0)))) // the value is always valid
 	testkit.SkipPackageIfShort()
-	if run := flag.Lookup("test.run").Value; testkit.RaceEnabled && testkit.Sampled() && run.String() == "" {
-		_ = run.Set(sample) // a string flag accepts any value
-	}
+	testkit.SampleTests(sample)
 	os.Exit(harness.RunTests(m))
 }

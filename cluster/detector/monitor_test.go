@@ -504,7 +504,7 @@ func TestHearsItselfLate(t *testing.T) {
 func TestRandomFaults(t *testing.T) {
 	testkit.SkipIfShort(t)
 	rounds := 15
-	if testkit.Sampled() {
+	if testkit.Sampled(t) {
 		rounds = 2
 	}
 	inWorld(t, 7, 3, func(w *world) {

@@ -99,7 +99,7 @@ func inWorld(t *testing.T, n, voters int, story func(w *world)) {
 // (see testkit.Sampled). The short scenarios exercise the same loops.
 func skipLong(t *testing.T) {
 	t.Helper()
-	if testkit.Sampled() {
+	if testkit.Sampled(t) {
 		t.Skip("many minutes of a cluster")
 	}
 }

@@ -51,7 +51,7 @@ func sizeOfFiles(dir string) (bytes int64) {
 // another channel in every file.
 func TestDeadRecordsAreCompacted(t *testing.T) {
 	testkit.SkipIfShort(t)
-	if testkit.RaceEnabled {
+	if testkit.Race(t) {
 		t.Skip("large records are too slow with the race detector")
 	}
 	t.Parallel()

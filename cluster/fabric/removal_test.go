@@ -61,8 +61,8 @@ func (c *inside) open(id string, change func(*Config)) *Fabric {
 // mostly exercise nats-server's code, and TestHalfOfTheServersGoOn covers hawser's part.
 func skipShort(t *testing.T) {
 	t.Helper()
-	if testkit.Sampled() {
-		t.Skip("servers come and go")
+	if testkit.Sampled(t) {
+		t.Skip("starts and stops several NATS servers, which is slow with the race detector")
 	}
 }
 

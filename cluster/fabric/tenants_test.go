@@ -126,7 +126,7 @@ func TestFloodDoesNotAffectAnotherTenant(t *testing.T) {
 
 	// The flood exceeds the size of the rule's stream, unless the race detector makes that too slow.
 	size := 100
-	if testkit.RaceEnabled {
+	if testkit.Race(t) {
 		size = 10
 	}
 	data := padded("flood", 8<<10)

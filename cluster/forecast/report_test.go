@@ -113,7 +113,7 @@ func TestGapsAndOutliers(t *testing.T) {
 // TestFullDate compares the predicted date with the date on which the load, including its
 // noise, first reaches the capacity.
 func TestFullDate(t *testing.T) {
-	if testkit.Sampled() {
+	if testkit.Sampled(t) {
 		t.Skip("a sample is too small for these statistics")
 	}
 	const runs = 30

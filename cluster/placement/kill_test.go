@@ -52,7 +52,7 @@ func writeUntilKilled(path string) {
 func TestKill(t *testing.T) {
 	testkit.SkipIfShort(t)
 	rounds := 12
-	if testkit.Sampled() {
+	if testkit.Sampled(t) {
 		rounds = 3
 	}
 	path := filepath.Join(t.TempDir(), "raft.db")

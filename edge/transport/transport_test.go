@@ -187,6 +187,10 @@ func TestHealthSocket(t *testing.T) {
 func TestConformance(t *testing.T) {
 	testkit.SkipIfShort(t)
 	eachEngine(t, func(t *testing.T, engine string) {
+		conformanceBytes := 16 << 20 // the largest message that Autobahn sends
+		if testkit.Race(t) {
+			conformanceBytes = 1 << 20
+		}
 		r := newRig(t, engine, rigOptions{echo: true, edge: func(c *Config) { c.MaxMessageBytes = conformanceBytes }})
 		suite := wsconform.Suite{Dial: func() (net.Conn, error) { return r.raw("/ws/echo", codec.JSON) },
 			Limits: wsconform.Limits{MaxMessageBytes: conformanceBytes}}
@@ -217,7 +221,7 @@ const carriedBytes = 1 << 20
 func conformCarried(t *testing.T, dial wsconform.Dial, much frame.Opcode) {
 	t.Helper()
 	suite := wsconform.Suite{Dial: dial, Limits: wsconform.Limits{MaxMessageBytes: carriedBytes}}
-	if testkit.Sampled() {
+	if testkit.Sampled(t) {
 		suite.Run(t)
 		return
 	}

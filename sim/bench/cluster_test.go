@@ -22,7 +22,7 @@ func TestCluster(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
 	args := clusterArgs("--weights", "100,100,50")
-	if testkit.Sampled() { // the remaining phases restart nodes but use the same clients
+	if testkit.Sampled(t) { // the remaining phases restart nodes but use the same clients
 		args = append(args, "--phases", "connect,deliver")
 	}
 	r, err := runBench(t, args...)
@@ -53,7 +53,7 @@ func TestCluster(t *testing.T) {
 		{"cluster kill", []figures{places, back, {"cut_percent": above}}},
 		{"cluster restart", []figures{places, {"cut_percent": percent, "moved_count": above}}},
 	}
-	if testkit.Sampled() {
+	if testkit.Sampled(t) {
 		want = want[:2]
 	}
 	if len(r.Runs) != len(want) {

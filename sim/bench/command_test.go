@@ -65,7 +65,7 @@ func above(v float64) bool { return v > 0 }
 // detector, so does each of those processes.
 func startsMany(t *testing.T) {
 	t.Helper()
-	if testkit.Sampled() {
+	if testkit.Sampled(t) {
 		t.Skip("starts many processes")
 	}
 }

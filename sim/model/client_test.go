@@ -16,7 +16,7 @@ import (
 // disabled because the node would otherwise detect the closed socket while writing the
 // journal record.
 func TestStrayMove(t *testing.T) {
-	for seed := range seeds(6) {
+	for seed := range seeds(t, 6) {
 		var ends []string
 		log := event.NewLog(func() time.Duration { return 0 }, func(e *event.Event) {
 			if e.Kind == event.Disconnected {

@@ -74,7 +74,7 @@ func TestSameSeed(t *testing.T) {
 	testkit.SkipIfShort(t)
 	s := parse(t, small+"random rate=6/m\nlength 90s\nsettle 20s\n")
 	digests := make(map[string]uint64)
-	for seed := range seeds(20) {
+	for seed := range seeds(t, 20) {
 		first, second := rehearse(t, s, seed, mutant{}).Digest, rehearse(t, s, seed, mutant{}).Digest
 		if first != second {
 			t.Errorf("seed %d: got the events %s and %s, want the same twice", seed, first, second)
@@ -90,7 +90,7 @@ func TestSameSeed(t *testing.T) {
 // the required invariants.
 func TestNoFault(t *testing.T) {
 	s := parse(t, small+"length 2m\nsettle 30s\n")
-	for seed := range seeds(3) {
+	for seed := range seeds(t, 3) {
 		r := rehearse(t, s, seed, mutant{})
 		clean(t, r)
 		for _, figure := range []string{"disconnects", "gaps", "lost", "duplicates"} {
@@ -110,7 +110,7 @@ func TestNoFault(t *testing.T) {
 // its node can detect the failure.
 func TestLongHeartbeat(t *testing.T) {
 	s := parse(t, small+"set edge.ping_interval 5m\nset edge.pong_timeout 30s\nat 10s drop-clients 50% how=silent\nlength 1m\nsettle 20s\n")
-	for seed := range seeds(3) {
+	for seed := range seeds(t, 3) {
 		clean(t, rehearse(t, s, seed, mutant{}))
 	}
 }
@@ -119,7 +119,7 @@ func TestLongHeartbeat(t *testing.T) {
 func TestBatch(t *testing.T) {
 	for batch := 1; batch <= 2; batch++ {
 		s := parse(t, "nodes 5\n"+small[len("nodes 3\n"):]+fmt.Sprintf("at 10s deploy n1 n2 n3 n4 batch=%d gap=2s\nlength 70s\nsettle 40s\n", batch))
-		for seed := range seeds(3) {
+		for seed := range seeds(t, 3) {
 			r := rehearse(t, s, seed, mutant{})
 			clean(t, r)
 			if most := stoppedAtOnce(r); most != batch {
@@ -151,8 +151,8 @@ func stoppedAtOnce(r *report.Result) (most int) {
 }
 
 // seeds returns the number of seeds to run, which is n, or a third of n in a sampled run.
-func seeds(n uint64) uint64 {
-	if testkit.Sampled() {
+func seeds(t *testing.T, n uint64) uint64 {
+	if testkit.Sampled(t) {
 		return (n + 2) / 3
 	}
 	return n
@@ -182,7 +182,7 @@ func TestFaults(t *testing.T) {
 		for i, step := range strings.Split(text, "|") {
 			t.Run(fmt.Sprintf("%s-%d", v.Name, i), func(t *testing.T) {
 				s := parse(t, small+"at 10s "+step+"\nlength 70s\nsettle 40s\n")
-				for seed := range seeds(3) {
+				for seed := range seeds(t, 3) {
 					clean(t, rehearse(t, s, seed, mutant{}))
 				}
 			})
@@ -197,7 +197,7 @@ func TestHostile(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			s := parse(t, small+"at 20s crash random for 15s\nlength 80s\nsettle 40s\n")
 			s.Clients = append(s.Clients, scenario.ClientGroup{Count: 6, Kind: kind, Channels: 2, Each: 2, History: true})
-			for seed := range seeds(3) {
+			for seed := range seeds(t, 3) {
 				clean(t, rehearse(t, s, seed, mutant{}))
 			}
 		})

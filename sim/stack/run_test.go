@@ -64,7 +64,7 @@ settle 25s
 // sim to run all of them with many seeds.
 func TestScenarios(t *testing.T) {
 	testkit.SkipIfShort(t)
-	if testkit.Sampled() {
+	if testkit.Sampled(t) {
 		play(t, brief)
 		return
 	}
@@ -99,7 +99,7 @@ budget gaps >= 2
 // scenario is given by name or as source text.
 func play(t *testing.T, scenario string) *report.Result {
 	t.Helper()
-	if testkit.Sampled() && scenario != brief {
+	if testkit.Sampled(t) && scenario != brief {
 		t.Skip("runs the same code as the scenario that TestScenarios has for the race detector")
 	}
 	child := exec.CommandContext(t.Context(), os.Args[0])

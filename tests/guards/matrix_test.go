@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"hawser/tests/harness"
+	"hawser/tests/testkit"
 )
 
 // entrance is a column of the matrix. It has either a client or a backend protocol.
@@ -198,7 +198,7 @@ func TestMatrix(t *testing.T) {
 	for _, r := range rounds {
 		t.Run(r.name, func(t *testing.T) {
 			upgrades := r.entrances[0].upgraded
-			if upgrades && (runtime.GOOS != "linux" || harness.RaceDetectorSlowsNodes()) {
+			if upgrades && (runtime.GOOS != "linux" || testkit.Race(t)) {
 				t.Skip("an in-place upgrade requires Linux, and has time limits that a node with the race detector can miss")
 			}
 			cells := prepareCells(t, w, r.entrances)

@@ -112,6 +112,3 @@ func removeBuilds() {
 		_ = os.RemoveAll(dir) // a leftover temporary directory is harmless
 	}
 }
-
-// RaceDetectorSlowsNodes reports whether HawserBinary is built with the race detector.
-func RaceDetectorSlowsNodes() bool { return testkit.RaceEnabled }

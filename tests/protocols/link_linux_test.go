@@ -78,7 +78,7 @@ func isReady(node *harness.Process) bool {
 // and presence must work between the other two nodes.
 func TestBrokenLink(t *testing.T) {
 	t.Parallel()
-	if testkit.Sampled() {
+	if testkit.Sampled(t) {
 		t.Skip("three processes for half a minute")
 	}
 	v := harness.StartMachines(t, "HAWSER_AUTH_ALLOW_ANONYMOUS=true", "HAWSER_CLUSTER_PLACEMENT=accept",

@@ -114,7 +114,7 @@ type outages struct {
 // is longer than the retention, and then through the loss of a region.
 func TestPartitionAndRegionLoss(t *testing.T) {
 	t.Parallel()
-	if testkit.RaceEnabled && testkit.Sampled() {
+	if testkit.Sampled(t) && testkit.Race(t) {
 		t.Skip("six nodes under traffic cost minutes of CPU time with the race detector")
 	}
 	p := startPair(t, setup{Nodes: 3, RoundTrip: 80 * time.Millisecond, Config: outageConfig,

@@ -159,7 +159,7 @@ func followWithScript(t *testing.T, program string, args ...string) *follower {
 // publish, with and without WebSockets.
 func TestSDKsFailOver(t *testing.T) {
 	t.Parallel()
-	if testkit.RaceEnabled && testkit.Sampled() {
+	if testkit.Sampled(t) && testkit.Race(t) {
 		t.Skip("the tests of edge/client run the failover with the race detector")
 	}
 	p := startPair(t, setup{RoundTrip: 80 * time.Millisecond, Config: failoverConfig})

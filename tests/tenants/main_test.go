@@ -1,7 +1,6 @@
 package tenants
 
 import (
-	"flag"
 	"os"
 	"testing"
 
@@ -15,8 +14,6 @@ const sample = "^(TestCredentials)$"
 
 func TestMain(m *testing.M) {
 	testkit.SkipPackageIfShort()
-	if run := flag.Lookup("test.run").Value; testkit.RaceEnabled && testkit.Sampled() && run.String() == "" {
-		_ = run.Set(sample) // a string flag accepts any value
-	}
+	testkit.SampleTests(sample)
 	os.Exit(harness.RunTests(m))
 }

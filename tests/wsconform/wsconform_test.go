@@ -19,14 +19,14 @@ import (
 func TestGuardedGWS(t *testing.T) {
 	s := serve(t, wsconform.Limits{}, guarded)
 	report := wsconform.Run(t, s.dial)
-	if got := report.Count(wsconform.OK); got != 301-3 && !testkit.Sampled() {
+	if got := report.Count(wsconform.OK); got != 301-3 && !testkit.Sampled(t) {
 		t.Errorf("got %d OK, want all but the 3 informational ones of 301", got)
 	}
 }
 
 // TestGuardedGWSBig runs cases 9.* and 10.* with larger limits.
 func TestGuardedGWSBig(t *testing.T) {
-	if testkit.Sampled() {
+	if testkit.Sampled(t) {
 		t.Skip("moves 90 MB")
 	}
 	limits := wsconform.Limits{MaxMessageBytes: 1 << 20, MaxFragments: 16 << 10}

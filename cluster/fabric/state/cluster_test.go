@@ -123,7 +123,7 @@ func TestCompactionOnThreeReplicas(t *testing.T) {
 	}
 	// Each compaction has its own timeout, so that the test does not depend on the machine's speed.
 	awaitCompactions := func(n int) {
-		if testkit.Sampled() {
+		if testkit.Sampled(t) {
 			n /= 2
 		}
 		for range n {
@@ -155,7 +155,7 @@ func TestCompactionOnThreeReplicas(t *testing.T) {
 	nodes[a].expect(format(keys))
 	nodes[b].expect(format(keys))
 
-	if testkit.RaceEnabled {
+	if testkit.Race(t) {
 		return // see skipIfRace
 	}
 	// The leader's response for this record exceeds max_payload, and crosses a route for one node.

@@ -247,7 +247,7 @@ func channelNumber(i int) string { return fmt.Sprint("s.", i) }
 // writes exceed the store's timeouts.
 func skipIfRace(t *testing.T) {
 	t.Helper()
-	if testkit.RaceEnabled {
+	if testkit.Race(t) {
 		t.Skip("large records are too slow with the race detector")
 	}
 }

@@ -66,7 +66,7 @@ func checkLinks(t *testing.T, here, there []regions.Links) {
 		t.Errorf("got %q, %v", got, err)
 	}
 	large := regions.MaxMessageBytes - 100
-	if testkit.Sampled() { // with the race detector, a large message can delay the canary for seconds
+	if testkit.Sampled(t) { // with the race detector, a large message can delay the canary for seconds
 		large = 64 << 10
 	}
 	if got, err := from.Ask(ctx, second, "echo", make([]byte, large)); err != nil || len(got) < large {
@@ -257,7 +257,7 @@ func TestReplaceNodes(t *testing.T) {
 // TestHub verifies that edge sites are isolated from each other, and that an unlinked site loses access.
 func TestHub(t *testing.T) {
 	testkit.SkipIfShort(t)
-	if testkit.Sampled() {
+	if testkit.Sampled(t) {
 		t.Skip("with the race detector, large messages can delay the canary for seconds")
 	}
 	t.Parallel()

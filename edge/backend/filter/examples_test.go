@@ -35,7 +35,7 @@ func buildExample(t testing.TB, name string) Spec {
 
 func TestExamples(t *testing.T) {
 	testkit.SkipIfShort(t)
-	if testkit.Sampled() {
+	if testkit.Sampled(t) {
 		t.Skip("compiling a Go module takes a minute with the race detector")
 	}
 	schema, redact := buildExample(t, "schema"), buildExample(t, "redact")

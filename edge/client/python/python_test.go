@@ -104,7 +104,7 @@ func watch(t *testing.T) {
 func find(t *testing.T) string {
 	t.Helper()
 	watch(t)
-	if testkit.RaceEnabled {
+	if testkit.Race(t) {
 		t.Skip("the race detector watches no Python, and package tests has the same stories in Go")
 	}
 	python, err := exec.LookPath("python3")
