@@ -41,10 +41,16 @@ func TestHeaderLimit(t *testing.T) {
 func TestHeaderTimeout_HTTP2(t *testing.T) {
 	testkit.SkipIfShort(t)
 	r := newRig(t, "goroutine", rigOptions{edge: func(c *Config) { offerHTTP2(t, c); c.HeaderTimeout = time.Second }})
-	conn, err := tls.Dial("tcp", r.addr, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{h2.Protocol}})
-	if err != nil {
-		t.Skipf("the machine is too busy for a TLS handshake within the timeout: %v", err)
-	}
+	var conn *tls.Conn
+	testkit.Eventually(t, "a TLS handshake within the header timeout", func() bool {
+		began := time.Now()
+		var err error
+		conn, err = tls.Dial("tcp", r.addr, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{h2.Protocol}})
+		if err != nil && time.Since(began) < time.Second { // a later error can be the timeout on a busy machine
+			t.Fatal(err)
+		}
+		return err == nil
+	})
 	defer conn.Close()
 	conn.SetDeadline(time.Now().Add(patience))
 	const settings, unfinishedHeaders = "\x00\x00\x00\x04\x00\x00\x00\x00\x00", "\x00\x00\x01\x01\x00\x00\x00\x00\x01\x82"

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"hawser/edge/node/config"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -28,12 +29,11 @@ const (
 )
 
 // rollingConfig keeps the default drain rate. All clients share one process, which can stall on a
-// busy machine, so the timeouts are long. The grace period outlasts the test, because pusher-js waits
-// 15 seconds or more after a failed attempt to connect.
+// busy machine, so the timeouts are long.
 const rollingConfig = `
 auth: {resume_secret: "` + harness.Secret + `"}
 node: {drain_timeout: 2m}
-edge: {accept_rate: 0, presence_grace: 1h, header_timeout: 1m, connect_timeout: 5m, ping_interval: 60s, pong_timeout: 59s}
+edge: {accept_rate: 0, header_timeout: 1m, connect_timeout: 5m, ping_interval: 60s, pong_timeout: 59s}
 centrifugo: {tenant: demo, token_secret: ` + rollingSecret + `, api_key: ` + serverAPIKey + `}
 pusher: {apps: [{id: demo, key: key, secret: ` + rollingSecret + `}]}
 channels:
@@ -43,16 +43,17 @@ channels:
 
 // TestRollingRestart restarts three nodes one at a time under steady traffic. Centrifugo clients
 // must receive every publication once and in order, Pusher clients must all return, the closes
-// must be spread over time, and no member may be missing from a presence channel.
+// must be spread over time, and no member may be missing from a presence channel. The grace
+// period outlasts the test, so that the lists must contain every closed session.
 func TestRollingRestart(t *testing.T) {
 	requireNode(t)
 	t.Parallel()
 	harness.NeedFiles(t, 4096)
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Config: rollingConfig})
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Config: rollingConfig, Args: []string{"--edge.presence_grace=1h"}})
 	front := startBalancer(t, c)
-	clients := startRollingClients(t, front)
+	clients := startRollingClients(t, front, rollingClients, time.Hour)
 	clients.awaitReady(0)
-	awaitRooms(t, front, 0)
+	awaitRooms(t, front, rollingClients, 0)
 	feed := startFeed(t, front)
 
 	closed := 0
@@ -69,7 +70,7 @@ func TestRollingRestart(t *testing.T) {
 		})
 		checkCloses(t, n.ID, hosted, began, r.Closes[closed:])
 		closed += hosted
-		awaitRooms(t, front, closed)
+		awaitRooms(t, front, rollingClients, closed)
 	}
 
 	feed.stop()
@@ -81,6 +82,30 @@ func TestRollingRestart(t *testing.T) {
 		t.Errorf("every client must reconnect, and every Centrifugo client must recover: %v", r)
 	}
 	t.Logf("%d publications; %v", published, r)
+}
+
+// TestRollingRestartWithDefaultGrace verifies that a user who returns within the default grace
+// period never appears to leave, and that the closed sessions leave after that period.
+func TestRollingRestartWithDefaultGrace(t *testing.T) {
+	requireNode(t)
+	t.Parallel()
+	const count = 3 * rollingRoom
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Config: rollingConfig})
+	front := startBalancer(t, c)
+	clients := startRollingClients(t, front, count, config.Default().Edge.PresenceGrace)
+	clients.awaitReady(0)
+	awaitRooms(t, front, count, 0)
+	for _, n := range c.Nodes {
+		c.Restart(n)
+		c.AwaitRing()
+		clients.awaitReady(0)
+	}
+	awaitRooms(t, front, count, 0)
+	r := clients.await("closed sessions leave", func(r rollingReport) bool { return r.Expired > 0 })
+	if r.Centrifugo.LeastCloses == 0 || r.Pusher.LeastCloses == 0 {
+		t.Errorf("every client must reconnect: %v", r)
+	}
+	t.Logf("%d of %d Pusher clients may have returned too late; %v", r.Late, count, r)
 }
 
 // countSessions waits until the cluster has one session for each client, and returns the number of
@@ -136,9 +161,9 @@ func checkCloses(t *testing.T, node string, hosted int, began time.Time, closes 
 // awaitRooms waits until every presence channel lists all of its users, and the channels together list
 // every current and every closed session. The closed sessions are in their grace period, so they
 // are listed only if each new owner of a channel has learned about them.
-func awaitRooms(t *testing.T, front string, closed int) {
+func awaitRooms(t *testing.T, front string, clients, closed int) {
 	t.Helper()
-	const rooms = 2 * rollingClients / rollingRoom
+	rooms := 2 * clients / rollingRoom
 	batch := batchOf(rooms, func(i int) string {
 		return fmt.Sprintf(`{"presence_stats":{"channel":"%s%d"}}`, []string{"room:", "presence-room-"}[i%2], i/2)
 	})
@@ -153,9 +178,9 @@ func awaitRooms(t *testing.T, front string, closed int) {
 			n, _ := strconv.Atoi(room[1]) // the pattern matches only digits
 			sessions += n
 		}
-		return len(complete) == rooms && sessions == 2*rollingClients+closed
+		return len(complete) == rooms && sessions == 2*clients+closed
 	}) {
-		t.Fatalf("want %d users in each room and %d sessions in total, got %d in %s", rollingRoom, 2*rollingClients+closed, sessions, response)
+		t.Fatalf("want %d users in each room and %d sessions in total, got %d in %s", rollingRoom, 2*clients+closed, sessions, response)
 	}
 }
 
@@ -164,6 +189,7 @@ type rollingReport struct {
 	Problems                   []string
 	Closes                     []int64
 	Recoveries, LongestStallMs int
+	Expired, Late              int
 	Centrifugo, Pusher         struct{ Ready, LeastReceived, LeastCloses int }
 }
 
@@ -175,16 +201,17 @@ func (r rollingReport) String() string {
 // rollingProcess is the Node.js process that runs the clients.
 type rollingProcess struct {
 	t       *testing.T
+	count   int // clients of each protocol
 	input   io.Writer
 	reports *json.Decoder
 	log     *harness.Log
 }
 
-func startRollingClients(t *testing.T, front string) *rollingProcess {
+func startRollingClients(t *testing.T, front string, count int, grace time.Duration) *rollingProcess {
 	t.Helper()
 	host, port, _ := net.SplitHostPort(front)
 	command := nodeCommand(t.Context(), t, []string{"HOST=" + host, "PORT=" + port, "SECRET=" + rollingSecret,
-		fmt.Sprint("CLIENTS=", rollingClients), fmt.Sprint("ROOM_SIZE=", rollingRoom)}, "rolling.js")
+		fmt.Sprint("CLIENTS=", count), fmt.Sprint("GRACE_MS=", grace.Milliseconds()), fmt.Sprint("ROOM_SIZE=", rollingRoom)}, "rolling.js")
 	input, err := command.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -193,7 +220,7 @@ func startRollingClients(t *testing.T, front string) *rollingProcess {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &rollingProcess{t: t, input: input, reports: json.NewDecoder(output), log: new(harness.Log)}
+	p := &rollingProcess{t: t, count: count, input: input, reports: json.NewDecoder(output), log: new(harness.Log)}
 	command.Stderr = p.log
 	if err := command.Start(); err != nil {
 		t.Fatal(err)
@@ -227,7 +254,7 @@ func (p *rollingProcess) await(what string, condition func(rollingReport) bool) 
 func (p *rollingProcess) awaitReady(closes int) {
 	p.t.Helper()
 	p.await("all clients are subscribed", func(r rollingReport) bool {
-		return len(r.Closes) >= closes && r.Centrifugo.Ready == rollingClients && r.Pusher.Ready == rollingClients
+		return len(r.Closes) >= closes && r.Centrifugo.Ready == p.count && r.Pusher.Ready == p.count
 	})
 }
 

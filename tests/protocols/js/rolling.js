@@ -11,6 +11,7 @@ import WebSocket from "ws";
 const { HOST: host, PORT: port, SECRET: secret } = process.env;
 const count = Number(process.env.CLIENTS);
 const roomSize = Number(process.env.ROOM_SIZE);
+const grace = Number(process.env.GRACE_MS);
 
 const patience = 120_000; // on a busy machine, this process can stall for longer than the clients' default timeouts
 
@@ -18,6 +19,8 @@ const report = {
   problems: [],
   closes: [], // times in Unix milliseconds
   recoveries: 0, // resubscriptions to the history channel
+  expired: 0, // leave events for closed Centrifugo sessions
+  late: 0, // Pusher clients that may have returned after their grace period
 };
 const centrifugoClients = [];
 const pusherClients = [];
@@ -25,6 +28,22 @@ const pusherClients = [];
 function fail(user, text) {
   if (report.problems.length < 20) report.problems.push(`${new Date().toISOString()} ${user}: ${text}`);
 }
+
+// Reports whether the grace period of a connection may have ended. A client notices a close later
+// than the node does, especially if this process stalls.
+function mayHaveExpired(closedAt) {
+  return Date.now() - closedAt + delay.max / 1e6 + 1000 >= grace;
+}
+
+function isLate(state) {
+  if (!state.late && state.awaySince && mayHaveExpired(state.awaySince)) {
+    state.late = true;
+    report.late++;
+  }
+  return state.late;
+}
+
+const closedAt = new Map(); // by Centrifugo client ID
 
 function sign(text, encoding) {
   return createHmac("sha256", secret).update(text).digest(encoding);
@@ -45,11 +64,12 @@ function connectCentrifugo(i) {
     timeout: patience,
     maxServerPingDelay: patience,
   });
-  let connected = false;
-  client.on("connected", () => (connected = true));
+  let id = null;
+  client.on("connected", (event) => (id = event.client));
   client.on("connecting", () => {
-    if (!connected) return;
-    connected = false;
+    if (id === null) return;
+    closedAt.set(id, Date.now());
+    id = null;
     report.closes.push(Date.now());
     state.closes++;
     state.subscribed = 0;
@@ -70,7 +90,10 @@ function connectCentrifugo(i) {
 
   const room = client.newSubscription(`room:${Math.floor(i / roomSize)}`, { joinLeave: true });
   room.on("subscribed", () => state.subscribed++);
-  room.on("leave", ({ info }) => fail(user, `saw ${info.user} leave`));
+  room.on("leave", ({ info }) => {
+    if (mayHaveExpired(closedAt.get(info.client) ?? Date.now())) report.expired++;
+    else fail(user, `saw ${info.user} leave within the grace period`);
+  });
   for (const subscription of [feed, room]) {
     subscription.on("unsubscribed", ({ code, reason }) => fail(user, `lost ${subscription.channel} after ${code} ${reason}`));
     subscription.subscribe();
@@ -101,6 +124,7 @@ function connectPusher(i) {
   client.connection.bind("state_change", ({ previous, current }) => {
     if (current === "disconnected" || current === "failed") fail(user, `gave up in the state ${current}`);
     if (previous !== "connected") return;
+    state.awaySince ??= Date.now();
     report.closes.push(Date.now());
     state.closes++;
     state.subscribed = 0;
@@ -110,18 +134,25 @@ function connectPusher(i) {
   feed.bind("pusher:subscription_succeeded", () => state.subscribed++);
   feed.bind_global((_event, data) => (state.received = data?.n ?? state.received));
 
-  // Once the room is complete, every list must contain all users, and no user may leave or join.
+  // Once the room is complete, every list must contain all users, and no user may leave or join,
+  // unless that user was away for the whole grace period.
+  const first = i - (i % roomSize);
+  const wasLate = (member) => isLate(pusherClients[Number(member.id.slice(1))]);
   const room = client.subscribe(`presence-room-${Math.floor(i / roomSize)}`);
   room.bind("pusher:subscription_succeeded", ({ count: users }) => {
     state.subscribed++;
-    if (state.complete && users !== roomSize) fail(user, `got a list of ${users} users`);
+    const late = pusherClients.slice(first, first + roomSize).filter(isLate).length;
+    state.awaySince = null;
+    if (state.complete && (users > roomSize || users < roomSize - late)) fail(user, `got a list of ${users} users`);
     state.complete ||= users === roomSize;
   });
   room.bind("pusher:member_added", (member) => {
-    if (state.complete) fail(user, `saw ${member.id} join again`);
+    if (state.complete && !wasLate(member)) fail(user, `saw ${member.id} join again`);
     state.complete ||= room.members.count === roomSize;
   });
-  room.bind("pusher:member_removed", (member) => fail(user, `saw ${member.id} leave`));
+  room.bind("pusher:member_removed", (member) => {
+    if (!wasLate(member)) fail(user, `saw ${member.id} leave`);
+  });
   room.bind("pusher:subscription_error", (error) => fail(user, `could not subscribe: ${JSON.stringify(error)}`));
   return state;
 }
