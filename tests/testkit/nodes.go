@@ -25,7 +25,7 @@ import (
 const (
 	// nodesPerCPU is the default limit. An idle node uses 2% to 3% of a CPU, and its start
 	// costs a few hundred milliseconds.
-	nodesPerCPU = 10
+	nodesPerCPU = 16
 	// limitVariable names the environment variable that overrides the limit.
 	limitVariable = "HAWSER_TEST_NODES"
 	// longestWait ends a wait for tests that are themselves blocked, for example by a mutex.
