@@ -45,7 +45,7 @@ func run(args []string) error {
 		_, err = fmt.Println(strings.Join(append([]string{skip}, packages...), "\n"))
 		return err
 	}
-	return errors.New("usage: results report FILE, or results rest FILE PACKAGE...")
+	return errors.New("usage: results report FILE, or results rest FILE PACKAGE")
 }
 
 // testID identifies a top-level test in FILE.
