@@ -32,7 +32,7 @@ var historyCodec = nodecall.Codec[*history]{
 	},
 }
 
-// samplesCall sends an inventory. The response holds samples that are missing from it.
+// samplesCall sends the caller's inventory of samples, and returns samples that the caller lacks.
 var samplesCall = nodecall.Method[[]byte, *history]{Name: "forecast.*", Request: nodecall.Bytes, Response: historyCodec}
 
 func mergeHistories(own, other *history) (*history, error) {

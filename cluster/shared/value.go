@@ -43,7 +43,7 @@ type Value[T any] struct {
 	asideAs string     // guarded by mu; the name that the file must get before it is replaced
 }
 
-// Open returns a Value with the content of its file, or with the zero T if there is no file. If
+// Open loads a Value from its file. If the file does not exist, the Value holds the zero T. If
 // the file is unreadable, Open returns both the error and a usable Value with the zero T.
 func Open[T any](c Config[T]) (*Value[T], error) {
 	v := &Value[T]{cfg: c}

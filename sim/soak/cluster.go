@@ -112,7 +112,7 @@ func (r *run) startRegion(name string) (err error) {
 	return nil
 }
 
-// startNode starts a new node. A node of the region east accepts links through a proxy.
+// startNode starts a new node. Nodes in the "east" region accept links through a proxy.
 func (r *run) startNode(g *region, n *testbed.Node) error {
 	if g.name == "east" {
 		address, err := pickAddress()

@@ -16,7 +16,7 @@ func SkipIfShort(t testing.TB) {
 	}
 }
 
-// ReducedAttr is the key of the attribute that marks a test that did less than its full work.
+// ReducedAttr is the test attribute that marks a test as having run only a sample of its cases.
 // CI runs such a test again without the race detector. See hawser/tests/results.
 const ReducedAttr = "reduced"
 

@@ -62,7 +62,7 @@ func Open(env component.Env, deps Deps) (*Backups, error) {
 	if err != nil {
 		return nil, err
 	}
-	metrics.RegisterBackups(env.Registry, service.Stats)
+	metrics.Register(env.Registry, service.Stats)
 	return &Backups{service}, nil
 }
 

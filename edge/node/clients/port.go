@@ -91,7 +91,7 @@ func New(env component.Env, deps Deps) (p *Port, err error) {
 	if err != nil {
 		return nil, err
 	}
-	metrics.RegisterTLS(env.Registry, p.edge.TLSStats)
+	metrics.Register(env.Registry, p.edge.TLSStats)
 	return p, nil
 }
 

@@ -126,7 +126,7 @@ func New(env component.Env, deps Deps) *Regions {
 	})
 	rg.createIdentities()
 	metrics.RegisterRegions(env.Registry, rg.mesh.Stats, rg.pairing.Rejected)
-	metrics.RegisterRegionTenants(env.Registry, rg.identities.Stats)
+	metrics.Register(env.Registry, rg.identities.Stats)
 	return rg
 }
 
@@ -146,7 +146,7 @@ func (rg *Regions) Share(f *fabric.Config, receiver homes.Receiver) *homes.Servi
 		return nil
 	}
 	f.Divert = rg.homes.Divert
-	metrics.RegisterHomes(rg.env.Registry, rg.homes.Stats)
+	metrics.Register(rg.env.Registry, rg.homes.Stats)
 	return rg.homes
 }
 

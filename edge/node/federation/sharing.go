@@ -31,7 +31,7 @@ func (rg *Regions) createBroadcast() *fabric.Export {
 		Admits:      func(tenant string) bool { return rg.deps.Credentials.Refusal(tenant) == 0 },
 		Changed:     func() { rg.deps.System().RecheckChannels() },
 	})
-	metrics.RegisterRegionBroadcast(rg.env.Registry, rg.broadcast.Stats)
+	metrics.Register(rg.env.Registry, rg.broadcast.Stats)
 	return &fabric.Export{Patterns: patterns, Selects: rg.sharing.IsBroadcast, Send: rg.broadcast.Send, Lost: rg.broadcast.ReportLoss}
 }
 

@@ -47,8 +47,8 @@ func (rg *Regions) OpenUsers(local Local) {
 		MaxDirects:  max(cfg.NATS.MaxRequests/4, 1),
 	})
 	rg.deps.Broker().Fabric().RelayDirects(rg.users)
-	metrics.RegisterRegionUsers(rg.env.Registry, rg.users.Stats)
-	metrics.RegisterRegionPresence(rg.env.Registry, rg.deps.Presence().RegionStats)
+	metrics.Register(rg.env.Registry, rg.users.Stats)
+	metrics.Register(rg.env.Registry, rg.deps.Presence().RegionStats)
 }
 
 // SettledCheck returns a function that reports whether all linked regions have had time to

@@ -77,8 +77,8 @@ func Open(ctx context.Context, env component.Env, deps Deps) (br *Broker, err er
 	}
 	br.fabric.ExportOnClose(deps.Inherited != nil) // for a rollback, in case this process fails to start
 	br.history = br.newHistoryMonitor()
-	metrics.RegisterNATSGate(env.Registry, br.fabric.Backends)
-	metrics.RegisterStateStore(env.Registry, br.fabric.States().Stats)
+	metrics.Register(env.Registry, br.fabric.Backends)
+	metrics.Register(env.Registry, br.fabric.States().Stats)
 	return br, nil
 }
 

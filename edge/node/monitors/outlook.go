@@ -60,7 +60,7 @@ func OpenOutlook(env component.Env, deps OutlookDeps) *Outlook {
 			Suspended: o.suspendedTenants,
 			Announce:  o.announceAnomaly,
 		})
-		metrics.RegisterAnomalies(env.Registry, o.anomalies.Stats)
+		metrics.Register(env.Registry, o.anomalies.Stats)
 	}
 	if cfg.Forecast.Enabled {
 		o.forecasts = forecast.Open(forecast.Deps{

@@ -6,40 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"hawser/cluster/admin/api"
-	"hawser/cluster/anomaly"
-	"hawser/cluster/backup"
-	"hawser/cluster/fabric/gate"
-	"hawser/cluster/fabric/state"
-	"hawser/cluster/presence"
-	"hawser/cluster/regions/broadcast"
-	"hawser/cluster/regions/homes"
-	"hawser/cluster/regions/identity"
 	"hawser/cluster/regions/mesh"
-	"hawser/cluster/regions/users"
-	"hawser/edge/sessions/access"
-	"hawser/edge/sessions/evacuate"
-	"hawser/edge/transport"
 	"hawser/proto/cause"
-)
-
-// These functions register the metrics of the features.
-var (
-	RegisterNATSGate        = Register[gate.Stats]
-	RegisterStateStore      = Register[state.Stats]
-	RegisterTLS             = Register[transport.TLSStats]
-	RegisterAnomalies       = Register[anomaly.Stats]
-	RegisterBackups         = Register[backup.Stats]
-	RegisterRegionUsers     = Register[users.Stats]
-	RegisterRegionTenants   = Register[[]identity.Stats]
-	RegisterHomes           = Register[homes.Stats]
-	RegisterRegionBroadcast = Register[[]broadcast.Stats]
-	RegisterRegionPresence  = Register[[]presence.RegionStats]
-)
-
-// The statistics of components.
-type (
-	Lists      = access.Stats
-	Evacuation = evacuate.Stats
 )
 
 type appends struct {

@@ -161,12 +161,12 @@ func readMetrics(t *testing.T) string {
 // regionMetrics returns the metrics of a node that has one link and problems with its settings.
 func regionMetrics() string {
 	registry, response := prometheus.NewRegistry(), httptest.NewRecorder()
-	metrics.RegisterHomes(registry, func() homes.Stats { return homes.Stats{Homes: []homes.HomeStats{{Region: "west"}}} })
-	metrics.RegisterRegionUsers(registry, func() users.Stats { return users.Stats{} })
-	metrics.RegisterRegionTenants(registry, func() []identity.Stats { return []identity.Stats{{Region: "west"}} })
+	metrics.Register(registry, func() homes.Stats { return homes.Stats{Homes: []homes.HomeStats{{Region: "west"}}} })
+	metrics.Register(registry, func() users.Stats { return users.Stats{} })
+	metrics.Register(registry, func() []identity.Stats { return []identity.Stats{{Region: "west"}} })
 	metrics.RegisterRegions(registry, func() []mesh.Stats { return []mesh.Stats{{Region: "west"}} }, func() uint64 { return 0 })
-	metrics.RegisterRegionBroadcast(registry, func() []broadcast.Stats { return []broadcast.Stats{{Region: "west"}} })
-	metrics.RegisterRegionPresence(registry, func() []presence.RegionStats { return []presence.RegionStats{{Region: "west"}} })
+	metrics.Register(registry, func() []broadcast.Stats { return []broadcast.Stats{{Region: "west"}} })
+	metrics.Register(registry, func() []presence.RegionStats { return []presence.RegionStats{{Region: "west"}} })
 	metrics.RegisterSettings(registry, func() metrics.Settings {
 		return metrics.Settings{Different: map[string][]string{"n2": {"channels"}}, PendingRestart: []string{"edge.listen"}}
 	})

@@ -12,6 +12,8 @@ import (
 	"hawser/cluster/presence"
 	"hawser/edge/backend/webhook"
 	"hawser/edge/observe/rtt"
+	"hawser/edge/sessions/access"
+	"hawser/edge/sessions/evacuate"
 )
 
 // GaugeSources provides the values that are read from the node's components on each scrape.
@@ -25,9 +27,9 @@ type GaugeSources struct {
 	Webhooks              func() webhook.Stats // all zero if this node does not send webhooks
 	NATS                  func() *api.NATS     // returns nil while the state is unknown
 	Presence              func() presence.Stats
-	Lists                 func() Lists
+	Lists                 func() access.Stats
 	Pending, Moved        func() int64 // number of sessions waiting to move to another node, and number that have already moved
-	Evacuation            func() Evacuation
+	Evacuation            func() evacuate.Stats
 	Trips                 func() []rtt.Group
 	LargestLossGroup      func() int64 // size of the largest group of connections that were lost in a similar way
 	Ready, Draining       func() error

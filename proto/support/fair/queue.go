@@ -58,7 +58,7 @@ func (q *Queue[K, T]) Push(key K, item T) {
 	q.count(l, item, 1)
 }
 
-// All yields each key with its items, in the order of the turns. A loop that changes the queue
+// All yields each key with its items, in round-robin order. A loop that changes the queue
 // must end after the change.
 func (q *Queue[K, T]) All(yield func(K, []T) bool) {
 	for l := range q.turns.All {
