@@ -64,9 +64,13 @@ func TestExit(t *testing.T) {
 }
 
 func TestDisk(t *testing.T) {
+	probe := exec.Command("unshare", "--user", "--map-root-user", "--mount", "mount", "-t", "tmpfs", "none", t.TempDir())
+	if out, err := probe.CombinedOutput(); err != nil {
+		t.Skipf("this machine cannot mount a file system in a user namespace: %v: %s", err, out)
+	}
 	d, err := NewDisk(t.TempDir())
 	if err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 	defer d.Close()
 	write := func() error { return os.WriteFile(filepath.Join(d.Path, "file"), make([]byte, 1<<16), 0o600) }
