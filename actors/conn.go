@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
+
 	"hawser/actors/mailbox"
 	"hawser/actors/outbox"
 	"hawser/actors/ports"
@@ -18,7 +20,7 @@ import (
 	"hawser/proto/trace"
 )
 
-// Conn is a client connection. It holds the connection's actor, protocol state and outbox
+// Conn is a client connection. It holds the connection's mailbox, protocol state and outbox
 // in a single allocation. The I/O engine calls Message, Receive, Ping, Pong, Fail
 // and SocketEnded from the goroutine that reads the socket. Other components interact with
 // the actor by sending it events.
@@ -27,7 +29,8 @@ type Conn struct {
 	// unbounded, so the senders are responsible for keeping it short. The socket's reader
 	// waits while maxInbox frames are queued. The broker, the timeout sweep and the shard
 	// each send at most one event per command in flight.
-	mailbox mailbox.Mailbox[session.Event]
+	mailbox mailbox.Mailbox[any]
+	invoker actor.MessageInvoker // the actor's protoactor context; immutable after Attach
 
 	// Immutable after Attach.
 	system    *System
@@ -49,6 +52,7 @@ type Conn struct {
 	frames      atomic.Int32  // number of client frames waiting in the mailbox
 	established atomic.Bool   // the session is open and the "connected" message is queued
 	stopped     atomic.Bool   // the actor has stopped, so further events are discarded
+	failed      atomic.Bool   // the actor has panicked, and discards events until the shard stops it
 	dropped     atomic.Uint32 // number of publications dropped; see ConnState
 
 	// Owned by the actor.
@@ -134,7 +138,7 @@ func (c *Conn) receive(e session.Received) {
 // frames are pending.
 func (c *Conn) sendFrame(e session.Event) {
 	if c.frames.Add(1) > maxInbox {
-		for c.frames.Load() > maxInbox && !c.stopped.Load() {
+		for c.frames.Load() > maxInbox && !c.isDown() {
 			runtime.Gosched() // another goroutine is running the actor and will drain the mailbox
 		}
 	}
@@ -204,20 +208,13 @@ func (c *Conn) send(e session.Event) {
 	}
 }
 
-// connActor adapts Conn to mailbox.Actor, so that Conn does not have to export that
-// interface's methods.
-type connActor Conn
-
-// Handle implements mailbox.Actor.
-func (a *connActor) Handle(e session.Event) { (*Conn)(a).dispatch(e) }
-
-// Fail implements mailbox.Actor.
-func (a *connActor) Fail(reason any, e session.Event) { (*Conn)(a).handlePanic(reason, e) }
+// isDown reports whether the session receives no more events.
+func (c *Conn) isDown() bool { return c.stopped.Load() || c.failed.Load() }
 
 // handle processes one event. It updates counters, handles events that are internal to
 // Conn, and passes all other events to the session.
 func (c *Conn) handle(e session.Event) {
-	if c.stopped.Load() {
+	if c.isDown() {
 		c.system.changes.failIfChange(e)
 		return
 	}
@@ -276,14 +273,6 @@ func (c *Conn) handle(e session.Event) {
 		return
 	}
 	c.step(e)
-}
-
-// handlePanic stops an actor that has panicked. The actor is not restarted, because its
-// socket cannot be reopened.
-func (c *Conn) handlePanic(reason any, e session.Event) {
-	defer c.recoverPanic() // the cleanup may panic again because of the same bug
-	c.system.logPanic(reason, e)
-	c.abort()
 }
 
 // step passes an event to the session's state machine and performs the effects that the
@@ -586,7 +575,7 @@ func (c *Conn) end(e session.Ended) {
 	c.traceEnd(e, lived)
 }
 
-// abort closes the connection after its actor has panicked. The client receives close code
+// abort closes the connection when the shard stops its failed actor. The client receives close code
 // 1011 and resumes its session. The topics to release are taken from c.held, because the
 // panic may have left the session's own state inconsistent.
 func (c *Conn) abort() {

@@ -17,7 +17,7 @@
 //
 // Connections:
 //
-//   - A Conn is one connection. Its actor, protocol state and outbox share one allocation.
+//   - A Conn is one connection. It is a protoactor actor that its shard supervises.
 //   - A session is an identity that survives reconnects. A client resumes it with a resume
 //     token.
 //   - The generation is a counter that increases with each new connection of a session.

@@ -168,7 +168,7 @@ func (h *Handover) Carry(c *Conn) (record uint32, ok bool) {
 // actor calls it.
 func (h *Handover) freeze(c *Conn) *frozenConn {
 	_, awaitsLogin := c.session.LoginEpoch()
-	if c.stopped.Load() || c.session.IsOpening() && c.sessionID != "" && !awaitsLogin {
+	if c.isDown() || c.session.IsOpening() && c.sessionID != "" && !awaitsLogin {
 		return nil // the journal may or may not have recorded a session that is being opened
 	}
 	if _, ok := c.translatorState(); !ok {

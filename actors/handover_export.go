@@ -105,7 +105,7 @@ func (s *shard) export(m exportRequest) {
 
 func (s *shard) exportConn(x *exportedConn, now time.Time) {
 	c, system := x.conn, s.system
-	if c.stopped.Load() {
+	if c.isDown() {
 		return // the actor has panicked
 	}
 	millis, seen := now.Sub(system.start).Milliseconds(), c.seen.Load()

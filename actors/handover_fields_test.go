@@ -25,8 +25,8 @@ func TestHandoverFields(t *testing.T) {
 	for structType, d := range map[reflect.Type]fieldDecision{
 		conn: {
 			carried: "tenant opened wire keepsURL out seen expires established dropped session journalHandle sessionID user generation since pinged degradationID",
-			rebuilt: "system shard transport counted slot held nextOfUser prevOfUser slots",
-			dropped: "mailbox frames stopped dirty"},
+			rebuilt: "invoker system shard transport counted slot held nextOfUser prevOfUser slots",
+			dropped: "mailbox frames stopped failed dirty"},
 		sessionType: {
 			carried: "phase closeCause strikes moving invited superseded byLogin warnedAt setup stateTime user claims subs transient messages bytes",
 			rebuilt: "config refreshing attempts inFlight presenceInFlight group"},
@@ -49,7 +49,7 @@ func TestHandoverFields(t *testing.T) {
 		fieldType(out, "queue"):              {carried: "frames head offset extraBytes", rebuilt: "lossy full meter metered pacedBytes wake", dropped: "writing"},
 		reflect.TypeFor[shard](): {
 			carried: "recoveries userWatchers cursors stateReaders moves outstanding",
-			rebuilt: "number slice system pid credits done watchers newestWaiters mu table protocols delayedUsers",
+			rebuilt: "spawner number slice system pid credits done watchers newestWaiters mu table protocols delayedUsers",
 			dropped: "dirty flushScheduled actions pingFrame pings lastSweep probeCredit lastProbed burst burstBytes fanouts sharedFetches refused stopping sweeping"},
 	} {
 		decided := strings.Fields(d.carried + " " + d.rebuilt + " " + d.dropped)

@@ -78,6 +78,7 @@ func (im *Import) Attach(record uint32, p AttachParams) (*Conn, error) {
 		im.recordLoss(r, cause.Internal)
 		return nil, fmt.Errorf("actors: import connection %d: %w", record, err)
 	}
+	c.shard.spawner.spawn(c)
 	s.alive.Add(1)
 	s.conns.Add(1)
 	s.recordInherited(c.session.State())

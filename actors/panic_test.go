@@ -1,8 +1,11 @@
 package actors
 
 import (
+	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/asynkron/protoactor-go/actor"
 
 	"hawser/actors/ports"
 	"hawser/actors/session"
@@ -62,6 +65,56 @@ func TestPanicClosesOneConnection(t *testing.T) {
 	}
 }
 
+// TestShardSupervisesConnection verifies that a connection is a child of its shard, that it handles no
+// command between its panic and the shard's decision, and that it leaves nothing in the process registry.
+func TestShardSupervisesConnection(t *testing.T) {
+	w := newWorld(t, nil)
+	c := w.dial("ann").subscribe("news")
+	c.take()
+	sh, ctx := c.conn.shard, c.conn.invoker.(actor.Context)
+	if ctx.Parent() != sh.pid {
+		t.Fatalf("got the parent %v, want the shard %v", ctx.Parent(), sh.pid)
+	}
+	entered, proceed := make(chan struct{}), make(chan struct{})
+	sh.send(flushRequest{&Conn{system: w.system, shard: sh, transport: blocker{entered, proceed}}})
+	<-entered
+	c.conn.send(bogus{})
+	for range 2 * maxInbox { // the reader must not wait for a failed actor
+		c.conn.Receive([]*clientv1.ClientMessage{pingMessage(9)}, 1)
+	}
+	_, endedEarly := c.conn.Cause()
+	close(proceed)
+	w.settle()
+	if got := w.recorder.closedBy(cause.Internal); endedEarly || got != 1 {
+		t.Errorf("closed as internal: got %d, want 1; ended before the shard ran: %v", got, endedEarly)
+	}
+	if got := c.got(); strings.Contains(got, `"id":9`) || !strings.HasSuffix(got, "close internal") {
+		t.Errorf("got %s, want only a close", got)
+	}
+	for _, id := range []string{ctx.Self().Id, sh.spawner.name} {
+		if _, registered := w.system.actors.ProcessRegistry.GetLocal(id); registered {
+			t.Errorf("%q is still registered", id)
+		}
+	}
+}
+
+// TestActorMemory verifies that a connection's protoactor context stays within its budget, also after an
+// upgrade of the library.
+func TestActorMemory(t *testing.T) {
+	const conns, budget, connGrowth = 20_000, 300, 32 // Conn.invoker moves a Conn into the next size class
+	s := newBench(t, 1)
+	all, sh := make([]Conn, conns), s.system.shards[0]
+	before := heap()
+	for i := range all {
+		all[i].system = s.system
+		sh.spawner.spawn(&all[i])
+	}
+	if got := (int(heap())-int(before))/conns + connGrowth; got > budget {
+		t.Errorf("protoactor takes %d bytes per connection, want at most %d", got, budget)
+	}
+	runtime.KeepAlive(all)
+}
+
 // bogus is an event type that sessions do not recognize.
 type bogus struct{ session.Fenced }
 
@@ -73,6 +126,7 @@ func TestPanicKeepsFirstCause(t *testing.T) {
 	c.set(&c.stays, true)
 	c.conn.Kick(cause.Kicked, 0)
 	c.conn.Receive([]*clientv1.ClientMessage{nil}, 1) // no decoder produces a nil message
+	w.settle()
 	if got := w.recorder.drops(ports.DropPanic); got != 1 {
 		t.Fatalf("panics counted: got %d, want 1", got)
 	}

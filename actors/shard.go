@@ -108,6 +108,7 @@ type shard struct {
 	refused                 map[*Conn]string                // the last cut-off channel that a client could not subscribe to; see subscribeRefused
 	stopping                bool
 
+	spawner     spawner
 	outstanding outstanding
 	sweeping    atomic.Bool // a message that starts a timeout sweep is in the mailbox
 

@@ -221,7 +221,8 @@ func NewSystem(config Config, deps Deps) (*System, error) {
 	s.root = s.actors.Root.Copy().WithGuardian(guardian{s})
 	for i := range config.Shards {
 		sh := newShard(i, s)
-		sh.pid = s.root.Spawn(actor.PropsFromProducer(func() actor.Actor { return sh }, dispatcherOptions(deps.Dispatch)...))
+		options := append(dispatcherOptions(deps.Dispatch), actor.WithOnInit(sh.spawner.init))
+		sh.pid = s.root.Spawn(actor.PropsFromProducer(func() actor.Actor { return sh }, options...))
 		s.shards = append(s.shards, sh)
 	}
 	return s, nil
@@ -280,6 +281,7 @@ func (s *System) Attach(p AttachParams) *Conn {
 		c.session.UseDialect()
 		c.transport = &translated{Transport: p.Transport, translator: d.NewTranslator(c.tenant), lastBeat: c.seen.Load()}
 	}
+	sh.spawner.spawn(c)
 	s.alive.Add(1)
 	p.Bind(c)
 	s.recorder.Opened() // must precede shard.attach, after which a timeout sweep or a drain can close c

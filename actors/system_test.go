@@ -597,11 +597,11 @@ func TestActorsAreCounted(t *testing.T) {
 	}
 }
 
-// TestConnFits verifies that Conn fits in the Go allocator's 384-byte size class. One more
+// TestConnFits verifies that Conn fits in the Go allocator's 416-byte size class. One more
 // byte would cost 32 bytes per connection.
 func TestConnFits(t *testing.T) {
-	if size := unsafe.Sizeof(Conn{}); size > 384 {
-		t.Errorf("a Conn has %d bytes, want at most 384: order its fields by size, or say why it is worth it", size)
+	if size := unsafe.Sizeof(Conn{}); size > 416 {
+		t.Errorf("a Conn has %d bytes, want at most 416: order its fields by size, or say why it is worth it", size)
 	}
 }
 

@@ -78,7 +78,7 @@ type stalled struct {
 	f func()
 }
 
-func (s stalled) Handle(e session.Event) {
+func (s stalled) Handle(e any) {
 	if e == nil {
 		s.f()
 		return

@@ -5,6 +5,10 @@ import (
 	"sync/atomic"
 )
 
+// Throughput is the number of events that a mailbox handles before it yields to other goroutines. It is
+// the same as protoactor's default.
+const Throughput = 300
+
 // envelope holds one queued event. It takes 24 bytes if E is an interface type.
 type envelope[E any] struct {
 	next  *envelope[E]
@@ -89,9 +93,8 @@ func (m *Mailbox[E]) run(first E, hasFirst bool, actor Actor[E]) {
 	if hasFirst {
 		actor.Handle(first)
 	}
-	const yieldEvery = 300 // number of events to handle before yielding to other goroutines; the same as protoactor's default
 	for i := 1; ; i++ {
-		if i%yieldEvery == 0 {
+		if i%Throughput == 0 {
 			runtime.Gosched()
 		}
 		if m.batch == nil {
