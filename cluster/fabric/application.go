@@ -21,7 +21,7 @@ import (
 
 // Publish sends a backend's publication to the subscribers of its channel, as if it had
 // been published on hw.fire or hw.pub. Unlike PublishChannel, it is not subject to
-// Class.MaxChannels.
+// Class.HistoryChannels.
 //
 // key is an optional idempotency key. A channel with history stores only one publication
 // with a given key within two minutes. Keys are scoped to the channel. For a duplicate, done

@@ -28,7 +28,7 @@ func (f *Fabric) OpenSnapshots(j *journal.Journal) (*snapshots.Store, error) {
 	for _, c := range f.cfg.Classes {
 		if c.HasStream() {
 			name := c.StreamName(f.cfg.Prefix)
-			configured[name], replicas[name] = c.MaxBytes, c.Replicas
+			configured[name], replicas[name] = c.MaxBytes(), c.Replicas
 		}
 	}
 	s, err := snapshots.New(l.Connection, l.Close, f.cfg.Prefix, f.cfg.JetStreamDomain, configured)

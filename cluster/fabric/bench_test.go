@@ -14,6 +14,7 @@ import (
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/streams"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
 )
 
 // sink is a Receiver that discards all messages and has no users or sessions.
@@ -203,7 +204,12 @@ func benchHistory(b *testing.B, change func(*Config)) (f *Fabric, at *clientv1.P
 	cfg.CanaryInterval = time.Second
 	cfg.PendingMessages, cfg.FetchRate = DefaultPendingMessages, 1<<20
 	cfg.Embedded.JetStream, cfg.Embedded.StoreDir = true, b.TempDir()
-	cfg.Classes = history.Classes{{Pattern: "room.>", History: true, MaxMessages: 1000, MaxBytes: 1 << 30}}
+	cfg.Classes = history.Classes{{Rule: channelrule.Rule{
+		Pattern:         "room.>",
+		Class:           channelrule.History,
+		HistoryMessages: 1000,
+		HistoryBytes:    1 << 30,
+	}}}
 	if change != nil {
 		change(&cfg)
 	}

@@ -8,6 +8,7 @@ import (
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/streams"
 	"hawser/proto/names"
+	"hawser/proto/support/channelrule"
 )
 
 func TestChainJudges(t *testing.T) {
@@ -87,12 +88,12 @@ func TestOverlap(t *testing.T) {
 func TestClassesValidate(t *testing.T) {
 	good := historyClass("a.>")
 	for want, change := range map[string]func(*history.Classes){
-		"Classes[0].Pattern":                               func(cs *history.Classes) { (*cs)[0].Pattern = "a*b" },
-		"Classes[0].Name":                                  func(cs *history.Classes) { (*cs)[0].Name = "a b" },
-		"Classes[0].MaxMessages 0: must be between 1":      func(cs *history.Classes) { (*cs)[0].MaxMessages = 0 },
-		"Classes[0].MaxAge 1s: must be 0 or at least 2m0s": func(cs *history.Classes) { (*cs)[0].MaxAge = 1e9 },
-		"Classes[0].MaxBytes 5: must be at least":          func(cs *history.Classes) { (*cs)[0].MaxBytes = 5 },
-		"Classes[0].Replicas 6: must be between 0 and 5":   func(cs *history.Classes) { (*cs)[0].Replicas = 6 },
+		"Classes[0].Pattern": func(cs *history.Classes) { (*cs)[0].Pattern = "a*b" },
+		"Classes[0].Name":    func(cs *history.Classes) { (*cs)[0].Name = "a b" },
+		"Classes[0].HistoryMessages 0: must be between 1":      func(cs *history.Classes) { (*cs)[0].HistoryMessages = 0 },
+		"Classes[0].HistoryAge 1s: must be 0 or at least 2m0s": func(cs *history.Classes) { (*cs)[0].HistoryAge = 1e9 },
+		"Classes[0].HistoryBytes 5: must be at least":          func(cs *history.Classes) { (*cs)[0].HistoryBytes = 5 },
+		"Classes[0].Replicas 6: must be between 0 and 5":       func(cs *history.Classes) { (*cs)[0].Replicas = 6 },
 		`Classes[1] and Classes[2]: patterns "b_c" and "b.c" both produce the stream name`: func(cs *history.Classes) {
 			*cs = append(*cs, historyClass("b_c"), historyClass("b.c"))
 		},
@@ -105,7 +106,7 @@ func TestClassesValidate(t *testing.T) {
 		}
 	}
 	// A class without history may overlap another class.
-	fine := history.Classes{{Pattern: "a.loud.>"}, good, {Pattern: ">"}}
+	fine := history.Classes{{Rule: channelrule.Rule{Pattern: "a.loud.>"}}, good, {Rule: channelrule.Rule{Pattern: ">"}}}
 	if err := fine.Validate(); err != nil {
 		t.Error(err)
 	}
@@ -118,7 +119,7 @@ func TestClassesValidate(t *testing.T) {
 
 func TestFirstClassDecides(t *testing.T) {
 	cfg := storedConfig(t)
-	cfg.Classes = append(history.Classes{{Pattern: "h.loud"}}, cfg.Classes...)
+	cfg.Classes = append(history.Classes{{Rule: channelrule.Rule{Pattern: "h.loud"}}}, cfg.Classes...)
 	got := newRecorder()
 	f := openFabric(t, cfg, got)
 	eventuallyStored(t, f)

@@ -11,11 +11,11 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// TestClientsMakeSoManyChannels verifies the behavior at Class.MaxChannels. Clients can
+// TestClientsMakeSoManyChannels verifies the behavior at Class.HistoryChannels. Clients can
 // publish only to existing channels, whereas backends can publish to any channel.
 func TestClientsMakeSoManyChannels(t *testing.T) {
 	cfg := storedConfig(t)
-	cfg.Classes[0].MaxChannels = 3
+	cfg.Classes[0].HistoryChannels = 3
 	f := openFabric(t, cfg, newStory(t))
 	eventuallyStored(t, f)
 	for i := range 3 {
@@ -43,7 +43,7 @@ func TestClientsMakeSoManyChannels(t *testing.T) {
 // steady rate.
 func TestChannelLimitTakesEffectPromptly(t *testing.T) {
 	cfg := storedConfig(t)
-	cfg.Classes[0].MaxChannels = 5
+	cfg.Classes[0].HistoryChannels = 5
 	f := openFabric(t, cfg, newStory(t))
 	eventuallyStored(t, f)
 	pace := time.NewTicker(20 * time.Millisecond)
@@ -73,7 +73,7 @@ func lookAt(t *testing.T, f *Fabric, channel string) {
 // channel lookup while the stream is not responding.
 func TestKnocksAreBounded(t *testing.T) {
 	cfg := storedConfig(t)
-	cfg.Classes[0].MaxChannels = 1
+	cfg.Classes[0].HistoryChannels = 1
 	f := openFabric(t, cfg, newStory(t))
 	eventuallyStored(t, f)
 	if err := publish(f, "acme", "h.x", []byte("1")); err != nil {

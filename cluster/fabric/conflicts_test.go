@@ -15,6 +15,7 @@ import (
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/tenants"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
 )
 
 // A rollout is a cluster whose nodes have different classes. The node n1 leads and forwards.
@@ -103,8 +104,14 @@ func TestDifferentRulesRefuseWrites(t *testing.T) {
 	all := historyClass(">")
 	rules := map[string]history.Class{
 		"another stream": historyClass("orders.>"),
-		"no history":     {Pattern: "orders.>"},
-		"state":          {Pattern: "orders.>", State: true, Lease: time.Minute, MaxAge: time.Hour, MaxBytes: 8 << 20},
+		"no history":     {Rule: channelrule.Rule{Pattern: "orders.>"}},
+		"state": {Rule: channelrule.Rule{
+			Pattern:    "orders.>",
+			Class:      channelrule.State,
+			StateLease: time.Minute,
+			StateAge:   time.Hour,
+			StateBytes: 8 << 20,
+		}},
 	}
 	for name, rule := range rules {
 		for _, registered := range [][]*tenants.Tenant{nil, {tenantOf("other", 0)}} {
@@ -117,7 +124,7 @@ func TestDifferentRulesRefuseWrites(t *testing.T) {
 				if log := r.log.String(); !strings.Contains(log, "nodes=n1") || !strings.Contains(log, "nodes=n2") {
 					t.Errorf("the log does not name both nodes:\n%s", log)
 				}
-				if len(registered) > 0 && !rule.State {
+				if len(registered) > 0 && !rule.IsState() {
 					natstest.Eventually(t, "the forwarding node refuses a backend", func() bool {
 						code, _ := changed.askBackend("orders.1", "refused")
 						return code == int(status.CodeUnavailable)

@@ -13,6 +13,8 @@ import (
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/bytesize"
+	"hawser/proto/support/channelrule"
 	"hawser/tests/testkit"
 )
 
@@ -22,8 +24,19 @@ func diskConfig(t *testing.T, maxBytes int64) Config {
 	cfg := storedConfig(t)
 	cfg.Embedded.SyncInterval = time.Hour
 	cfg.Classes = history.Classes{
-		{Pattern: "h.>", History: true, MaxMessages: 1, MaxBytes: maxBytes},
-		{Pattern: "s.>", State: true, MaxAge: time.Hour, MaxBytes: maxBytes, Lease: time.Hour},
+		{Rule: channelrule.Rule{
+			Pattern:         "h.>",
+			Class:           channelrule.History,
+			HistoryMessages: 1,
+			HistoryBytes:    bytesize.Size(maxBytes),
+		}},
+		{Rule: channelrule.Rule{
+			Pattern:    "s.>",
+			Class:      channelrule.State,
+			StateAge:   time.Hour,
+			StateBytes: bytesize.Size(maxBytes),
+			StateLease: time.Hour,
+		}},
 	}
 	return cfg
 }

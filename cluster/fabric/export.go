@@ -11,6 +11,7 @@ import (
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
 	"hawser/proto/trace"
 )
 
@@ -41,7 +42,7 @@ func (f *Fabric) exportSubjects() (subjects []string) {
 		return nil
 	}
 	for _, pattern := range f.cfg.Export.Patterns {
-		filter, _ := history.Class{Pattern: pattern}.SubjectFilter()
+		filter, _ := history.Class{Rule: channelrule.Rule{Pattern: pattern}}.SubjectFilter()
 		subjects = append(subjects, f.subjects.Fire+"*."+filter)
 	}
 	return subjects

@@ -12,6 +12,7 @@ import (
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/natstest"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
 	"hawser/tests/testkit"
 )
 
@@ -29,7 +30,7 @@ func (r publicationRecorder) Deliver(_ string, p *clientv1.Publication) {
 func TestExport(t *testing.T) {
 	exported, got := make(chan *clientv1.Publication, 64), publicationRecorder{newRecorder(), make(chan *clientv1.Publication, 64)}
 	cfg := testConfig()
-	cfg.Classes = history.Classes{{Pattern: "room.local"}, {Pattern: "room.*"}}
+	cfg.Classes = history.Classes{{Rule: channelrule.Rule{Pattern: "room.local"}}, {Rule: channelrule.Rule{Pattern: "room.*"}}}
 	cfg.Export = &Export{Patterns: []string{"room.*"}, Send: func(_ string, p *clientv1.Publication) { exported <- proto.CloneOf(p) },
 		Selects: func(channel string) bool { return strings.HasPrefix(channel, "room.") && channel != "room.local" }}
 	var losses atomic.Int64

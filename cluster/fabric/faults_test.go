@@ -91,7 +91,7 @@ func TestLostLastMessageIsFoundByACheck(t *testing.T) {
 
 func TestTrimmedLiveMessagesAreToldLost(t *testing.T) {
 	cfg := storedConfig(t)
-	cfg.Classes[0].MaxMessages = 3
+	cfg.Classes[0].HistoryMessages = 3
 	var l loser
 	cfg.dropLive = l.drop
 	s := newStory(t)
@@ -312,7 +312,7 @@ func external(t *testing.T, ns *server.Server, dialer nats.CustomDialer, keeps i
 	t.Helper()
 	cfg := externalConfig(ns.ClientURL())
 	cfg.Classes = history.Classes{historyClass("h.>")}
-	cfg.Classes[0].MaxMessages, cfg.Dialer = keeps, dialer
+	cfg.Classes[0].HistoryMessages, cfg.Dialer = keeps, dialer
 	s := newStory(t)
 	f := openFabric(t, cfg, s)
 	eventuallyStored(t, f)
@@ -541,7 +541,7 @@ func healLate(t *testing.T, limit, keeps, more int) (*story, *Fabric) {
 	t.Helper()
 	drops := new(loser)
 	cfg := storedConfig(t)
-	cfg.RecoveryMessages, cfg.Classes[0].MaxMessages, cfg.dropLive = limit, keeps, drops.drop
+	cfg.RecoveryMessages, cfg.Classes[0].HistoryMessages, cfg.dropLive = limit, keeps, drops.drop
 	cfg.PendingMessages = DefaultPendingMessages // all messages arrive in one burst
 	s := newStory(t)
 	f := openFabric(t, cfg, s)

@@ -16,6 +16,7 @@ import (
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
 	"hawser/tests/testkit"
 )
 
@@ -38,7 +39,12 @@ func emptyable(t *testing.T) Config {
 
 // historyClass returns a class that retains 100 publications per channel.
 func historyClass(pattern string) history.Class {
-	return history.Class{Pattern: pattern, History: true, MaxMessages: 100, MaxBytes: 16 << 20}
+	return history.Class{Rule: channelrule.Rule{
+		Pattern:         pattern,
+		Class:           channelrule.History,
+		HistoryMessages: 100,
+		HistoryBytes:    16 << 20,
+	}}
 }
 
 // story is a Receiver that verifies the delivery guarantee for channels with history.
@@ -281,7 +287,7 @@ func TestSubscribeBeginsAtTheEndOfTheStream(t *testing.T) {
 func TestTrimmedPositionIsNotRecovered(t *testing.T) {
 	s := newStory(t)
 	cfg := storedConfig(t)
-	cfg.Classes[0].MaxMessages = 3
+	cfg.Classes[0].HistoryMessages = 3
 	f := openFabric(t, cfg, s)
 	eventuallyStored(t, f)
 	p := follow(t, f, s, "h.room")
@@ -356,7 +362,7 @@ func TestStreamIsMadeAndUpdated(t *testing.T) {
 	say(t, f, "h.room", "1")
 	closeFabric(t, f)
 
-	cfg.Classes[0].MaxMessages = 7
+	cfg.Classes[0].HistoryMessages = 7
 	f = openFabric(t, cfg, s)
 	eventuallyStored(t, f)
 	nc := natstest.Connect(t, ns.ClientURL())

@@ -16,6 +16,7 @@ import (
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/natstest"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
 )
 
 const (
@@ -37,7 +38,13 @@ func newIndexRig(t *testing.T, change func(*Config)) *indexRig {
 	s := natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() })
 	r := &indexRig{t: t, cfg: externalConfig(s.ClientURL()), nc: natstest.Connect(t, s.ClientURL())}
 	r.js, _ = jetstream.New(r.nc) // fails only for invalid options
-	r.cfg.Classes = history.Classes{{Pattern: "h.>", History: true, MaxMessages: 10, MaxAge: time.Hour, MaxBytes: 64 << 10}}
+	r.cfg.Classes = history.Classes{{Rule: channelrule.Rule{
+		Pattern:         "h.>",
+		Class:           channelrule.History,
+		HistoryMessages: 10,
+		HistoryAge:      time.Hour,
+		HistoryBytes:    64 << 10,
+	}}}
 	if change != nil {
 		change(&r.cfg)
 	}
@@ -110,7 +117,11 @@ func TestQuietChannelsRecover(t *testing.T) {
 		"bytes":         {remove: (*indexRig).flood},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newIndexRig(t, func(cfg *Config) { cfg.Classes[0].Memory = c.memory })
+			r := newIndexRig(t, func(cfg *Config) {
+				if c.memory {
+					cfg.Classes[0].Storage = channelrule.InMemory
+				}
+			})
 			empty := r.end("h.empty")
 			quiet, idle, behind, recent := r.store("h.quiet", "seen"), r.store("h.idle", "seen"), r.store("h.behind", "seen"), r.end("h.new")
 			r.store("h.behind", "removed")
@@ -219,7 +230,7 @@ func TestRaisedMessageLimitHidesNoGap(t *testing.T) {
 	}
 	closeFabric(t, r.leader)
 	r.cfg.Classes = slices.Clone(r.cfg.Classes)
-	r.cfg.Classes[0].MaxMessages = 20
+	r.cfg.Classes[0].HistoryMessages = 20
 	r.startLeader()
 	r.wantGap("h.room", behind)
 }
@@ -283,7 +294,7 @@ func TestIndexOfATenant(t *testing.T) {
 
 // TestIndexIsBounded fills the smallest index, which has 1 MiB.
 func TestIndexIsBounded(t *testing.T) {
-	r := newIndexRig(t, func(cfg *Config) { cfg.Classes[0].Memory = true })
+	r := newIndexRig(t, func(cfg *Config) { cfg.Classes[0].Storage = channelrule.InMemory })
 	evicted := r.store("h.evicted", "seen")
 	r.store("h.evicted", "removed")
 	for i := range 100_000 {

@@ -19,7 +19,7 @@ func (f *Fabric) straySubjects() (subjects []string) {
 	classes, embedded := f.cfg.Classes, f.cfg.URL == ""
 	for i, class := range classes {
 		filter, exact := class.SubjectFilter()
-		if class.State && !exact {
+		if class.IsState() && !exact {
 			continue // the filter would match other classes, and a state channel has no publications to forward
 		}
 		pub, fire := f.subjects.Pub+"*."+filter, f.subjects.Fire+"*."+filter
@@ -36,7 +36,7 @@ func (f *Fabric) straySubjects() (subjects []string) {
 			subjects = append(subjects, pub, fire)
 		case mixed || embedded && f.shadowsHistory(i):
 			subjects = append(subjects, f.subjects.Stray+">")
-		case class.History:
+		case class.IsHistory():
 			subjects = append(subjects, fire)
 		default:
 			subjects = append(subjects, pub)
@@ -48,7 +48,7 @@ func (f *Fabric) straySubjects() (subjects []string) {
 	if f.history.HasTenants() || f.history != nil && f.rulesDiffer() { // the servers of nodes with other rules may lack a mapping
 		for _, s := range f.history.All() {
 			// A direct stream would store a forwarded publication a second time.
-			if filter, _ := s.Class.SubjectFilter(); s.Class.History && s.IsIndirect() {
+			if filter, _ := s.Class.SubjectFilter(); s.Class.IsHistory() && s.IsIndirect() {
 				subjects = append(subjects, f.subjects.Pub+"*."+filter)
 			}
 		}
@@ -66,8 +66,8 @@ func isPlainCatchAll(c history.Class) bool { return c.Pattern == ">" && !c.HasSt
 // the state channels.
 func (f *Fabric) shadowsHistory(i int) bool {
 	classes := f.cfg.Classes
-	return classes[i].State && slices.ContainsFunc(classes[i+1:], func(later history.Class) bool {
-		return later.History && names.Overlap(classes[i].Pattern, later.Pattern)
+	return classes[i].IsState() && slices.ContainsFunc(classes[i+1:], func(later history.Class) bool {
+		return later.IsHistory() && names.Overlap(classes[i].Pattern, later.Pattern)
 	})
 }
 
@@ -95,11 +95,11 @@ func (f *Fabric) classMappings() (all []mapping) {
 	classes := f.cfg.Classes
 	for i, class := range classes {
 		filter, exact := class.SubjectFilter()
-		if class.State && !exact || class.PubOnly {
+		if class.IsState() && !exact || class.PubOnly {
 			continue
 		}
 		for _, prefix := range []string{f.subjects.Pub, f.subjects.Fire} {
-			to, wrong := prefix, class.History != (prefix == f.subjects.Pub)
+			to, wrong := prefix, class.IsHistory() != (prefix == f.subjects.Pub)
 			switch {
 			case !exact: // the filter matches other classes too, so the forwarding node must decide
 			case class.IsDiverted():

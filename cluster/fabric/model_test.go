@@ -281,7 +281,7 @@ func newModel(t *testing.T, seed uint64, keep int) *model {
 		cfg := externalConfig(m.cluster.urls())
 		cfg.NodeID, cfg.Dialer = fmt.Sprintf("n%d", i+1), m.gates[i]
 		cfg.Classes = history.Classes{historyClass("h.>")}
-		cfg.Classes[0].MaxMessages = keep
+		cfg.Classes[0].HistoryMessages = keep
 		cfg.RecoveryMessages = 1_000_000 // on a busy machine, a node may fall far behind
 		dice, loss := rand.New(rand.NewPCG(seed, uint64(i+1))), m.loss[i]
 		cfg.DataConns = 1 // the random source is not safe for concurrent use

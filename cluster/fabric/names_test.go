@@ -13,13 +13,14 @@ import (
 	"hawser/cluster/fabric/natstest"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
+	"hawser/proto/support/channelrule"
 )
 
 // TestUnusualChannelNames verifies that a backend and a client can publish to channels with
 // any valid name, on either subject, and that history can be read for them.
 func TestUnusualChannelNames(t *testing.T) {
 	cfg := storedConfig(t)
-	cfg.Classes = history.Classes{{Pattern: "fire.>"}, historyClass(">")}
+	cfg.Classes = history.Classes{{Rule: channelrule.Rule{Pattern: "fire.>"}}, historyClass(">")}
 	got := newRecorder()
 	f := openFabric(t, cfg, got)
 	eventuallyStored(t, f)
@@ -61,7 +62,7 @@ func TestIdempotencyKeysOfUnusualNames(t *testing.T) {
 
 func retaining(pattern string, messages int) history.Class {
 	c := historyClass(pattern)
-	c.MaxMessages = messages
+	c.HistoryMessages = messages
 	return c
 }
 
@@ -71,7 +72,7 @@ func TestOwnRetention(t *testing.T) {
 	for _, kind := range []string{"embedded", "external"} {
 		for _, classes := range []history.Classes{
 			{retaining("ans.*", 7), retaining(">", 2)},
-			{retaining("ans.*", 7), retaining("chat:*", 5), retaining("user:{user}", 4), {Pattern: "cursor:*"}, retaining(">", 2)},
+			{retaining("ans.*", 7), retaining("chat:*", 5), retaining("user:{user}", 4), {Rule: channelrule.Rule{Pattern: "cursor:*"}}, retaining(">", 2)},
 		} {
 			t.Run(fmt.Sprint(kind, len(classes)), func(t *testing.T) {
 				cfg := storedConfig(t)
@@ -98,9 +99,9 @@ func checkOwnRetention(t *testing.T, cfg Config) {
 	stored := make(map[string]uint64)
 	for _, channel := range []string{"ans.1", "chat:a.b", "user:ann@example.org", "cursor:1", "news"} {
 		class, stream := cfg.Classes[cfg.Classes.Index(channel)], "none"
-		if class.History {
+		if class.IsHistory() {
 			stream = class.StreamName("hw")
-			stored[stream] += uint64(class.MaxMessages)
+			stored[stream] += uint64(class.HistoryMessages)
 		}
 		subscribe(t, f, "acme", channel)
 		for i := range 10 {
@@ -114,14 +115,14 @@ func checkOwnRetention(t *testing.T, cfg Config) {
 				t.Fatalf("got %+v, want %s on %s", d, data, channel)
 			}
 		}
-		if !class.History {
+		if !class.IsHistory() {
 			continue
 		}
 		if ack, err := js.Publish(t.Context(), "hw.pub.acme."+channel, nil, jetstream.WithMsgID(channel+"9")); err != nil || !ack.Duplicate {
 			t.Errorf("%s: got %+v, %v for a retry, want a duplicate", channel, ack, err)
 		}
-		if page := turn(t, f, &clientv1.GetHistory{Channel: channel, Limit: 100}); len(page.h.GetPublications()) != class.MaxMessages {
-			t.Errorf("history of %s: got %+v, want %d publications", channel, page, class.MaxMessages)
+		if page := turn(t, f, &clientv1.GetHistory{Channel: channel, Limit: 100}); len(page.h.GetPublications()) != class.HistoryMessages {
+			t.Errorf("history of %s: got %+v, want %d publications", channel, page, class.HistoryMessages)
 		}
 	}
 	for stream, want := range stored {
@@ -162,8 +163,14 @@ func TestCatchAllKeepsHistory(t *testing.T) {
 // TestReturningChannelReportsGap verifies that a position is not recovered if another class
 // has handled the channel in the meantime.
 func TestReturningChannelReportsGap(t *testing.T) {
-	state := history.Class{Pattern: "h.*", State: true, MaxAge: time.Hour, MaxBytes: 8 << 20, Lease: time.Second}
-	for name, front := range map[string]history.Class{"own stream": historyClass("h.*"), "no history": {Pattern: "h.*"}, "state": state} {
+	state := history.Class{Rule: channelrule.Rule{
+		Pattern:    "h.*",
+		Class:      channelrule.State,
+		StateAge:   time.Hour,
+		StateBytes: 8 << 20,
+		StateLease: time.Second,
+	}}
+	for name, front := range map[string]history.Class{"own stream": historyClass("h.*"), "no history": {Rule: channelrule.Rule{Pattern: "h.*"}}, "state": state} {
 		t.Run(name, func(t *testing.T) {
 			url := storedServer(t, -1, t.TempDir()).ClientURL()
 			start := func(classes ...history.Class) *Fabric {
@@ -181,7 +188,7 @@ func TestReturningChannelReportsGap(t *testing.T) {
 			if epoch := f.Streams()[len(f.Streams())-1].Epoch; epoch != before.Incarnation {
 				t.Errorf("adding the class changed the epoch from %s to %s", before.Incarnation, epoch)
 			}
-			if !front.State {
+			if !front.IsState() {
 				say(t, f, "h.room", "missed")
 			}
 			closeFabric(t, f)

@@ -85,7 +85,7 @@ func TestHistoryPages(t *testing.T) {
 func TestHistoryPageAfterTrim(t *testing.T) {
 	testkit.SkipIfShort(t)
 	cfg := storedConfig(t)
-	cfg.Classes[0].MaxMessages = 3
+	cfg.Classes[0].HistoryMessages = 3
 	f := openFabric(t, cfg, newStory(t))
 	eventuallyStored(t, f)
 	say(t, f, "h.room", "1")
@@ -138,7 +138,7 @@ func TestHistoryPagesAgainstModel(t *testing.T) {
 	seed := rand.Uint64()
 	r := rand.New(rand.NewPCG(seed, 0))
 	cfg := storedConfig(t)
-	cfg.Classes[0].MaxMessages = 900
+	cfg.Classes[0].HistoryMessages = 900
 	f := openFabric(t, cfg, newStory(t))
 	eventuallyStored(t, f)
 	js, err := jetstream.New(natstest.Connect(t, f.URL()))
@@ -237,7 +237,7 @@ func TestHistoryPagesAreShared(t *testing.T) {
 func TestHistoryPagesBackwards(t *testing.T) {
 	testkit.SkipIfShort(t)
 	cfg := storedConfig(t)
-	cfg.Classes[0].MaxMessages = 150
+	cfg.Classes[0].HistoryMessages = 150
 	f := openFabric(t, cfg, newStory(t))
 	eventuallyStored(t, f)
 	r := rand.New(rand.NewPCG(3, 0))

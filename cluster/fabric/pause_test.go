@@ -9,13 +9,14 @@ import (
 
 	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/fabric/history"
+	"hawser/proto/support/channelrule"
 )
 
 // TestMemoryStreamIsCarried verifies that a stream with memory storage keeps its messages and
 // its epoch through several handovers, and that it gets a new epoch if it cannot be restored.
 func TestMemoryStreamIsCarried(t *testing.T) {
 	cfg, s := storedConfig(t), newStory(t)
-	cfg.Classes[0].Memory, cfg.Token = true, "secret"
+	cfg.Classes[0].Storage, cfg.Token = channelrule.InMemory, "secret"
 	f := openFabric(t, cfg, s)
 	eventuallyStored(t, f)
 	start := follow(t, f, s, "h.room")
@@ -51,7 +52,7 @@ func TestStepDown(t *testing.T) {
 		id := fmt.Sprint("n", i+1)
 		nodes[id] = c.open(id, func(cfg *Config) {
 			single := historyClass("m.>")
-			single.Memory, single.Replicas = true, 1
+			single.Storage, single.Replicas = channelrule.InMemory, 1
 			cfg.Classes = history.Classes{historyClass("h.>"), single}
 		})
 	}

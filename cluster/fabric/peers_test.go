@@ -15,6 +15,7 @@ import (
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
 	"hawser/tests/testkit"
 )
 
@@ -272,7 +273,7 @@ func TestRoutesAreKnownBeforeSubscriptions(t *testing.T) {
 	first := c.open("n1", memberOf("n2"))
 	second := c.open("n2", func(cfg *Config) {
 		memberOf("n1")(cfg)
-		cfg.Classes = history.Classes{{Pattern: "shared", Broadcast: true}}
+		cfg.Classes = history.Classes{{Rule: channelrule.Rule{Pattern: "shared"}, Broadcast: true}}
 	})
 	eventuallyReady(t, first)
 	subscribe(t, second, "demo", "shared")

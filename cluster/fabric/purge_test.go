@@ -14,6 +14,7 @@ import (
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
 	"hawser/tests/testkit"
 )
 
@@ -109,7 +110,7 @@ func TestPublishReturnsPosition(t *testing.T) {
 func TestPurge(t *testing.T) {
 	for _, limit := range []int{100, 3000} {
 		cfg, node := storedConfig(t), newRecorder()
-		cfg.Classes[0].MaxMessages = limit
+		cfg.Classes[0].HistoryMessages = limit
 		f := openFabric(t, cfg, node)
 		eventuallyStored(t, f)
 		say(t, f, "h.other", "kept")
@@ -203,7 +204,7 @@ func TestPurgeOnThreeReplicas(t *testing.T) {
 			for _, account := range info.AccountDetails {
 				for _, s := range account.Streams {
 					if s.Name == f.Streams()[0].Stream {
-						return s.State.LastSeq == next.Seq+1 && s.State.Msgs == uint64(f.cfg.Classes[0].MaxMessages)+1
+						return s.State.LastSeq == next.Seq+1 && s.State.Msgs == uint64(f.cfg.Classes[0].HistoryMessages)+1
 					}
 				}
 			}
@@ -251,8 +252,18 @@ func TestPurgeIsRepaired(t *testing.T) {
 func TestPurgeIsRefused(t *testing.T) {
 	cfg := storedConfig(t)
 	cfg.Classes = history.Classes{
-		{Pattern: "h.>", History: true, MaxMessages: 20_000, MaxBytes: 1 << 20},
-		{Pattern: "long.>", History: true, MaxMessages: maxPurgeMarkers + 1, MaxBytes: 64 << 20}}
+		{Rule: channelrule.Rule{
+			Pattern:         "h.>",
+			Class:           channelrule.History,
+			HistoryMessages: 20_000,
+			HistoryBytes:    1 << 20,
+		}},
+		{Rule: channelrule.Rule{
+			Pattern:         "long.>",
+			Class:           channelrule.History,
+			HistoryMessages: maxPurgeMarkers + 1,
+			HistoryBytes:    64 << 20,
+		}}}
 	f := openFabric(t, cfg, newStory(t))
 	eventuallyStored(t, f)
 	say(t, f, "h.room", "1")
@@ -267,7 +278,7 @@ func TestPurgeIsRefused(t *testing.T) {
 
 func TestTruncatedByLimits(t *testing.T) {
 	cfg := storedConfig(t)
-	cfg.Classes[0].MaxBytes = 4 << 20
+	cfg.Classes[0].HistoryBytes = 4 << 20
 	f := openFabric(t, cfg, newStory(t))
 	eventuallyStored(t, f)
 	wantTruncated(t, f, "h.room", false)

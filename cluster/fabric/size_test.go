@@ -7,6 +7,7 @@ import (
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/tenants"
+	"hawser/proto/support/bytesize"
 )
 
 // TestPublicationLargerThanStream verifies that such a publication is refused on every path, and
@@ -27,7 +28,7 @@ func TestPublicationLargerThanStream(t *testing.T) {
 			t.Parallel()
 			cfg := storedConfig(t)
 			for i := range cfg.Classes {
-				cfg.Classes[i].MaxBytes = test.ruleBytes
+				cfg.Classes[i].HistoryBytes = bytesize.Size(test.ruleBytes)
 			}
 			n := openTenantNode(t, cfg, test.registered...)
 			backend := natstest.Connect(t, n.URL())

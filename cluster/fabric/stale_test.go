@@ -157,7 +157,7 @@ func TestEmptyChannelIsToldLostWhereItGoesOn(t *testing.T) {
 func TestPositionAheadOfTheNodeIsRecovered(t *testing.T) {
 	s := newStory(t)
 	cfg := storedConfig(t)
-	cfg.Classes[0].MaxMessages = 2
+	cfg.Classes[0].HistoryMessages = 2
 	f := openFabric(t, cfg, s)
 	eventuallyStored(t, f)
 	p := follow(t, f, s, "h.room")
@@ -196,7 +196,7 @@ func TestLossEndsBeforeAClientThatIsAhead(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			drops := new(loser)
 			cfg := storedConfig(t)
-			cfg.Classes[0].MaxMessages, cfg.dropLive = 3, drops.drop
+			cfg.Classes[0].HistoryMessages, cfg.dropLive = 3, drops.drop
 			s := newStory(t)
 			f := openFabric(t, cfg, s)
 			eventuallyStored(t, f)

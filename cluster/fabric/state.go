@@ -22,7 +22,7 @@ func (f *Fabric) newStates() *state.Store {
 
 // handleEpochChange notifies the readers of a stream that it has a new epoch.
 func (f *Fabric) handleEpochChange(s *history.Stream) {
-	if s.Class.State {
+	if s.Class.IsState() {
 		f.states.RecheckStream(s)
 	} else {
 		f.historyClient.handleEpochChange(s)

@@ -119,7 +119,7 @@ type Stats struct {
 	AckTimeouts uint64 `metric:"hawser_fabric_ack_timeouts_total"`
 
 	Purges                 uint64 // purges of a channel's history that this node has completed
-	HistoryChannelsRefused uint64 // publications to new channels rejected because Class.MaxChannels was reached
+	HistoryChannelsRefused uint64 // publications to new channels rejected because Class.HistoryChannels was reached
 
 	HistoryIndex history.IndexStats `metric:"*"`
 

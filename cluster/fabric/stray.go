@@ -184,7 +184,7 @@ func (f *Fabric) forwardStray(m *nats.Msg) {
 		f.foreign.Add(1)
 		return
 	}
-	if i := f.cfg.Classes.Index(channel); i >= 0 && f.cfg.Classes[i].State {
+	if i := f.cfg.Classes.Index(channel); i >= 0 && f.cfg.Classes[i].IsState() {
 		f.limitedLog.Warn("publication dropped because its channel is a state channel; use the API method update", "tenant", tenant, "channel", channel)
 		f.respondToStray(m, noPublications)
 		return

@@ -20,12 +20,13 @@ import (
 	"hawser/cluster/fabric/natstest"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
+	"hawser/proto/support/channelrule"
 )
 
 // mixedClasses returns classes whose patterns overlap in every possible way. The patterns
 // a.x, c.> and > have no history, and each of them overlaps a pattern with history.
 func mixedClasses() history.Classes {
-	return history.Classes{{Pattern: "a.x"}, historyClass("a.*"), historyClass("h.>"), {Pattern: "c.>"}, historyClass("c.old"), {Pattern: ">"}}
+	return history.Classes{{Rule: channelrule.Rule{Pattern: "a.x"}}, historyClass("a.*"), historyClass("h.>"), {Rule: channelrule.Rule{Pattern: "c.>"}}, historyClass("c.old"), {Rule: channelrule.Rule{Pattern: ">"}}}
 }
 
 // heardInOrder publishes numbers to subject and verifies that the channel's subscribers
@@ -132,7 +133,14 @@ func TestStrayAcks(t *testing.T) {
 func TestStrayOnStateChannel(t *testing.T) {
 	cfg := storedConfig(t)
 	state := func(pattern string) history.Class {
-		return history.Class{Pattern: pattern, State: true, MaxBytes: 8 << 20, MaxAge: time.Hour, Lease: time.Second, Replicas: 1}
+		return history.Class{Rule: channelrule.Rule{
+			Pattern:    pattern,
+			Class:      channelrule.State,
+			StateBytes: 8 << 20,
+			StateAge:   time.Hour,
+			StateLease: time.Second,
+			Replicas:   1,
+		}}
 	}
 	cfg.Classes = history.Classes{state("alone.*"), state("h.board.*"), historyClass("h.>")}
 	f := openFabric(t, cfg, newHearer())
@@ -160,7 +168,7 @@ func TestStraysOfTwoNodes(t *testing.T) {
 	for i := range nodes {
 		cfg := testConfig()
 		cfg.NodeID, cfg.URL = fmt.Sprint("n", i), url
-		cfg.Classes = history.Classes{historyClass("h.>"), {Pattern: "fire.>"}}
+		cfg.Classes = history.Classes{historyClass("h.>"), {Rule: channelrule.Rule{Pattern: "fire.>"}}}
 		cfg.Forward = turns[i].Load
 		r := newHearer()
 		if i == 0 {
@@ -226,7 +234,7 @@ func TestStraysWithoutMappings(t *testing.T) {
 func TestStraysDoNotLoop(t *testing.T) {
 	url := natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() }).ClientURL()
 	var nodes [2]*Fabric
-	for i, classes := range []history.Classes{{historyClass("h.>")}, {{Pattern: "h.>"}}} {
+	for i, classes := range []history.Classes{{historyClass("h.>")}, {{Rule: channelrule.Rule{Pattern: "h.>"}}}} {
 		cfg := testConfig()
 		cfg.NodeID, cfg.URL, cfg.Classes = fmt.Sprint("n", i), url, classes
 		nodes[i] = openFabric(t, cfg, newHearer())
@@ -273,7 +281,7 @@ func TestMappingsFollowClasses(t *testing.T) {
 			if r.IntN(2) == 0 {
 				tokens[len(tokens)-1] = []string{">", ">", "a*", "b{user}"}[r.IntN(4)]
 			}
-			c := history.Class{Pattern: strings.Join(tokens, ".")}
+			c := history.Class{Rule: channelrule.Rule{Pattern: strings.Join(tokens, ".")}}
 			if r.IntN(2) == 0 {
 				c = historyClass(c.Pattern)
 			}
@@ -330,7 +338,7 @@ func checkRouting(t *testing.T, f *Fabric, mappings []mapping, channel string) {
 		}
 		taken := slices.ContainsFunc(f.strays.subjects, func(s string) bool { return names.Match(s, subject) })
 		forwarded := taken && (subject == published || subject == "_hw.stray."+kind+".t."+channel)
-		switch stray := classes[i].History == (kind == "fire"); {
+		switch stray := classes[i].IsHistory() == (kind == "fire"); {
 		case subject == destination && taken && allExact && f.cfg.URL == "":
 			t.Fatalf("%v: the forwarding node receives regular traffic on %s", classes, subject)
 		case subject != destination && !forwarded && (!stray || f.cfg.URL == "" || classes.Forwards(channel)):
@@ -349,8 +357,8 @@ func TestPubOnlyClass(t *testing.T) {
 		want    string
 	}{
 		{history.Classes{cache}, "hw.pub.*.>"},
-		{history.Classes{cache, {Pattern: ">"}}, "hw.pub.*.>"},
-		{history.Classes{historyClass("h.>"), cache, {Pattern: ">"}}, "_hw.stray.> hw.fire.*.h.>"},
+		{history.Classes{cache, {Rule: channelrule.Rule{Pattern: ">"}}}, "hw.pub.*.>"},
+		{history.Classes{historyClass("h.>"), cache, {Rule: channelrule.Rule{Pattern: ">"}}}, "_hw.stray.> hw.fire.*.h.>"},
 	} {
 		cfg := storedConfig(t)
 		cfg.Classes = c.classes

@@ -18,6 +18,7 @@ import (
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/tenants"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
 	"hawser/tests/testkit"
 )
 
@@ -399,7 +400,7 @@ func TestRemovalDeletesHistory(t *testing.T) {
 func TestTenantsWithOverlappingRules(t *testing.T) {
 	t.Parallel()
 	cfg := storedConfig(t)
-	rules := history.Classes{historyClass("h.vip.>"), historyClass("h.>"), {Pattern: ">"}}
+	rules := history.Classes{historyClass("h.vip.>"), historyClass("h.>"), {Rule: channelrule.Rule{Pattern: ">"}}}
 	cfg.Classes = rules
 	n := openTenantNode(t, cfg)
 	n.register(tenantOf("acme", 0))

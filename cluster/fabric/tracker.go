@@ -212,7 +212,7 @@ func (l *tracker) applyMessage(c *channel, p *streams.Message) {
 // messages cannot have expired yet.
 func (c *channel) isFresh(now time.Time) bool {
 	limit := freshFor
-	if age := c.stream.Class.MaxAge; age > 0 {
+	if age := c.stream.Class.MaxAge(); age > 0 {
 		limit = min(limit, age/2)
 	}
 	return now.Sub(c.verifiedAt) < limit

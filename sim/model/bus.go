@@ -35,7 +35,7 @@ const replicaLag = 5 * time.Millisecond
 func newBus(w *world) *bus {
 	b := &bus{w: w, host: w.network.host("nats"), life: new(life), rng: w.random(1)}
 	for _, class := range w.fabricConfig.Classes {
-		if class.History {
+		if class.IsHistory() {
 			b.streams = append(b.streams, newStream(class.StreamName(w.fabricConfig.Prefix), class, w.time()))
 		}
 	}

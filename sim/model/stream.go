@@ -43,7 +43,7 @@ type subjectIndex struct {
 }
 
 func newStream(name string, class history.Class, created time.Time) *stream {
-	s := &stream{name: name, keeps: class.MaxMessages, age: class.MaxAge}
+	s := &stream{name: name, keeps: class.HistoryMessages, age: class.MaxAge()}
 	s.begin(created)
 	return s
 }

@@ -14,6 +14,7 @@ import (
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/streams"
+	"hawser/proto/support/channelrule"
 	"hawser/tests/testkit"
 )
 
@@ -112,7 +113,7 @@ func TestStreamIsLikeJetStream(t *testing.T) {
 	const keeps = 3
 	r := testkit.Random(t)
 	real := newJetStream(t, keeps)
-	model := newStream("S", history.Class{MaxMessages: keeps}, time.Unix(0, 0))
+	model := newStream("S", history.Class{Rule: channelrule.Rule{HistoryMessages: keeps}}, time.Unix(0, 0))
 	subjects := []string{"pub.a", "pub.b", "pub.c", "pub.d"}
 	now := time.Duration(0)
 	for step := range 300 {

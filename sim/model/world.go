@@ -133,7 +133,7 @@ func (w *world) streamOf(channel string) string {
 	if !known {
 		for _, class := range w.fabricConfig.Classes {
 			if names.Match(class.Pattern, channel) {
-				if class.History {
+				if class.IsHistory() {
 					name = class.StreamName(w.fabricConfig.Prefix)
 				}
 				break

@@ -16,6 +16,7 @@ import (
 	"hawser/cluster/fabric"
 	"hawser/cluster/fabric/history"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
 	"hawser/sim/stack/network"
 	"hawser/tests/testkit"
 )
@@ -78,7 +79,13 @@ func (w *storeWorld) run(seed uint64, dir string) error {
 		host, cfg := w.network.Host(n.id), fabric.DefaultConfig()
 		cfg.NodeID, cfg.URL, cfg.Dialer, cfg.DataConns, cfg.OnStateChange = n.id, w.broker.url(), hostDialer{host}, 1, n.handleChange
 		cfg.CanaryInterval, cfg.CanaryTimeout, cfg.Reconcile = time.Minute, 2*time.Minute, func() bool { return i == 0 }
-		cfg.Classes = history.Classes{{Pattern: ">", State: true, MaxAge: storeAge, MaxBytes: 8 << 20, Lease: time.Hour}}
+		cfg.Classes = history.Classes{{Rule: channelrule.Rule{
+			Pattern:    ">",
+			Class:      channelrule.State,
+			StateAge:   storeAge,
+			StateBytes: 8 << 20,
+			StateLease: time.Hour,
+		}}}
 		host.SetPrompt(true) // see broker.start
 		var err error
 		if n.fabric, err = fabric.Open(context.Background(), cfg, nil); err != nil {

@@ -4,7 +4,7 @@ import "time"
 
 // NATS keeps an entry in memory for every channel in a stream, so clients that may publish
 // to arbitrary channel names could exhaust the server's memory. To prevent this, clients
-// can publish only to existing channels once a stream contains Class.MaxChannels channels.
+// can publish only to existing channels once a stream contains Class.HistoryChannels channels.
 
 // MaxChannelLookups is the maximum number of publications per stream that can wait while
 // the node checks whether their channels exist. Further publications fail with
@@ -19,7 +19,7 @@ const MaxChannelLookups = 1024
 func (s *Stream) BeginChannelLookup() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	full := s.Class.MaxChannels > 0 && s.info.NumSubjects >= uint64(s.Class.MaxChannels)
+	full := s.Class.HistoryChannels > 0 && s.info.NumSubjects >= uint64(s.Class.HistoryChannels)
 	if full || s.lookups > 0 {
 		s.lookups++
 		return true
@@ -29,7 +29,7 @@ func (s *Stream) BeginChannelLookup() bool {
 }
 
 // recountPause is the minimum time between two counts of the channels in a stream. Clients
-// can exceed Class.MaxChannels by the number of channels that they create in this time.
+// can exceed Class.HistoryChannels by the number of channels that they create in this time.
 const recountPause = 100 * time.Millisecond
 
 // recountIfFilling counts a publication that may create a channel. It schedules an early
@@ -37,7 +37,7 @@ const recountPause = 100 * time.Millisecond
 // caller must hold mu.
 func (s *Stream) recountIfFilling() {
 	s.uncounted++
-	if s.Class.MaxChannels == 0 || s.info.NumSubjects+s.uncounted < uint64(s.Class.MaxChannels) {
+	if s.Class.HistoryChannels == 0 || s.info.NumSubjects+s.uncounted < uint64(s.Class.HistoryChannels) {
 		return
 	}
 	if now := s.now(); s.problem == nil && now.Sub(s.recountedAt) >= recountPause {

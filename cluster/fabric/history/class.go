@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"fmt"
 	"hash/fnv"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"hawser/cluster/fabric/streams"
 	"hawser/proto/names"
+	"hawser/proto/support/channelrule"
 )
 
 // Limits for channel classes.
@@ -24,61 +26,41 @@ const (
 // first matching class applies. History is disabled for channels that do not match any
 // class.
 type Class struct {
-	// Pattern selects channels according to names.Match, and is required.
-	Pattern string
-	// History enables storing publications in a stream. The remaining fields apply only if
-	// History or State is set.
-	History bool
+	// Rule needs only the options that channelrule.Rule.Fixed keeps. Defaults are not applied: a
+	// HistoryAge or HistoryChannels of 0 means no limit. Outside its home region, a rule has
+	// neither history nor state.
+	//
+	// If Replicas is 0 and the NATS cluster has too few servers for 10s, the stream is created with
+	// fewer than 3 replicas, and more are added as servers join. The automatic number is reduced
+	// only after there have been fewer embedded servers than replicas for a minute.
+	channelrule.Rule
 	// PubOnly exempts a class with history from the forwarding of publications that were sent to
 	// hw.fire, so that a pattern that NATS cannot express does not affect other channels. No
 	// later class with history may overlap such a class.
 	PubOnly bool
-	// State makes the channels state channels, which package state stores in a stream.
-	// MaxMessages and MaxChannels then do not apply. MaxAge is how long a channel without
-	// writes and subscribers is retained, and a stream that is full refuses writes.
-	State bool
-	// Lease is how long an ephemeral or streaming key of a state channel outlives its writer.
-	Lease time.Duration
 	// Name sets the stream name to HW_<prefix>_<Name>. If Name is empty, it is derived from
 	// the pattern. For example, "chat.>" becomes "chat_all". A class with an explicit name
 	// continues to use the same stream when its pattern changes.
 	Name string
-	// MaxMessages is the number of publications retained per channel. It is required, and
-	// it determines how far a client can fall behind and still recover.
-	MaxMessages int
-	// MaxAge is how long publications are retained, or 0 for no age limit.
-	MaxAge time.Duration
-	// MaxBytes limits the size of the whole stream on each server, whether on disk or in
-	// memory. It is required. The oldest publications are removed first.
-	MaxBytes int64
-	// MaxChannels is the maximum number of channels in the stream, or 0 for no limit. At
-	// the limit, clients can publish only to channels that already have history. The
-	// channels are counted every 30s, and more often near the limit.
-	MaxChannels int
-	// Replicas is the number of servers that store the stream. If it is 0, the number is
-	// chosen automatically and is normally 3 in a NATS cluster. If the cluster has too few
-	// servers for 10s, the stream is created with fewer replicas, and more are added as
-	// servers join. The automatic number is reduced only after there have been fewer
-	// embedded servers than replicas for a minute.
-	Replicas int
-	// Memory stores the stream in memory. This is faster, but the history is lost if all
-	// servers that store the stream stop.
-	Memory bool
-	// Home is the region that stores the channels, or "" if they are local. In any other
-	// region, the class has neither History nor State set.
-	Home string
-	// Generation counts the changes of Home. Each generation has its own streams.
-	Generation int
 	// Broadcast is true if the channels have no stream and are shared with other regions.
 	Broadcast bool
 }
 
+// MaxAge returns how long a publication or an unused state channel is retained, or 0 for no limit.
+func (c Class) MaxAge() time.Duration { return cmp.Or(c.HistoryAge, c.StateAge) }
+
+// MaxBytes returns the size limit of the whole stream on each server.
+func (c Class) MaxBytes() int64 { return int64(cmp.Or(c.HistoryBytes, c.StateBytes)) }
+
+// IsInMemory reports whether the stream is stored in memory instead of in files.
+func (c Class) IsInMemory() bool { return c.Storage == channelrule.InMemory }
+
 // IsDiverted reports whether the publications of backends must pass through the forwarding node,
 // which decides whether they are stored in this region.
-func (c Class) IsDiverted() bool { return c.Home != "" && !c.State }
+func (c Class) IsDiverted() bool { return c.Home != "" && !c.IsState() }
 
 // HasStream reports whether the class stores its channels in a JetStream stream.
-func (c Class) HasStream() bool { return c.History || c.State }
+func (c Class) HasStream() bool { return c.IsHistory() || c.IsState() }
 
 // Classes is an ordered list of classes.
 type Classes []Class
@@ -119,16 +101,16 @@ func (c Class) validate() error {
 		return fmt.Errorf(".Name %q: this name is reserved for the connection journal", streams.JournalToken)
 	case c.Replicas < 0 || c.Replicas > streams.MaxReplicas:
 		return fmt.Errorf(".Replicas %d: must be between 0 and %d", c.Replicas, streams.MaxReplicas)
-	case c.State:
+	case c.IsState():
 		return c.validateState()
-	case c.MaxMessages < 1 || c.MaxMessages > 1_000_000:
-		return fmt.Errorf(".MaxMessages %d: must be between 1 and 1000000", c.MaxMessages)
-	case c.MaxAge != 0 && c.MaxAge < streams.MinMaxAge:
-		return fmt.Errorf(".MaxAge %v: must be 0 or at least %v", c.MaxAge, streams.MinMaxAge)
-	case c.MaxBytes < minHistoryBytes:
-		return fmt.Errorf(".MaxBytes %d: must be at least 65536", c.MaxBytes)
-	case c.MaxChannels < 0:
-		return fmt.Errorf(".MaxChannels %d: must not be negative", c.MaxChannels)
+	case c.HistoryMessages < 1 || c.HistoryMessages > 1_000_000:
+		return fmt.Errorf(".HistoryMessages %d: must be between 1 and 1000000", c.HistoryMessages)
+	case c.MaxAge() != 0 && c.MaxAge() < streams.MinMaxAge:
+		return fmt.Errorf(".HistoryAge %v: must be 0 or at least %v", c.MaxAge(), streams.MinMaxAge)
+	case c.MaxBytes() < minHistoryBytes:
+		return fmt.Errorf(".HistoryBytes %d: must be at least 65536", c.MaxBytes())
+	case c.HistoryChannels < 0:
+		return fmt.Errorf(".HistoryChannels %d: must not be negative", c.HistoryChannels)
 	}
 	return nil
 }
@@ -143,11 +125,13 @@ func (c Class) checkConflict(other Class) error {
 
 // streamToken returns the last part of the stream's name.
 func (c Class) streamToken() string {
-	if c.Generation > 0 {
-		return fmt.Sprintf("%s-g%d", Class{Pattern: c.Pattern, Name: c.Name, State: c.State}.streamToken(), c.Generation)
+	if generation := c.HomeGeneration; generation > 0 {
+		c.HomeGeneration = 0
+		return fmt.Sprintf("%s-g%d", c.streamToken(), generation)
 	}
-	if c.State { // a rule that changes its class must not reuse its stream
-		return "STATE_" + Class{Pattern: c.Pattern, Name: c.Name}.streamToken()
+	if c.IsState() { // a rule that changes its class must not reuse its stream
+		c.Class = channelrule.History
+		return "STATE_" + c.streamToken()
 	}
 	if c.Name != "" {
 		return c.Name
@@ -181,14 +165,14 @@ func (c Class) applyTo(have jetstream.StreamConfig, prefix, intake string) jetst
 	}
 	want.Retention, want.Discard = jetstream.LimitsPolicy, jetstream.DiscardOld
 	want.MaxMsgs = -1
-	want.MaxMsgsPerSubject, want.MaxAge, want.MaxBytes = int64(c.MaxMessages), c.MaxAge, c.MaxBytes
+	want.MaxMsgsPerSubject, want.MaxAge, want.MaxBytes = int64(c.HistoryMessages), c.MaxAge(), c.MaxBytes()
 	want.Storage = jetstream.FileStorage
-	if c.Memory {
+	if c.IsInMemory() {
 		want.Storage = jetstream.MemoryStorage
 	}
 	want.Duplicates = streams.DuplicateWindow
-	if c.MaxAge > 0 {
-		want.Duplicates = min(want.Duplicates, c.MaxAge) // required by NATS
+	if c.MaxAge() > 0 {
+		want.Duplicates = min(want.Duplicates, c.MaxAge()) // required by NATS
 	}
 	want.AllowDirect = true
 	want.RePublish = &jetstream.RePublish{Source: prefix + ".pub.>", Destination: prefix + ".live.>"}

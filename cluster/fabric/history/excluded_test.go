@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/nats-io/nats.go/jetstream"
+
+	"hawser/proto/support/channelrule"
 )
 
 // TestEpochAfterRuleChange changes the rules in front of the class "chat.>".
@@ -12,7 +14,7 @@ func TestEpochAfterRuleChange(t *testing.T) {
 	apply := func(c jetstream.StreamConfig, patterns string) jetstream.StreamConfig {
 		var classes Classes
 		for pattern := range strings.FieldsSeq(patterns + " chat.>") {
-			classes = append(classes, Class{Pattern: pattern})
+			classes = append(classes, Class{Rule: channelrule.Rule{Pattern: pattern}})
 		}
 		return withExcluded(c, classes.excludedFrom(len(classes)-1))
 	}

@@ -136,7 +136,7 @@ func (h *History) Find(channel string) *Stream {
 		if !names.Match(class.Pattern, channel) {
 			continue
 		}
-		if class.State {
+		if class.IsState() {
 			return nil
 		}
 		return h.streams[i]

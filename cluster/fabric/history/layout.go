@@ -19,7 +19,7 @@ type layout struct {
 
 // recordLayout stores the layout that a check has found.
 func (s *Stream) recordLayout(c jetstream.StreamConfig) {
-	if s.shared != nil || !s.Class.History {
+	if s.shared != nil || !s.Class.IsHistory() {
 		return
 	}
 	found := &layout{indirect: s.indirect, excluded: strings.FieldsFunc(c.Metadata[metadataExcluded], func(r rune) bool { return r == '\n' })}

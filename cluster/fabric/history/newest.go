@@ -14,7 +14,7 @@ import (
 // cannot find the sequence number for a given count. An interpolation search finds that
 // number in two or three probes if the channel receives messages at a steady rate. The
 // alternative would be to read the channel from its start, which would transfer up to
-// Class.MaxMessages messages for each page.
+// Class.HistoryMessages messages for each page.
 const newestProbes = 12
 
 // A span is a range of sequence numbers that contains the start of a page of the newest

@@ -54,7 +54,7 @@ func (h *History) releaseShared(ctx context.Context, shared *Stream, tenant stri
 	if _, fenced := shared.fence.Load().find(tenant); fenced {
 		return fmt.Errorf("stream %s has not been updated yet", shared.Name)
 	}
-	if shared.Class.State {
+	if shared.Class.IsState() {
 		return streams.ExplainError(h.purgeSharedState(ctx, shared, tenant))
 	}
 	seq, stored, err := h.findNewestShared(ctx, shared, tenant)
@@ -62,8 +62,8 @@ func (h *History) releaseShared(ctx context.Context, shared *Stream, tenant stri
 		return streams.ExplainError(err)
 	}
 	retained := &RetainedError{Tenant: tenant, Pattern: shared.Class.Pattern}
-	if shared.Class.MaxAge > 0 {
-		retained.Expires = stored.Add(shared.Class.MaxAge)
+	if shared.Class.MaxAge() > 0 {
+		retained.Expires = stored.Add(shared.Class.MaxAge())
 	}
 	return retained
 }

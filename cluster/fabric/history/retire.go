@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nuid"
 
 	"hawser/cluster/fabric/streams"
+	"hawser/proto/support/channelrule"
 	"hawser/proto/support/conditions"
 )
 
@@ -94,7 +95,10 @@ func (r *Retirer) retireOne(ctx context.Context, api jetstream.JetStream, name s
 	if !strings.HasPrefix(config.Description, descriptionPrefix) {
 		return nil // not created by hawser
 	}
-	class := Class{State: len(config.Subjects) > 0 && strings.HasPrefix(config.Subjects[0], stateRoot(r.prefix))}
+	var class Class
+	if len(config.Subjects) > 0 && strings.HasPrefix(config.Subjects[0], stateRoot(r.prefix)) {
+		class.Class = channelrule.State
+	}
 	config.Subjects, config.RePublish, config.SubjectTransform = []string{"_" + r.prefix + ".retired." + name}, nil, nil
 	if _, err := api.UpdateStream(ctx, withNewEpoch(config)); err != nil {
 		return fmt.Errorf("stream %s: %w", name, err)

@@ -27,21 +27,19 @@ const (
 
 func (c Class) validateState() error {
 	switch {
-	case c.History:
-		return fmt.Errorf(".State: cannot be combined with History in class %q", c.Pattern)
-	case c.MaxAge < streams.MinMaxAge:
-		return fmt.Errorf(".MaxAge %v: must be at least %v", c.MaxAge, streams.MinMaxAge)
-	case c.MaxBytes < minStateBytes:
-		return fmt.Errorf(".MaxBytes %d: must be at least %d", c.MaxBytes, minStateBytes)
-	case c.Lease < minLease:
-		return fmt.Errorf(".Lease %v: must be at least %v", c.Lease, minLease)
+	case c.MaxAge() < streams.MinMaxAge:
+		return fmt.Errorf(".StateAge %v: must be at least %v", c.MaxAge(), streams.MinMaxAge)
+	case c.MaxBytes() < minStateBytes:
+		return fmt.Errorf(".StateBytes %d: must be at least %d", c.MaxBytes(), minStateBytes)
+	case c.StateLease < minLease:
+		return fmt.Errorf(".StateLease %v: must be at least %v", c.StateLease, minLease)
 	}
 	return nil
 }
 
 // contents returns the word with which log messages describe the stream of a class.
 func (c Class) contents() string {
-	if c.State {
+	if c.IsState() {
 		return "state"
 	}
 	return "history"
@@ -77,7 +75,7 @@ func (s *Stream) applyState(have jetstream.StreamConfig) jetstream.StreamConfig 
 		want.MaxBytes = limit // NATS would enforce a lower limit by removing the oldest messages
 	}
 	want.Storage = jetstream.FileStorage
-	if s.Class.Memory {
+	if s.Class.IsInMemory() {
 		want.Storage = jetstream.MemoryStorage
 	}
 	want.AllowDirect, want.AllowRollup, want.AllowMsgTTL = true, true, true
@@ -90,7 +88,7 @@ func (h *History) StateStreams() []*Stream {
 	if h == nil {
 		return nil
 	}
-	return slices.DeleteFunc(h.All(), func(s *Stream) bool { return !s.Class.State })
+	return slices.DeleteFunc(h.All(), func(s *Stream) bool { return !s.Class.IsState() })
 }
 
 // FindState returns the shared stream of a state channel's class, or nil for any other channel.
@@ -98,7 +96,7 @@ func (h *History) FindState(channel string) *Stream {
 	if h == nil {
 		return nil
 	}
-	if i := h.classes.Index(channel); i >= 0 && h.classes[i].State {
+	if i := h.classes.Index(channel); i >= 0 && h.classes[i].IsState() {
 		return h.streams[i]
 	}
 	return nil
@@ -148,7 +146,7 @@ func (s *Stream) EndWrite(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	w := &s.writes
-	if w.ended += int64(n); s.Class.State && w.ended-w.triggered >= s.limit.Load()/64 && s.problem == nil {
+	if w.ended += int64(n); s.Class.IsState() && w.ended-w.triggered >= s.limit.Load()/64 && s.problem == nil {
 		w.triggered = w.ended
 		s.wake()
 	}

@@ -107,7 +107,7 @@ func newStream(classes Classes, i int, prefix string, log *conditions.Log) *Stre
 	s := newNamedStream(class, class.StreamName(prefix), prefix, log)
 	s.indirect, s.intake, s.excluded = classes.IsIndirect(i), class.IndirectPrefix(prefix), classes.excludedFrom(i)
 	apply := s.applyShared
-	if class.State {
+	if class.IsState() {
 		s.intake, apply = stateRoot(prefix)+class.streamToken()+".", s.applyState
 	}
 	s.keeper.Want = func(have jetstream.StreamConfig) jetstream.StreamConfig { return s.applyFence(apply(have)) }
@@ -117,7 +117,7 @@ func newStream(classes Classes, i int, prefix string, log *conditions.Log) *Stre
 func newNamedStream(class Class, name, prefix string, log *conditions.Log) *Stream {
 	s := &Stream{Class: class, Name: name, prefix: prefix, log: log, kick: make(chan struct{}, 1), retry: streams.RetryFirst,
 		hasTenants: func() bool { return false }, beforeCheck: func(*Stream) {}}
-	s.limit.Store(class.MaxBytes)
+	s.limit.Store(class.MaxBytes())
 	s.keeper = streams.Keeper{Name: s.Name, Description: descriptionPrefix + class.Pattern, ReplicaCount: class.Replicas, IsUsable: isUsable, Log: log}
 	s.broken = log.New(conditions.Kind{Began: class.contents() + " stream unavailable", Over: class.contents() + " stream available again",
 		Grace: conditions.DefaultGrace}, "stream", s.Name)
@@ -513,7 +513,7 @@ func (s *Stream) Report() StreamState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := StreamState{
-		Pattern: s.Class.Pattern, State: s.Class.State, Stream: s.Name, Epoch: s.epoch,
+		Pattern: s.Class.Pattern, State: s.Class.IsState(), Stream: s.Name, Epoch: s.epoch,
 		Messages: s.info.Msgs, Bytes: s.info.Bytes, FirstSeq: s.info.FirstSeq, LastSeq: s.info.LastSeq, Replicas: s.replicas,
 	}
 	if s.own != nil {

@@ -13,6 +13,7 @@ import (
 
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
+	"hawser/proto/support/channelrule"
 	"hawser/proto/support/conditions"
 	"hawser/tests/testkit"
 )
@@ -39,7 +40,12 @@ func (s looked) CachedInfo() *jetstream.StreamInfo { return s.info }
 // newLookedAt returns a Stream whose checks call the look function. That function receives
 // the info of a healthy stream, which it may return.
 func newLookedAt(look func(context.Context, *jetstream.StreamInfo) (*jetstream.StreamInfo, error)) *Stream {
-	s := newStream(Classes{{Pattern: "h.>", History: true, MaxMessages: 100, MaxBytes: 1 << 20}}, 0, "hw", conditions.NewLog(slog.New(slog.DiscardHandler)))
+	s := newStream(Classes{{Rule: channelrule.Rule{
+		Pattern:         "h.>",
+		Class:           channelrule.History,
+		HistoryMessages: 100,
+		HistoryBytes:    1 << 20,
+	}}}, 0, "hw", conditions.NewLog(slog.New(slog.DiscardHandler)))
 	s.keeper.IsLeader, s.keeper.Replicas.Number = func() bool { return false }, func() int { return 3 }
 	s.onChange, s.now = func(*Stream) {}, time.Now
 	s.keeper.API = func() jetstream.JetStream {

@@ -29,12 +29,12 @@ func (c Class) SubjectFilter() (filter string, exact bool) {
 
 // IsIndirect reports whether class i has an indirect stream.
 func (cs Classes) IsIndirect(i int) bool {
-	if !cs[i].History {
+	if !cs[i].IsHistory() {
 		return false
 	}
 	_, exact := cs[i].SubjectFilter()
 	return !exact || cs[i].IsDiverted() || slices.ContainsFunc(cs[:i], func(c Class) bool {
-		return (c.History || c.IsDiverted()) && names.Overlap(c.Pattern, cs[i].Pattern)
+		return (c.IsHistory() || c.IsDiverted()) && names.Overlap(c.Pattern, cs[i].Pattern)
 	})
 }
 
@@ -84,7 +84,7 @@ func (s *Stream) separatedIntake() string {
 // even if the channel belongs to an earlier class without history.
 func (h *History) HasDirectStream(channel string) bool {
 	return h != nil && slices.ContainsFunc(h.streams, func(s *Stream) bool {
-		return s != nil && s.Class.History && !s.IsIndirect() && names.Match(s.Class.Pattern, channel)
+		return s != nil && s.Class.IsHistory() && !s.IsIndirect() && names.Match(s.Class.Pattern, channel)
 	})
 }
 
@@ -96,14 +96,15 @@ func (cs Classes) Mixed(i int) bool {
 	if cs[i].PubOnly || cs[i].IsDiverted() {
 		return false
 	}
-	if filter, exact := cs[i].SubjectFilter(); !exact && !cs[i].State {
+	if filter, exact := cs[i].SubjectFilter(); !exact && !cs[i].IsState() {
 		return slices.ContainsFunc(cs, func(c Class) bool {
 			other, _ := c.SubjectFilter()
-			return !c.State && !c.PubOnly && !c.IsDiverted() && c.History != cs[i].History && names.Overlap(filter, other)
+			return !c.IsState() && !c.PubOnly && !c.IsDiverted() && c.IsHistory() != cs[i].IsHistory() && names.Overlap(filter, other)
 		})
 	}
 	return slices.ContainsFunc(cs[:i], func(c Class) bool {
-		return !c.State && !c.PubOnly && !c.IsDiverted() && c.History != cs[i].History && names.Overlap(c.Pattern, cs[i].Pattern) // state channels have no publications
+		// State channels have no publications.
+		return !c.IsState() && !c.PubOnly && !c.IsDiverted() && c.IsHistory() != cs[i].IsHistory() && names.Overlap(c.Pattern, cs[i].Pattern)
 	})
 }
 

@@ -223,7 +223,7 @@ func (h *History) announceUsage(always bool) bool {
 	all := map[string]Usage{}
 	for _, s := range h.TenantStreams() {
 		u, bytes := all[s.own.tenant], int64(s.Report().Bytes)
-		if s.Class.State {
+		if s.Class.IsState() {
 			u.State += bytes
 		} else {
 			u.History += bytes

@@ -178,13 +178,13 @@ func (h *History) TenantStreams() []*Stream {
 // limitOf returns the number of bytes that a tenant may store in a class.
 func limitOf(c Class, t *tenants.Tenant) int64 {
 	limit, least := t.Limits.HistoryBytes, int64(minHistoryBytes)
-	if c.State {
+	if c.IsState() {
 		limit, least = t.Limits.StateBytes, minStateBytes
 	}
 	if limit <= 0 {
-		return c.MaxBytes
+		return c.MaxBytes()
 	}
-	return min(max(limit, least), c.MaxBytes)
+	return min(max(limit, least), c.MaxBytes())
 }
 
 // tenantSeparator separates the parts of the name of a tenant's stream. It cannot occur in the
@@ -218,7 +218,7 @@ func TenantOfStream(name string) string {
 func newRefusingStream(shared *Stream, why *status.Error) *Stream {
 	s := &Stream{Class: shared.Class, Name: shared.Name + tenantSeparator, prefix: shared.prefix, log: shared.log, now: shared.now,
 		shared: shared, refusal: why, closed: true, indirect: true, intake: "_" + shared.prefix + ".refused."}
-	s.limit.Store(shared.Class.MaxBytes)
+	s.limit.Store(shared.Class.MaxBytes())
 	return s
 }
 

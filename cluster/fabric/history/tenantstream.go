@@ -75,7 +75,7 @@ func newTenantStream(h *History, shared *Stream, t *tenants.Tenant) *Stream {
 func (s *Stream) applyTenant(have jetstream.StreamConfig) jetstream.StreamConfig {
 	var want jetstream.StreamConfig
 	limit := s.limit.Load()
-	if s.Class.State {
+	if s.Class.IsState() {
 		want = s.applyState(have)
 		limit = want.MaxBytes
 	} else {
@@ -116,7 +116,9 @@ func withMetadata(c jetstream.StreamConfig, key, value string) jetstream.StreamC
 
 // isSwitching reports whether s is a shared history stream that must get metadataTenants, but
 // did not have it at the last check.
-func (s *Stream) isSwitching() bool { return s.Class.History && !s.separated.Load() && s.hasTenants() }
+func (s *Stream) isSwitching() bool {
+	return s.Class.IsHistory() && !s.separated.Load() && s.hasTenants()
+}
 
 // reconcileTenant is like Keeper.Reconcile, but for a tenant's stream. A node that is not the
 // leader asks the leader node to create the stream or to raise its reservation.
@@ -173,7 +175,7 @@ func (s *Stream) MaxBytes() int64 { return s.limit.Load() }
 // TenantLimit returns the tenant's limit if that is lower than the limit of the class, and
 // otherwise 0.
 func (s *Stream) TenantLimit() int64 {
-	if limit := s.limit.Load(); limit < s.Class.MaxBytes {
+	if limit := s.limit.Load(); limit < s.Class.MaxBytes() {
 		return limit
 	}
 	return 0

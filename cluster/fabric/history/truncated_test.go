@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"hawser/cluster/fabric/streams"
+	"hawser/proto/support/channelrule"
 )
 
 // TestSeemsExpired tests the estimate for a stream that retains messages for 24 hours, either
@@ -33,7 +34,7 @@ func TestSeemsExpired(t *testing.T) {
 		{"a single older message", 30 * day, []time.Duration{12 * time.Hour}, false},
 		{"a stream that is younger than the limit", day - time.Minute, every(day-2*time.Minute, 0, time.Hour), false},
 	} {
-		p := &page{reader: &Reader{Now: func() time.Time { return now }}, stream: &Stream{Class: Class{MaxAge: day}, created: now.Add(-c.streamAge)}}
+		p := &page{reader: &Reader{Now: func() time.Time { return now }}, stream: &Stream{Class: Class{Rule: channelrule.Rule{HistoryAge: day}}, created: now.Add(-c.streamAge)}}
 		for _, age := range c.ages {
 			p.end.Time = now.Add(-age).Format(time.RFC3339Nano)
 			p.messages = append(p.messages, streams.Message{Time: p.end.Time})

@@ -5,31 +5,32 @@ import (
 	"testing"
 
 	"hawser/cluster/fabric/history"
+	"hawser/proto/support/channelrule"
 )
 
 func TestOpponents(t *testing.T) {
 	type classes = history.Classes
-	all, plain := history.Class{Pattern: ">", History: true}, history.Class{Pattern: ">"}
+	all, plain := history.Class{Rule: channelrule.Rule{Pattern: ">", Class: channelrule.History}}, history.Class{Rule: channelrule.Rule{Pattern: ">"}}
 	for _, c := range []struct {
 		name         string
 		ours, theirs classes
 		differs      bool // for the channel orders.1; news.1 never differs
 	}{
-		{"history and none", classes{{Pattern: "orders.>", History: true}, plain}, classes{plain}, true},
-		{"history and no rule", classes{{Pattern: "orders.>", History: true}}, nil, true},
-		{"an exception from history", classes{{Pattern: "orders.>"}, all}, classes{all}, true},
-		{"two streams", classes{{Pattern: "orders.>", History: true}, all}, classes{all}, true},
-		{"a pattern within a segment", classes{{Pattern: "ord*", History: true}}, classes{{Pattern: "orders.*", History: true}}, true},
-		{"state and history", classes{{Pattern: "orders.>", State: true}}, classes{{Pattern: "orders.>", History: true}}, true},
-		{"state and none", classes{{Pattern: "orders.>", State: true}}, classes{plain}, true},
-		{"shared and local", classes{{Pattern: "orders.>", Broadcast: true}}, classes{plain}, true},
-		{"a home and none", classes{{Pattern: "orders.>", History: true, Home: "eu"}}, classes{{Pattern: "orders.>", History: true}}, true},
-		{"two homes", classes{{Pattern: "orders.>", Home: "eu"}}, classes{{Pattern: "orders.>", Home: "us"}}, true},
-		{"two generations", classes{{Pattern: "orders.>", Home: "eu"}}, classes{{Pattern: "orders.>", Home: "eu", Generation: 1}}, true},
-		{"retention", classes{{Pattern: ">", History: true, MaxMessages: 5}}, classes{all}, false},
-		{"rules without history", classes{{Pattern: "orders.>"}, plain}, nil, false},
-		{"order", classes{{Pattern: "orders.>", History: true}, {Pattern: "news.>", State: true}},
-			classes{{Pattern: "news.>", State: true}, {Pattern: "orders.>", History: true}}, false},
+		{"history and none", classes{{Rule: channelrule.Rule{Pattern: "orders.>", Class: channelrule.History}}, plain}, classes{plain}, true},
+		{"history and no rule", classes{{Rule: channelrule.Rule{Pattern: "orders.>", Class: channelrule.History}}}, nil, true},
+		{"an exception from history", classes{{Rule: channelrule.Rule{Pattern: "orders.>"}}, all}, classes{all}, true},
+		{"two streams", classes{{Rule: channelrule.Rule{Pattern: "orders.>", Class: channelrule.History}}, all}, classes{all}, true},
+		{"a pattern within a segment", classes{{Rule: channelrule.Rule{Pattern: "ord*", Class: channelrule.History}}}, classes{{Rule: channelrule.Rule{Pattern: "orders.*", Class: channelrule.History}}}, true},
+		{"state and history", classes{{Rule: channelrule.Rule{Pattern: "orders.>", Class: channelrule.State}}}, classes{{Rule: channelrule.Rule{Pattern: "orders.>", Class: channelrule.History}}}, true},
+		{"state and none", classes{{Rule: channelrule.Rule{Pattern: "orders.>", Class: channelrule.State}}}, classes{plain}, true},
+		{"shared and local", classes{{Rule: channelrule.Rule{Pattern: "orders.>"}, Broadcast: true}}, classes{plain}, true},
+		{"a home and none", classes{{Rule: channelrule.Rule{Pattern: "orders.>", Class: channelrule.History, Home: "eu"}}}, classes{{Rule: channelrule.Rule{Pattern: "orders.>", Class: channelrule.History}}}, true},
+		{"two homes", classes{{Rule: channelrule.Rule{Pattern: "orders.>", Home: "eu"}}}, classes{{Rule: channelrule.Rule{Pattern: "orders.>", Home: "us"}}}, true},
+		{"two generations", classes{{Rule: channelrule.Rule{Pattern: "orders.>", Home: "eu"}}}, classes{{Rule: channelrule.Rule{Pattern: "orders.>", Home: "eu", HomeGeneration: 1}}}, true},
+		{"retention", classes{{Rule: channelrule.Rule{Pattern: ">", Class: channelrule.History, HistoryMessages: 5}}}, classes{all}, false},
+		{"rules without history", classes{{Rule: channelrule.Rule{Pattern: "orders.>"}}, plain}, nil, false},
+		{"order", classes{{Rule: channelrule.Rule{Pattern: "orders.>", Class: channelrule.History}}, {Rule: channelrule.Rule{Pattern: "news.>", Class: channelrule.State}}},
+			classes{{Rule: channelrule.Rule{Pattern: "news.>", Class: channelrule.State}}, {Rule: channelrule.Rule{Pattern: "orders.>", Class: channelrule.History}}}, false},
 	} {
 		ours, theirs := NewTable(c.ours, "hw"), NewTable(c.theirs, "hw")
 		for _, side := range [][2]Table{{ours, theirs}, {theirs, ours}} {
@@ -48,7 +49,7 @@ func TestOpponents(t *testing.T) {
 
 // TestAnnouncementIsStable pins the format, because nodes of different releases compare their routes.
 func TestAnnouncementIsStable(t *testing.T) {
-	classes := history.Classes{{Pattern: "a"}, {Pattern: "b", History: true, Home: "eu", Generation: 2}, {Pattern: "c", Broadcast: true}, {Pattern: "d"}}
+	classes := history.Classes{{Rule: channelrule.Rule{Pattern: "a"}}, {Rule: channelrule.Rule{Pattern: "b", Class: channelrule.History, Home: "eu", HomeGeneration: 2}}, {Rule: channelrule.Rule{Pattern: "c"}, Broadcast: true}, {Rule: channelrule.Rule{Pattern: "d"}}}
 	const want = `{"routes":[{"pattern":"a"},{"pattern":"b","route":"HW_hw_b-g2@eu/2"},{"pattern":"c","route":"@*"}]}`
 	if got := NewTable(classes, "hw").Announcement(); string(got) != want {
 		t.Errorf("got %s, want %s", got, want)

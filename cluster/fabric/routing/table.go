@@ -33,7 +33,7 @@ func NewTable(classes history.Classes, prefix string) (t Table) {
 		}
 		switch {
 		case c.Home != "":
-			route += fmt.Sprintf("@%s/%d", c.Home, c.Generation)
+			route += fmt.Sprintf("@%s/%d", c.Home, c.HomeGeneration)
 		case c.Broadcast:
 			route += "@*"
 		}

@@ -162,7 +162,7 @@ func TestDamagedLog(t *testing.T) {
 
 // TestPurgeOfAFullStream verifies that a purge works even if NATS accepts no more messages.
 func TestPurgeOfAFullStream(t *testing.T) {
-	a, _ := openPair(t, func(c *fabric.Config) { c.Classes[0].MaxBytes = 8 << 20 })
+	a, _ := openPair(t, func(c *fabric.Config) { c.Classes[0].StateBytes = 8 << 20 })
 	a.write(set("a", filler(1000)))
 	js, err := jetstream.New(natstest.Connect(t, a.fabric.URL()))
 	if err != nil {
@@ -187,7 +187,7 @@ func TestLoweredLimit(t *testing.T) {
 		a.expectCode(0, &clientv1.Update{Channel: channelNumber(i), Ops: []*op{set("a", filler(700<<10))}})
 	}
 	a.close()
-	c := openNode(t, "c", a.fabric.URL(), func(c *fabric.Config) { c.Classes[0].MaxBytes = 8 << 20 }).waitReady()
+	c := openNode(t, "c", a.fabric.URL(), func(c *fabric.Config) { c.Classes[0].StateBytes = 8 << 20 }).waitReady()
 	c.expectCode(503, updateOf(set("b", "1")))
 	c.expectRead("a=1")
 }

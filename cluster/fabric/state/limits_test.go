@@ -19,7 +19,7 @@ func updateIn(channel int, ops ...*op) *clientv1.Update {
 // records that do not add to the state.
 func TestClientsLeaveStorageForBackends(t *testing.T) {
 	skipIfRace(t)
-	a, _ := openPair(t, func(c *fabric.Config) { c.Classes[0].MaxBytes = 8 << 20 })
+	a, _ := openPair(t, func(c *fabric.Config) { c.Classes[0].StateBytes = 8 << 20 })
 	const size = 100 << 10
 	channels := 0
 	for ; ; channels++ {

@@ -21,6 +21,7 @@ import (
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/state"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
 	"hawser/proto/support/mergepatch"
 	"hawser/tests/testkit"
 )
@@ -73,7 +74,13 @@ func openNode(t *testing.T, id, url string, change func(*fabric.Config)) *node {
 	t.Helper()
 	n, cfg := &node{t: t}, fabric.DefaultConfig()
 	cfg.NodeID, cfg.URL, cfg.PendingMessages, cfg.OnStateChange = id, url, 1024, n.handleChange
-	cfg.Classes = history.Classes{{Pattern: "s.>", State: true, MaxAge: time.Hour, MaxBytes: 64 << 20, Lease: time.Hour}}
+	cfg.Classes = history.Classes{{Rule: channelrule.Rule{
+		Pattern:    "s.>",
+		Class:      channelrule.State,
+		StateAge:   time.Hour,
+		StateBytes: 64 << 20,
+		StateLease: time.Hour,
+	}}}
 	if change != nil {
 		change(&cfg)
 	}

@@ -102,7 +102,7 @@ func TestAppendsAreJoined(t *testing.T) {
 
 func TestDeadlines(t *testing.T) {
 	const lease = 3 * time.Second
-	a, b := openPair(t, func(c *fabric.Config) { c.Classes[0].Lease = lease })
+	a, b := openPair(t, func(c *fabric.Config) { c.Classes[0].StateLease = lease })
 	a.watch()
 	b.watch()
 	for _, session := range []string{"stays", "moves", "leaves", "vanishes"} {
@@ -157,7 +157,7 @@ func TestAbandonedChannelsAreReclaimed(t *testing.T) {
 
 func TestSizeLimits(t *testing.T) {
 	skipIfRace(t)
-	a, b := openPair(t, func(c *fabric.Config) { c.Classes[0].MaxBytes = 8 << 20 })
+	a, b := openPair(t, func(c *fabric.Config) { c.Classes[0].StateBytes = 8 << 20 })
 	var keys []*op
 	for i := range 5000 {
 		keys = append(keys, set(fmt.Sprintf("%036d", i), filler(100)))

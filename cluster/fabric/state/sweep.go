@@ -43,7 +43,7 @@ func (s *Store) sweepLoop(g *group) {
 }
 
 func (s *Store) sweepNow(g *group, w *sweeper) {
-	now, age := time.Now(), g.stream.Class.MaxAge
+	now, age := time.Now(), g.stream.Class.MaxAge()
 	err := s.sweep(g, w, now.Add(-age))
 	if err == nil && g.stream.End() > minTombstones && !now.Before(w.scanAt) { // a shorter stream has never been relocated
 		if err = s.sweepRelocated(g, now.Add(-age)); err == nil {

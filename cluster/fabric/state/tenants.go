@@ -122,7 +122,7 @@ func (s *Store) sweepTenantsLoop() {
 		last := sweepers
 		sweepers = map[*history.Stream]*sweeper{}
 		for _, stream := range s.cfg.History.TenantStreams() {
-			if !stream.Class.State || !s.cfg.IsLeader() || s.ctx.Err() != nil {
+			if !stream.Class.IsState() || !s.cfg.IsLeader() || s.ctx.Err() != nil {
 				continue
 			}
 			if sweepers[stream] = last[stream]; last[stream] == nil {

@@ -113,7 +113,7 @@ func (s *Service) loadClaims() {
 	}
 	own := new(clusterv1.HomeRules)
 	for i, class := range s.deps.Classes {
-		next := &clusterv1.HomeRule{Pattern: class.Pattern, Home: class.Home, Generation: uint32(class.Generation)}
+		next := &clusterv1.HomeRule{Pattern: class.Pattern, Home: class.Home, Generation: uint32(class.HomeGeneration)}
 		for _, old := range before.GetOwn().GetRules() {
 			if r := s.rules[i]; r != nil && old.Pattern == r.pattern && old.Home != "" && s.isUnsafeChange(old, r) {
 				r.mistake = fmt.Errorf("the rule for %s had home: %s and home_generation: %d; to change it, set home_generation to %d in all regions", r.pattern, old.Home, old.Generation, old.Generation+1)

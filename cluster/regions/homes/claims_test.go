@@ -5,6 +5,7 @@ import (
 
 	"hawser/cluster/fabric/history"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
 	"hawser/tests/testkit"
 )
 
@@ -116,7 +117,7 @@ func TestHomeRefusesOtherRules(t *testing.T) {
 
 func TestHomeHidesSomeChannels(t *testing.T) {
 	w := newWorld(t)
-	east := w.start("east", "e1", "east", 0, history.Class{Pattern: "chat.vip.>"})
+	east := w.start("east", "e1", "east", 0, history.Class{Rule: channelrule.Rule{Pattern: "chat.vip.>"}})
 	west := w.start("west", "w1", "east", 0).awaitHome()
 	for _, n := range []*node{east, west} {
 		n.awaitTrouble("region west expects region east to be the home of chat.vip.>, but the rule for chat.vip.> in region east does not have home: east")

@@ -24,6 +24,7 @@ import (
 	"hawser/cluster/regions/homes"
 	"hawser/cluster/regions/regionstest"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
 	"hawser/proto/support/conditions"
 	"hawser/tests/testkit"
 )
@@ -69,19 +70,41 @@ type node struct {
 // classesOf returns the classes that the configuration produces in a region.
 func classesOf(region, home string, generation int) history.Classes {
 	all := history.Classes{
-		{Pattern: "chat.local"},
-		{Pattern: "chat.>", History: true, MaxMessages: retained, MaxAge: time.Hour, MaxBytes: 256 << 20, Home: home, Generation: generation},
-		{Pattern: "board.>", State: true, MaxAge: time.Hour, MaxBytes: 64 << 20, Lease: time.Hour, Home: home, Generation: generation},
+		{Rule: channelrule.Rule{Pattern: "chat.local"}},
+		{Rule: channelrule.Rule{
+			Pattern:         "chat.>",
+			Class:           channelrule.History,
+			HistoryMessages: retained,
+			HistoryAge:      time.Hour,
+			HistoryBytes:    256 << 20,
+			Home:            home,
+			HomeGeneration:  generation,
+		}},
+		{Rule: channelrule.Rule{
+			Pattern:        "board.>",
+			Class:          channelrule.State,
+			StateAge:       time.Hour,
+			StateBytes:     64 << 20,
+			StateLease:     time.Hour,
+			Home:           home,
+			HomeGeneration: generation,
+		}},
 	}
 	for i, c := range all {
 		if c.Home != "" && region != home {
-			all[i] = history.Class{Pattern: c.Pattern, Home: home, Generation: generation}
+			all[i] = history.Class{Rule: channelrule.Rule{Pattern: c.Pattern, Home: home, HomeGeneration: generation}}
 		}
 	}
 	if region == "site" { // has no stream at all unless it is the home
 		return all
 	}
-	return append(all, history.Class{Pattern: ">", History: true, MaxMessages: retained, MaxAge: time.Hour, MaxBytes: 8 << 20})
+	return append(all, history.Class{Rule: channelrule.Rule{
+		Pattern:         ">",
+		Class:           channelrule.History,
+		HistoryMessages: retained,
+		HistoryAge:      time.Hour,
+		HistoryBytes:    8 << 20,
+	}})
 }
 
 // start starts a node whose rules name the given home. If home is "", its channels are local. The

@@ -109,7 +109,13 @@ func New(deps Deps) *Service {
 		if class.Home != s.self && s.uplinks[class.Home] == nil {
 			s.uplinks[class.Home] = newUplink(s, class.Home)
 		}
-		s.rules[i] = &rule{pattern: class.Pattern, home: class.Home, generation: uint32(class.Generation), uplink: s.uplinks[class.Home], isState: class.State}
+		s.rules[i] = &rule{
+			pattern:    class.Pattern,
+			home:       class.Home,
+			generation: uint32(class.HomeGeneration),
+			uplink:     s.uplinks[class.Home],
+			isState:    class.IsState(),
+		}
 		s.hasHomes = true
 	}
 	s.loadClaims()

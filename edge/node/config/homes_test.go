@@ -41,7 +41,7 @@ func TestOnlyTheHomeHasAStream(t *testing.T) {
 			t.Fatal(err)
 		}
 		classes := c.Classes()
-		if len(classes) != 2 || classes[0].HasStream() != isHome || classes[0].Home != "east" || classes[0].Generation != 2 || !c.Rules()[0].Shared {
+		if len(classes) != 2 || classes[0].HasStream() != isHome || classes[0].Home != "east" || classes[0].HomeGeneration != 2 || !c.Rules()[0].Shared {
 			t.Errorf("%s: got the classes %+v", region, classes)
 		}
 	}

@@ -1,14 +1,12 @@
 package config
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/journal"
 	"hawser/proto/names"
-	"hawser/proto/support/channelrule"
 )
 
 // Rules returns the channel rules with defaults applied. A history rule without retention
@@ -71,14 +69,14 @@ func (c Config) excessReservations() (over []reservation) {
 	classes, ruleOf := c.classesOfRules()
 	for i, class := range classes {
 		r := &store
-		if class.Memory {
+		if class.IsInMemory() {
 			r = &memory
 		}
 		switch {
 		case ruleOf[i] < 0:
-			r.sum, r.of = r.sum+Size(class.MaxBytes), append(r.of, "the Pusher channels "+class.Pattern)
+			r.sum, r.of = r.sum+Size(class.MaxBytes()), append(r.of, "the Pusher channels "+class.Pattern)
 		case class.HasStream():
-			r.sum += Size(class.MaxBytes)
+			r.sum += Size(class.MaxBytes())
 			r.of = append(r.of, fmt.Sprintf("channels[%d].%s_bytes", ruleOf[i], c.Channels[ruleOf[i]].Class))
 		}
 	}
@@ -107,13 +105,12 @@ func (c Config) classesOfRules() (classes history.Classes, ruleOf []int) {
 			continue
 		}
 		class := history.Class{
-			Pattern: r.Pattern, History: r.Class == History, MaxMessages: r.HistoryMessages, MaxAge: cmp.Or(r.HistoryAge, r.StateAge),
-			MaxBytes: int64(cmp.Or(r.HistoryBytes, r.StateBytes)), MaxChannels: r.HistoryChannels, Replicas: r.Replicas, Memory: r.Storage == channelrule.InMemory,
-			State: r.Class == State, Lease: r.StateLease, PubOnly: indexes[i] < 0 && !overlapsHistory(r.Pattern, rules[i+1:]),
-			Home: r.Home, Generation: r.HomeGeneration, Broadcast: r.Shared && r.Home == "" && c.Region.Name != "",
+			Rule:      r.Fixed(),
+			PubOnly:   indexes[i] < 0 && !overlapsHistory(r.Pattern, rules[i+1:]),
+			Broadcast: r.Shared && r.Home == "" && c.Region.Name != "",
 		}
 		if r.Home != "" && r.Home != c.Region.Name { // only the home has a stream
-			class = history.Class{Pattern: r.Pattern, Home: r.Home, Generation: r.HomeGeneration}
+			class = history.Class{Rule: ChannelRule{Pattern: r.Pattern, Home: r.Home, HomeGeneration: r.HomeGeneration}}
 		}
 		classes, ruleOf = append(classes, class), append(ruleOf, indexes[i])
 	}
@@ -128,7 +125,7 @@ func (c Config) Streams() (relevant history.Classes) {
 	for i, class := range classes {
 		isShadowed := func(later history.Class) bool { return isStored(later) && names.Overlap(class.Pattern, later.Pattern) }
 		if isStored(class) || slices.ContainsFunc(classes[i+1:], isShadowed) {
-			class.Broadcast = false // see Sharing
+			class.Broadcast, class.Shared = false, false // see Sharing
 			relevant = append(relevant, class)
 		}
 	}

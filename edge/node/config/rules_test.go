@@ -36,7 +36,7 @@ func TestSharedHistory(t *testing.T) {
 		for _, c := range []Config{c, c.Resolve(), c.Resolve().Resolve()} {
 			streams := 0
 			for _, class := range c.Classes() {
-				if class.History {
+				if class.IsHistory() {
 					streams++
 				}
 			}

@@ -6,12 +6,21 @@ import (
 	"time"
 
 	"hawser/cluster/fabric/history"
+	"hawser/proto/support/channelrule"
 )
 
 func TestStateRule(t *testing.T) {
 	c := Dev()
 	c.Channels = []ChannelRule{{Pattern: "board:*", Subscribe: Allow, Publish: Allow, Class: State, StateLease: time.Second, Replicas: 1}}
-	want := history.Class{Pattern: "board:*", State: true, MaxAge: ruleDefaults.StateAge, MaxBytes: int64(ruleDefaults.StateBytes), Lease: time.Second, Replicas: 1}
+	want := history.Class{Rule: channelrule.Rule{
+		Pattern:    "board:*",
+		Class:      channelrule.State,
+		StateAge:   ruleDefaults.StateAge,
+		StateBytes: ruleDefaults.StateBytes,
+		StateLease: time.Second,
+		Replicas:   1,
+		Storage:    channelrule.OnFile,
+	}}
 	if err := c.Validate(); err != nil || c.Streams()[0] != want || c.Rules()[0].PublishTo != ToChannel {
 		t.Errorf("got %v, %+v and %+v", err, c.Streams(), c.Rules())
 	}

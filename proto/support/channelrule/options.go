@@ -25,6 +25,7 @@ type option struct {
 	key      string
 	enum     []string
 	classes  []string
+	fixed    bool
 	fallback reflect.Value
 }
 
@@ -46,6 +47,7 @@ func parseOptions() (all []option) {
 			key:      key,
 			enum:     list("enum"),
 			classes:  list("class"),
+			fixed:    field.Tag.Get("reload") == "restart",
 			fallback: reflect.ValueOf(fallback).Convert(field.Type),
 		})
 	}
@@ -113,6 +115,11 @@ func (r Rule) Retention() Rule { return Rule{}.WithRetentionOf(r) }
 // WithRetentionOf returns the rule with the retention of another rule.
 func (r Rule) WithRetentionOf(other Rule) Rule {
 	return r.with(other, func(o option) bool { return o.appliesTo(History) && !o.appliesTo(Fire) })
+}
+
+// Fixed returns a rule that contains only the pattern of r and the options that a reload cannot change.
+func (r Rule) Fixed() Rule {
+	return Rule{Pattern: r.Pattern}.with(r, func(o option) bool { return o.fixed })
 }
 
 // Options yields the key and the value, in configuration syntax, of each option that applies to the
