@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"hawser/edge/client"
-	"hawser/edge/node/config"
 	"hawser/edge/node/dialects"
 	"hawser/edge/protocols"
+	"hawser/edge/protocols/pusher/pushernode"
 	"hawser/tests/testkit"
 )
 
@@ -27,7 +27,7 @@ func TestFailedReloadKeepsImpliedRules(t *testing.T) {
 		t.Fatal(err)
 	}
 	next := n.env.Config()
-	next.Pusher.Apps = []config.PusherApp{{ID: "blog", Key: "blog", SecretFile: empty}}
+	next.Pusher.Apps = []pushernode.App{{ID: "blog", Key: "blog", SecretFile: empty}}
 	if err := n.Reload(next); err == nil {
 		t.Fatal("got no error for an empty secret_file")
 	}

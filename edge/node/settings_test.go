@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"hawser/edge/node/config"
+	"hawser/edge/protocols/pusher/pushernode"
 	"hawser/tests/testkit"
 )
 
@@ -61,7 +62,7 @@ func TestImpliedClassesAreCompared(t *testing.T) {
 	defer stopFirst()
 	secondConfig := memberConfig(t, "second", "http://"+first.Addrs().Admin)
 	secondConfig.NATS.URL, secondConfig.Channels = first.Addrs().NATS, firstConfig.Channels
-	secondConfig.Pusher.Apps = []config.PusherApp{{ID: "shop", Key: "shop", Secret: "the secret of the shop"}}
+	secondConfig.Pusher.Apps = []pushernode.App{{ID: "shop", Key: "shop", Secret: "the secret of the shop"}}
 	_, stopSecond := start(t, secondConfig)
 	defer stopSecond()
 	publish := func(channel string) string {

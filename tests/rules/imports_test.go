@@ -25,7 +25,7 @@ func brokenRule(from, to string) string {
 		}
 	case within(from, "edge/protocols"):
 		own := strings.Join(strings.SplitN(from+"/", "/", 4)[:3], "/")
-		if !within(to, "proto", "actors", "edge/auth", "edge/backend", own) && to != "edge/protocols" {
+		if !within(to, "proto", "actors", "edge/auth", "edge/backend", "edge/protocols/module", own) && to != "edge/protocols" {
 			return "rule 6: a protocol imports only actors, auth, backend and proto, and no other protocol"
 		}
 	case within(from, "edge/client", "edge/frame"):

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"hawser/edge/auth"
+	"hawser/edge/protocols/module"
 	"hawser/proto/textfile"
 )
 
@@ -119,10 +120,10 @@ func (c Config) Verifier() (auth.Config, error) {
 	v.Tenant, v.TenantClaim, v.PermissionsClaim = a.Tenant, a.TenantClaim, a.PermissionsClaim
 	v.Algorithms, v.MaxTokenBytes = a.Algorithms, int(a.MaxTokenBytes)
 	v.Leeway, v.AllowAnonymous = a.Leeway, a.AllowAnonymous
-	v.KeysOptional = c.hasOwnPusherApp() || c.Hooks.Connect // the connect hook can identify a client that has no token
+	v.KeysOptional = c.Hooks.Connect // the connect hook can identify a client that has no token
 	v.PublicClaims, v.AppClaims = a.PublicClaims, a.AppClaims
-	if c.Centrifugo.HasKeys() {
-		if v.Centrifugo, err = c.Centrifugo.keys(); err != nil {
+	for _, s := range sectionsOf[module.KeySource](&c) {
+		if err := s.ConfigureVerifier(&v); err != nil {
 			return auth.Config{}, err
 		}
 	}

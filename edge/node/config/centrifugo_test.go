@@ -3,6 +3,8 @@ package config
 import (
 	"strings"
 	"testing"
+
+	"hawser/edge/protocols/centrifugo/centrifugonode"
 )
 
 func TestCentrifugoSection(t *testing.T) {
@@ -16,7 +18,7 @@ func TestCentrifugoSection(t *testing.T) {
 		"no client could connect":          func(c *Config) { c.Centrifugo.TokenSecret = "" },
 	} {
 		c := Default()
-		c.Centrifugo = Centrifugo{Tenant: "shop", TokenSecret: long}
+		c.Centrifugo = centrifugonode.Section{Tenant: "shop", TokenSecret: long}
 		change(&c)
 		if err := c.Validate(); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
@@ -26,14 +28,14 @@ func TestCentrifugoSection(t *testing.T) {
 
 func TestCentrifugoWarnings(t *testing.T) {
 	c := Default()
-	c.Edge.Listen, c.Centrifugo = "192.0.2.1:8080", Centrifugo{Tenant: "shop", TokenSecret: "short", APIKey: "short"}
-	if got := c.centrifugoWarnings(); len(got) != 3 {
+	c.Edge.Listen, c.Centrifugo = "192.0.2.1:8080", centrifugonode.Section{Tenant: "shop", TokenSecret: "short", APIKey: "short"}
+	if got := c.Centrifugo.Warnings(c.surroundings()); len(got) != 3 {
 		t.Errorf("got %q, want warnings about the secret, the key and the rule", got)
 	}
 	long := Secret(strings.Repeat("s", minSecretBytes))
 	c.Centrifugo.TokenSecret, c.Centrifugo.APIKey = long, long
 	c.Channels = append([]ChannelRule{{Pattern: "$*", Subscribe: Refuse}}, c.Channels...)
-	if got := c.centrifugoWarnings(); len(got) != 0 {
+	if got := c.Centrifugo.Warnings(c.surroundings()); len(got) != 0 {
 		t.Errorf("got %q, want no warnings", got)
 	}
 }

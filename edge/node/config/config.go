@@ -13,6 +13,8 @@ import (
 	appapi "hawser/edge/backend/api"
 	"hawser/edge/backend/hooks"
 	"hawser/edge/observe/otlp"
+	"hawser/edge/protocols/centrifugo/centrifugonode"
+	"hawser/edge/protocols/pusher/pushernode"
 	weborigin "hawser/proto/origin"
 )
 
@@ -24,6 +26,8 @@ import (
 // (see fieldDocs); flag help uses only the first sentence. The yaml tag specifies the key's
 // name. The range and enum tags define the values that Validate accepts, and reload:"live"
 // marks a key that is reloaded on SIGHUP.
+//
+// A field that implements module.Section registers a client protocol.
 type Config struct {
 	// Node configures the process: its name, data directory, logging and shutdown.
 	Node Node `yaml:"node"`
@@ -90,9 +94,9 @@ type Config struct {
 	Filters []Filter `yaml:"filters" reload:"live"`
 	// Pusher configures the Pusher Channels protocol and HTTP API on the client port. See
 	// deploy/manual/apps/pusher.md.
-	Pusher Pusher `yaml:"pusher"`
+	Pusher pushernode.Section `yaml:"pusher"`
 	// Centrifugo configures the Centrifugo client protocol and HTTP API on the client port.
-	Centrifugo Centrifugo `yaml:"centrifugo"`
+	Centrifugo centrifugonode.Section `yaml:"centrifugo"`
 
 	// Telemetry holds the settings from the OTEL_ environment variables. These settings
 	// cannot be specified with configuration keys.
@@ -341,7 +345,7 @@ func (a Admin) Guarded() bool { return len(a.Tokens) > 0 || len(a.Certificates) 
 // result does not pass validation until the auth section specifies a key or allows
 // anonymous clients.
 func Default() Config {
-	return Config{
+	c := Config{
 		Node: Node{
 			DataDir:      "./hawser-data",
 			LogLevel:     "info",
@@ -398,10 +402,13 @@ func Default() Config {
 			EventRate: journal.DefaultEventRate,
 		},
 		Admin:        Admin{Listen: "127.0.0.1:8090", AuditBytes: admin.DefaultMaxAuditBytes},
-		Pusher:       Pusher{CacheAge: defaultPusherCacheAge},
 		Applications: Applications{MaxCalls: appapi.DefaultMaxCalls},
 		Hooks:        Hooks{Timeout: hooks.DefaultTimeout, MaxInFlight: hooks.DefaultMaxInFlight, Outage: RefuseOutage},
 	}
+	for _, s := range c.Protocols() {
+		s.SetDefaults(false)
+	}
+	return c
 }
 
 // Dev returns the configuration of `hawser dev`. It differs from Default by enabling the
@@ -423,8 +430,9 @@ func Dev() Config {
 	c.Edge.MaxConnections = 0 // avoids a warning about a low open file limit
 	c.Auth.AllowAnonymous = true
 	c.Applications.Keys = []string{devAppKey()}
-	c.Centrifugo = devCentrifugo()
-	c.Pusher.Apps = []PusherApp{devPusherApp}
+	for _, s := range c.Protocols() {
+		s.SetDefaults(true)
+	}
 	c.Channels = []ChannelRule{
 		{Pattern: "fire.>", Subscribe: Allow, Publish: Allow, PublishTo: ToChannel, Class: Fire, Presence: true},
 		{Pattern: "state:*", Subscribe: Allow, Publish: Allow, PublishTo: ToChannel, Class: State, Presence: true},

@@ -28,12 +28,19 @@ func decode(n *yaml.Node, v reflect.Value) error {
 		return decodeItems(n, v, "path", `[{path: "kiosk/*", channels: ["news.>"]}]`, decodePath)
 	case []Webhook:
 		return decodeItems(n, v, "webhook", `[{name: crm, url: "https://app.example.org/hawser", secrets: [whsec_...]}]`, decodeWebhook)
-	case []PusherApp:
-		return decodeItems(n, v, "app", `[{id: shop, key: shop-key, secret: ...}]`, decodePusherApp)
 	case []Filter:
 		return decodeItems(n, v, "filter", `[{name: chat, file: chat.wasm, publish: ["chat.>"]}]`, decodeFilter)
 	case []Route:
 		return decodeItems(n, v, "route", `[{rpc: "shop.*", grpc: "grpc://127.0.0.1:9000/shop.v1.Shop"}]`, decodeRoute)
+	}
+	if item := protocolItem(v.Type()); item != nil {
+		what, required, example := item.Syntax()
+		return decodeEachItem(n, v, what, example, func(n *yaml.Node, one reflect.Value) error {
+			if n.Kind != yaml.MappingNode {
+				return fmt.Errorf("expected a mapping with the keys %s, found %s", required, kindName(n))
+			}
+			return decodeFields(n, one)
+		})
 	}
 	if n.Kind != yaml.ScalarNode {
 		return fmt.Errorf("expected a single value, found %s", kindName(n))
@@ -127,6 +134,10 @@ func decodeList(n *yaml.Node, v reflect.Value) error {
 // decodeItems decodes a list of mappings. It also accepts a string that contains the list
 // in YAML, which is the form used by environment variables and flags.
 func decodeItems[T any](n *yaml.Node, v reflect.Value, what, example string, decodeOne func(*yaml.Node, *T) error) error {
+	return decodeEachItem(n, v, what, example, func(n *yaml.Node, one reflect.Value) error { return decodeOne(n, one.Addr().Interface().(*T)) })
+}
+
+func decodeEachItem(n *yaml.Node, v reflect.Value, what, example string, decodeOne func(*yaml.Node, reflect.Value) error) error {
 	if n.Kind == yaml.ScalarNode && n.Tag != "!!null" {
 		var document yaml.Node
 		if err := yaml.Unmarshal([]byte(n.Value), &document); err != nil || len(document.Content) == 0 {
@@ -137,15 +148,15 @@ func decodeItems[T any](n *yaml.Node, v reflect.Value, what, example string, dec
 	if n.Kind != yaml.SequenceNode {
 		return fmt.Errorf("expected a list of %ss, found %s", what, kindName(n))
 	}
-	var items []T // an empty list is nil, to match Default
+	items := reflect.Zero(v.Type()) // an empty list is nil, to match Default
 	for i, item := range n.Content {
-		var one T
-		if err := decodeOne(deref(item), &one); err != nil {
+		one := reflect.New(v.Type().Elem()).Elem()
+		if err := decodeOne(deref(item), one); err != nil {
 			return &itemError{i, err}
 		}
-		items = append(items, one)
+		items = reflect.Append(items, one)
 	}
-	v.Set(reflect.ValueOf(items))
+	v.Set(items)
 	return nil
 }
 

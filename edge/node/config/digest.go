@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"hawser/edge/protocols/module"
 )
 
 // digestLabel separates digests from all other uses of their key. It is part of the format that
@@ -108,8 +110,8 @@ func withItemDefaults(item reflect.Value) reflect.Value {
 		return reflect.ValueOf(x.resolve())
 	case Filter:
 		return reflect.ValueOf(x.resolve())
-	case PusherApp:
-		return reflect.ValueOf(x.resolve())
+	case module.Item:
+		return reflect.ValueOf(x.WithDefaults())
 	}
 	return item
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	appapi "hawser/edge/backend/api"
+	"hawser/edge/protocols/pusher/pushernode"
 )
 
 const (
@@ -34,6 +35,9 @@ func TestEveryKeyHasOneScope(t *testing.T) {
 	for _, k := range Keys(Default()) {
 		if k.file {
 			continue
+		}
+		if _, tagged := taggedScopes[k.scopeTag]; tagged {
+			listed[k.Path]++
 		}
 		if listed[k.Path] != 1 {
 			t.Errorf("%s is listed %d times in scopes, want once; decide whether it must be equal on all nodes", k.Path, listed[k.Path])
@@ -144,7 +148,7 @@ func TestDigestsUseContents(t *testing.T) {
 	inline.Webhooks = []Webhook{{Name: "a", Secrets: []Secret{webhookSecret}}, {Name: "b"}}
 	inline.Routes = []Route{{RPC: "shop.*", DescriptorFile: write("schema")}}
 	inline.Filters = []Filter{{Name: "f", File: write("module"), Settings: "strict"}}
-	inline.Pusher.Apps = []PusherApp{{ID: "shop", Secret: "app secret"}}
+	inline.Pusher.Apps = []pushernode.App{{ID: "shop", Secret: "app secret"}}
 
 	inFiles.Edge.Origins = []string{"https://b.example", "https://a.example"}
 	inFiles.Auth.PublicKeys, inFiles.Centrifugo.TokenPublicKeyFile = []string{"k=" + publicKey("AAAA\r\nBBBB")}, publicKey("CCCC\nDDDD")
@@ -153,7 +157,7 @@ func TestDigestsUseContents(t *testing.T) {
 	inFiles.Webhooks = []Webhook{{Name: "b"}, {Name: "a", SecretsFile: write("\n" + webhookSecret + "\n")}}
 	inFiles.Routes = []Route{{RPC: "shop.*", DescriptorFile: write("schema")}}
 	inFiles.Filters = []Filter{{Name: "f", File: write("module"), SettingsFile: write("strict\n")}}
-	inFiles.Pusher.Apps = []PusherApp{{ID: "shop", Tenant: "shop", SecretFile: write("app secret\n")}}
+	inFiles.Pusher.Apps = []pushernode.App{{ID: "shop", Tenant: "shop", SecretFile: write("app secret\n")}}
 	inFiles.Node.DataDir = t.TempDir()
 	if got := differingKeys(inline, inFiles.Resolve()); got != nil {
 		t.Errorf("equivalent configurations differ in %v", got)
@@ -205,7 +209,7 @@ func TestDigestsAreStable(t *testing.T) {
 	c.Channels = []ChannelRule{{Pattern: "a.>", Subscribe: ByToken, Class: History, HistoryMessages: 5}, {Pattern: ">", Subscribe: Allow, Class: State}}
 	c.Paths = []PathRule{{Path: "kiosk"}}
 	c.Webhooks, c.Routes, c.Filters = []Webhook{{Name: "w"}}, []Route{{RPC: "r"}}, []Filter{{Name: "f"}}
-	c.Pusher.Apps = []PusherApp{{ID: "p"}}
+	c.Pusher.Apps = []pushernode.App{{ID: "p"}}
 	want := map[string]uint64{
 		"auth.leeway":        0x763931095a627a6e,
 		"auth.resume_secret": 0x43cf3ccf9f0244fa,

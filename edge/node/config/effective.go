@@ -22,12 +22,13 @@ func (c Config) effective() Config {
 		id, path := cutKeyID(entry)
 		return id + "=" + hashPEM(path)
 	})
-	c.Centrifugo.TokenPublicKeyFile = hashPEM(c.Centrifugo.TokenPublicKeyFile)
 	c.Applications = c.Applications.effective()
 	c.Filters, c.Routes = mapItems(c.Filters, Filter.effective), mapItems(c.Routes, Route.effective)
-	c.Webhooks, c.Pusher.Apps = mapItems(c.Webhooks, Webhook.effective), mapItems(c.Pusher.Apps, PusherApp.effective)
+	c.Webhooks = mapItems(c.Webhooks, Webhook.effective)
 	slices.SortFunc(c.Webhooks, func(a, b Webhook) int { return strings.Compare(a.Name, b.Name) })
-	slices.SortFunc(c.Pusher.Apps, func(a, b PusherApp) int { return strings.Compare(a.ID, b.ID) })
+	for _, s := range c.Protocols() {
+		s.Normalize(hashPEM)
+	}
 	return c
 }
 
@@ -50,7 +51,7 @@ func (f Filter) effective() Filter {
 }
 
 func (r Route) effective() Route {
-	token, _ := r.Token.orFile(r.TokenFile)
+	token, _ := r.Token.OrFile(r.TokenFile)
 	r.DescriptorFile, r.Token, r.TokenFile = hashFile(r.DescriptorFile), Secret(token), ""
 	return r
 }
@@ -59,12 +60,6 @@ func (w Webhook) effective() Webhook {
 	secrets, _ := w.readSecrets()
 	w.Secrets, w.SecretsFile = mapItems(secrets, func(s []byte) Secret { return Secret(s) }), ""
 	return w
-}
-
-func (a PusherApp) effective() PusherApp {
-	secret, _ := a.Secret.orFile(a.SecretFile)
-	a.Secret, a.SecretFile = Secret(secret), ""
-	return a
 }
 
 // hashFile returns a hash of a binary file, or "" if the path is empty.

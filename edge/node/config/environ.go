@@ -82,7 +82,7 @@ func detectTypo(entry string, byEnv map[string]Key) (meant string, typo bool) {
 	for _, env := range slices.Sorted(maps.Keys(byEnv)) {
 		key := byEnv[env]
 		// Applications use names such as HAWSER_API_KEY and HAWSER_TOKEN_SECRET for their own purposes.
-		if strings.Contains(word, "_") && key.name() == strings.ToLower(word) && key.Section() != "centrifugo" {
+		if strings.Contains(word, "_") && key.name() == strings.ToLower(word) && !key.hasCommonName() {
 			return env, true
 		}
 		section = section || strings.HasPrefix(word, strings.ToUpper(key.Section())+"_")

@@ -15,10 +15,10 @@ import (
 // sectionSources holds the source files that declare the sections. The user documentation
 // is extracted from their field comments, so it always matches the Go documentation.
 //
-//go:embed config.go acme.go applications.go auth.go centrifugo.go channel.go edge.go filter.go hooks.go nats.go pusher.go region.go route.go webhook.go
+//go:embed config.go acme.go applications.go auth.go channel.go edge.go filter.go hooks.go nats.go region.go route.go webhook.go
 var sectionSources embed.FS
 
-// fieldDocs returns the documentation of each key as one paragraph, indexed by type name
+// fieldDocs returns the documentation of each key as one paragraph, indexed by qualified type name
 // and field name.
 var fieldDocs = sync.OnceValue(func() map[string]map[string]string {
 	docs := map[string]map[string]string{}
@@ -34,6 +34,9 @@ var fieldDocs = sync.OnceValue(func() map[string]map[string]string {
 		addFieldDocs(docs, name, string(text))
 	}
 	addFieldDocs(docs, "rule.go", channelrule.Source)
+	for _, s := range new(Config).Protocols() {
+		addFieldDocs(docs, "section.go", s.Source())
+	}
 	return docs
 })
 
@@ -46,7 +49,7 @@ func addFieldDocs(docs map[string]map[string]string, name, text string) {
 	ast.Inspect(file, func(n ast.Node) bool {
 		if spec, ok := n.(*ast.TypeSpec); ok {
 			if fields, ok := spec.Type.(*ast.StructType); ok {
-				docs[spec.Name.Name] = docsOf(fields)
+				docs[file.Name.Name+"."+spec.Name.Name] = docsOf(fields)
 			}
 		}
 		return true

@@ -72,9 +72,13 @@ func (l *loader) findFiles(s setting, field reflect.Value) {
 		for i := range field.Len() {
 			l.findIn(s, field.Index(i).FieldByName("SecretsFile"))
 		}
-	case s.key.Path == "pusher.apps":
+	case protocolItem(field.Type()) != nil:
 		for i := range field.Len() {
-			l.findIn(s, field.Index(i).FieldByName("SecretFile"))
+			for j, key := range keysOf(field.Type().Elem()) {
+				if strings.HasSuffix(key, fileSuffix) {
+					l.findIn(s, field.Index(i).Field(j))
+				}
+			}
 		}
 	case s.key.Path == "routes":
 		for i := range field.Len() {
@@ -118,19 +122,6 @@ func (l *loader) readSecret(key, path string) (string, error) {
 		l.warn(fmt.Sprintf("%s: %s is readable by all users; restrict it with chmod 600", key, path))
 	}
 	return secret, nil
-}
-
-// orFile returns the secret, or the contents of a file if the path is not empty. It is for the
-// secrets inside a list, whose files the loader does not read.
-func (s Secret) orFile(path string) (string, error) {
-	if path == "" {
-		return s.Reveal(), nil
-	}
-	text, err := textfile.Read(path)
-	if text = strings.TrimSpace(text); err == nil && text == "" {
-		err = fmt.Errorf("%s is empty", path)
-	}
-	return text, err
 }
 
 // isWorldReadable reports whether all users can read the file. It ignores Docker secrets,
@@ -182,8 +173,10 @@ func (c Config) CheckFiles() error {
 	if _, err := c.Receivers(); err != nil {
 		return err
 	}
-	if _, err := c.PusherApps(); err != nil {
-		return err
+	for _, p := range c.Protocols() {
+		if err := p.CheckFiles(); err != nil {
+			return err
+		}
 	}
 	if _, err := c.RouteTable(); err != nil {
 		return err

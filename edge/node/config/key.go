@@ -22,8 +22,9 @@ type Key struct {
 	Doc     string // one paragraph, taken from the field's comment
 	Live    bool   // whether SIGHUP reloads the key
 
-	index []int // index of the field in Config
-	file  bool  // whether the value is the path of a file that holds a Secret
+	index    []int  // index of the field in Config
+	scopeTag string // see taggedScopes
+	file     bool   // whether the value is the path of a file that holds a Secret
 }
 
 // Section returns the first component of the key's path.
@@ -82,12 +83,12 @@ func Keys(base Config) []Key {
 			continue
 		}
 		if section.Type.Kind() != reflect.Struct {
-			keys = append(keys, newKey("", docs["Config"], section, defaults))
+			keys = append(keys, newKey("", docs["config.Config"], section, defaults))
 			continue
 		}
 		for _, field := range reflect.VisibleFields(section.Type) {
 			prefix := yamlName(section) + "."
-			doc := docs[section.Type.Name()]
+			doc := docs[section.Type.String()]
 			field.Index = append(section.Index[:1:1], field.Index...)
 			key := newKey(prefix, doc, field, defaults)
 			keys = append(keys, key)
@@ -110,14 +111,15 @@ func keyPaths(keys []Key) []string {
 func newKey(prefix string, docs map[string]string, field reflect.StructField, defaults reflect.Value) Key {
 	path := prefix + yamlName(field)
 	return Key{
-		Path:    path,
-		Env:     envName(path),
-		Type:    typeName(field),
-		Default: format(defaults.FieldByIndex(field.Index)),
-		Accepts: describeAcceptedValues(field),
-		Doc:     docs[field.Name],
-		Live:    field.Tag.Get("reload") == "live",
-		index:   field.Index,
+		Path:     path,
+		Env:      envName(path),
+		Type:     typeName(field),
+		Default:  format(defaults.FieldByIndex(field.Index)),
+		Accepts:  describeAcceptedValues(field),
+		Doc:      docs[field.Name],
+		Live:     field.Tag.Get("reload") == "live",
+		index:    field.Index,
+		scopeTag: field.Tag.Get("scope"),
 	}
 }
 
@@ -142,6 +144,9 @@ func yamlName(field reflect.StructField) string {
 }
 
 func typeName(field reflect.StructField) string {
+	if isItemList(field.Type) {
+		return typeRules
+	}
 	switch field.Type {
 	case reflect.TypeFor[time.Duration]():
 		return typeDuration
@@ -151,8 +156,6 @@ func typeName(field reflect.StructField) string {
 		return typeSecret
 	case reflect.TypeFor[[]string](), reflect.TypeFor[[]Secret]():
 		return typeList
-	case reflect.TypeFor[[]ChannelRule](), reflect.TypeFor[[]PathRule](), reflect.TypeFor[[]Webhook](), reflect.TypeFor[[]Route](), reflect.TypeFor[[]Filter](), reflect.TypeFor[[]PusherApp]():
-		return typeRules
 	case reflect.TypeFor[bool]():
 		return typeBool
 	case reflect.TypeFor[int]():
@@ -205,10 +208,16 @@ func format(v reflect.Value) string {
 		return strings.Join(mapItems(x, textfile.Name), ",")
 	case []Secret:
 		return strings.Trim(fmt.Sprint(x), "[]")
-	case []ChannelRule, []PathRule, []Webhook, []Route, []Filter, []PusherApp:
-		return formatItems(x)
+	}
+	if isItemList(v.Type()) {
+		return formatItems(v.Interface())
 	}
 	return textfile.Name(v.String())
+}
+
+// isItemList reports whether t is a list of mappings.
+func isItemList(t reflect.Type) bool {
+	return t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Struct
 }
 
 // formatItems returns a list of mappings as one line of YAML.

@@ -92,8 +92,6 @@ var itemDefaults = map[string]any{
 	"webhooks": Webhook{}.resolve(),
 	"routes":   Route{}.resolve(),
 	"filters":  Filter{}.resolve(),
-
-	"pusher.apps": PusherApp{}.resolve(),
 }
 
 // itemKeys returns the keys of one item in a list of mappings, such as channels[].pattern.
@@ -101,7 +99,10 @@ var itemDefaults = map[string]any{
 // reload:"restart".
 func itemKeys(list Key) (keys []Key) {
 	item := reflect.ValueOf(itemDefaults[list.Path])
-	docs := fieldDocs()[item.Type().Name()]
+	if empty := protocolItem(reflect.TypeFor[Config]().FieldByIndex(list.index).Type); empty != nil {
+		item = reflect.ValueOf(empty.WithDefaults())
+	}
+	docs := fieldDocs()[item.Type().String()]
 	for _, field := range reflect.VisibleFields(item.Type())[:len(keysOf(item.Type()))] {
 		k := newKey(list.Path+"[].", docs, field, item)
 		k.Live = list.Live && field.Tag.Get("reload") != "restart"
@@ -133,7 +134,7 @@ func writeItems(b *bytes.Buffer, k Key) {
 func sectionDoc(section string) string {
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[Config]()) {
 		if yamlName(field) == section {
-			return fieldDocs()["Config"][field.Name]
+			return fieldDocs()["config.Config"][field.Name]
 		}
 	}
 	return ""

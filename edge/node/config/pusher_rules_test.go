@@ -33,7 +33,7 @@ func TestPusherSecretFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if apps, err := c.PusherApps(); err != nil || apps[0].Secret != "short" || apps[0].Tenant != "shop" {
+	if apps, err := c.Pusher.ReadApps(); err != nil || apps[0].Secret != "short" || apps[0].Tenant != "shop" {
 		t.Errorf("got %+v, %v", apps, err)
 	}
 	if got := strings.Join(c.Warnings(), "\n"); !strings.Contains(got, "pusher.apps[0].secret: the secret is shorter") {

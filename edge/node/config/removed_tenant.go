@@ -18,13 +18,10 @@ func (c Config) CheckNameIsFree(tenant string) error {
 			found = append(found, "the API key "+k.Name)
 		}
 	}
-	for _, app := range c.Pusher.Apps {
-		if app.resolve().Tenant == tenant {
-			found = append(found, "the Pusher app "+app.ID)
+	for _, s := range c.ProtocolSummaries() {
+		if text := s.Credentials[tenant]; text != "" {
+			found = append(found, text)
 		}
-	}
-	if c.Centrifugo.Tenant == tenant && (c.Centrifugo.HasKeys() || c.Centrifugo.APIKey != "") {
-		found = append(found, "the keys in the centrifugo section")
 	}
 	if len(found) == 0 {
 		return nil

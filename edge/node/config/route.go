@@ -137,7 +137,7 @@ func (c Config) RouteTable() (all []route.Route, err error) {
 		if r.NATS == "" {
 			r = r.resolve()
 		}
-		token, err := r.Token.orFile(r.TokenFile)
+		token, err := r.Token.OrFile(r.TokenFile)
 		if err != nil {
 			return nil, fmt.Errorf("route %s: token_file: %w", r.RPC, err)
 		}

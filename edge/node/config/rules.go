@@ -63,7 +63,7 @@ func (c Config) excessReservations() (over []reservation) {
 	if c.Journal.Mode != JournalOff {
 		store.sum, store.of = c.Journal.Bytes, []string{"journal.bytes"}
 	}
-	if len(c.Webhooks)+len(c.pusherWebhooks()) > 0 {
+	if len(c.Webhooks)+len(c.protocolWebhooks()) > 0 {
 		store.sum, store.of = store.sum+journal.MaxMarksBytes, append(store.of, "webhooks")
 	}
 	classes, ruleOf := c.classesOfRules()
@@ -74,7 +74,7 @@ func (c Config) excessReservations() (over []reservation) {
 		}
 		switch {
 		case ruleOf[i] < 0:
-			r.sum, r.of = r.sum+Size(class.MaxBytes()), append(r.of, "the Pusher channels "+class.Pattern)
+			r.sum, r.of = r.sum+Size(class.MaxBytes()), append(r.of, "the "+c.protocolStoring(class.Pattern)+" channels "+class.Pattern)
 		case class.HasStream():
 			r.sum += Size(class.MaxBytes())
 			r.of = append(r.of, fmt.Sprintf("channels[%d].%s_bytes", ruleOf[i], c.Channels[ruleOf[i]].Class))
@@ -97,7 +97,7 @@ func (c Config) Classes() history.Classes {
 }
 
 // classesOfRules is like Classes, but also returns the index of each class's rule. The index
-// is -1 for the class of Pusher's cache channels.
+// is -1 for a class that a protocol implies.
 func (c Config) classesOfRules() (classes history.Classes, ruleOf []int) {
 	rules, indexes := c.storageRules()
 	for i, r := range rules {

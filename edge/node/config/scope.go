@@ -72,15 +72,10 @@ var scopes = map[string]map[scope]string{
 	},
 	"routes":  {confidential: ""},
 	"filters": {confidential: ""},
-	"pusher": {
-		confidential: "apps",
-		clusterWide:  "cache_age",
-	},
-	"centrifugo": {
-		confidential: "token_secret token_previous_secret api_key",
-		clusterWide:  "tenant token_public_key_file force_push_join_leave",
-	},
 }
+
+// taggedScopes classifies the keys of the protocols' sections by their scope tag.
+var taggedScopes = map[string]scope{"cluster": clusterWide, "confidential": confidential}
 
 func (k Key) scope() scope {
 	section, name, _ := strings.Cut(k.settingKey(), ".")
@@ -89,7 +84,7 @@ func (k Key) scope() scope {
 			return s
 		}
 	}
-	return unclassified
+	return taggedScopes[k.scopeTag]
 }
 
 // IsClusterWide reports whether the key must have the same value on all nodes of a cluster.

@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"hawser/edge/protocols/module"
 	"hawser/proto/support/spell"
 )
 
@@ -72,7 +73,7 @@ func (k *checker) fail(key string, value any, reason string, args ...any) {
 }
 
 func (c Config) check() []*KeyError {
-	k := &checker{otherLogin: c.Hooks.Connect || c.Centrifugo.HasKeys() || c.hasOwnPusherApp()}
+	k := &checker{otherLogin: c.Hooks.Connect || c.anyProtocol(func(s module.Summary) bool { return s.AdmitsClients })}
 	k.checkTags(reflect.ValueOf(c), "")
 	k.checkNode(c.Node)
 	k.checkEdge(c.Edge, c.ServesTLS())
@@ -93,8 +94,7 @@ func (c Config) check() []*KeyError {
 	k.checkHooks(c)
 	k.checkRoutes(c)
 	k.checkFilters(c)
-	k.checkCentrifugo(c)
-	k.checkPusher(c.Pusher)
+	k.checkProtocols(c)
 	k.timeoutOrder(c)
 	k.checkListeners(c)
 	k.checkStreams(c)

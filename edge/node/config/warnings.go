@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"hawser/cluster/peer"
+	"hawser/edge/protocols/module"
 	weborigin "hawser/proto/origin"
 	"hawser/proto/textfile"
 )
@@ -19,7 +20,7 @@ import (
 // logs them at startup, and `hawser config check` prints them.
 func (c Config) Warnings() []string {
 	var all []string
-	if len(c.Channels) == 0 && !c.hasOwnPusherApp() {
+	if len(c.Channels) == 0 && !c.anyProtocol(func(s module.Summary) bool { return s.AddsChannels }) {
 		all = append(all, "channels: no rules are defined, so clients cannot use any channels")
 	}
 	if c.Auth.AllowAnonymous && !IsLocal(c.Edge.Listen) {
@@ -30,8 +31,9 @@ func (c Config) Warnings() []string {
 		all = append(all, "edge.origins null: any site can use a sandboxed frame to connect, either anonymously or with the visitor's cookies; serve your pages over HTTP and list their origins instead")
 	}
 	all = append(all, c.acmeWarnings()...)
-	all = append(all, c.centrifugoWarnings()...)
-	all = append(all, c.pusherWarnings()...)
+	for _, s := range c.Protocols() {
+		all = append(all, s.Warnings(c.surroundings())...)
+	}
 	if !c.ServesTLS() && !IsLocal(c.Edge.Listen) {
 		all = append(all, "edge.listen "+c.Edge.Listen+" does not use TLS: tokens are sent unencrypted unless a load balancer terminates TLS")
 	}
@@ -48,7 +50,8 @@ func (c Config) Warnings() []string {
 	if c.Applications.Listen != "" && c.Applications.TLSCertFile == "" && !IsLocal(c.Applications.Listen) {
 		all = append(all, "applications.listen "+c.Applications.Listen+" does not use TLS: API keys are sent unencrypted; set applications.tls_cert_file and applications.tls_key_file")
 	}
-	if c.Applications.Listen != "" && len(c.Applications.Keys) == 0 && c.Applications.KeysFile == "" && len(c.Pusher.Apps) == 0 && c.Centrifugo.APIKey == "" {
+	if c.Applications.Listen != "" && len(c.Applications.Keys) == 0 && c.Applications.KeysFile == "" &&
+		!c.anyProtocol(func(s module.Summary) bool { return s.AdmitsBackends }) {
 		all = append(all, "applications.keys: no keys are configured, so no backend can call "+c.Applications.Listen+"; generate a key with hawser token app")
 	}
 	for _, trusted := range []struct {
@@ -139,17 +142,16 @@ func (a Auth) warnings() []string {
 
 // publicSecretWarnings warns about public keys that were given in place of a secret for tokens.
 func (c Config) publicSecretWarnings() (all []string) {
-	for _, secret := range []struct {
-		key, instead string
-		value        Secret
-	}{
-		{"auth.hmac_secret", "auth.public_keys", c.Auth.HMACSecret},
-		{"auth.hmac_previous", "auth.public_keys", c.Auth.HMACPrevious},
-		{"centrifugo.token_secret", "centrifugo.token_public_key_file", c.Centrifugo.TokenSecret},
-		{"centrifugo.token_previous_secret", "centrifugo.token_public_key_file", c.Centrifugo.TokenPreviousSecret},
-	} {
-		if text := secret.value.Reveal(); strings.Contains(text, "PUBLIC KEY---") || strings.Contains(text, "CERTIFICATE---") {
-			all = append(all, secret.key+": contains a public key, so anyone who has that key can forge tokens; set "+secret.instead+" instead")
+	secrets := []module.TokenSecret{
+		{Key: "auth.hmac_secret", PublicKey: "auth.public_keys", Value: c.Auth.HMACSecret},
+		{Key: "auth.hmac_previous", PublicKey: "auth.public_keys", Value: c.Auth.HMACPrevious},
+	}
+	for _, s := range c.ProtocolSummaries() {
+		secrets = append(secrets, s.TokenSecrets...)
+	}
+	for _, secret := range secrets {
+		if text := secret.Value.Reveal(); strings.Contains(text, "PUBLIC KEY---") || strings.Contains(text, "CERTIFICATE---") {
+			all = append(all, secret.Key+": contains a public key, so anyone who has that key can forge tokens; set "+secret.PublicKey+" instead")
 		}
 	}
 	return all

@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"hawser/edge/backend/webhook"
+	"hawser/edge/protocols/module"
 	"hawser/proto/names"
 	"hawser/proto/support/spell"
 	"hawser/proto/textfile"
@@ -111,7 +112,6 @@ func (k *checker) checkWebhooks(c Config) {
 	if len(c.Webhooks) > 0 && !c.canSendWebhooks() {
 		k.fail("webhooks", len(c.Webhooks), webhookNeedsJournal)
 	}
-	k.checkPusherWebhooks(c)
 	for i, w := range c.Webhooks {
 		path := func(name string) string { return fmt.Sprintf("webhooks[%d].%s", i, name) }
 		if !names.IsToken(w.Name) || len(w.Name) > maxWebhookName {
@@ -164,7 +164,7 @@ func (k *checker) checkSigningSecrets(w Webhook, path func(string) string) {
 // webhookWarnings returns warnings about unencrypted webhooks and about events that could
 // expire during retries.
 func (c Config) webhookWarnings() (all []string) {
-	for _, w := range resolveWebhooks(slices.Concat(c.Webhooks, c.pusherWebhooks())) {
+	for _, w := range resolveWebhooks(slices.Concat(c.Webhooks, c.protocolWebhooks())) {
 		if u, err := url.Parse(w.URL); err == nil && u.Scheme == "http" && !isLoopback(u.Hostname()) {
 			all = append(all, fmt.Sprintf("webhook %s does not use TLS: events are sent unencrypted; use https://", w.Name))
 		}
@@ -186,8 +186,14 @@ func (c Config) Receivers() (all []webhook.Receiver, err error) {
 		}
 		all = append(all, r)
 	}
-	ofApps, err := c.pusherReceivers()
-	return append(all, ofApps...), err
+	for _, s := range sectionsOf[module.WebhookSource](&c) {
+		receivers, err := s.Receivers()
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, receivers...)
+	}
+	return all, nil
 }
 
 func (w Webhook) readSecrets() (all [][]byte, err error) {

@@ -2,7 +2,6 @@ package dialects
 
 import (
 	"context"
-	"fmt"
 
 	"hawser/actors"
 	"hawser/actors/ports"
@@ -10,22 +9,14 @@ import (
 	"hawser/cluster/presence"
 	"hawser/edge/auth"
 	appapi "hawser/edge/backend/api"
-	"hawser/edge/backend/webhook"
 	"hawser/edge/node/component"
 	"hawser/edge/node/config"
 	"hawser/edge/node/directory"
 	"hawser/edge/node/webhooks"
 	"hawser/edge/observe/metrics"
 	"hawser/edge/protocols"
-	"hawser/edge/protocols/centrifugo"
-	"hawser/edge/protocols/centrifugo/centrifugoapi"
-	"hawser/edge/protocols/pusher"
-	"hawser/edge/protocols/pusher/pusherapi"
-	"hawser/edge/protocols/pusher/pushercount"
-	"hawser/edge/protocols/pusher/pusherhook"
+	"hawser/edge/protocols/module"
 	"hawser/edge/sessions/registry"
-	clusterv1 "hawser/proto/cluster/v1"
-	"hawser/proto/codec"
 )
 
 // Deps holds the components that the protocols use once the node runs.
@@ -41,10 +32,8 @@ type Deps struct {
 // Protocols holds the endpoints and the backend APIs of all protocols. An endpoint exists even while
 // its protocol is turned off.
 type Protocols struct {
-	deps         Deps // set by Attach
-	endpoints    []protocols.Endpoint
-	pusherApps   pusher.Apps
-	pusherCounts *pushercount.Counter
+	deps     Deps             // set by Attach
+	services []module.Service // in the order of Config.Protocols
 }
 
 var (
@@ -52,20 +41,19 @@ var (
 	_ component.Stager = (*Protocols)(nil)
 )
 
-// Open creates the endpoints.
+// Open creates the service of each protocol that has a section in the configuration.
 func Open(env component.Env, verifier *auth.Verifier) (*Protocols, error) {
 	cfg, ps := env.Config(), new(Protocols)
-	apps, err := cfg.PusherApps()
-	if err != nil {
-		return nil, err
-	}
-	ps.pusherApps.Set(apps)
-	ps.pusherCounts = pushercount.New(&ps.pusherApps, pusherCluster{ps})
-	metrics.RegisterSkippedCounts(env.Registry, ps.pusherCounts.Skipped)
-	observer := pusherhook.Observer(func(receiver string, e webhook.Direct) { ps.deps.Webhooks.Send(receiver, e) })
-	ps.endpoints = []protocols.Endpoint{
-		pusher.New(&ps.pusherApps, observer),
-		centrifugo.NewEndpoint(cfg.Centrifugo.Tenant, env.Version, verifier, cfg.Centrifugo.ForcePushJoinLeave...),
+	for _, section := range cfg.Protocols() {
+		s, err := section.Open(module.Host{Version: env.Version, Verifier: verifier, Cluster: cluster{ps}})
+		if err != nil {
+			return nil, err
+		}
+		env.Metrics.AddAPIMethods(s.APIMethods)
+		if s.Stats != nil {
+			metrics.Register(env.Registry, s.Stats)
+		}
+		ps.services = append(ps.services, s)
 	}
 	return ps, nil
 }
@@ -73,95 +61,78 @@ func Open(env component.Env, verifier *auth.Verifier) (*Protocols, error) {
 // Attach connects the protocols to the components that are opened after them.
 func (ps *Protocols) Attach(deps Deps) {
 	ps.deps = deps
-	deps.System.ObserveSubscribers(ps.pusherCounts.Changed)
+	deps.System.ObserveSubscribers(func(tenant, channel string) {
+		for i := range ps.services {
+			if changed := ps.services[i].SubscribersChanged; changed != nil {
+				changed(tenant, channel)
+			}
+		}
+	})
+}
+
+// Recount implements registry.Deps.Recount.
+func (ps *Protocols) Recount(tenant, channel string) {
+	for _, s := range ps.services {
+		if s.Recount != nil {
+			s.Recount(tenant, channel)
+		}
+	}
 }
 
 // Endpoints returns the endpoints for the client port.
-func (ps *Protocols) Endpoints() []protocols.Endpoint { return ps.endpoints }
+func (ps *Protocols) Endpoints() (all []protocols.Endpoint) {
+	for _, s := range ps.services {
+		all = append(all, s.Endpoint)
+	}
+	return all
+}
 
-// Recount implements registry.Deps.Recount.
-func (ps *Protocols) Recount(tenant, channel string) { ps.pusherCounts.Recount(tenant, channel) }
+// Dialects returns the dialects of all endpoints.
+func (ps *Protocols) Dialects() (all []ports.Dialect) {
+	for _, s := range ps.services {
+		all = append(all, s.Endpoint.Dialects()...)
+	}
+	return all
+}
 
 // Gateways returns the HTTP APIs that c enables.
-func (ps *Protocols) Gateways(c config.Config) []appapi.Gateway {
-	all := []appapi.Gateway{&pusherapi.Gateway{Apps: &ps.pusherApps, Cluster: pusherCluster{ps}, CacheAge: c.Pusher.CacheAge}}
-	if cf := c.Centrifugo; cf.Tenant != "" {
-		all = append(all, centrifugoapi.New(cf.Tenant, cf.APIKey.Reveal(), ps.deps.Sessions))
+func (ps *Protocols) Gateways(c config.Config) (all []appapi.Gateway) {
+	for i, section := range c.Protocols() {
+		if g := ps.services[i].Gateway(section); g != nil {
+			all = append(all, g)
+		}
 	}
 	return all
 }
 
 // Run implements component.Runner.
-func (ps *Protocols) Run(ctx context.Context) { ps.pusherCounts.Run(ctx) }
-
-// Stage implements component.Stager.
-func (ps *Protocols) Stage(next config.Config) (component.Change, error) {
-	apps, err := next.PusherApps() // an app must not outlive the rules that it implies
-	commit := func() error {
-		ps.pusherApps.Set(apps)
-		return nil
-	}
-	return component.Change{Commit: commit}, err
-}
-
-// Dialects returns the dialects of all endpoints.
-func (ps *Protocols) Dialects() (all []ports.Dialect) {
-	for _, e := range ps.endpoints {
-		all = append(all, e.Dialects()...)
-	}
-	return all
-}
-
-// pusherCluster gives the Pusher HTTP API and the subscription counter access to all nodes.
-type pusherCluster struct{ owner *Protocols }
-
-// Subscribers implements pusherapi.Cluster.
-func (c pusherCluster) Subscribers(ctx context.Context, tenant string, channels []string) (map[string]int, error) {
-	return c.Count(ctx, tenant, channels, 0)
-}
-
-// Users implements pusherapi.Cluster.
-func (c pusherCluster) Users(ctx context.Context, tenant, channel string) ([]string, error) {
-	return c.owner.deps.Presence.UserIDs(ctx, tenant, channel)
-}
-
-// Connections implements pusherapi.Cluster.
-func (c pusherCluster) Connections(ctx context.Context, tenant string) (int, error) {
-	return c.owner.deps.Registry.TenantConnections(ctx, tenant)
-}
-
-// KickMembers implements pusherapi.Cluster.
-func (c pusherCluster) KickMembers(ctx context.Context, tenant, user string) error {
-	_, err := c.owner.deps.Sessions.Change(ctx, &clusterv1.ChangeAsk{Tenant: tenant, User: user, KickMembers: true})
-	return err
-}
-
-// Count implements pushercount.Cluster.
-func (c pusherCluster) Count(ctx context.Context, tenant string, channels []string, changed int) (map[string]int, error) {
-	return c.owner.deps.Registry.Subscribers(ctx, tenant, channels, changed)
-}
-
-// Nodes implements pushercount.Cluster.
-func (c pusherCluster) Nodes() string {
-	var text []byte
-	for _, record := range c.owner.deps.Member.View().State.GetNodes() {
-		if !membership.HasGone(record) {
-			text = fmt.Appendf(text, "%s/%d ", record.GetId(), record.GetIncarnation())
+func (ps *Protocols) Run(ctx context.Context) {
+	var loops []func(context.Context)
+	for _, s := range ps.services {
+		if s.Run != nil {
+			loops = append(loops, s.Run)
 		}
 	}
-	return string(text)
+	component.RunAll(ctx, loops...)
 }
 
-// LocalChannels implements pushercount.Cluster.
-func (c pusherCluster) LocalChannels(tenant string, limit int) (channels []string) {
-	found, _ := c.owner.deps.System.Channels(tenant, ">", "", limit)
-	for _, one := range found {
-		channels = append(channels, one.Channel)
+// Stage implements component.Stager, because credentials must not outlive the rules that they imply.
+func (ps *Protocols) Stage(next config.Config) (component.Change, error) {
+	var commits []func()
+	for i, section := range next.Protocols() {
+		if stage := ps.services[i].Stage; stage != nil {
+			commit, err := stage(section)
+			if err != nil {
+				return component.Change{}, err
+			}
+			commits = append(commits, commit)
+		}
 	}
-	return channels
-}
-
-// Send implements pushercount.Cluster.
-func (c pusherCluster) Send(tenant, channel string, payload []byte) {
-	c.owner.deps.System.Broadcast(tenant, channel, codec.Pusher, payload)
+	commitAll := func() error {
+		for _, commit := range commits {
+			commit()
+		}
+		return nil
+	}
+	return component.Change{Commit: commitAll}, nil
 }

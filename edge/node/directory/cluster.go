@@ -7,7 +7,7 @@ import (
 
 	"hawser/cluster/admin/api"
 	appapi "hawser/edge/backend/api"
-	"hawser/edge/protocols/centrifugo/centrifugoapi"
+	"hawser/edge/protocols/module"
 	appv1 "hawser/proto/app/v1"
 	clientv1 "hawser/proto/client/v1"
 	clusterv1 "hawser/proto/cluster/v1"
@@ -16,7 +16,7 @@ import (
 // Sessions gives the application API and its gateways access to sessions.
 type Sessions interface {
 	appapi.Cluster
-	centrifugoapi.Cluster
+	module.Sessions
 }
 
 // MaxListed is the page size for lists of sessions and of blocked users.
@@ -95,12 +95,12 @@ func (c Cluster) Channels(ctx context.Context, request *clusterv1.ChannelsAsk) (
 	return response, c.owner.registry.CheckResponses(unanswered)
 }
 
-// Nodes implements centrifugoapi.Cluster.
-func (c Cluster) Nodes(ctx context.Context) (all []centrifugoapi.Node) {
+// Nodes implements module.Sessions.
+func (c Cluster) Nodes(ctx context.Context) (all []module.Node) {
 	counts := c.owner.registry.CountConnections(ctx)
 	for _, n := range c.owner.registry.View().State.GetNodes() {
 		if count, responded := counts[n.GetId()]; responded {
-			all = append(all, centrifugoapi.Node{
+			all = append(all, module.Node{
 				ID:          n.GetId(),
 				Version:     n.GetProgram(),
 				Connections: count,
@@ -111,7 +111,7 @@ func (c Cluster) Nodes(ctx context.Context) (all []centrifugoapi.Node) {
 	return all
 }
 
-// UserOf implements centrifugoapi.Cluster.
+// UserOf implements module.Sessions.
 func (c Cluster) UserOf(ctx context.Context, tenant, session string) (user string, connected bool, err error) {
 	found, err := c.owner.registry.Get(ctx, tenant, session)
 	if err == nil {

@@ -148,7 +148,7 @@ func (c linkedCluster) Sessions(ctx context.Context, tenant, user, after string)
 	return page, err
 }
 
-// UserOf implements centrifugoapi.Cluster.
+// UserOf implements module.Sessions.
 func (c linkedCluster) UserOf(ctx context.Context, tenant, session string) (user string, connected bool, err error) {
 	call := &clusterv1.RegionCall{Tenant: tenant, Session: session, Operation: &clusterv1.RegionCall_ListAfter{}}
 	results, err := c.callRegions(ctx, call, func() (found bool, err error) {

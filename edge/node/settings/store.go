@@ -90,8 +90,8 @@ func (s *Store) findFixedRules(before, c config.Config) []string {
 		// This key is also reported for changes to a history rule's pattern or limits, which are fixed
 		// once the JetStream streams exist.
 		keys = append(keys, "channels[].class")
-		if len(before.Pusher.Apps) == 0 && len(c.Pusher.Apps) > 0 {
-			s.log.Warn("the cache channels of the new Pusher app store no events until the node is restarted")
+		for _, text := range c.StorageWarnings(before) {
+			s.log.Warn(text)
 		}
 	}
 	if c.Region.Name != "" && !slices.Equal(s.startup.Sharing(), unmoved.Sharing()) {

@@ -101,7 +101,10 @@ func (tn *Tenants) checkTenant(t *tenants.Tenant) error {
 // backendPorts collects the ports of all nodes. Only the leader receives their heartbeats.
 func (tn *Tenants) backendPorts() credentials.Ports {
 	c := tn.env.Config()
-	p := credentials.Ports{Nodes: map[string]*clusterv1.BackendPorts{}, CentrifugoTenant: c.Centrifugo.Tenant}
+	p := credentials.Ports{Nodes: map[string]*clusterv1.BackendPorts{}}
+	for _, s := range c.ProtocolSummaries() {
+		p.GatewayTenants = append(p.GatewayTenants, s.APITenant)
+	}
 	for _, record := range tn.deps.Member.View().State.GetNodes() {
 		p.Nodes[record.GetId()] = nil
 	}

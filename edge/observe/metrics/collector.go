@@ -42,7 +42,11 @@ type exporter func(v reflect.Value, labels []string, out chan<- prometheus.Metri
 
 func newCollector[S any](read func() S) *collector {
 	c := &collector{read: func() reflect.Value { return reflect.ValueOf(read()) }}
-	c.exporter = c.compile(reflect.TypeFor[S](), nil)
+	t := reflect.TypeFor[S]()
+	if t.Kind() == reflect.Interface { // read must always return the same type
+		t = c.read().Type()
+	}
+	c.exporter = c.compile(t, nil)
 	return c
 }
 

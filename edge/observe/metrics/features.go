@@ -20,17 +20,6 @@ func RegisterAppends(r prometheus.Registerer, read func() int) {
 	Register(r, func() appends { return appends{read()} })
 }
 
-type skippedCounts struct {
-	// Number of subscription changes that were not reported to Pusher clients with a subscription_count event, because
-	// too many channels were waiting to be counted.
-	Skipped uint64 `metric:"hawser_edge_subscription_counts_skipped_total"`
-}
-
-// RegisterSkippedCounts registers the number of subscription counts that were not sent.
-func RegisterSkippedCounts(r prometheus.Registerer, read func() uint64) {
-	Register(r, func() skippedCounts { return skippedCounts{read()} })
-}
-
 type tenantCopy struct {
 	// Number of registered tenants, including suspended tenants.
 	Registered int `metric:"hawser_cluster_tenants"`

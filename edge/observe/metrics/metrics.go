@@ -16,7 +16,6 @@ import (
 	"hawser/edge/backend/hooks"
 	"hawser/edge/backend/route"
 	"hawser/edge/observe/otlp"
-	"hawser/edge/protocols/pusher/pusherapi"
 	"hawser/edge/transport"
 	"hawser/edge/transport/admission"
 	"hawser/edge/transport/sse"
@@ -204,7 +203,7 @@ func (m *Metrics) initSeries() {
 		m.commandErrors.WithLabelValues(strconv.Itoa(code))
 	}
 	m.commandErrors.WithLabelValues("app")
-	for _, method := range slices.Concat(api.Methods(), []string{api.AppendMethod}, pusherapi.Methods()) {
+	for _, method := range slices.Concat(api.Methods(), []string{api.AppendMethod}) {
 		m.calls.WithLabelValues(method)
 	}
 	for _, code := range errorCodes {
@@ -453,3 +452,10 @@ func (m *Metrics) ClaimsOmitted(claims int) { m.claimsOmitted.Add(float64(claims
 // Canary records the round-trip time of a test message (canary) through NATS. The node uses
 // it as fabric.Config.OnCanary.
 func (m *Metrics) Canary(rtt time.Duration) { m.canary.Observe(rtt.Seconds()) }
+
+// AddAPIMethods reports the calls of a gateway's methods from the start.
+func (m *Metrics) AddAPIMethods(methods []string) {
+	for _, method := range methods {
+		m.calls.WithLabelValues(method)
+	}
+}

@@ -15,8 +15,8 @@ import (
 type Ports struct {
 	// Nodes has an entry for each member of the cluster. The entry is nil if the node's ports are unknown.
 	Nodes map[string]*clusterv1.BackendPorts
-	// CentrifugoTenant is the tenant whose API keys are also valid on the client port, if any.
-	CentrifugoTenant string
+	// GatewayTenants lists the tenants whose API keys are also valid on the client port.
+	GatewayTenants []string
 }
 
 // CheckNATS returns the reason why the NATS passwords of tenants have no effect, or nil.
@@ -38,7 +38,7 @@ func (p Ports) CheckNATS() error {
 
 // CheckAPI returns the reason why the API keys of a tenant have no effect, or nil.
 func (p Ports) CheckAPI(tenant string) error {
-	if tenant == p.CentrifugoTenant || p.mayHave((*clusterv1.BackendPorts).GetApi) {
+	if slices.Contains(p.GatewayTenants, tenant) || p.mayHave((*clusterv1.BackendPorts).GetApi) {
 		return nil
 	}
 	return errors.New("no node serves the application API; set applications.listen and restart the nodes")
@@ -82,7 +82,7 @@ func (p Ports) FindIneffective(set *tenants.Set) (passwords, keys string) {
 		if natsErr != nil && len(t.NATS.Credentials) > 0 {
 			withPasswords = append(withPasswords, t.Name)
 		}
-		if apiErr != nil && len(t.APIKeys) > 0 && t.Name != p.CentrifugoTenant {
+		if apiErr != nil && len(t.APIKeys) > 0 && !slices.Contains(p.GatewayTenants, t.Name) {
 			withKeys = append(withKeys, t.Name)
 		}
 	}

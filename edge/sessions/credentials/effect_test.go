@@ -27,7 +27,7 @@ func TestCredentialsWithoutEffect(t *testing.T) {
 		"external NATS":         {Ports{Nodes: nodes{"a": external}}, withPassword, "external NATS"},
 		"API on one node":       {Ports{Nodes: nodes{"a": open, "b": external}}, withKey, ""},
 		"no API":                {Ports{Nodes: nodes{"a": open}}, withKey, "applications.listen"},
-		"only Centrifugo's API": {Ports{Nodes: nodes{"a": open}, CentrifugoTenant: "acme"}, withKey, ""},
+		"only Centrifugo's API": {Ports{Nodes: nodes{"a": open}, GatewayTenants: []string{"acme"}}, withKey, ""},
 		"an older node":         {Ports{Nodes: nodes{"a": open, "b": nil}}, withKey, ""},
 	} {
 		err := c.ports.CheckAdded(plain, c.tenant)

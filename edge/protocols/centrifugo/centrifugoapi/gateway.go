@@ -1,32 +1,22 @@
 package centrifugoapi
 
 import (
-	"context"
 	"crypto/sha256"
 	"fmt"
 	"net/http"
 	"strings"
-	"time"
 
 	"hawser/edge/backend/api"
+	"hawser/edge/protocols/module"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
 )
 
 // Cluster provides the information that the application API has no method for.
-type Cluster interface {
-	// Nodes describes the running nodes that respond.
-	Nodes(ctx context.Context) []Node
-	// UserOf returns the user of a connected session. The user is "" for an anonymous session.
-	UserOf(ctx context.Context, tenant, session string) (user string, connected bool, err error)
-}
+type Cluster = module.Sessions
 
 // Node describes one node in the result of the info method.
-type Node struct {
-	ID, Version string
-	Connections uint64
-	Uptime      time.Duration
-}
+type Node = module.Node
 
 // Gateway serves the API for one tenant. It is immutable.
 type Gateway struct {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"slices"
 	"strings"
 
 	"hawser/edge/cmd/hawser/internal/remote"
@@ -46,11 +45,10 @@ func writeBanner(w io.Writer, members []member) {
 	fmt.Fprintf(w, "\nhawser dev is up: %s\n\n", clusterTitle(members))
 	fmt.Fprintf(w, "  demo page  %s/\n", web+at.Edge)
 	fmt.Fprintf(w, "  WebSocket  %s/ws/%s     (any tenant name works)\n", socket+at.Edge, devTenant)
-	if slices.ContainsFunc(cfg.Pusher.Apps, config.PusherApp.IsDev) {
-		fmt.Fprintf(w, "  Pusher     %s/app/dev     (app id, key and secret are dev)\n", socket+at.Edge)
-	}
-	if tenant := cfg.Centrifugo.Tenant; tenant != "" {
-		fmt.Fprintf(w, "  Centrifugo %s/connection/websocket     (tenant %s)\n", socket+at.Edge, tenant)
+	for _, p := range cfg.ProtocolSummaries() {
+		if p.DevPath != "" {
+			fmt.Fprintf(w, "  %-10s %s     (%s)\n", p.Name, socket+at.Edge+p.DevPath, p.DevNote)
+		}
 	}
 	fmt.Fprintf(w, "  NATS       %s\n", natsURL(cfg, at))
 	if at.App != "" {

@@ -1,0 +1,69 @@
+package dialects
+
+import (
+	"context"
+	"fmt"
+
+	"hawser/cluster/membership"
+	"hawser/edge/backend/webhook"
+	"hawser/edge/protocols/module"
+	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/codec"
+)
+
+// cluster implements module.Cluster.
+type cluster struct{ owner *Protocols }
+
+// Sessions implements module.Cluster.
+func (c cluster) Sessions() module.Sessions { return c.owner.deps.Sessions }
+
+// SendWebhook implements module.Cluster.
+func (c cluster) SendWebhook(receiver string, e webhook.Direct) {
+	c.owner.deps.Webhooks.Send(receiver, e)
+}
+
+// Users implements module.Cluster.
+func (c cluster) Users(ctx context.Context, tenant, channel string) ([]string, error) {
+	return c.owner.deps.Presence.UserIDs(ctx, tenant, channel)
+}
+
+// Connections implements module.Cluster.
+func (c cluster) Connections(ctx context.Context, tenant string) (int, error) {
+	return c.owner.deps.Registry.TenantConnections(ctx, tenant)
+}
+
+// KickMembers implements module.Cluster.
+func (c cluster) KickMembers(ctx context.Context, tenant, user string) error {
+	_, err := c.owner.deps.Sessions.Change(ctx, &clusterv1.ChangeAsk{Tenant: tenant, User: user, KickMembers: true})
+	return err
+}
+
+// Count implements module.Cluster.
+func (c cluster) Count(ctx context.Context, tenant string, channels []string, changed int) (map[string]int, error) {
+	return c.owner.deps.Registry.Subscribers(ctx, tenant, channels, changed)
+}
+
+// Nodes implements module.Cluster.
+func (c cluster) Nodes() string {
+	var text []byte
+	for _, record := range c.owner.deps.Member.View().State.GetNodes() {
+		if !membership.HasGone(record) {
+			text = fmt.Appendf(text, "%s/%d ", record.GetId(), record.GetIncarnation())
+		}
+	}
+	return string(text)
+}
+
+// LocalChannels implements module.Cluster.
+func (c cluster) LocalChannels(tenant string, limit int) (channels []string) {
+	found, _ := c.owner.deps.System.Channels(tenant, ">", "", limit)
+	for _, one := range found {
+		channels = append(channels, one.Channel)
+	}
+	return channels
+}
+
+// Broadcast implements module.Cluster.
+func (c cluster) Broadcast(tenant, channel string, p codec.Protocol, payload []byte) {
+	c.owner.deps.System.Broadcast(tenant, channel, p, payload)
+}

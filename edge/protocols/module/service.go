@@ -1,0 +1,76 @@
+package module
+
+import (
+	"context"
+	"time"
+
+	"hawser/edge/auth"
+	"hawser/edge/backend/api"
+	"hawser/edge/backend/webhook"
+	"hawser/edge/protocols"
+	"hawser/proto/codec"
+)
+
+// Service is a protocol on a running node. Only Endpoint and Gateway are required. The sections
+// that the functions receive have the type of the Section that has opened the service.
+type Service struct {
+	Endpoint protocols.Endpoint
+	// Gateway returns the backend API, or nil if the section disables it.
+	Gateway func(Section) api.Gateway
+	// APIMethods lists the labels of the backend API's methods that metrics report from the start.
+	APIMethods []string
+	// Stage reads a reloaded section. The node calls commit after it has applied the implied rules.
+	Stage func(Section) (commit func(), err error)
+	// Run does background work until ctx is done.
+	Run func(ctx context.Context)
+	// SubscribersChanged is told that the number of a channel's subscribers has changed on this node,
+	// and Recount is told the same about another node. Neither may block.
+	SubscribersChanged, Recount func(tenant, channel string)
+	// Stats returns a struct whose fields declare metrics, as package metrics describes.
+	Stats func() any
+}
+
+// Host holds what a node offers to a protocol.
+type Host struct {
+	Version  string
+	Verifier *auth.Verifier
+	Cluster  Cluster // must not be used during Section.Open
+}
+
+// Sessions finds the sessions of all nodes.
+type Sessions interface {
+	// Nodes describes the running nodes that respond.
+	Nodes(ctx context.Context) []Node
+	// UserOf returns the user of a connected session. The user is "" for an anonymous session.
+	UserOf(ctx context.Context, tenant, session string) (user string, connected bool, err error)
+}
+
+// Node describes a running node.
+type Node struct {
+	ID, Version string
+	Connections uint64
+	Uptime      time.Duration
+}
+
+// Cluster gives a protocol access to all nodes.
+type Cluster interface {
+	// Sessions returns the interface to the sessions, including those in linked regions.
+	Sessions() Sessions
+	// Users returns the IDs of all users in a presence channel.
+	Users(ctx context.Context, tenant, channel string) ([]string, error)
+	// Connections returns the number of a tenant's connections on all nodes.
+	Connections(ctx context.Context, tenant string) (int, error)
+	// KickMembers closes the connections that have joined a presence channel as the user.
+	KickMembers(ctx context.Context, tenant, user string) error
+	// Count returns the number of subscribers that each channel has on all nodes. The other nodes
+	// call Service.Recount for those of the first "changed" channels that have subscribers there.
+	Count(ctx context.Context, tenant string, channels []string, changed int) (map[string]int, error)
+	// Nodes identifies the current set of nodes. The result changes if a node leaves or restarts.
+	Nodes() string
+	// LocalChannels lists up to limit channels of a tenant that have subscribers on this node.
+	LocalChannels(tenant string, limit int) []string
+	// Broadcast sends a message to the channel's subscribers on this node that use the given protocol.
+	Broadcast(tenant, channel string, p codec.Protocol, payload []byte)
+	// SendWebhook queues an event for one of the section's webhooks. It does not block.
+	SendWebhook(receiver string, e webhook.Direct)
+}

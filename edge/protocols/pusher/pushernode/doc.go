@@ -1,0 +1,4 @@
+// Package pushernode makes the Pusher Channels protocol part of a node. It owns the pusher section of
+// the configuration, with the channel rules and webhooks that the section implies, and combines the
+// endpoint, the HTTP API and the subscription counter into one service.
+package pushernode
