@@ -11,6 +11,7 @@ import (
 
 	"hawser/sim/driver"
 	"hawser/sim/fault"
+	"hawser/sim/stack/network"
 )
 
 // messageLoss silently drops publications on their way from NATS to a node. This simulates
@@ -27,8 +28,8 @@ type dialFunc = func(ctx context.Context, network, address string) (net.Conn, er
 
 // wrapDial wraps the given dial function so that its NATS connections can lose messages.
 func (k *messageLoss) wrapDial(dial dialFunc) dialFunc {
-	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		conn, err := dial(ctx, network, address)
+	return func(ctx context.Context, via, address string) (net.Conn, error) {
+		conn, err := dial(ctx, via, address)
 		if err != nil || !k.on || address != k.broker {
 			return conn, err
 		}
@@ -63,6 +64,10 @@ type lossyConn struct {
 	out  []byte // bytes waiting to be returned by Read
 	buf  []byte
 }
+
+// SetLinger passes the option to the socket. A node sets it so that an abandoned NATS
+// connection does not deliver old publications after a partition.
+func (l *lossyConn) SetLinger(seconds int) error { return l.Conn.(*network.Conn).SetLinger(seconds) }
 
 // Read implements net.Conn.
 func (l *lossyConn) Read(p []byte) (int, error) {
