@@ -110,7 +110,7 @@ func (g *Gate) check(ctx context.Context, now time.Time) error {
 	i := slices.IndexFunc(peers, func(p Peer) bool { return p.ID == g.next })
 	stopsNext := false
 	if i >= 0 && !g.passed {
-		next := fetchStatus(ctx, g.deps.Web, peers[i])
+		next := fetchStatus(ctx, g.deps.Web, peers[i], Path)
 		g.passed = next.responds && next.revision == g.deps.Revision
 		stopsNext = !g.passed && (next.responds || !next.Down)
 	}
@@ -124,5 +124,5 @@ func (g *Gate) check(ctx context.Context, now time.Time) error {
 	if !stopsNext {
 		return nil
 	}
-	return checkOthers(g.next, fetchAll(ctx, g.deps.Web, slices.Delete(peers, i, i+1)))
+	return checkOthers(g.next, fetchAll(ctx, g.deps.Web, slices.Delete(peers, i, i+1), Path))
 }

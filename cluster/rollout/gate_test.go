@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,11 +12,12 @@ import (
 	"time"
 
 	"hawser/proto/support/conditions"
+	"hawser/tests/testkit"
 )
 
 // pods serves the admin ports of a cluster. Each state is a list of words: the revision, which is
-// "released" for a release without Path, and optionally "unready". A pod that does not respond has
-// the state "silent", or "down" if the cluster knows it.
+// "released" for a release without Path, and optionally "unready", or "behind" if only its replicas
+// are not up to date. A pod that does not respond has the state "silent", or "down" if the cluster knows it.
 type pods []string
 
 func (p pods) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -30,7 +32,7 @@ func (p pods) RoundTrip(r *http.Request) (*http.Response, error) {
 	case revision != "released":
 		w.Header().Set(RevisionHeader, revision)
 	}
-	if problem != "" {
+	if problem == "unready" || problem == "behind" && r.URL.Path == Path {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
 	return w.Result(), nil
@@ -130,10 +132,40 @@ func TestCheckFirstStop(t *testing.T) {
 		{pods{"old", "released", "old"}, ""},
 		{pods{"silent", "old", "old"}, "cannot spare pod-2"},
 		{pods{"old", "old unready", "old unready"}, "pod-1 is not ready"},
+		{pods{"silent", "old behind", "old behind"}, "cannot spare pod-2"},
+		{pods{"old behind", "old behind", "old behind"}, "pod-0 is not ready"},
 		{pods{"old", "old", "silent"}, ""},
+		{pods{"silent", "old", "silent"}, ""},
 		{pods{"silent", "old unready", "old unready"}, ""},
 		{pods{"silent", "silent", "silent"}, ""},
 	} {
-		wantErr(t, test.pods, CheckFirstStop(t.Context(), &http.Client{Transport: test.pods}, test.pods.peers(-1)), test.want)
+		testkit.Bubble(t, func(t *testing.T) {
+			wantErr(t, test.pods, CheckFirstStop(t.Context(), &http.Client{Transport: test.pods}, test.pods.peers(-1)), test.want)
+		})
+	}
+}
+
+// changingPods serves one state of a cluster until a given time, and another state afterward.
+type changingPods struct {
+	before, after pods
+	at            time.Time
+}
+
+func (c changingPods) RoundTrip(r *http.Request) (*http.Response, error) {
+	if time.Now().Before(c.at) {
+		return c.before.RoundTrip(r)
+	}
+	return c.after.RoundTrip(r)
+}
+
+func TestCheckFirstStopIgnoresShortOutage(t *testing.T) {
+	for _, outage := range []pods{{"silent", "old unready", "old unready"}, {"silent", "old", "silent"}} {
+		testkit.Bubble(t, func(t *testing.T) {
+			web := &http.Client{Transport: changingPods{outage, pods{"silent", "old", "old"}, time.Now().Add(15 * time.Second)}}
+			interrupted, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			wantErr(t, outage, CheckFirstStop(interrupted, web, outage.peers(-1)), "deadline exceeded")
+			wantErr(t, outage, CheckFirstStop(t.Context(), web, outage.peers(-1)), "cannot spare pod-2")
+		})
 	}
 }

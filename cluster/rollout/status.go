@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"hawser/proto/support/ticks"
 )
 
 const (
@@ -21,8 +23,12 @@ const (
 	// RevisionHeader is the response header of Path that holds the revision of the node's pod.
 	RevisionHeader = "Hawser-Revision"
 
+	readyPath      = "/readyz"
 	requestTimeout = 2 * time.Second
 	maxRequests    = 32 // concurrent requests to other nodes
+	// minOutage is how long CheckFirstStop must see an outage before it believes in it. A busy node
+	// can miss a request, and all nodes can be unready for some seconds after one of them has failed.
+	minOutage = 20 * time.Second
 )
 
 // Peer is a node whose health matters for a rollout.
@@ -32,19 +38,19 @@ type Peer struct {
 	Down     bool // whether the cluster knows that the node is not running
 }
 
-// status is a node's response to a request for Path.
+// status is a node's response to a health request.
 type status struct {
 	Peer
 	responds bool
 	revision string // empty for an older release
-	err      error  // nil if the node is ready and its replicas are up to date
+	err      error  // nil if the response has status 200
 }
 
-func fetchStatus(ctx context.Context, web *http.Client, p Peer) status {
+func fetchStatus(ctx context.Context, web *http.Client, p Peer, path string) status {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	s := status{Peer: p}
-	for _, path := range []string{Path, "/readyz"} { // older releases lack Path
+	for _, path := range []string{path, readyPath} { // older releases lack Path
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(p.AdminURL, "/")+path, nil)
 		var response *http.Response
 		if err == nil {
@@ -68,13 +74,13 @@ func fetchStatus(ctx context.Context, web *http.Client, p Peer) status {
 	return s
 }
 
-func fetchAll(ctx context.Context, web *http.Client, peers []Peer) []status {
+func fetchAll(ctx context.Context, web *http.Client, peers []Peer, path string) []status {
 	all, slots := make([]status, len(peers)), make(chan struct{}, maxRequests)
 	var requests sync.WaitGroup
 	for i, p := range peers {
 		slots <- struct{}{}
 		requests.Go(func() {
-			all[i] = fetchStatus(ctx, web, p)
+			all[i] = fetchStatus(ctx, web, p, path)
 			<-slots
 		})
 	}
@@ -94,15 +100,25 @@ func checkOthers(id string, others []status) error {
 
 // CheckFirstStop returns an error if a rollout must not start, because the cluster cannot spare
 // the last of the given pods. A rollout may start if that pod is not running or if no pod is ready,
-// because it cannot cause an outage then, and may be the repair.
+// because it cannot cause an outage then, and may be the repair. That state must last for minOutage.
 func CheckFirstStop(ctx context.Context, web *http.Client, pods []Peer) error {
 	if len(pods) == 0 {
 		return errors.New("no pods were given")
 	}
-	all := fetchAll(ctx, web, pods)
-	last := all[len(all)-1]
-	if !last.responds || !slices.ContainsFunc(all, func(s status) bool { return s.err == nil }) {
-		return nil
+	last, began := len(pods)-1, time.Now()
+	for range ticks.Each(ctx, checkInterval) {
+		err := checkOthers(pods[last].ID, fetchAll(ctx, web, pods[:last], Path))
+		if err == nil {
+			return nil
+		}
+		// A pod whose replicas are behind, for example during an election, still serves its clients.
+		all := fetchAll(ctx, web, pods, readyPath)
+		if all[last].responds && slices.ContainsFunc(all, func(s status) bool { return s.err == nil }) {
+			return err
+		}
+		if time.Since(began) >= minOutage {
+			break
+		}
 	}
-	return checkOthers(last.ID, all[:len(all)-1])
+	return ctx.Err()
 }
