@@ -79,7 +79,7 @@ func (c chart) publish(t *testing.T, ordinal int) {
 	key := string(c.secret(t, "demo-hawser")["api.key"])
 	c.await(t, "the generated API key can publish with history", func() bool {
 		status, _ := request(http.MethodPost, "http://"+podAddress(ordinal)+":8060/v1/publish", key, `{"tenant":"demo","channel":"chat","data":1}`)
-		return status == http.StatusOK
+		return status == http.StatusOK && c.containers[ordinal].ready
 	})
 }
 
@@ -195,6 +195,7 @@ func (c chart) storage(t *testing.T) {
 			return status == http.StatusOK
 		})
 	}
+	c.await(t, "the pods are ready", func() bool { return c.containers[0].ready && c.containers[1].ready && c.containers[2].ready })
 	c.upgrade(t, "--set=storage.size=64Gi")
 	c.awaitRollout(t, 3)
 	c.wantStopped(t)
