@@ -94,10 +94,23 @@ func printPackage(out io.Writer, pkg *test, tests map[string]*test) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(tests)) {
 		if t := tests[id]; t.pkg == pkg.pkg && t != pkg && t.showsFailure() {
-			fmt.Fprint(out, t.output.String())
+			fmt.Fprint(out, withMessagesLast(t.output.String()))
 		}
 	}
 	fmt.Fprint(out, text)
+}
+
+// withMessagesLast repeats the messages that precede the logs of a failed test's nodes, directly
+// before the result. A truncated CI log then still shows why the test failed.
+func withMessagesLast(output string) string {
+	const most = 12
+	before, result, failed := strings.Cut(output, "\n--- FAIL: ")
+	messages, _, hasLogs := strings.Cut(before, `{"time":`)
+	if !failed || !hasLogs {
+		return output
+	}
+	lines := strings.Split(strings.TrimRight(messages, " \n"), "\n")
+	return before + "\n" + strings.Join(lines[max(0, len(lines)-most):], "\n") + "\n--- FAIL: " + result
 }
 
 // showsFailure reports whether the output of t can explain why its package failed. A goroutine
