@@ -98,6 +98,20 @@ func TestRejoinEndsOnPermanentError(t *testing.T) {
 	p.wants(`{"unsubscribed":{"channel":"live","error":{"code":403,"message":"denied","temporary":false}}}`)
 }
 
+func TestRestoringEndsWhenBrokerConfirms(t *testing.T) {
+	l := newPlainLineage(t, nil)
+	l.dial("ann", "live")
+	l.handOver(func() { l.w.broker.hold = true })
+	if !l.w.system.IsRestoring() {
+		t.Error("the system is not restoring, although the broker has not confirmed the subscription")
+	}
+	l.w.broker.answerAll(nil)
+	l.w.settle()
+	if l.w.system.IsRestoring() {
+		t.Error("the system is still restoring")
+	}
+}
+
 func TestUserListWaitsForRejoin(t *testing.T) {
 	var presence *fakePresence
 	l := newLineage(t, func() (w *world) {

@@ -23,6 +23,7 @@ type rejoin struct {
 	stage rejoinStage
 
 	presence *presenceDelay // immutable; nil unless the subscriber watches presence
+	isLossy  bool           // immutable; publications are lost until the rejoin ends, because none are stored
 }
 
 type rejoinStage uint8
@@ -43,6 +44,7 @@ type silentJoinFailed struct{ session.JoinFailed }
 // rejoins holds a node's unfinished rejoins. It is empty except shortly after a handover.
 type rejoins struct {
 	count  atomic.Int64 // len(byKey)
+	lossy  atomic.Int64 // entries of byKey with isLossy
 	mu     sync.Mutex
 	byKey  map[rejoinKey]*rejoin // guarded by mu; nil if empty
 	failed []*Conn               // guarded by mu; one entry for each failed rejoin
@@ -68,6 +70,9 @@ func (rs *rejoins) add(c *Conn, r *rejoin) {
 	}
 	rs.byKey[rejoinKey{c, r.Channel}] = r
 	rs.count.Store(int64(len(rs.byKey)))
+	if r.isLossy {
+		rs.lossy.Add(1)
+	}
 	if c.system.degradeNotices.isCutOff == nil {
 		return
 	}
@@ -109,6 +114,9 @@ func (rs *rejoins) remove(c *Conn, channel string) {
 	if r.presence != nil {
 		r.presence.waiting.Add(-1)
 	}
+	if r.isLossy {
+		rs.lossy.Add(-1)
+	}
 	if own := rs.byConn[c]; own.unfinished > 1 {
 		rs.byConn[c] = connRejoins{own.channels, own.unfinished - 1}
 	} else if own.unfinished == 1 {
@@ -136,8 +144,12 @@ func (rs *rejoins) retry() {
 	}
 }
 
+// IsRestoring reports whether an imported subscription to a channel without history is not being
+// served yet, and therefore misses publications.
+func (s *System) IsRestoring() bool { return s.rejoins.lossy.Load() > 0 }
+
 func (c *Conn) startRejoin(e session.Rejoin) {
-	r := &rejoin{Rejoin: e}
+	r := &rejoin{Rejoin: e, isLossy: e.Since == nil && !e.State}
 	if e.Watch && c.system.presence != nil {
 		r.presence = c.system.delayPresence(channelKey{c.tenant, e.Channel}, e.UserEvents)
 	}

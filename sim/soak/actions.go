@@ -158,7 +158,6 @@ func (r *run) upgrade(ctx context.Context, n *testbed.Node) (*api.Upgrade, error
 	u, err := n.Upgrade(ctx)
 	if err == nil {
 		r.longestPause = max(r.longestPause, time.Duration(u.PauseMs)*time.Millisecond)
-		err = n.Await(ctx, nil) // until the node is ready, the other nodes may not know its subscriptions
 	}
 	return u, err
 }

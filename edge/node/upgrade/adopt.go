@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"hawser/actors"
@@ -28,7 +29,8 @@ func (up *Upgrader) Adopt(ctx context.Context) error {
 	up.state.process.withState(func(state *handoverv1.Process) { endStep(state, "open") }) // a rollback may be reading the state
 	up.awaitCluster(ctx)
 	up.state.process.withState(func(state *handoverv1.Process) { endStep(state, "nats") })
-	defer up.deps.Actors.HoldTicks()()
+	releaseTicks := sync.OnceFunc(up.deps.Actors.HoldTicks())
+	defer releaseTicks()
 	imported, err := up.system.Import(state.GetActors())
 	if err != nil {
 		return fmt.Errorf("node: cannot import the connections of the previous binary: %w", err)
@@ -43,7 +45,10 @@ func (up *Upgrader) Adopt(ctx context.Context) error {
 	up.resumeCluster()
 	sockets.Thaw()
 	endStep(state, "import")
-	up.reportUpgrade(state, carried)
+	pause := time.Since(time.Unix(0, state.GetPausedAt()))
+	releaseTicks() // a tick repeats the subscriptions that have failed
+	up.awaitSubscriptions(ctx)
+	up.reportUpgrade(state, carried, pause)
 	closeKept(state)
 	clear(state.PreviousConfig)
 	*state = handoverv1.Process{Stop: state.GetStop()} // the Handover keeps referring to the state
@@ -51,8 +56,7 @@ func (up *Upgrader) Adopt(ctx context.Context) error {
 }
 
 // reportUpgrade records and logs the result of the upgrade that has led to this process.
-func (up *Upgrader) reportUpgrade(state *handoverv1.Process, carried int) {
-	pause := time.Since(time.Unix(0, state.GetPausedAt()))
+func (up *Upgrader) reportUpgrade(state *handoverv1.Process, carried int, pause time.Duration) {
 	var u api.Upgrade
 	_ = json.Unmarshal(state.GetUpgrade(), &u) // without a report, the caller learns that the upgrade is unknown
 	u.Carried, u.Closed, u.PauseMs = carried, u.Closed+u.Carried-carried, max(pause.Milliseconds(), 0)
