@@ -17,8 +17,8 @@ const (
 	maxResponseBytes = 2 * ring.MaxAllTenantsBytes
 )
 
-// HandleCalls adds a POST route to the peer API for another component of the node. If the
-// handler returns an error, CallPeer returns the error's text.
+// HandleCalls adds a POST route to the peer API for another component of the node. Only nodes in
+// the ring can call it. If the handler returns an error, CallPeer returns the error's text.
 func (m *Member) HandleCalls(path string, handle func(request []byte) ([]byte, error)) {
 	m.handleCalls(path, func(_ context.Context, _ string, request []byte) ([]byte, error) { return handle(request) })
 }
@@ -26,9 +26,15 @@ func (m *Member) HandleCalls(path string, handle func(request []byte) ([]byte, e
 // handleCalls is like HandleCalls, but also passes the request's context and the calling node.
 func (m *Member) handleCalls(path string, handle func(ctx context.Context, caller string, request []byte) ([]byte, error)) {
 	m.server.Handler.(*http.ServeMux).HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
+		caller := callingNode(r)
+		if m.View().Node(caller) == nil { // a removed node may still have a valid certificate, but it must not receive new secrets
+			// The status is temporary, because this node's ring may not show a new member yet.
+			http.Error(w, "the calling node is not a member of the cluster", http.StatusServiceUnavailable)
+			return
+		}
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxCallBytes))
 		if err == nil {
-			body, err = handle(r.Context(), callingNode(r), body)
+			body, err = handle(r.Context(), caller, body)
 		}
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
