@@ -46,6 +46,9 @@ func TestPanicClosesOneConnection(t *testing.T) {
 			if got := w.recorder.closedBy(cause.Internal); got != 1 {
 				t.Errorf("closed as internal: got %d, want 1", got)
 			}
+			if got, ended := victim.conn.Cause(); got != cause.Internal || !ended {
+				t.Errorf("got the cause %v (ended: %v), want internal", got, ended)
+			}
 			if got := w.recorder.drops(ports.DropPanic); got != 1 {
 				t.Errorf("panics counted: got %d, want 1", got)
 			}

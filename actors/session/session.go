@@ -317,12 +317,11 @@ func (s *Session) end(e SocketClosed, out []Effect) []Effect {
 // panicked. It returns the close cause that was already sent to the client, or
 // cause.Internal if there was none.
 func (s *Session) Abort() cause.Code {
-	code := cause.Internal
-	if s.phase == phaseClosing {
-		code = s.closeCause
+	if s.phase != phaseClosing {
+		s.closeCause = cause.Internal
 	}
 	s.phase = phaseEnded
-	return code
+	return s.closeCause
 }
 
 func errorReply(id, code uint32, message string, temporary bool) Reply {
