@@ -41,7 +41,7 @@ var reasons = [reasonCount]struct{ name, sentence string }{
 	ReasonTooLong:         {"too_long", "the token exceeds the length limit and was not parsed"},
 	ReasonMalformed:       {"malformed", "the token is not a signed JWT in compact form"},
 	ReasonOverflow:        {"overflow", "too many tokens are waiting for the signing keys (JWKS) to be fetched; the client can retry"},
-	ReasonKeysUnavailable: {"keys_unavailable", "the signing keys (JWKS) cannot be fetched at the moment; the client can retry"},
+	ReasonKeysUnavailable: {"keys_unavailable", "the signing keys (JWKS) cannot be fetched at the moment, or the node has not loaded the tenants yet; the client can retry"},
 	ReasonUnknownKey:      {"unknown_key", "no key matches the token's key ID"},
 	ReasonBadSignature:    {"bad_signature", "the signature is invalid, or the key does not support the token's algorithm"},
 	ReasonBadClaims:       {"bad_claims", "a claim is missing, has the wrong type, or is out of range"},

@@ -73,7 +73,7 @@ func (ts *tenantVerifiers) find(name string) *tenantVerifier {
 // has not changed.
 func (v *Verifier) buildForTenant(settings *Tenant, base *rules) *Verifier {
 	ts := v.tenants
-	own := &Verifier{clock: v.clock, log: v.log.With("tenant", settings.Name), observe: v.observe, omitted: v.omitted}
+	own := &Verifier{clock: v.clock, log: v.log.With("tenant", settings.Name), observe: v.observe, omitted: v.omitted, isLoading: v.isLoading}
 	r, err := newRules(settings.applyTo(base.Config))
 	if err != nil { // the tenant must not fall back to the node-wide keys
 		own.log.Error("the signing keys of a tenant are invalid; its tokens are rejected", "err", err)

@@ -114,3 +114,25 @@ func TestResumeTokenOfEarlierTenant(t *testing.T) {
 		}
 	}
 }
+
+// A restarted node may have a copy of the tenants that lacks a new tenant or a new secret.
+func TestUnknownSecretWhileLoading(t *testing.T) {
+	isLoading, outdated := true, &Tenant{Name: "acme", HMACSecret: strings.Repeat("a", 32)}
+	v := newVerifier(t, secretConfig(), Options{
+		Clock:     systemClock{},
+		Tenant:    func(name string) *Tenant { return map[string]*Tenant{"acme": outdated}[name] },
+		IsLoading: func() bool { return isLoading },
+	})
+	if _, err := verifyNow(t, v, "acme", mintFor(t, MintOptions{Tenant: "acme", Secret: outdated.HMACSecret})); err != nil {
+		t.Errorf("a known secret: got %v, want no error", err)
+	}
+	for _, tenant := range []string{"acme", "new"} {
+		token := mintFor(t, MintOptions{Tenant: tenant, Secret: strings.Repeat("b", 32)})
+		isLoading = true
+		_, err := verifyNow(t, v, tenant, token)
+		wantReason(t, err, ReasonKeysUnavailable, true)
+		isLoading = false
+		_, err = verifyNow(t, v, tenant, token)
+		wantReason(t, err, ReasonBadSignature, false)
+	}
+}

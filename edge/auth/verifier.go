@@ -37,17 +37,21 @@ type Options struct {
 	// It must not block, and must return the same pointer until the keys change. The function
 	// may be nil.
 	Tenant func(name string) *Tenant
+	// IsLoading reports whether Tenant may lack keys that the cluster has. A token that no key
+	// verifies then gets a temporary error. The function must not block, and may be nil.
+	IsLoading func() bool
 }
 
 // Verifier verifies client tokens. Verify, Stats and Reload are safe for concurrent use.
 type Verifier struct {
 	// Immutable after New.
-	clock   ports.Clock
-	log     *slog.Logger
-	observe func(Reason)
-	omitted func(claims int)
-	remote  *remoteKeys      // nil if Config.JWKSURL is empty
-	tenants *tenantVerifiers // nil if Options.Tenant is nil
+	clock     ports.Clock
+	log       *slog.Logger
+	observe   func(Reason)
+	omitted   func(claims int)
+	isLoading func() bool      // may be nil
+	remote    *remoteKeys      // nil if Config.JWKSURL is empty
+	tenants   *tenantVerifiers // nil if Options.Tenant is nil
 
 	rules atomic.Pointer[rules] // replaced by Reload
 }
@@ -82,7 +86,7 @@ func New(cfg Config, opts Options) (*Verifier, error) {
 	if opts.Omitted == nil {
 		opts.Omitted = func(int) {}
 	}
-	v := &Verifier{clock: opts.Clock, log: opts.Log, observe: opts.Observe, omitted: opts.Omitted}
+	v := &Verifier{clock: opts.Clock, log: opts.Log, observe: opts.Observe, omitted: opts.Omitted, isLoading: opts.IsLoading}
 	v.rules.Store(r)
 	if cfg.JWKSURL != "" {
 		v.remote = newRemoteKeys(cfg, opts)
@@ -250,6 +254,9 @@ func isUnproven(err error) bool {
 }
 
 func (v *Verifier) finishVerification(done func(ports.Identity, error), id ports.Identity, err error) {
+	if isUnproven(err) && v.isLoading != nil && v.isLoading() {
+		err = temporaryError(ReasonKeysUnavailable, "this node has not received the current signing keys yet; try again")
+	}
 	v.observe(ReasonOf(err))
 	done(id, err)
 }

@@ -4,13 +4,16 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"hawser/cluster/fabric/natstest"
+	"hawser/cluster/tenants"
 	"hawser/edge/auth"
+	"hawser/edge/backend/api"
 	"hawser/edge/client"
 	"hawser/edge/node/config"
 	"hawser/tests/testkit"
@@ -119,4 +122,36 @@ func TestApplicationByHTTP(t *testing.T) {
 	<-closed
 	want("sessions", `"user":"ann"`, `{"sessions":[]`)
 	want("send", `"user":"ann"`, `{"delivered":false}`)
+}
+
+// TestUnknownKeyBeforeJoining verifies that a node reports a key as invalid only if it knows the cluster's tenants.
+func TestUnknownKeyBeforeJoining(t *testing.T) {
+	seed := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
+	t.Cleanup(seed.Close)
+	member := startDev(t, func(c *config.Config) { c.Centrifugo.Tenant = "demo" })
+	joining := launchDev(t, func(c *config.Config) {
+		c.Node.ID, c.NATS.URL, c.Centrifugo.Tenant = "two", member.Addrs().NATS, "demo"
+		c.Auth.ResumeSecret = "a secret that only this test knows"
+		c.Cluster.Join, c.Cluster.Voter = []string{seed.URL}, false
+	})
+	_, key := tenants.NewAPIKey("demo", "backend")
+	for n, want := range map[*Node]int{member: http.StatusUnauthorized, joining: http.StatusServiceUnavailable} {
+		for _, url := range []string{n.Addrs().App + "/v1/publish", n.Addrs().App + "/v1/" + api.AppendMethod, n.Addrs().Edge + "/api/publish"} {
+			r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+url, strings.NewReader("{}"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			r.Header.Set("Authorization", "Bearer "+key)
+			r.Header.Set("X-API-Key", key)
+			r.Close = true
+			response, err := http.DefaultClient.Do(r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			response.Body.Close()
+			if response.StatusCode != want {
+				t.Errorf("%s of node %s: got %d, want %d", r.URL.Path, n.env.Node, response.StatusCode, want)
+			}
+		}
+	}
 }

@@ -59,6 +59,7 @@ type later struct {
 	broker       atomic.Pointer[messaging.Broker]
 	fabric       atomic.Pointer[fabric.Fabric]
 	member       atomic.Pointer[membership.Member]
+	tenantCopy   atomic.Pointer[tenancy.Copy]
 	tenantFeed   atomic.Pointer[feed.Feed]
 	presence     atomic.Pointer[presence.Service]
 	system       atomic.Pointer[actors.System]
@@ -87,6 +88,7 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 	}
 	claims := func(session string) []byte { return later.system.Load().PrivateClaims(session) }
 	fleet := func() []health.Status { return later.control.Load().Fleet() }
+	isLoading := func() bool { return later.tenantCopy.Load().IsLoading() }
 	certificateErr := func() error { return later.certificates.Load().Ready() }
 
 	// These components need no other node.
@@ -104,7 +106,7 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 	telemetry := monitors.NewTelemetry(env)
 	list.Add("telemetry", telemetry)
 
-	tokens, err := tenancy.OpenAuth(ctx, env, &registered)
+	tokens, err := tenancy.OpenAuth(ctx, env, &registered, isLoading)
 	if err != nil {
 		return nil, err
 	}
@@ -147,6 +149,7 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 		Inherited: inherited,
 		Leader:    &leader,
 		Tenants:   &registered,
+		IsLoading: isLoading,
 		Usage:     meter.Usage(),
 		Telemetry: telemetry.Exporter(),
 		Hold:      &streamHold,
@@ -181,6 +184,7 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 
 	tenantCopy := tenancy.OpenCopy(env, member, &registered)
 	list.AddClosing(component.WithActors, "tenant copy", tenantCopy)
+	later.tenantCopy.Store(tenantCopy)
 	later.tenantFeed.Store(tenantCopy.Feed())
 
 	// These components serve the sessions.
@@ -395,6 +399,7 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 		States:        brokers.States,
 		Cluster:       allSessions,
 		Credentials:   credentials,
+		IsLoading:     isLoading,
 		Usage:         meter.Usage(),
 		Gateways:      protocols.Gateways,
 		Ready:         ready.Ready,

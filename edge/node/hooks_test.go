@@ -28,6 +28,14 @@ const devSecret = "0123456789abcdef0123456789abcdef"
 // startDev runs a node with the hawser dev configuration on free ports until the test ends.
 func startDev(t *testing.T, change func(*config.Config)) *Node {
 	t.Helper()
+	n := launchDev(t, change)
+	testkit.Eventually(t, "the node delivers", func() bool { return n.FullyReady() == nil })
+	return n
+}
+
+// launchDev is like startDev, but does not wait until the node is ready.
+func launchDev(t *testing.T, change func(*config.Config)) *Node {
+	t.Helper()
 	cfg := config.Dev()
 	cfg.Edge.Listen, cfg.Admin.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.Cluster.Listen, cfg.Applications.Listen = "127.0.0.1:0", "127.0.0.1:0"
@@ -55,7 +63,6 @@ func startDev(t *testing.T, change func(*config.Config)) *Node {
 			t.Error(err)
 		}
 	})
-	testkit.Eventually(t, "the node delivers", func() bool { return n.FullyReady() == nil })
 	return n
 }
 

@@ -35,6 +35,9 @@ type ClientConfig struct {
 	Prefix string
 	// Tenants holds the tenants' credentials. If it is nil, no tenant can log in.
 	Tenants *tenants.Registry
+	// IsLoading, if set, reports whether Tenants may lack credentials that the cluster has. A login
+	// that fails is then closed without an authorization error, so that the backend retries.
+	IsLoading func() bool
 	// Admit is called for each message that a tenant publishes to its clients. If it returns an
 	// error, the message is refused with the text of that error. It must not block, and may be nil.
 	Admit func(tenant string) error
@@ -225,13 +228,14 @@ func (g *Clients) awaitTenants() {
 func (g *Clients) register(c *tenantConn) (response []byte, err error) {
 	g.tenantsMu.Lock() // held while the set is read, so that disconnectRevoked cannot miss c
 	defer g.tenantsMu.Unlock()
+	isLoading := g.cfg.IsLoading != nil && g.cfg.IsLoading()
 	set := g.cfg.Tenants.Current()
-	if !set.Known() {
-		// Client libraries stop reconnecting after an authorization error, so none is sent.
-		return nil, errors.New("this node does not know the cluster's tenants yet")
-	}
 	t := set.Get(c.tenant)
-	if err := checkAccess(t, c.hash); err != nil {
+	switch err := checkAccess(t, c.hash); {
+	case err == nil:
+	case isLoading || !set.Known(): // client libraries stop reconnecting after an authorization error, so none is sent
+		return nil, errors.New("this node does not know the cluster's tenants yet")
+	default:
 		return errorLine("Authorization Violation"), err
 	}
 	if len(g.byTenant[c.tenant]) >= MaxTenantConnections {

@@ -35,6 +35,7 @@ type fixture struct {
 	secure    nats.Option
 	operator  *nats.Conn
 	overLimit atomic.Bool
+	isLoading atomic.Bool
 }
 
 func newFixture(t *testing.T, requireTLS bool) *fixture {
@@ -58,7 +59,7 @@ func newFixture(t *testing.T, requireTLS bool) *fixture {
 	})
 	f.gate = NewClients(must(net.Listen("tcp", "127.0.0.1:0")), ClientConfig{
 		TLS: &tls.Config{Certificates: []tls.Certificate{must(tls.X509KeyPair(pair.Cert, pair.Key))}}, RequireTLS: requireTLS,
-		Prefix: "hw", Tenants: f.registry, User: "operator", Password: "secret",
+		Prefix: "hw", Tenants: f.registry, IsLoading: f.isLoading.Load, User: "operator", Password: "secret",
 		Admit: func(string) error {
 			if f.overLimit.Load() {
 				return errors.New("limit of 5 messages per second")
@@ -260,6 +261,20 @@ func TestLoginWaitsForTenants(t *testing.T) {
 	conn.SetReadDeadline(time.Now().Add(testkit.Patience))
 	if got, err := r.ReadString('\n'); got != "PONG\r\n" {
 		t.Errorf("with tenants: got %q, %v; want PONG", got, err)
+	}
+}
+
+// A restarted node may have a copy of the tenants that lacks a new password.
+func TestUnknownPasswordWhileLoading(t *testing.T) {
+	f := newFixture(t, false)
+	f.isLoading.Store(true)
+	f.connect("a")
+	if _, err := f.dial("a", f.passwords["b"]); err == nil || errors.Is(err, nats.ErrAuthorization) {
+		t.Errorf("while loading: got %v, want a closed connection", err)
+	}
+	f.isLoading.Store(false)
+	if _, err := f.dial("a", f.passwords["b"]); !errors.Is(err, nats.ErrAuthorization) {
+		t.Errorf("afterward: got %v, want an authorization error", err)
 	}
 }
 

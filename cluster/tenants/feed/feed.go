@@ -106,10 +106,15 @@ func (f *Feed) Ready() error {
 	if f.Outdated() && f.deps.View().State.GetTenantsHash() == 0 {
 		f.ReadLocal() // a cluster without tenants does not have to wait for Run
 	}
-	if f.copy.Load() == nil || !f.caughtUp.Load() && f.Outdated() && time.Since(f.opened) < startupWait {
+	if f.IsLoading() {
 		return ErrLoading
 	}
 	return nil
+}
+
+// IsLoading reports whether the node has no copy, or has just started with an outdated one. It does not block.
+func (f *Feed) IsLoading() bool {
+	return f.copy.Load() == nil || !f.caughtUp.Load() && f.Outdated() && time.Since(f.opened) < startupWait
 }
 
 // Run applies each change that the ring announces, until ctx is done.

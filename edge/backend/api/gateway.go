@@ -139,7 +139,18 @@ func (s *Server) authenticateWith(g Gateway, r *http.Request) (*Key, error) {
 	if r.Header.Get("Origin") != "" {
 		return nil, errFromBrowser
 	}
-	return g.Authenticate(r, s.lookUpKey)
+	var unknown string
+	k, err := g.Authenticate(r, func(bearer string) *Key {
+		k := s.lookUpKey(bearer)
+		if k == nil {
+			unknown = bearer
+		}
+		return k
+	})
+	if err != nil && unknown != "" && s.mayBeValid(unknown) {
+		return nil, errKeysLoading
+	}
+	return k, err
 }
 
 // currentGatewayKey authenticates r with the current gateways. It returns nil if that fails.

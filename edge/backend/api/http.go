@@ -214,8 +214,12 @@ func (s *Server) authenticate(x *exchange, r *http.Request) error {
 	if !strings.EqualFold(scheme, "Bearer") {
 		return newError(401, "missing API key; send the header \"Authorization: Bearer KEY\" (to create a key, run \"hawser token app\")")
 	}
-	if x.key = s.lookUpKey(strings.TrimSpace(bearer)); x.key == nil {
-		return unknownKeyError(strings.TrimSpace(bearer))
+	bearer = strings.TrimSpace(bearer)
+	if x.key = s.lookUpKey(bearer); x.key == nil {
+		if s.mayBeValid(bearer) {
+			return errKeysLoading
+		}
+		return unknownKeyError(bearer)
 	}
 	x.currentKey = func() *Key { return s.findByHash(x.key.Hash) }
 	s.conns.authenticate(connectionOf(r.Context()))

@@ -30,6 +30,14 @@ func (s *Server) findByHash(hash [sha256.Size]byte) *Key {
 	return findHash(s.access.Load().Keys, hash)
 }
 
+var errKeysLoading = tenantError{newError(503, "this node has not received the current API keys yet; retry, or send the call to another node")}
+
+// mayBeValid reports whether a bearer token that lookUpKey has not found may nevertheless be a
+// tenant's key. It repeats the lookup, because the keys may have arrived in the meantime.
+func (s *Server) mayBeValid(bearer string) bool {
+	return s.isLoading != nil && (s.isLoading() || s.lookUpKey(bearer) != nil)
+}
+
 var errRevoked = newError(401, "the API key was revoked while the request was in progress")
 
 // authorize checks that the caller may start an operation now, and returns the operation's tenant.

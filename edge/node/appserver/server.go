@@ -26,6 +26,8 @@ type Deps struct {
 	Cluster     appapi.Cluster
 	Credentials *credentials.Store
 	Usage       *usage.Meter
+	// IsLoading reports whether the node may lack tenants that the cluster has.
+	IsLoading func() bool
 	// Gateways returns the HTTP APIs of other products that a configuration enables.
 	Gateways     func(config.Config) []appapi.Gateway
 	Ready        func() error
@@ -85,6 +87,7 @@ func New(env component.Env, deps Deps) (*Server, error) {
 		Cluster:       deps.Cluster,
 		States:        deps.States,
 		Tenants:       deps.Credentials,
+		IsLoading:     deps.IsLoading,
 		Recorder:      env.Metrics,
 		Logger:        env.Log,
 		Ready:         deps.Ready,

@@ -36,6 +36,7 @@ type Deps struct {
 	Inherited *pausev1.State // nil unless this process continues an earlier one
 	Leader    *membership.Leader
 	Tenants   *tenants.Registry
+	IsLoading func() bool // reports whether Tenants may be outdated
 	Usage     *usage.Meter
 	Telemetry *otlp.Telemetry
 	Hold      *backup.Hold // active while a restore replaces the streams

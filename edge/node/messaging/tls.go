@@ -32,6 +32,7 @@ func (br *Broker) natsTLS(c config.Config) (t embedded.TLS, err error) {
 		RequireTLS: c.NATSRequiresClientTLS(),
 		Prefix:     c.NATS.Prefix,
 		Tenants:    br.deps.Tenants,
+		IsLoading:  br.deps.IsLoading,
 		Admit:      br.deps.Usage.AdmitMessage,
 	}
 	if c.NATS.ClusterListen == "" {

@@ -22,17 +22,18 @@ var (
 )
 
 // OpenAuth creates the verifier, and starts fetching its key set if it has one.
-func OpenAuth(ctx context.Context, env component.Env, registered *tenants.Registry) (*Auth, error) {
+func OpenAuth(ctx context.Context, env component.Env, registered *tenants.Registry, isLoading func() bool) (*Auth, error) {
 	c, err := env.Config().Verifier()
 	if err != nil {
 		return nil, err
 	}
 	a := &Auth{credentials: credentials.New(registered)}
 	a.verifier, err = auth.New(c, auth.Options{
-		Log:     env.Conditions.Slog(),
-		Observe: env.Metrics.Verified,
-		Omitted: env.Metrics.ClaimsOmitted,
-		Tenant:  a.credentials.Keys,
+		Log:       env.Conditions.Slog(),
+		Observe:   env.Metrics.Verified,
+		Omitted:   env.Metrics.ClaimsOmitted,
+		Tenant:    a.credentials.Keys,
+		IsLoading: isLoading,
 	})
 	if err != nil {
 		return nil, err

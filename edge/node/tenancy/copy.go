@@ -12,6 +12,7 @@ import (
 
 // Copy keeps the node's copy of the registered tenants up to date.
 type Copy struct {
+	member     *membership.Member
 	feed       *feed.Feed
 	registered *tenants.Registry
 }
@@ -23,13 +24,17 @@ var (
 
 // OpenCopy loads the stored copy into the registry.
 func OpenCopy(env component.Env, member *membership.Member, registered *tenants.Registry) *Copy {
-	c := &Copy{member.OpenTenants(registered), registered}
+	c := &Copy{member, member.OpenTenants(registered), registered}
 	metrics.RegisterTenantCopy(env.Registry, func() int { return c.Current().Len() }, c.feed.Outdated)
 	return c
 }
 
 // Current returns the tenants in the copy.
 func (c *Copy) Current() *tenants.Set { return c.registered.Current() }
+
+// IsLoading reports whether the copy may lack valid credentials, because the node is outside the ring
+// or is still fetching the tenants. The Copy may be nil if it is not open yet.
+func (c *Copy) IsLoading() bool { return c == nil || c.member.Ready() != nil || c.feed.IsLoading() }
 
 // Feed returns the source of the copy.
 func (c *Copy) Feed() *feed.Feed { return c.feed }
