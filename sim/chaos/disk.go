@@ -27,7 +27,7 @@ func (m *machine) damageDisk(how string) error {
 }
 
 // backupDir returns the path of the disk copy taken at the start of the run.
-func (m *machine) backupDir() string { return filepath.Join(m.dir, "backup") }
+func (m *machine) backupDir() string { return m.diskDir() + "-backup" }
 
 // replaceDir replaces dir with a copy of the directory given by the second argument. If
 // that argument is "", dir is left empty.
@@ -74,9 +74,9 @@ func (w *world) backUp() error {
 // copyDisk pauses the node's process and copies the node's disk, like a virtual machine
 // snapshot.
 func (m *machine) copyDisk(to string) error {
-	if err := m.process.Pause(); err != nil {
+	if err := m.node.Process().Pause(); err != nil {
 		return err
 	}
 	err := replaceDir(to, m.diskDir())
-	return errors.Join(err, m.process.Signal(syscall.SIGCONT))
+	return errors.Join(err, m.node.Process().Signal(syscall.SIGCONT))
 }

@@ -5,7 +5,7 @@
 // # Terms
 //
 //   - Programs lists the binaries that a run starts.
-//   - A machine runs successive processes of one node on the same disk.
+//   - A machine is a node of a testbed.Cluster, which assigns the addresses and starts the processes.
 //   - A broker is a NATS server that runs in its own process.
 //   - The Network, from package testbed/proxy, carries the traffic between all of these.
 //
@@ -40,7 +40,7 @@
 // # Safety
 //
 // A run always stops its child processes. On Linux, they also exit if the run itself is
-// killed, which leaves only a temporary directory named hawser-chaos-*. The package listens
+// killed, which leaves only a temporary directory named hawser-testbed-*. The package listens
 // only on loopback and needs no privileges. It does not check guarantees; package check
 // does.
 package chaos

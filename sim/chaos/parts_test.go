@@ -1,8 +1,6 @@
 package chaos
 
 import (
-	"os"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"testing"
@@ -11,6 +9,7 @@ import (
 	"hawser/edge/node/config"
 	"hawser/sim/driver"
 	"hawser/sim/scenario"
+	"hawser/sim/testbed"
 )
 
 // TestVerbs verifies that this tier implements every verb that the scenario language allows
@@ -25,22 +24,29 @@ func TestVerbs(t *testing.T) {
 	}
 }
 
-// TestYAML verifies that a node reads back the intended configuration, including secrets.
-func TestYAML(t *testing.T) {
-	w := &world{scenario: &scenario.Scenario{Set: map[string]string{"edge.ping_interval": "20s", "channels": `[{pattern: "a.>", subscribe: allow}]`}},
-		brokers: make([]*broker, 3)}
+// TestSettings verifies that a node reads back the intended configuration, including secrets.
+func TestSettings(t *testing.T) {
+	w := &world{scenario: &scenario.Scenario{Set: map[string]string{"edge.ping_interval": "20s", "channels": `[{pattern: "a.>", subscribe: allow}]`}}}
 	want, err := w.baseConfig(config.Default())
 	if err != nil {
 		t.Fatal(err)
 	}
 	want.Cluster.Join, want.NATS.URL = []string{"http://127.0.0.1:1", "http://127.0.0.1:2"}, "nats://127.0.0.1:3"
-	file := filepath.Join(t.TempDir(), "hawser.yml")
-	if err := os.WriteFile(file, yamlOf(want), 0o600); err != nil {
+	cluster, err := testbed.NewCluster(testbed.Config{})
+	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := config.Load(config.Sources{Base: config.Default(), File: file})
+	defer cluster.Close()
+	if err := cluster.Bootstrap(1); err != nil {
+		t.Fatal(err)
+	}
+	node := cluster.Nodes()[0]
+	if node.Settings, err = settingsOf(want); err != nil {
+		t.Fatal(err)
+	}
+	got, err := node.Config()
 	if err != nil {
-		t.Fatalf("%v\n%s", err, yamlOf(want))
+		t.Fatalf("%v\n%v", err, node.Settings)
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v\nwant %+v", got, want)

@@ -13,6 +13,7 @@ import (
 	"hawser/sim/driver"
 	"hawser/sim/event"
 	"hawser/sim/scenario"
+	"hawser/sim/testbed"
 	"hawser/sim/testbed/proxy"
 )
 
@@ -54,28 +55,39 @@ func (p Programs) Run(ctx context.Context, s *scenario.Scenario, seed uint64, cf
 		return err
 	}
 	p.Embedded = p.Embedded || s.Embedded
-	dir, err := os.MkdirTemp("", "hawser-chaos-")
-	if err != nil {
-		return err
+	w := &world{
+		programs: p,
+		binary:   p.Hawser,
+		scenario: s,
+		network:  proxy.NewNetwork(seed),
+		web:      &http.Client{Timeout: time.Second, Transport: newTransport()},
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	w := &world{programs: p, binary: p.Hawser, scenario: s, dir: dir, network: proxy.NewNetwork(seed), web: &http.Client{Timeout: time.Second, Transport: newTransport()}}
 	defer w.network.Close()
 	defer w.web.CloseIdleConnections()
-	w.driver = driver.New(ctx, driver.Config{Tier: w, Scenario: s, Seed: seed, Log: log, Verbs: w.verbs(), Transport: newTransport(), Attempts: 20,
-		ReadyInterval: 250 * time.Millisecond, MetricsInterval: 5 * time.Second, RestartAfter: restartAfter, Settled: p.Settled})
-	defer func() {
-		for _, b := range w.brokers {
-			b.process.Kill()
-		}
-	}()
+	if err := w.newCluster(cfg); err != nil {
+		return fmt.Errorf("chaos: the cluster did not form: %w", err)
+	}
+	defer w.cluster.Close()
+	w.driver = driver.New(ctx, driver.Config{
+		Tier:            w,
+		Scenario:        s,
+		Seed:            seed,
+		Log:             log,
+		Verbs:           w.verbs(),
+		Transport:       newTransport(),
+		Attempts:        20,
+		ReadyInterval:   250 * time.Millisecond,
+		MetricsInterval: 5 * time.Second,
+		RestartAfter:    restartAfter,
+		Settled:         p.Settled,
+	})
 	defer func() { err = errors.Join(err, w.driver.Close(nil)) }()
 	for _, l := range s.Links {
 		t := proxy.Toxic{Latency: l.Latency, Jitter: l.Jitter, Loss: l.Loss, Bandwidth: l.Bandwidth}
 		w.network.Link([]string{l.From}, []string{l.To}, t)
 		w.network.Link([]string{l.To}, []string{l.From}, t)
 	}
-	if err := w.startCluster(cfg); err != nil {
+	if err := w.startCluster(); err != nil {
 		return fmt.Errorf("chaos: the cluster did not form: %w", err)
 	}
 	w.binary = p.Next
@@ -101,15 +113,34 @@ func (p *Programs) setDefaults() error {
 	return nil
 }
 
+// newCluster creates a cluster without nodes. The caller must close it.
+func (w *world) newCluster(user config.Config) error {
+	base, err := w.baseConfig(user)
+	if err != nil {
+		return err
+	}
+	settings, err := settingsOf(base)
+	if err != nil {
+		return err
+	}
+	if w.programs.Embedded {
+		settings["nats.cluster_name"] = "sim"
+	}
+	w.cluster, err = testbed.NewCluster(testbed.Config{
+		Settings:     settings,
+		Network:      w.network,
+		DirectRoutes: !w.scenario.Proxied,
+		OnLog:        func(node string, line []byte) { w.driver.ReadLog(node, line) },
+	})
+	return err
+}
+
 // startCluster starts NATS and the nodes, and waits until all of them are ready.
-func (w *world) startCluster(cfg config.Config) (err error) {
+func (w *world) startCluster() error {
 	if !w.programs.Embedded {
-		if err := w.startNATS(3); err != nil {
+		if err := w.cluster.StartNATS(w.programs.NATS, brokerNames...); err != nil {
 			return err
 		}
-	}
-	if w.base, err = w.baseConfig(cfg); err != nil {
-		return err
 	}
 	var numbers []int
 	for range w.scenario.Nodes {
@@ -124,7 +155,7 @@ func (w *world) startCluster(cfg config.Config) (err error) {
 	}
 	if err := w.driver.Start(nodes...); err != nil {
 		for _, n := range nodes {
-			err = fmt.Errorf("%w\n%s: %s", err, n.ID, n.Machine.(*machine).log.LastLine())
+			err = fmt.Errorf("%w\n%s: %s", err, n.ID, n.Machine.(*machine).node.Log.LastLine())
 		}
 		return err
 	}

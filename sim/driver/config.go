@@ -39,9 +39,12 @@ func BaseConfig(s *scenario.Scenario, user config.Config, replicas int, adapt fu
 	return config.Load(config.Sources{Base: c, Flags: s.Set})
 }
 
+// NodeID returns the ID of the node with the given number.
+func NodeID(number int) string { return fmt.Sprintf("n%d", number) }
+
 // SetNode sets the node ID and zone for the node with the given number.
 func SetNode(c *config.Config, s *scenario.Scenario, number int) {
-	c.Node.ID = fmt.Sprintf("n%d", number)
+	c.Node.ID = NodeID(number)
 	if zones := s.Zones; len(zones) > 0 {
 		c.Cluster.Zone = zones[(number-1)%len(zones)]
 	}

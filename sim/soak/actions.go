@@ -235,8 +235,9 @@ func (r *run) kill(nodes []*testbed.Node, during func() error) error {
 }
 
 func (r *run) crashNATS(ctx context.Context, s Step) error {
-	r.nats.Kill()
-	return errors.Join(r.hold(ctx, s), r.startNATS())
+	server := r.regions[0].NATS[0]
+	server.Kill()
+	return errors.Join(r.hold(ctx, s), server.Start())
 }
 
 // cut blocks the traffic between two groups of endpoints until the returned function is called.

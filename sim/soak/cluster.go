@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,7 +15,6 @@ import (
 	"hawser/edge/backend/filter/wasmtest"
 	appv1 "hawser/proto/app/v1"
 	clientv1 "hawser/proto/client/v1"
-	"hawser/proto/support/freeport"
 	"hawser/sim/testbed"
 	"hawser/sim/testbed/proxy"
 )
@@ -93,14 +91,16 @@ func (r *run) startRegion(name string) (err error) {
 			cfg.Network = r.network
 		}
 		nodes, cfg.SmallDisks = r.config.Nodes, r.needsDisks()
-		if cfg.NATS, err = r.openNATS(); err != nil {
-			return err
-		}
 	}
 	if g.Cluster, err = testbed.NewCluster(cfg); err != nil {
 		return err
 	}
 	r.regions = append(r.regions, g)
+	if len(r.regions) == 1 && r.config.has(ExternalNATS) {
+		if err := g.StartNATS([]string{r.config.Program, "sim", "nats-server"}, "nats"); err != nil {
+			return err
+		}
+	}
 	if err := g.Bootstrap(nodes); err != nil {
 		return err
 	}
@@ -115,22 +115,16 @@ func (r *run) startRegion(name string) (err error) {
 // startNode starts a new node. Nodes in the "east" region accept links through a proxy.
 func (r *run) startNode(g *region, n *testbed.Node) error {
 	if g.name == "east" {
-		address, err := pickAddress()
+		free, err := testbed.FreeAddresses(1)
 		if err != nil {
 			return err
 		}
-		n.Settings["region.listen"] = address
-		if n.Settings["region.advertise"], err = r.network.Listen("east", address, proxy.From("west")); err != nil {
+		n.Settings["region.listen"] = free[0]
+		if n.Settings["region.advertise"], err = r.network.Listen("east", free[0], proxy.From("west")); err != nil {
 			return err
 		}
 	}
 	return n.Start()
-}
-
-func pickAddress() (string, error) {
-	var free freeport.Reservation
-	defer free.Release()
-	return free.Pick(testbed.Loopback())
 }
 
 // needsDisks reports whether a step fills a disk and the system supports that.
@@ -146,26 +140,6 @@ func (r *run) needsDisks() bool {
 	}
 	d.Close()
 	return true
-}
-
-// openNATS starts the external NATS server and returns its address, or "" if the nodes embed NATS.
-func (r *run) openNATS() (address string, err error) {
-	if !r.config.has(ExternalNATS) {
-		return "", nil
-	}
-	if address, err = pickAddress(); err != nil {
-		return "", err
-	}
-	r.natsServer = testbed.NATSServer{Name: "nats", Listen: address, Store: filepath.Join(r.dir, "nats")}
-	return address, r.startNATS()
-}
-
-func (r *run) startNATS() error {
-	p, err := r.natsServer.Start([]string{r.config.Program, "sim", "nats-server"}, io.Discard)
-	if err == nil {
-		r.nats = p
-	}
-	return err
 }
 
 // settings returns the configuration that all nodes of a region share.
@@ -269,9 +243,6 @@ func (r *run) awaitHealthy(ctx context.Context) error {
 func (r *run) close() {
 	for _, g := range r.regions {
 		g.Close()
-	}
-	if r.nats != nil {
-		r.nats.Kill()
 	}
 	r.network.Close()
 	r.transport.CloseIdleConnections()

@@ -37,7 +37,6 @@ type run struct {
 	tls                        *tls.Config // for clients; nil without TLS
 	regions                    []*region
 	network                    *proxy.Network
-	natsServer                 testbed.NATSServer
 	transport                  *http.Transport // for the application API
 	ledger                     ledger.Ledger
 	disconnects                *disconnects
@@ -48,7 +47,6 @@ type run struct {
 	// Owned by the goroutine that calls Run.
 	began          time.Time
 	feeds          []*feed
-	nats           *testbed.Process
 	performed      map[Cause]int
 	longestPause   time.Duration
 	classChanges   int

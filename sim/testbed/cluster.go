@@ -3,18 +3,15 @@ package testbed
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
-	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"sync"
 	"time"
 
-	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
-	"hawser/proto/support/freeport"
 	"hawser/proto/support/ticks"
 	"hawser/sim/testbed/proxy"
 )
@@ -24,14 +21,14 @@ const checkInterval = 500 * time.Millisecond
 
 // Config describes a Cluster.
 type Config struct {
-	Name     string // the nodes are called Name-1, Name-2 and so on
+	Name     string // Bootstrap and Join call the nodes Name-1, Name-2 and so on
 	Launch   Launcher
-	Settings Settings // for every node
-	// NATS is the host:port of an external NATS server. If it is empty, the nodes embed NATS.
-	NATS string
-	// Network, if set, carries the traffic between the nodes and to the endpoint "nats". Nodes that embed
+	Settings Settings // for every node; the cluster overrides the ID, the data directory and the addresses
+	// Network, if set, carries the traffic between the nodes and to the external NATS servers. Nodes that embed
 	// NATS then run ServeNode, so they can neither reload their configuration nor upgrade in place.
 	Network *proxy.Network
+	// DirectRoutes makes the routes between embedded NATS servers bypass Network, so that ServeNode is not needed.
+	DirectRoutes bool
 	// SmallDisks gives each node a Disk.
 	SmallDisks bool
 	// OnLog, if set, receives each line that a node prints. It may be called concurrently.
@@ -42,10 +39,12 @@ type Config struct {
 type Cluster struct {
 	Dir   string // a temporary directory, which Close removes
 	Front Balancer
+	NATS  []*NATSServer // the external servers; empty if the nodes embed NATS
 
-	config Config
-	secret string   // signs resume tokens
-	routes []string // the URLs of the embedded NATS servers' route ports
+	config     Config
+	secret     string   // signs resume tokens
+	standalone bool     // the cluster has a single node, whose NATS server needs no routes
+	routes     []string // the URLs of the embedded NATS servers' route ports
 
 	mu    sync.Mutex
 	nodes []*Node // guarded by mu
@@ -71,130 +70,48 @@ func (c *Cluster) Add(nodes ...*Node) {
 	c.nodes = append(c.nodes, nodes...)
 }
 
+// StartNATS starts external NATS servers with the given names. Call it before any node is configured. The
+// program is described in NATSConfig.
+func (c *Cluster) StartNATS(program []string, names ...string) (err error) {
+	c.NATS, err = NewNATSServers(NATSConfig{
+		Names:   names,
+		Program: program,
+		Dir:     c.Dir,
+		Network: c.config.Network,
+	})
+	for _, s := range c.NATS {
+		err = errors.Join(err, s.Start())
+	}
+	return err
+}
+
 // Bootstrap configures the nodes that form the cluster together. It does not start them.
 func (c *Cluster) Bootstrap(count int) error {
-	var free freeport.Reservation
-	defer free.Release()
-	for range count {
-		if _, err := c.newNode(&free, count > 1); err != nil {
-			return err
-		}
+	c.standalone = count == 1
+	var ids []string
+	for i := range count {
+		ids = append(ids, c.nodeID(i+1))
 	}
-	if count > 1 {
-		for _, n := range c.Nodes() {
-			c.introduce(n)
-			n.Settings["cluster.bootstrap_expect"] = count
-		}
-	}
-	return nil
+	_, err := c.NewNodes(count, ids...)
+	return err
 }
 
 // Join configures another node for a running cluster of several nodes. It does not start the node.
 func (c *Cluster) Join(ctx context.Context) (*Node, error) {
-	token, err := Admin(c.Nodes()...).CreateToken(ctx, api.CreateToken{Voter: true})
+	members := c.Nodes()
+	token, err := Admin(members...).CreateToken(ctx, api.CreateToken{Voter: true})
 	if err != nil {
 		return nil, fmt.Errorf("create a join token: %w", err)
 	}
-	var free freeport.Reservation
-	defer free.Release()
-	n, err := c.newNode(&free, true)
+	added, err := c.NewNodes(len(members), c.nodeID(len(members)+1))
 	if err != nil {
 		return nil, err
 	}
-	c.introduce(n)
-	n.Settings["cluster.bootstrap_expect"], n.Settings["cluster.join_token"] = 0, token.Secret
-	return n, nil
+	added[0].Settings["cluster.join_token"] = token.Secret
+	return added[0], nil
 }
 
-// introduce gives a node the addresses of all nodes.
-func (c *Cluster) introduce(n *Node) {
-	var admins []string
-	for _, other := range c.Nodes() {
-		admins = append(admins, "http://"+other.Admin)
-	}
-	n.Settings["cluster.join"] = admins
-	if c.routes != nil {
-		n.Settings["nats.routes"] = slices.Clip(c.routes)
-	}
-}
-
-func (c *Cluster) newNode(free *freeport.Reservation, hasPeers bool) (_ *Node, err error) {
-	cfg := c.config
-	id := cfg.Name + "-" + strconv.Itoa(len(c.Nodes())+1)
-	n := &Node{ID: id, Launch: cfg.Launch, Host: Loopback(), Log: NewTail(nil), file: filepath.Join(c.Dir, id+".yml")}
-	if cfg.OnLog != nil {
-		n.Log = NewTail(func(line []byte) { cfg.OnLog(id, line) })
-	}
-	var peer, nats, route string
-	if err := PickAddresses(free, n.Host, &n.Edge, &n.Admin, &n.API, &peer, &nats, &route); err != nil {
-		return nil, err
-	}
-	data := filepath.Join(c.Dir, id)
-	if cfg.SmallDisks {
-		if n.Disk, err = NewDisk(data); err != nil {
-			return nil, err
-		}
-		data = filepath.Join(n.Disk.Path, "data")
-	}
-	n.Settings = Settings{
-		"node.id":            id,
-		"node.data_dir":      data,
-		"node.log_format":    "json",
-		"auth.resume_secret": c.secret,
-		"edge.listen":        n.Edge,
-		"admin.listen":       n.Admin,
-		"cluster.listen":     peer,
-	}
-	maps.Copy(n.Settings, cfg.Settings)
-	if n.Settings["applications.keys"] != nil {
-		n.Settings["applications.listen"] = n.API
-	}
-	if !hasPeers {
-		route = ""
-	}
-	err = c.connect(n, peer, nats, route)
-	c.Add(n)
-	return n, err
-}
-
-// connect configures how a node reaches NATS and how the other nodes reach it. The route is empty if the
-// node's NATS server runs standalone.
-func (c *Cluster) connect(n *Node, peer, nats, route string) (err error) {
-	network := c.config.Network
-	n.Args = ServeArgs(n.file, "")
-	if network != nil {
-		if n.Settings["cluster.advertise"], err = network.Listen(n.ID, peer, proxy.ReadHello); err != nil {
-			return err
-		}
-	}
-	if server := c.config.NATS; server != "" {
-		if n.NATS = "nats://" + server; network != nil {
-			server, err = network.Listen("nats", server, proxy.From(n.ID))
-		}
-		n.Settings["nats.url"] = "nats://" + server
-		return err
-	}
-	if n.NATS, n.Settings["nats.listen"] = "nats://"+nats, nats; route == "" {
-		return nil
-	}
-	if network != nil {
-		n.Args = ServeArgs(n.file, route)
-		route, err = network.ListenForRoutes(n.ID, route)
-	}
-	n.Settings["nats.cluster_name"], n.Settings["nats.cluster_listen"] = "hawser-"+c.config.Name, route
-	c.routes = append(c.routes, "nats://"+route)
-	return err
-}
-
-// PickAddresses sets each address to a free port on host.
-func PickAddresses(free *freeport.Reservation, host string, addresses ...*string) (err error) {
-	for _, address := range addresses {
-		if *address, err = free.Pick(host); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+func (c *Cluster) nodeID(number int) string { return c.config.Name + "-" + strconv.Itoa(number) }
 
 // Start starts the given nodes and waits until the whole cluster is healthy.
 func (c *Cluster) Start(ctx context.Context, nodes ...*Node) error {
@@ -206,17 +123,25 @@ func (c *Cluster) Start(ctx context.Context, nodes ...*Node) error {
 	return c.AwaitHealthy(ctx)
 }
 
-// AwaitHealthy waits until every node is ready. A hawser node must also see all other nodes and be able to
-// write to the journal.
+// AwaitHealthy waits until every node is ready. A hawser node must also have all nodes in its placement ring
+// and be able to write to the journal.
 func (c *Cluster) AwaitHealthy(ctx context.Context) error {
 	nodes := c.Nodes()
+	var ids []string
+	for _, n := range nodes {
+		ids = append(ids, n.ID)
+	}
 	for _, n := range nodes {
 		err := n.Await(ctx, func(m Metrics) error {
-			placeable, journal := m.Sum("hawser_cluster_nodes_placeable"), m.Sum("hawser_journal_usable")
-			if n.file != "" && (int(placeable) != len(nodes) || journal != 1) {
-				return fmt.Errorf("%v of %d nodes are placeable, and hawser_journal_usable is %v", placeable, len(nodes), journal)
+			if n.file == "" {
+				return nil
 			}
-			return nil
+			if m.Sum("hawser_journal_usable") != 1 {
+				return errors.New("the journal is not usable")
+			}
+			ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+			defer cancel()
+			return CheckRing(ctx, Admin(n), ids)
 		})
 		if err != nil {
 			return err
@@ -239,30 +164,15 @@ func (c *Cluster) Balance(ctx context.Context, n *Node) {
 	}
 }
 
-// Close kills the nodes and removes their data.
+// Close kills the nodes and the external NATS servers, and removes their data.
 func (c *Cluster) Close() {
 	for _, n := range c.Nodes() {
 		if n.Kill(); n.Disk != nil {
 			n.Disk.Close()
 		}
 	}
-	_ = os.RemoveAll(c.Dir) // a leftover temporary directory does not affect any result
-}
-
-// DisableJitterDetector turns off a cluster's detection of network jitter. A busy machine delays
-// heartbeats, so the detector would otherwise change the nodes' placement weights.
-func DisableJitterDetector(ctx context.Context, admin *adminclient.Client) error {
-	update, err := admin.RingUpdate(ctx, 0, 0)
-	if err != nil {
-		return err
+	for _, s := range c.NATS {
+		s.Kill()
 	}
-	h := update.GetState().GetHealth()
-	_, err = admin.SetHealthPolicy(ctx, api.HealthPolicy{
-		SuspectAfter:     h.GetSuspectAfter(),
-		HeartbeatMS:      h.GetHeartbeatMs(),
-		StepUpMS:         h.GetStepUpMs(),
-		DeadbandPermille: h.GetDeadbandPermille(),
-		FreezePermille:   h.GetFreezePermille(),
-	})
-	return err
+	_ = os.RemoveAll(c.Dir) // a leftover temporary directory does not affect any result
 }

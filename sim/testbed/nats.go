@@ -8,16 +8,29 @@ import (
 	"net"
 	"net/url"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"hawser/proto/support/freeport"
+	"hawser/sim/testbed/proxy"
 )
 
-// NATSServer configures a nats-server process. The configuration is passed as a JSON
-// argument to the program that calls ServeNATS.
+// NATSServer is a NATS server that runs in successive processes on the same address and the same data.
+// Only one goroutine at a time may start or kill it.
 type NATSServer struct {
+	*Process // the current or the most recent process; nil before the first start
+
+	spec    natsSpec
+	program []string
+	log     io.Writer
+}
+
+// natsSpec configures a server. It is passed as a JSON argument to the program that calls ServeNATS.
+type natsSpec struct {
 	Name   string   `json:"name"`
 	Listen string   `json:"listen"` // address on which the server accepts NATS clients
 	Route  string   `json:"route"`  // address on which the server accepts other NATS servers
@@ -25,13 +38,65 @@ type NATSServer struct {
 	Store  string   `json:"store"`  // JetStream storage directory
 }
 
-// Start runs the server in a new process. The program must call ServeNATS with its last argument.
-func (s NATSServer) Start(program []string, out io.Writer) (*Process, error) {
-	spec, err := json.Marshal(s)
-	if err != nil {
-		return nil, err
+// NATSConfig describes a standalone NATS server or a NATS cluster.
+type NATSConfig struct {
+	Names   []string       // one for each server; a standalone server's name may be empty
+	Program []string       // the command line of a program that calls ServeNATS with its last argument
+	Dir     string         // the directory for the servers' data
+	Network *proxy.Network // carries the routes; required for several servers
+	Log     io.Writer      // receives the servers' output; nil discards it
+}
+
+// NewNATSServers assigns addresses to the servers. It does not start them.
+func NewNATSServers(cfg NATSConfig) (all []*NATSServer, err error) {
+	var free freeport.Reservation
+	defer free.Release()
+	for _, name := range cfg.Names {
+		s := &NATSServer{spec: natsSpec{Name: name, Store: filepath.Join(cfg.Dir, name)}, program: cfg.Program, log: cfg.Log}
+		if err := pickAddresses(&free, Loopback(), &s.spec.Listen, &s.spec.Route); err != nil {
+			return nil, err
+		}
+		all = append(all, s)
 	}
-	return Start(exec.Command(program[0], append(slices.Clone(program[1:]), string(spec))...), out)
+	for _, from := range all {
+		for _, to := range all {
+			if from == to {
+				continue
+			}
+			at, err := cfg.Network.Listen(to.Name(), to.spec.Route, proxy.From(from.Name()))
+			if err != nil {
+				return nil, err
+			}
+			from.spec.Routes = append(from.spec.Routes, at)
+		}
+	}
+	return all, nil
+}
+
+// Name returns the name of the server, which is also its endpoint on a proxy.Network.
+func (s *NATSServer) Name() string { return s.spec.Name }
+
+// URL returns the URL that reaches the server without a proxy.
+func (s *NATSServer) URL() string { return "nats://" + s.spec.Listen }
+
+// Start runs the server in a new process without waiting for it to listen.
+func (s *NATSServer) Start() error {
+	spec, err := json.Marshal(s.spec)
+	if err != nil {
+		return err
+	}
+	p, err := Start(exec.Command(s.program[0], append(slices.Clone(s.program[1:]), string(spec))...), s.log)
+	if err == nil {
+		s.Process = p
+	}
+	return err
+}
+
+// Kill kills the server if it is running, and waits for it to exit.
+func (s *NATSServer) Kill() {
+	if s.Process != nil {
+		s.Process.Kill()
+	}
 }
 
 // natsStart is the time allowed for a server to start listening.
@@ -41,7 +106,7 @@ const natsStart = time.Minute
 // The simulator runs NATS in separate processes so that it can kill a server without
 // killing a node.
 func ServeNATS(spec string, stdin io.Reader) error {
-	var s NATSServer
+	var s natsSpec
 	if err := json.Unmarshal([]byte(spec), &s); err != nil {
 		return fmt.Errorf("testbed: nats-server: %w", err)
 	}
@@ -63,10 +128,10 @@ func ServeNATS(spec string, stdin io.Reader) error {
 	return nil
 }
 
-func (s NATSServer) options() (*server.Options, error) {
+func (s natsSpec) options() (*server.Options, error) {
 	o := &server.Options{ServerName: s.Name, NoSigs: true, NoLog: true, JetStream: true, StoreDir: s.Store}
 	var err error
-	if o.Host, o.Port, err = hostPort(s.Listen); err != nil || s.Route == "" {
+	if o.Host, o.Port, err = hostPort(s.Listen); err != nil || len(s.Routes) == 0 {
 		return o, err
 	}
 	// Hide the real addresses so that all traffic goes through the proxies. Each NATS

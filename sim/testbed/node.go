@@ -17,6 +17,7 @@ import (
 
 	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
+	"hawser/edge/node/config"
 	"hawser/proto/support/ticks"
 )
 
@@ -50,7 +51,6 @@ type Settings map[string]any
 type Node struct {
 	// Immutable after the first start.
 	ID               string
-	Launch           Launcher
 	Args             []string
 	Host             string // the node's own loopback address
 	Edge, Admin, API string // host:port
@@ -59,15 +59,16 @@ type Node struct {
 	Log              *Tail
 	Disk             *Disk // nil unless Config.SmallDisks is set
 
+	Launch Launcher // builds the command for the next start
 	// Settings take effect when Configure writes them and the node reads its file. Start calls Configure.
 	Settings Settings
 	file     string
 	process  atomic.Pointer[Process]
 }
 
-// ServeArgs returns the arguments that run a node with the given configuration file. If routeListen is not
+// serveArgs returns the arguments that run a node with the given configuration file. If routeListen is not
 // empty, the program must call ServeNode.
-func ServeArgs(file, routeListen string) []string {
+func serveArgs(file, routeListen string) []string {
 	if routeListen != "" {
 		return []string{"sim", "node", file, routeListen}
 	}
@@ -94,6 +95,14 @@ func (n *Node) Configure() error {
 		return err
 	}
 	return os.WriteFile(n.file, text, 0o600)
+}
+
+// Config writes the node's configuration file and returns the configuration that the node will read from it.
+func (n *Node) Config() (config.Config, error) {
+	if err := n.Configure(); err != nil {
+		return config.Config{}, err
+	}
+	return config.Load(config.Sources{Base: config.Default(), File: n.file})
 }
 
 // Start starts a process without waiting for it to become ready.

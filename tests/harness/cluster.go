@@ -284,11 +284,8 @@ var Stale = adminclient.Consistency("stale")
 
 // View returns this node's copy of the placement ring, or nil if the node does not respond.
 func (n *Node) View(ctx context.Context) *ring.View {
-	update, err := n.AdminClient().RingUpdate(ctx, 0, 0)
-	if err != nil || update.GetState() == nil {
-		return nil
-	}
-	return ring.NewView(update.GetState())
+	v, _ := testbed.ReadRing(ctx, n.AdminClient()) // nil after an error
+	return v
 }
 
 // MustView is like View, but retries until the node responds and fails the test on timeout.
@@ -303,16 +300,10 @@ func (n *Node) MustView() *ring.View {
 // no others.
 func (c *Cluster) AwaitRing() {
 	c.T.Helper()
-	want := IDs(c.Live())
 	for _, n := range c.Live() {
-		var got []string
-		if !testkit.Poll(func() bool {
-			if v := n.View(c.T.Context()); v != nil {
-				got = slices.Sorted(slices.Values(v.Ring.Nodes()))
-			}
-			return slices.Equal(got, want)
-		}) {
-			c.T.Fatalf("the placement ring on %s contains %v, want %v", n.ID, got, want)
+		var err error
+		if !testkit.Poll(func() bool { err = testbed.CheckRing(c.T.Context(), n.AdminClient(), IDs(c.Live())); return err == nil }) {
+			c.T.Fatalf("%s: %v", n.ID, err)
 		}
 	}
 }
@@ -323,33 +314,10 @@ func (c *Cluster) promote() {
 	c.T.Helper()
 	want := min(c.config.Voters, len(c.Nodes))
 	want -= (want + 1) % 2 // the autopilot keeps the number of voters odd
-	for _, n := range c.Nodes[1:want] {
-		if _, err := c.Admin().PromoteRaftServer(testkit.Context(c.T), api.RaftMember{ID: n.ID}); err != nil {
-			c.T.Fatalf("promote %s: %v", n.ID, err)
-		}
-	}
-	c.awaitVoters(want)
-}
-
-// awaitVoters waits until the cluster has exactly the given number of healthy voters.
-func (c *Cluster) awaitVoters(want int) {
-	c.T.Helper()
-	var last string
-	if !testkit.Poll(func() bool {
-		s, err := c.Admin().RaftServers(c.T.Context(), adminclient.Consistency("leader"))
-		last = fmt.Sprintf("%+v, %v", s, err)
-		if err != nil {
-			return false
-		}
-		voters := 0
-		for _, server := range s.Servers {
-			if server.Voter && server.Healthy {
-				voters++
-			}
-		}
-		return voters == want
-	}) {
-		c.T.Fatalf("want %d healthy voters, got %s", want, last)
+	ctx, cancel := context.WithTimeout(c.T.Context(), time.Duration(want)*testkit.Patience)
+	defer cancel()
+	if err := testbed.Promote(ctx, c.Admin(), want, IDs(c.Nodes[1:want])...); err != nil {
+		c.T.Fatal(err)
 	}
 }
 

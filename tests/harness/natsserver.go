@@ -6,7 +6,6 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"hawser/proto/support/freeport"
 	"hawser/sim/testbed"
 	"hawser/tests/testkit"
 )
@@ -16,41 +15,45 @@ const natsArgument = "nats-server"
 
 // NATSServer is a NATS server in a separate process.
 type NATSServer struct {
-	t       *testing.T
-	spec    testbed.NATSServer
-	process *testbed.Process
+	t      *testing.T
+	server *testbed.NATSServer
 }
 
 // StartNATS runs a nats-server on a free port.
 func StartNATS(t *testing.T) *NATSServer {
 	t.Helper()
-	n := &NATSServer{t: t, spec: testbed.NATSServer{Listen: FreeAddresses(t, 1)[0], Store: t.TempDir()}}
+	servers, err := testbed.NewNATSServers(testbed.NATSConfig{
+		Names:   []string{""},
+		Program: []string{os.Args[0], natsArgument},
+		Dir:     t.TempDir(),
+		Log:     os.Stderr,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := &NATSServer{t: t, server: servers[0]}
+	t.Cleanup(n.Kill) // one early cleanup, so that the server outlives the nodes
 	n.Restart()
 	return n
 }
 
 // Kill kills the server. It is safe to call more than once.
-func (n *NATSServer) Kill() { n.process.Kill() }
+func (n *NATSServer) Kill() { n.server.Kill() }
 
 // Signal sends a signal to the server, typically SIGSTOP or SIGCONT. After sending SIGSTOP,
 // it waits until the server has stopped. A stopped server keeps its connections open but
 // does not respond.
 func (n *NATSServer) Signal(s os.Signal) {
 	n.t.Helper()
-	signal(n.t, n.process, s)
+	signal(n.t, n.server.Process, s)
 }
 
 // Restart starts the server again on the same address.
 func (n *NATSServer) Restart() {
 	n.t.Helper()
-	p, err := n.spec.Start([]string{os.Args[0], natsArgument}, os.Stderr)
-	if err != nil {
+	if err := n.server.Start(); err != nil {
 		n.t.Fatal(err)
 	}
-	if n.process == nil { // one early cleanup, so that the server outlives the nodes
-		n.t.Cleanup(n.Kill)
-	}
-	n.process = p
 	testkit.Eventually(n.t, "nats-server accepts clients", func() bool {
 		nc, err := nats.Connect(n.URL(), nats.NoReconnect())
 		if err == nil {
@@ -61,7 +64,7 @@ func (n *NATSServer) Restart() {
 }
 
 // URL returns the server's client URL, which does not change on restart.
-func (n *NATSServer) URL() string { return "nats://" + n.spec.Listen }
+func (n *NATSServer) URL() string { return n.server.URL() }
 
 // ConnectApp connects to NATS as a backend would. The connection is closed when the test
 // ends.
@@ -123,15 +126,11 @@ func NextMessage(t *testing.T, sub *nats.Subscription) *nats.Msg {
 
 // FreeAddresses returns n unused loopback addresses. It is intended for servers that must
 // be configured with each other's addresses before they start.
-func FreeAddresses(t *testing.T, n int) (all []string) {
+func FreeAddresses(t *testing.T, n int) []string {
 	t.Helper()
-	for range n {
-		l, err := freeport.Hold(Loopback())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close() // keep this port reserved until all n ports have been chosen
-		all = append(all, l.Addr().String())
+	all, err := testbed.FreeAddresses(n)
+	if err != nil {
+		t.Fatal(err)
 	}
 	return all
 }
