@@ -16,6 +16,7 @@ type simulation struct {
 	*queue
 	now       time.Time
 	respond   func(e *event) (*failure, time.Duration) // a batch gets the response of its first failing event
+	wakeAt    time.Time                                // like the real sender, the simulation sleeps until then unless the queue changes
 	inFlight  []flight
 	requests  int
 	queued    map[string]time.Time     // keyed by lane
@@ -39,7 +40,7 @@ func newSimulation(batch int, respond func(*event) (*failure, time.Duration)) *s
 }
 
 func (s *simulation) open(tenant, user, session string) {
-	s.queued[session] = s.now
+	s.queued[session], s.wakeAt = s.now, s.now
 	s.push(&event{origin: origin{tenant, user, session}, at: position{s.pushed + 1, 0}, time: s.now}, s.now)
 }
 
@@ -57,20 +58,25 @@ func (s *simulation) run(t *testing.T, d time.Duration) {
 					s.delivered[e.lane] = s.now.Sub(s.queued[e.lane])
 				}
 			}
+			s.wakeAt = s.now
 			return true
 		})
-		for r, _ := s.nextRequest(s.now); r != nil; r, _ = s.nextRequest(s.now) {
-			f := flight{r, nil, s.now}
-			for _, e := range r.events {
-				if failure, takes := s.respond(e); failure != nil && f.failure == nil {
-					f.failure, f.ends = failure, s.now.Add(takes)
-				}
-			}
-			s.requests++
-			if s.inFlight = append(s.inFlight, f); len(s.inFlight) > s.concurrency {
-				t.Fatalf("%d requests are in flight", len(s.inFlight))
-			}
+		if !s.now.Before(s.wakeAt) {
+			s.wakeAt = s.now.Add(s.startReady(s.now, func(r *request) { s.start(t, r) }))
 		}
+	}
+}
+
+func (s *simulation) start(t *testing.T, r *request) {
+	f := flight{r, nil, s.now}
+	for _, e := range r.events {
+		if failure, takes := s.respond(e); failure != nil && f.failure == nil {
+			f.failure, f.ends = failure, s.now.Add(takes)
+		}
+	}
+	s.requests++
+	if s.inFlight = append(s.inFlight, f); len(s.inFlight) > s.concurrency {
+		t.Fatalf("%d requests are in flight", len(s.inFlight))
 	}
 }
 
