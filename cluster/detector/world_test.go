@@ -35,7 +35,7 @@ type world struct {
 	leader string             // the leader's ID; that node may be dead
 	term   uint64
 	index  uint64
-	state  *clusterv1.State
+	latest *ring.View // built once for each command, because tests poll it
 	events []Event
 	slow   time.Duration // delay of the leader's commands
 }
@@ -105,7 +105,7 @@ func skipLong(t *testing.T) {
 }
 
 func newWorld(t *testing.T, rng *rand.Rand, n, voters int) *world {
-	w := &world{t: t, rng: rng, cuts: map[[2]string]bool{}, leader: "n0", term: 1, state: &clusterv1.State{}}
+	w := &world{t: t, rng: rng, cuts: map[[2]string]bool{}, leader: "n0", term: 1, latest: ring.NewView(&clusterv1.State{})}
 	for i := range n {
 		m := &member{w: w, id: fmt.Sprint("n", i), listeners: map[*listener]bool{}}
 		m.incarnation.Store(1)
@@ -220,7 +220,7 @@ func (w *world) node(i int) *member { return w.nodes[i] }
 func (w *world) view() *ring.View {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return ring.NewView(w.state)
+	return w.latest
 }
 
 func (w *world) record(id string) *clusterv1.Node { return w.view().Node(id) }
@@ -273,10 +273,10 @@ func (w *world) apply(c *clusterv1.Command) *clusterv1.Result {
 	c = proto.CloneOf(c)
 	c.CommandSet = 1
 	c.TimeMs = time.Now().UnixMilli()
-	state, result := ring.Apply(w.state, w.index, w.term, c)
-	w.state = state
+	state, result := ring.Apply(w.latest.State, w.index, w.term, c)
+	view := w.latest.Next(state)
+	w.latest = view
 	w.mu.Unlock()
-	view := ring.NewView(state)
 	for _, m := range w.nodes {
 		if m.is(up) {
 			m.view.Store(view)
