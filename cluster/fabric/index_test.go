@@ -17,6 +17,7 @@ import (
 	"hawser/cluster/fabric/natstest"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/channelrule"
+	"hawser/tests/testkit"
 )
 
 const (
@@ -69,6 +70,14 @@ func (r *indexRig) store(channel, text string) *clientv1.Position {
 		r.t.Fatal(err)
 	}
 	return &clientv1.Position{Incarnation: r.other.Streams()[0].Epoch, Seq: ack.Sequence}
+}
+
+// send is like store, but does not wait. The publication is stored before that of the next call of store.
+func (r *indexRig) send(channel, text string) {
+	r.t.Helper()
+	if err := r.nc.Publish("hw.pub.acme."+channel, []byte(text)); err != nil {
+		r.t.Fatal(err)
+	}
 }
 
 // end returns the position that a new subscriber would get.
@@ -144,7 +153,7 @@ func TestRecoveryBesideAFullChannel(t *testing.T) {
 	busy := r.store("h.busy", "seen")
 	empty := r.end("h.empty")
 	for i := range 500 {
-		r.store("h.busy", fmt.Sprint(i))
+		r.send("h.busy", fmt.Sprint(i))
 	}
 	r.store("h.empty", "missed")
 	r.wantRecovered("h.empty", empty, "missed")
@@ -292,15 +301,18 @@ func TestIndexOfATenant(t *testing.T) {
 	natstest.Eventually(t, "the tenant's index is deleted", func() bool { return natstest.StreamOf(t, nc, indexStream).CachedInfo().State.Msgs == 0 })
 }
 
-// TestIndexIsBounded fills the smallest index, which has 1 MiB.
+// TestIndexIsBounded fills the smallest index, which has 1 MiB. That is too slow with the race detector,
+// which therefore sees only the beginning of the load.
 func TestIndexIsBounded(t *testing.T) {
 	r := newIndexRig(t, func(cfg *Config) { cfg.Classes[0].Storage = channelrule.InMemory })
 	evicted := r.store("h.evicted", "seen")
 	r.store("h.evicted", "removed")
-	for i := range 100_000 {
-		if err := r.nc.Publish(fmt.Sprint("hw.pub.acme.h.c", i), nil); err != nil {
-			t.Fatal(err)
-		}
+	channels, fills := 100_000, !testkit.Race(t)
+	if !fills {
+		channels = 5000
+	}
+	for i := range channels {
+		r.send(fmt.Sprint("h.c", i), "")
 		if i%1000 == 0 {
 			r.store("h.pace", "")
 		}
@@ -310,7 +322,7 @@ func TestIndexIsBounded(t *testing.T) {
 	natstest.Eventually(t, "a recent channel recovers", func() bool { return catchUp(t, r.other, "h.quiet", quiet).recovered })
 	r.wantGap("h.evicted", evicted)
 	size := natstest.StreamOf(t, r.nc, indexStream).CachedInfo().State.Bytes
-	if n := r.leader.Stats().HistoryIndex.Evicted; n == 0 || size > 1<<20+256<<10 {
+	if n := r.leader.Stats().HistoryIndex.Evicted; fills && n == 0 || size > 1<<20+256<<10 {
 		t.Errorf("got %d evictions and %d bytes, want evictions and about 1 MiB", n, size)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"strconv"
 	"testing"
 
 	"hawser/cluster/ring"
@@ -146,7 +147,8 @@ func (w *town) tick() {
 // arrive connects a client to the given entry node. The before parameter is the session's
 // previous node.
 func (w *town) arrive(entry, before string, rng *rand.Rand) {
-	node := w.loads[entry].Place(w.view, Entry{Self: entry, Own: w.has[entry], Random: rng.Float64()}, Session{"t", fmt.Sprint(rng.Uint64()), before})
+	at := Entry{Self: entry, Own: w.has[entry], Random: rng.Float64()}
+	node := w.loads[entry].Place(w.view, at, Session{"t", strconv.FormatUint(rng.Uint64(), 10), before})
 	if node != entry {
 		w.relayed++
 	}

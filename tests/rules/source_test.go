@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"hawser/tests/testkit"
 )
 
 // module is the module path in go.mod.
@@ -96,6 +98,9 @@ var parseAll = sync.OnceValues(func() ([]*sourceFile, error) {
 // sourceFiles returns all Go files outside testdata directories.
 func sourceFiles(t *testing.T) []*sourceFile {
 	t.Helper()
+	if testkit.Race(t) {
+		t.Skip("parsing the repository is slow with the race detector, and uses only one goroutine")
+	}
 	all, err := parseAll()
 	if err != nil {
 		t.Fatal(err)
