@@ -1,15 +1,18 @@
 package actors
 
 import (
+	"math"
+
 	"hawser/actors/internal/recent"
 	clientv1 "hawser/proto/client/v1"
 )
 
-// exclusion identifies the session that must not receive a publication. The publication's
+// exclusion identifies the subscribers that must not receive a publication. The publication's
 // frames are still shared by all other subscribers.
 type exclusion struct {
-	session  string
-	position *clientv1.Position // the publication's position; nil if the channel has no history
+	session     string             // may be empty
+	openedAfter int64              // excludes the connections that opened after this value of System.clockMillis
+	position    *clientv1.Position // the publication's position; nil if the channel has no history
 }
 
 // exclusionOf returns the exclusion for p, or nil if p excludes no session. The tail is nil
@@ -18,11 +21,15 @@ func exclusionOf(p *clientv1.Publication, tail *recent.Tail) *exclusion {
 	if p.ExcludeSession == "" {
 		return nil
 	}
-	e := &exclusion{session: p.ExcludeSession}
+	e := &exclusion{session: p.ExcludeSession, openedAfter: math.MaxInt64}
 	if tail != nil && p.Seq != 0 {
 		e.position = &clientv1.Position{Incarnation: tail.SnapshotSince(nil).Position.GetIncarnation(), Seq: p.Seq}
 	}
 	return e
+}
+
+func (e *exclusion) excludes(c *Conn) bool {
+	return e.session == c.sessionID || c.opened > e.openedAfter
 }
 
 // skipExcluded sends the excluded subscriber the publication's position instead of the

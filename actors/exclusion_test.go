@@ -3,6 +3,7 @@ package actors
 import (
 	"strings"
 	"testing"
+	"time"
 
 	clientv1 "hawser/proto/client/v1"
 )
@@ -61,4 +62,23 @@ func TestExclusionWithoutHistory(t *testing.T) {
 	w.settle()
 	ann.hears("")
 	bob.wants(`{"publication":{"channel":"fire","data":1}}`)
+}
+
+// TestLatePublication verifies that a delayed publication reaches only the connections that were open when it was sent.
+func TestLatePublication(t *testing.T) {
+	w := newWorld(t, nil)
+	stayed, sender := w.dial("ann").subscribe("news"), w.dial("bob").subscribe("news")
+	w.tick(2 * time.Second)
+	arrived := w.dial("cat").subscribe("news")
+	w.tick(time.Second)
+	for _, c := range []*client{stayed, sender, arrived} {
+		c.take()
+	}
+	w.system.DeliverLate("acme", &clientv1.Publication{Channel: "news", Data: []byte("1"), ExcludeSession: sender.conn.sessionID}, 2*time.Second)
+	w.system.DeliverLate("acme", &clientv1.Publication{Channel: "news", Data: []byte("2")}, time.Second)
+	w.settle()
+	const first, second = `{"publication":{"channel":"news","data":1}}`, `{"publication":{"channel":"news","data":2}}`
+	stayed.wants(first, second)
+	sender.wants(second)
+	arrived.wants(second)
 }

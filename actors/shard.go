@@ -70,7 +70,7 @@ type delivery struct {
 	item     *recent.Item                   // nil if the channel has no history
 	change   *stateChange                   // nil unless the channel is a state channel
 	frames   [ports.WireCount]*outbox.Frame // indexed by Wire.Index; nil for formats that no subscriber uses
-	excluded *exclusion                     // nil unless the publication excludes a session
+	excluded *exclusion                     // nil unless the publication excludes a session or is late
 	notice   bool                           // true for a notice of the channel's position, false for a publication
 }
 
@@ -280,7 +280,7 @@ func (s *shard) deliverTo(t *tally, c *Conn) {
 	if f == nil || t.item != nil && s.alreadyReceived(c, t.topic, t.item) {
 		return // c joined after the publication was encoded, or already received the publication while joining
 	}
-	if t.excluded != nil && t.excluded.session == c.sessionID {
+	if t.excluded != nil && t.excluded.excludes(c) {
 		s.skipExcluded(t.delivery, c)
 		return
 	}

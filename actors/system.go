@@ -382,6 +382,13 @@ func (s *System) Deliver(tenant, channel string, seq uint64, data []byte) {
 // a traceparent. Subscribers see the sender only if the channel's rule allows it. p must
 // not be modified afterward.
 func (s *System) DeliverPublication(tenant string, p *clientv1.Publication) {
+	s.DeliverLate(tenant, p, 0)
+}
+
+// DeliverLate is like DeliverPublication for a publication without history that was sent at least
+// the given time ago. It skips the connections that have opened since then, because their clients may
+// have received the publication on another node. A delay of 0 skips none.
+func (s *System) DeliverLate(tenant string, p *clientv1.Publication, delay time.Duration) {
 	if p.Seq != 0 { // other publications cannot be recovered, so they are delivered for as long as possible
 		defer s.gate.leave()
 		if !s.gate.enter() {
@@ -393,6 +400,9 @@ func (s *System) DeliverPublication(tenant string, p *clientv1.Publication) {
 		return // the last subscriber left while the publication was in transit
 	}
 	d := &delivery{topic: t, excluded: exclusionOf(p, t.tail.Load())}
+	if delay > 0 {
+		d.excluded = &exclusion{session: p.ExcludeSession, openedAfter: s.clockMillis() - delay.Milliseconds()}
+	}
 	slow := outbox.SlowPolicy(t.slow.Load())
 	if tail := t.tail.Load(); tail != nil && p.Seq != 0 {
 		if d.item = tail.Append(p, s.millis.Load()); d.item == nil {

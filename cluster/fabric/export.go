@@ -50,6 +50,7 @@ func (f *Fabric) exportSubjects() (subjects []string) {
 
 // pushAndExport queues a publication on a channel without history. The message o must encode p.
 func (f *Fabric) pushAndExport(tenant string, p *clientv1.Publication, o bus.Outgoing) *status.Error {
+	o.Reply = f.peers.stamp()
 	if !f.cfg.Export.selects(p.Channel) {
 		return f.publisher.Push(o)
 	}

@@ -506,9 +506,7 @@ func (f *Fabric) dispatch(n *bus.Lane, m *nats.Msg) {
 	switch k {
 	case bus.KindFire:
 		f.countIn(m)
-		p := f.readPublication(name, m)
-		p.TimeMs = uint64(time.Now().UnixMilli())
-		f.receiver.Deliver(tenant, p)
+		f.deliverUnstored(tenant, f.readPublication(name, m), m.Reply)
 	case bus.KindUser, bus.KindSession:
 		f.handleDirect(m, k, tenant, name)
 	case bus.KindCanary:

@@ -45,6 +45,8 @@ type peerWatch struct {
 	barrier *bus.Barrier
 	kick    chan struct{} // wakes heartbeatLoop; capacity 1, never closed
 
+	stampPrefix string // see stamp; immutable after newPeerWatch
+
 	state atomic.Pointer[peers.State] // written while mu is held
 	drops drops
 
@@ -53,7 +55,7 @@ type peerWatch struct {
 	releasedAt time.Time // the value of State.Since when the backends were last disconnected
 
 	mu            sync.Mutex
-	table         *peers.Table      // guarded by mu
+	table         *peers.Table      // guarded by mu, except for Table.Start
 	announcements map[string][]byte // as last passed to handleAnnouncements; guarded by mu
 }
 
@@ -63,6 +65,9 @@ func newPeerWatch(f *Fabric) *peerWatch {
 	w.nodes = bus.NewNodes(f.ctx, f.cfg.Prefix, f.control, f.publisher)
 	w.barrier = bus.NewBarrier(w.nodes, f.nonce, w.wake)
 	isClustered := f.server.Servers() != nil
+	if f.server == nil || isClustered {
+		w.stampPrefix = w.subject(subjectSent, f.nonce) + "."
+	}
 	w.table = peers.NewTable(peers.Config{
 		Self:       peers.ID{Node: f.cfg.NodeID, Process: f.nonce},
 		Interval:   f.cfg.CanaryInterval,

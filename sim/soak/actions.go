@@ -53,7 +53,7 @@ func (r *run) perform(ctx context.Context, s Step) error {
 		action, disruptive = r.operation(s.Action), false
 	}
 	if disruptive {
-		defer r.ledger.Except(r.disruption(s.Action))()
+		defer r.ledger.Except(r.disruption())()
 	}
 	if err := action(ctx, s); err != nil {
 		return err
@@ -84,16 +84,15 @@ func (r *run) awaitLinks(ctx context.Context) error {
 }
 
 // disruption returns the exceptions that apply whenever a node or a link is out of service.
-func (r *run) disruption(action Cause) ledger.Exception {
+func (r *run) disruption() ledger.Exception {
 	return ledger.Exception{
 		// Only hawser's own protocol has a notice for losses between regions.
 		Loss: func(c ledger.Client, f *ledger.Feed, _ string) bool {
 			return f.Shared && c.Region == "west" && !c.Warned
 		},
 		// A stream may drop publications before a leader has indexed them.
-		Gap:     func(*ledger.Feed) bool { return r.config.has(ShortRetention) },
-		Repeats: action == CutLink || action == Isolate || action == Pause,
-		Lead:    cutOffLead,
+		Gap:  func(*ledger.Feed) bool { return r.config.has(ShortRetention) },
+		Lead: cutOffLead,
 	}
 }
 

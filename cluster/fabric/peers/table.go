@@ -12,6 +12,8 @@ const (
 	// maxExchange is how long a starting node may take to learn the subscriptions of a peer before
 	// the link counts as broken.
 	maxExchange = time.Minute
+	// maxBacklogTime is how long after the end of a peer's silence its delayed publications may still arrive.
+	maxBacklogTime = time.Minute
 )
 
 // Config configures a Table.
@@ -59,6 +61,10 @@ type State struct {
 	// accepting. It does not count the failure of another node, which can lose only the
 	// publications that the failed node accepted in its last moments.
 	Losses uint64
+	// Delayed holds the processes that are silent or were recently, so that their publications may
+	// arrive late. Each value is the latest local time at which the process can have started.
+	// The map must not be modified.
+	Delayed map[string]time.Time
 }
 
 // A peer is a Table's entry for another process. All times are read from the local clock.
@@ -73,6 +79,9 @@ type peer struct {
 	linked     bool
 	everLinked bool
 	echo       time.Duration // this node's Uptime as of which the peer is linked with it, or 0
+
+	startedBy time.Time // the peer's start according to its latest prompt heartbeat, which is never too early
+	silentAt  time.Time // when the peer was last found to be silent
 
 	relayed   Status // the latest Status that another node has repeated
 	relayedAt time.Time
@@ -159,6 +168,9 @@ func (t *Table) status(now time.Time) Status {
 // uptime returns the age of the process. It is never 0.
 func (t *Table) uptime(now time.Time) time.Duration { return now.Sub(t.start) + 1 }
 
+// Start returns the time from which Status.Uptime counts. It is safe for concurrent use.
+func (t *Table) Start() time.Time { return t.start }
+
 // Receive records a heartbeat, which may be this node's own.
 func (t *Table) Receive(h Heartbeat, now time.Time) {
 	defer t.evaluate(now)
@@ -167,6 +179,7 @@ func (t *Table) Receive(h Heartbeat, now time.Time) {
 		return
 	}
 	p := t.find(h.ID, now)
+	t.noteSilence(p, now) // this process may have been suspended since the last evaluation
 	// A peer that returns without accepting has noticed the failure, and it was reported when the
 	// peer fell silent.
 	hasGap := h.Number > p.last.Number+1 && (h.Accepting || !p.excused && !p.heardAt.IsZero())
@@ -178,6 +191,9 @@ func (t *Table) Receive(h Heartbeat, now time.Time) {
 			continue
 		}
 		p.linked = true
+		if t.uptime(now)-other.Uptime <= t.cfg.Timeout { // h repeats a recent heartbeat, so it has not been held up for long
+			p.startedBy = now.Add(-h.Uptime)
+		}
 		if other.Linked {
 			p.echo = other.Uptime
 		}

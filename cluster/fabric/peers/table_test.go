@@ -401,3 +401,35 @@ func TestRandomFaults(t *testing.T) {
 		m.wantAtRisk()
 	}
 }
+
+// TestDelayedPeer verifies that the heartbeats that a cut has held up do not make the publications
+// between them look recent.
+func TestDelayedPeer(t *testing.T) {
+	m := newMesh(t, 3)
+	m.run(2 * interval)
+	sender, receiver := m.tables["n1"], m.tables["n2"]
+	if got := receiver.State().Delayed; got != nil {
+		t.Fatalf("healthy cluster: got %v, want no delayed peer", got)
+	}
+	wantStart := func(when string) {
+		t.Helper()
+		got := receiver.State().Delayed
+		if late := got[sender.cfg.Self.Process].Sub(sender.Start()); len(got) != 1 || late < -time.Nanosecond || late > step {
+			t.Errorf("%s: got %v, want only n1 with the start %v", when, got, sender.Start())
+		}
+	}
+	m.cut[pair("n1", "n2")], m.cut[pair("n1", "n3")] = true, true
+	m.run(interval)
+	heldUp := sender.NextHeartbeat(m.now)
+	m.run(2 * timeout)
+	wantStart("during the cut")
+	receiver.Receive(heldUp, m.now)
+	wantStart("after an old heartbeat")
+	clear(m.cut)
+	m.run(2 * timeout)
+	wantStart("after the cut")
+	m.run(maxBacklogTime)
+	if got := receiver.State().Delayed; got != nil {
+		t.Errorf("long after the cut: got %v, want no delayed peer", got)
+	}
+}

@@ -16,6 +16,7 @@ var (
 // evaluate brings the State up to date.
 func (t *Table) evaluate(now time.Time) {
 	t.expire(now)
+	t.state.Delayed = t.findDelayed(now)
 	t.state.Broken = nil
 	var broken []*peer
 	for _, p := range t.peers {
@@ -73,6 +74,25 @@ func (t *Table) expire(now time.Time) {
 			p.excused = false // this node may be the one that is cut off
 		}
 	}
+}
+
+func (t *Table) noteSilence(p *peer, now time.Time) {
+	if !p.startedBy.IsZero() && now.Sub(p.heardAt) > t.cfg.Timeout {
+		p.silentAt = now
+	}
+}
+
+// findDelayed returns the value of State.Delayed, which is nil in a healthy cluster.
+func (t *Table) findDelayed(now time.Time) (starts map[string]time.Time) {
+	for _, p := range t.peers {
+		if t.noteSilence(p, now); now.Sub(p.silentAt) <= maxBacklogTime {
+			if starts == nil {
+				starts = make(map[string]time.Time)
+			}
+			starts[p.id.Process] = p.startedBy
+		}
+	}
+	return starts
 }
 
 // loseContact records that a peer is no longer heard. Its last publications may not have arrived.

@@ -1,7 +1,10 @@
 package messaging
 
 import (
+	"time"
+
 	"hawser/actors"
+	"hawser/cluster/fabric"
 	"hawser/cluster/regions/homes"
 	"hawser/edge/observe/otlp"
 	clientv1 "hawser/proto/client/v1"
@@ -17,6 +20,8 @@ type receiver struct {
 	system    func() *actors.System
 }
 
+var _ fabric.LateReceiver = (*receiver)(nil)
+
 // privateClaims returns the private claims of a session's user, which are sent to backends.
 func (r *receiver) privateClaims(session string) []byte {
 	if s := r.system(); s != nil {
@@ -26,12 +31,15 @@ func (r *receiver) privateClaims(session string) []byte {
 }
 
 // Deliver implements fabric.Receiver.
-func (r *receiver) Deliver(tenant string, p *clientv1.Publication) {
+func (r *receiver) Deliver(tenant string, p *clientv1.Publication) { r.DeliverLate(tenant, p, 0) }
+
+// DeliverLate implements fabric.LateReceiver.
+func (r *receiver) DeliverLate(tenant string, p *clientv1.Publication, delay time.Duration) {
 	r.homes.Deliver(tenant, p) // first, because the actors take ownership of p
 	if s := r.system(); s != nil {
 		r.telemetry.Deliver(tenant, p.Channel, trace.Join(p.Traceparent, p.Tracestate), func(next string) {
 			p.Traceparent, p.Tracestate = trace.Split(trace.Sampled(next))
-			s.DeliverPublication(tenant, p)
+			s.DeliverLate(tenant, p, delay)
 		})
 	}
 }

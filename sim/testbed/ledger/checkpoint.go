@@ -91,13 +91,7 @@ func (a *Account) unexplainedLosses(confirmed uint64) (lost []publication) {
 	return lost
 }
 
-// unexplainedRepeats returns when publications without history arrived twice outside of all moves and exceptions.
+// unexplainedRepeats returns when publications without history arrived twice outside of all moves.
 func (a *Account) unexplainedRepeats() []time.Time {
-	return slices.DeleteFunc(slices.Clone(a.repeats), func(at time.Time) bool {
-		arrival := period{at, at}
-		excepts := func(e *exception) bool {
-			return e.Repeats && e.overlaps(arrival) && (slices.ContainsFunc(a.moves, e.overlaps) || slices.ContainsFunc(a.warnings, e.overlaps))
-		}
-		return slices.ContainsFunc(a.moves, arrival.overlaps) || slices.ContainsFunc(a.feed.ledger.exceptions, excepts)
-	})
+	return slices.DeleteFunc(slices.Clone(a.repeats), func(at time.Time) bool { return slices.ContainsFunc(a.moves, period{at, at}.overlaps) })
 }

@@ -68,9 +68,6 @@ type Exception struct {
 	Loss func(c Client, f *Feed, node string) bool
 	// Gap, if set, reports whether a feed's history may become impossible to recover.
 	Gap func(f *Feed) bool
-	// Repeats is true if publications without history may be held back, so that a client that has changed
-	// nodes in the meantime receives them again.
-	Repeats bool
 	// Lead is how long before the fault a publication may have been confirmed.
 	Lead time.Duration
 }

@@ -59,7 +59,6 @@ func play(properties Feed, c Client, script string) (violated string, counts Del
 		"wait":     func() { <-time.After(NoticeWithin) },
 		"foreign":  func() { a.Received([]byte(`{"feed":"globex/news","n":1}`)) },
 		"forged":   func() { a.CheckOrigin(false) },
-		"cut":      func() { endException = l.Except(Exception{Repeats: true}) },
 		"mended":   func() { endException() },
 		"fault": func() {
 			endException = l.Except(Exception{Loss: func(c Client, _ *Feed, _ string) bool { return !c.Warned }, Gap: func(*Feed) bool { return true }})
@@ -120,8 +119,8 @@ func TestGuarantees(t *testing.T) {
 		{fire, native, "sub p end p sub", ""},
 		{fire, native, "sub p 1 1", "P15"},
 		{fire, native, "sub p p 1 1 move", ""},
-		{fire, native, "sub cut p 1 move wait 1 mended", ""},
-		{fire, native, "sub cut p 1 1 mended", "P15"},
+		{fire, native, "sub fault p 1 move wait 1 mended", "P15"},
+		{fire, native, "sub fault p 1 1 mended", "P15"},
 		{fire, native, "sub fault p mended", "P15"},
 		{fire, pusher, "sub fault p mended", ""},
 		{fire, pusher, "sub fault mended p", "P15"},

@@ -1,0 +1,63 @@
+package fabric
+
+import (
+	"strconv"
+	"strings"
+	"time"
+
+	clientv1 "hawser/proto/client/v1"
+)
+
+// subjectSent starts the stamp of a publication without history, which continues with the sending
+// process and its uptime in milliseconds. The stamp is the message's reply subject, because a header
+// would be slower to parse and would count toward max_payload. Nothing responds on it.
+const subjectSent = "sent."
+
+// A LateReceiver is a Receiver that distinguishes the publications that a network fault has held up.
+type LateReceiver interface {
+	// DeliverLate replaces Deliver for a publication without history that was sent at least the
+	// given time ago. A client that has connected since then may have received it on another node.
+	DeliverLate(tenant string, p *clientv1.Publication, delay time.Duration)
+}
+
+// stamp returns the stamp for a publication that is sent now. It is empty if no other node can exist.
+func (w *peerWatch) stamp() string {
+	if w == nil || w.stampPrefix == "" {
+		return ""
+	}
+	var buffer [96]byte
+	uptime := time.Since(w.table.Start()).Milliseconds() + 1 // rounded up, so that a delay is never overestimated
+	return string(strconv.AppendInt(append(buffer[:0], w.stampPrefix...), uptime, 10))
+}
+
+// delayOf returns the time for which a publication has at least been on its way. It returns 0
+// unless the publication has a stamp and its sender was silent recently.
+func (w *peerWatch) delayOf(stamp string, now time.Time) time.Duration {
+	if w == nil || stamp == "" {
+		return 0
+	}
+	starts := w.state.Load().Delayed
+	if starts == nil {
+		return 0
+	}
+	process, text, _ := strings.Cut(strings.TrimPrefix(stamp, w.subject(subjectSent, "")), ".")
+	start, isDelayed := starts[process]
+	uptime, err := strconv.ParseInt(text, 10, 64)
+	if !isDelayed || err != nil {
+		return 0
+	}
+	return max(now.Sub(start)-time.Duration(uptime)*time.Millisecond, 0)
+}
+
+// deliverUnstored passes a publication without history to the Receiver.
+func (f *Fabric) deliverUnstored(tenant string, p *clientv1.Publication, stamp string) {
+	now := time.Now()
+	p.TimeMs = uint64(now.UnixMilli())
+	if delay := f.peers.delayOf(stamp, now); delay > 0 {
+		if r, ok := f.receiver.(LateReceiver); ok {
+			r.DeliverLate(tenant, p, delay)
+			return
+		}
+	}
+	f.receiver.Deliver(tenant, p)
+}

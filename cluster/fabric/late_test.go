@@ -1,0 +1,69 @@
+package fabric
+
+import (
+	"net/url"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"hawser/cluster/fabric/natstest"
+	clientv1 "hawser/proto/client/v1"
+	"hawser/sim/testbed/proxy"
+)
+
+// lateRecorder is a recorder that also reports the latest time at which a late publication was sent.
+type lateRecorder struct {
+	*recorder
+	sentBy chan time.Time
+}
+
+func (r lateRecorder) DeliverLate(_ string, _ *clientv1.Publication, delay time.Duration) {
+	r.sentBy <- time.Now().Add(-delay)
+}
+
+// TestHeldUpPublicationIsLate publishes into a route that delivers nothing until the other node has
+// stopped waiting for the publisher.
+func TestHeldUpPublicationIsLate(t *testing.T) {
+	t.Parallel()
+	network, name := proxy.NewNetwork(1), clusterName()
+	t.Cleanup(network.Close)
+	start := func(id, other string, routes []*url.URL, r Receiver) (*Fabric, *server.Server) {
+		s := natstest.RunServer(t, server.RANDOM_PORT, func(o *server.Options) {
+			o.ServerName, o.Routes = id, routes
+			o.Cluster = server.ClusterOpts{Name: name, Host: "127.0.0.1", Port: server.RANDOM_PORT}
+		})
+		cfg := externalConfig(s.ClientURL())
+		memberOf(other)(&cfg)
+		cfg.NodeID, cfg.CanaryTimeout = id, DefaultCanaryTimeout
+		return openFabric(t, cfg, r), s
+	}
+	late := lateRecorder{newRecorder(), make(chan time.Time, 1)}
+	b, s := start("n2", "n1", nil, late)
+	address, err := network.Listen("n2", s.ClusterAddr().String(), proxy.From("n1"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	a, _ := start("n1", "n2", []*url.URL{{Scheme: "nats", Host: address}}, newRecorder())
+	natstest.Eventually(t, "the nodes are linked", func() bool { return isLinked(a) && isLinked(b) })
+	eventuallyReady(t, a)
+	eventuallyReady(t, b)
+	subscribed := make(chan error, 1)
+	b.Subscribe("demo", "news", func(_ *clientv1.Position, err error) { subscribed <- err })
+	if err := natstest.Take(t, "the subscription", subscribed); err != nil {
+		t.Fatal(err)
+	}
+
+	network.Break("cut", []string{"n1"}, []string{"n2"}, proxy.Toxic{Cut: true})
+	var before time.Time
+	natstest.Eventually(t, "the publication is confirmed", func() bool {
+		before = time.Now()
+		return publish(a, "demo", "news", nil) == nil
+	})
+	natstest.Eventually(t, "n2 stops waiting for n1", func() bool { return !isLinked(b) })
+	mended := time.Now()
+	network.Mend("cut")
+	if got := natstest.Take(t, "the late publication", late.sentBy); got.Before(before) || !got.Before(mended) {
+		t.Errorf("got the sending time %v, want one between %v and %v", got, before, mended)
+	}
+}
