@@ -81,8 +81,9 @@ func TestFullDisk(t *testing.T) {
 }
 
 // TestWithoutMemfd runs a node under the filter that systemd installs for SystemCallFilter=~memfd_create.
+// It must not run in parallel, because the end of its thread kills every node that another test has
+// started from that thread (see testbed.Tie).
 func TestWithoutMemfd(t *testing.T) {
-	t.Parallel()
 	harness.HawserBinary(t) // the compiler must not inherit the filter
 	runtime.LockOSThread()  // the filter applies to this thread and its children, and the thread ends with the test
 	code := []unix.SockFilter{
