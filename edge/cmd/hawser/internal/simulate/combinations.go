@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -33,7 +34,8 @@ func newCombinations(p command.Process) *cobra.Command {
 		Long: "Start a cluster on this machine with the features that a seed selects, and connect clients of several\n" +
 			"protocols. Perform the operations and faults that the seed selects, and check what each client receives.\n" +
 			"With --for, continue with the following seeds. A seed fixes the features and the steps, but not the timing.\n\n" +
-			"The exit code is 1 if a seed has failed. The report names the nodes' log and the command that repeats the seed.",
+			"The exit code is 1 if a seed has failed, and otherwise 2 if the run was interrupted.\n" +
+			"The report names the nodes' log and the command that repeats the seed.",
 		Example: "  hawser sim combinations --seed 7\n  hawser sim combinations --for 2h",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
@@ -42,7 +44,7 @@ func newCombinations(p command.Process) *cobra.Command {
 	flags.SortFlags = false
 	flags.Uint64Var(&f.seed, "seed", 1, "first seed")
 	flags.DurationVar(&f.length, "for", 0, "start further seeds until this time has passed")
-	flags.IntVar(&f.steps, "steps", 4, "number of operations and faults for each seed")
+	flags.IntVar(&f.steps, "steps", 4, "number of operations and faults for each seed (at most 100)")
 	flags.StringVar(&f.program, "bin", "", "hawser binary for the nodes (default: this binary)")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "print what the seed selects without running it")
 	return cmd
@@ -51,6 +53,11 @@ func newCombinations(p command.Process) *cobra.Command {
 func (f *combinationsFlags) run(cmd *cobra.Command) error {
 	if f.steps < 0 || f.steps > 100 || f.length < 0 {
 		return command.Usage(errors.New("--steps must be between 0 and 100, and --for must not be negative"))
+	}
+	if f.program != "" {
+		if _, err := exec.LookPath(f.program); err != nil {
+			return command.Usage(fmt.Errorf("--bin must name a hawser binary: %w", err))
+		}
 	}
 	out := cmd.OutOrStdout()
 	if f.dryRun {
@@ -76,6 +83,10 @@ func (f *combinationsFlags) run(cmd *cobra.Command) error {
 		return command.ExitCode(report.ExitBroken)
 	}
 	_, err := fmt.Fprintf(out, "Seeds passed: %d.\n", passed)
+	if ctx.Err() != nil {
+		fmt.Fprintln(cmd.ErrOrStderr(), "interrupted: the run is inconclusive")
+		return command.ExitCode(report.ExitUsage)
+	}
 	return err
 }
 
@@ -84,7 +95,7 @@ func (f *combinationsFlags) runSeed(ctx context.Context, out, progress io.Writer
 	cfg := soak.Combine(seed, f.steps)
 	repeat := fmt.Sprintf("hawser sim combinations --seed %d --steps %d", seed, f.steps)
 	if cfg.Program = f.program; f.program != "" {
-		repeat += " --bin " + f.program
+		repeat += " --bin " + command.ShellWord(f.program)
 	} else if cfg.Program, err = os.Executable(); err != nil {
 		return false, fmt.Errorf("cannot locate this binary: %w", err)
 	}

@@ -175,6 +175,19 @@ func TestSimSoakStops(t *testing.T) {
 	}
 }
 
+func TestCombinationsAreInconclusive(t *testing.T) {
+	interrupt := func(c chan<- os.Signal, _ ...os.Signal) { c <- os.Interrupt }
+	for words, want := range map[string]string{
+		"combinations --for 1h --bin ./missing": "--bin must name a hawser binary",
+		"combinations --steps 0 --bin true":     "interrupted",
+	} {
+		got := simsOf(engine{Process: command.Process{Notify: interrupt}}, strings.Fields(words)...)
+		if got.Code != 2 || !strings.Contains(got.Stderr, want) {
+			t.Errorf("%s: exit %d, want 2 and %q:\n%s%s", words, got.Code, want, got.Stdout, got.Stderr)
+		}
+	}
+}
+
 // TestSimInterrupted verifies that an interrupted command does not report success.
 func TestSimInterrupted(t *testing.T) {
 	for _, test := range []struct {
