@@ -102,6 +102,7 @@ type Fabric struct {
 
 	conflicts conflicts
 	strays    strays
+	repeats   repeatFilter
 	disk      diskUse
 	relay     atomic.Pointer[DirectRelay] // see RelayDirects
 

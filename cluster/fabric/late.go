@@ -9,7 +9,7 @@ import (
 )
 
 // subjectSent starts the stamp of a publication without history, which continues with the sending
-// process and its uptime in milliseconds. The stamp is the message's reply subject, because a header
+// process and its uptime in microseconds. The stamp is the message's reply subject, because a header
 // would be slower to parse and would count toward max_payload. Nothing responds on it.
 const subjectSent = "sent."
 
@@ -20,14 +20,24 @@ type LateReceiver interface {
 	DeliverLate(tenant string, p *clientv1.Publication, delay time.Duration)
 }
 
-// stamp returns the stamp for a publication that is sent now. It is empty if no other node can exist.
+// stamp returns a unique stamp for a publication that is sent now. It is empty if no other node can exist.
 func (w *peerWatch) stamp() string {
 	if w == nil || w.stampPrefix == "" {
 		return ""
 	}
 	var buffer [96]byte
-	uptime := time.Since(w.table.Start()).Milliseconds() + 1 // rounded up, so that a delay is never overestimated
-	return string(strconv.AppendInt(append(buffer[:0], w.stampPrefix...), uptime, 10))
+	uptime := time.Since(w.table.Start()).Microseconds() + 1 // rounded up, so that a delay is never overestimated
+	for {
+		last := w.lastStamp.Load()
+		if uptime = max(uptime, last+1); w.lastStamp.CompareAndSwap(last, uptime) {
+			return string(strconv.AppendInt(append(buffer[:0], w.stampPrefix...), uptime, 10))
+		}
+	}
+}
+
+// isStamp distinguishes a stamp from the reply subject of a backend, which may be used many times.
+func (w *peerWatch) isStamp(reply string) bool {
+	return w != nil && strings.HasPrefix(reply, w.subject(subjectSent, ""))
 }
 
 // delayOf returns the time for which a publication has at least been on its way. It returns 0
@@ -46,11 +56,14 @@ func (w *peerWatch) delayOf(stamp string, now time.Time) time.Duration {
 	if !isDelayed || err != nil {
 		return 0
 	}
-	return max(now.Sub(start)-time.Duration(uptime)*time.Millisecond, 0)
+	return max(now.Sub(start)-time.Duration(uptime)*time.Microsecond, 0)
 }
 
 // deliverUnstored passes a publication without history to the Receiver.
 func (f *Fabric) deliverUnstored(tenant string, p *clientv1.Publication, stamp string) {
+	if f.cfg.Export.selects(p.Channel) && f.peers.isStamp(stamp) && f.repeats.isRepeat(stamp) {
+		return
+	}
 	now := time.Now()
 	p.TimeMs = uint64(now.UnixMilli())
 	if delay := f.peers.delayOf(stamp, now); delay > 0 {

@@ -45,7 +45,8 @@ type peerWatch struct {
 	barrier *bus.Barrier
 	kick    chan struct{} // wakes heartbeatLoop; capacity 1, never closed
 
-	stampPrefix string // see stamp; immutable after newPeerWatch
+	stampPrefix string       // see stamp; immutable after newPeerWatch
+	lastStamp   atomic.Int64 // the uptime in the latest stamp
 
 	state atomic.Pointer[peers.State] // written while mu is held
 	drops drops
