@@ -8,12 +8,12 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// subjectSent starts the stamp of a publication without history, which continues with the sending
+// subjectSent is the prefix of a stamp. A stamp identifies a publication without history by the sending
 // process and its uptime in microseconds. The stamp is the message's reply subject, because a header
 // would be slower to parse and would count toward max_payload. Nothing responds on it.
 const subjectSent = "sent."
 
-// A LateReceiver is a Receiver that distinguishes the publications that a network fault has held up.
+// A LateReceiver is a Receiver that handles publications differently if a network fault has delayed them.
 type LateReceiver interface {
 	// DeliverLate replaces Deliver for a publication without history that was sent at least the
 	// given time ago. A client that has connected since then may have received it on another node.
@@ -40,7 +40,7 @@ func (w *peerWatch) isStamp(reply string) bool {
 	return w != nil && strings.HasPrefix(reply, w.subject(subjectSent, ""))
 }
 
-// delayOf returns the time for which a publication has at least been on its way. It returns 0
+// delayOf returns a lower bound for the time since a publication was sent. It returns 0
 // unless the publication has a stamp and its sender was silent recently.
 func (w *peerWatch) delayOf(stamp string, now time.Time) time.Duration {
 	if w == nil || stamp == "" {

@@ -26,7 +26,7 @@ const (
 	readyPath      = "/readyz"
 	requestTimeout = 2 * time.Second
 	maxRequests    = 32 // concurrent requests to other nodes
-	// minOutage is how long CheckFirstStop must see an outage before it believes in it. A busy node
+	// minOutage is how long an outage must last before CheckFirstStop allows a rollout. A busy node
 	// can miss a request, and all nodes can be unready for some seconds after one of them has failed.
 	minOutage = 20 * time.Second
 )

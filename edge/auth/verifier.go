@@ -37,8 +37,8 @@ type Options struct {
 	// It must not block, and must return the same pointer until the keys change. The function
 	// may be nil.
 	Tenant func(name string) *Tenant
-	// IsLoading reports whether Tenant may lack keys that the cluster has. A token that no key
-	// verifies then gets a temporary error. The function must not block, and may be nil.
+	// IsLoading reports whether the node is still loading the tenants' keys. A token that fails
+	// verification then gets a temporary error. The function must not block, and may be nil.
 	IsLoading func() bool
 }
 

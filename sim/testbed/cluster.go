@@ -27,7 +27,8 @@ type Config struct {
 	// Network, if set, carries the traffic between the nodes and to the external NATS servers. Nodes that embed
 	// NATS then run ServeNode, so they can neither reload their configuration nor upgrade in place.
 	Network *proxy.Network
-	// DirectRoutes makes the routes between embedded NATS servers bypass Network, so that ServeNode is not needed.
+	// DirectRoutes connects the embedded NATS servers directly instead of through Network. The nodes then
+	// run "hawser serve" instead of ServeNode.
 	DirectRoutes bool
 	// SmallDisks gives each node a Disk.
 	SmallDisks bool

@@ -26,7 +26,7 @@ func brokenRule(from, to string) string {
 	case within(from, "edge/protocols"):
 		own := strings.Join(strings.SplitN(from+"/", "/", 4)[:3], "/")
 		if !within(to, "proto", "actors", "edge/auth", "edge/backend", "edge/protocols/module", own) && to != "edge/protocols" {
-			return "rule 6: a protocol imports only actors, auth, backend and proto, and no other protocol"
+			return "rule 6: a protocol imports only actors, auth, backend, module and proto, and no other protocol"
 		}
 	case within(from, "edge/client", "edge/frame"):
 		if !within(to, "proto", "edge/frame", "edge/client") || within(to, "proto/support") && to != "proto/support/mergepatch" {

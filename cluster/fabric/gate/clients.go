@@ -35,7 +35,7 @@ type ClientConfig struct {
 	Prefix string
 	// Tenants holds the tenants' credentials. If it is nil, no tenant can log in.
 	Tenants *tenants.Registry
-	// IsLoading, if set, reports whether Tenants may lack credentials that the cluster has. A login
+	// IsLoading, if set, reports whether the node is still loading the tenants' credentials. A login
 	// that fails is then closed without an authorization error, so that the backend retries.
 	IsLoading func() bool
 	// Admit is called for each message that a tenant publishes to its clients. If it returns an

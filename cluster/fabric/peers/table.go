@@ -61,8 +61,8 @@ type State struct {
 	// accepting. It does not count the failure of another node, which can lose only the
 	// publications that the failed node accepted in its last moments.
 	Losses uint64
-	// Delayed holds the processes that are silent or were recently, so that their publications may
-	// arrive late. Each value is the latest local time at which the process can have started.
+	// Delayed holds the processes that have recently missed heartbeats, and whose publications may
+	// therefore arrive late. Each value is an upper bound for the process's start time on the local clock.
 	// The map must not be modified.
 	Delayed map[string]time.Time
 }

@@ -60,7 +60,7 @@ type Deps struct {
 	Tenants  Tenants
 	Recorder Recorder
 	Logger   *slog.Logger
-	// IsLoading reports whether Tenants may lack keys that the cluster has. An unknown key is then
+	// IsLoading reports whether the node is still loading the tenants' keys. An unknown key is then
 	// rejected with 503, because backends do not retry after 401.
 	IsLoading func() bool
 	// Ready returns nil if the node should receive calls. Its result determines the gRPC

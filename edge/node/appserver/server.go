@@ -26,7 +26,7 @@ type Deps struct {
 	Cluster     appapi.Cluster
 	Credentials *credentials.Store
 	Usage       *usage.Meter
-	// IsLoading reports whether the node may lack tenants that the cluster has.
+	// IsLoading reports whether the node is still loading the tenants.
 	IsLoading func() bool
 	// Gateways returns the HTTP APIs of other products that a configuration enables.
 	Gateways     func(config.Config) []appapi.Gateway

@@ -32,7 +32,7 @@ func OpenCopy(env component.Env, member *membership.Member, registered *tenants.
 // Current returns the tenants in the copy.
 func (c *Copy) Current() *tenants.Set { return c.registered.Current() }
 
-// IsLoading reports whether the copy may lack valid credentials, because the node is outside the ring
+// IsLoading reports whether the copy may be incomplete, because the node is outside the ring
 // or is still fetching the tenants. The Copy may be nil if it is not open yet.
 func (c *Copy) IsLoading() bool { return c == nil || c.member.Ready() != nil || c.feed.IsLoading() }
 

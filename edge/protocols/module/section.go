@@ -40,7 +40,7 @@ type Summary struct {
 	AddsChannels bool
 	// AdmitsBackends is true if backends can call the API without a key from the applications section.
 	AdmitsBackends bool
-	// APITenant is the tenant whose own API keys are valid for the protocol's backend API, if any.
+	// APITenant names the tenant whose API keys the protocol's backend API accepts. It may be empty.
 	APITenant string
 	// Credentials describes the credentials that the section has for each tenant.
 	Credentials map[string]string
@@ -79,7 +79,8 @@ type Checker interface {
 	CheckEnum(key, value string, words []string)
 	// CheckPattern requires a channel name or a pattern.
 	CheckPattern(key, pattern string)
-	// CheckWebhook counts a webhook toward the node's limit, and reports whether it can be used.
+	// CheckWebhook validates a webhook's URL and reports whether it is valid. Each call counts
+	// toward the limit on the number of webhooks.
 	CheckWebhook(key, url string) bool
 }
 

@@ -65,7 +65,7 @@ type Cluster interface {
 	// Count returns the number of subscribers that each channel has on all nodes. The other nodes
 	// call Service.Recount for those of the first "changed" channels that have subscribers there.
 	Count(ctx context.Context, tenant string, channels []string, changed int) (map[string]int, error)
-	// Nodes identifies the current set of nodes. The result changes if a node leaves or restarts.
+	// Nodes returns a fingerprint of the running nodes, which changes when a node leaves or restarts.
 	Nodes() string
 	// LocalChannels lists up to limit channels of a tenant that have subscribers on this node.
 	LocalChannels(tenant string, limit int) []string

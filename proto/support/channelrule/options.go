@@ -117,7 +117,7 @@ func (r Rule) WithRetentionOf(other Rule) Rule {
 	return r.with(other, func(o option) bool { return o.appliesTo(History) && !o.appliesTo(Fire) })
 }
 
-// Fixed returns a rule that contains only the pattern of r and the options that a reload cannot change.
+// Fixed returns a copy of r with only its pattern and the options that require a restart.
 func (r Rule) Fixed() Rule {
 	return Rule{Pattern: r.Pattern}.with(r, func(o option) bool { return o.fixed })
 }

@@ -25,7 +25,7 @@ const (
 
 // Cluster connects a Counter to the subscribers of this node and to the other nodes.
 type Cluster interface {
-	// Nodes identifies the current set of nodes. The result changes if a node leaves or restarts.
+	// Nodes returns a fingerprint of the running nodes, which changes when a node leaves or restarts.
 	Nodes() string
 	// LocalChannels lists up to limit channels of a tenant that have subscribers on this node.
 	LocalChannels(tenant string, limit int) []string
