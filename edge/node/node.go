@@ -66,15 +66,16 @@ func NewOn(host Host, cfg config.Config, log *slog.Logger) (*Node, error) {
 	}
 	store, collectors := settings.New(cfg, !host.IsReal(), log), prometheus.NewRegistry()
 	env := component.Env{
-		Node:        store.Current().Node.ID,
-		Version:     Version(),
-		IsSimulated: !host.IsReal(),
-		Config:      store.Current,
-		Log:         log,
-		Conditions:  conditions.NewLog(log),
-		Metrics:     metrics.New(collectors),
-		Registry:    collectors,
-		Life:        component.NewLifetime(),
+		Node:         store.Current().Node.ID,
+		Version:      Version(),
+		IsSimulated:  !host.IsReal(),
+		Config:       store.Current,
+		IsCatchingUp: store.IsCatchingUp,
+		Log:          log,
+		Conditions:   conditions.NewLog(log),
+		Metrics:      metrics.New(collectors),
+		Registry:     collectors,
+		Life:         component.NewLifetime(),
 	}
 	return &Node{
 		env:      env,

@@ -25,6 +25,10 @@ type Env struct {
 	IsSimulated bool
 	// Config returns the current configuration. Its result changes when a reload has succeeded.
 	Config func() config.Config
+	// IsCatchingUp reports whether the cluster may have newer settings than Config returns, because the
+	// node was away. The node then serves no clients or backends, and must not change anything that
+	// the cluster shares because of its settings. The function does not block.
+	IsCatchingUp func() bool
 
 	Log        *slog.Logger
 	Conditions *conditions.Log // logs the start and end of ongoing problems
@@ -68,6 +72,13 @@ type Change struct {
 type Reloader interface {
 	// Reload applies the settings. It is never called concurrently.
 	Reload(next config.Config) error
+}
+
+// Settler is a component whose new settings need time or other nodes before they are fully in effect.
+type Settler interface {
+	// AwaitSettled waits until the settings of the last reload are in effect on this node. If ctx ends
+	// first, the error states what is still missing.
+	AwaitSettled(ctx context.Context) error
 }
 
 // Closer is a component that must be shut down.

@@ -101,6 +101,9 @@ type Config struct {
 	// Telemetry holds the settings from the OTEL_ environment variables. These settings
 	// cannot be specified with configuration keys.
 	Telemetry otlp.Config `yaml:"-"`
+	// Version is the number of the newest version of the stored settings that the node has applied,
+	// or 0 if the cluster has never stored any. A rollback and a return to files increase it too.
+	Version uint64 `yaml:"-"`
 }
 
 // Node holds the keys of the node section.

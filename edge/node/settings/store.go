@@ -26,6 +26,8 @@ type Store struct {
 
 	reloading sync.Mutex
 	current   atomic.Pointer[version] // replaced while reloading is held
+
+	isCatchingUp atomic.Bool
 }
 
 var (
@@ -51,6 +53,9 @@ func New(cfg config.Config, isSimulated bool, log *slog.Logger) *Store {
 
 // Current returns the configuration that is in effect.
 func (s *Store) Current() config.Config { return s.current.Load().config }
+
+// IsCatchingUp implements component.Env.IsCatchingUp.
+func (s *Store) IsCatchingUp() bool { return s.isCatchingUp.Load() }
 
 // Configured is like Current, but edge.max_connections has the value that the operator has set.
 func (s *Store) Configured() config.Config {
