@@ -22,9 +22,9 @@ type Store struct {
 	// Immutable after New.
 	log         *slog.Logger
 	isSimulated bool
-	startup     config.Config // the streams, the shared channels and the homes of these rules apply until a restart
 
 	reloading sync.Mutex
+	fixed     config.Config           // its streams, shared channels and homes apply until Config.Version changes; guarded by reloading
 	current   atomic.Pointer[version] // replaced while reloading is held
 
 	isCatchingUp atomic.Bool
@@ -46,8 +46,8 @@ type version struct {
 // New returns a store with the given configuration, which must be valid.
 func New(cfg config.Config, isSimulated bool, log *slog.Logger) *Store {
 	s := &Store{log: log, isSimulated: isSimulated}
-	s.startup = s.applyFileLimit(cfg.Resolve())
-	s.current.Store(&version{s.startup, summarize(s.startup, nil), cfg.Edge.MaxConnections})
+	s.fixed = s.applyFileLimit(cfg.Resolve())
+	s.current.Store(&version{s.fixed, summarize(s.fixed, nil), cfg.Edge.MaxConnections})
 	return s
 }
 
@@ -77,21 +77,26 @@ func (s *Store) Update(next config.Config, apply func(config.Config) error) erro
 	next = s.applyFileLimit(next.Resolve())
 	live, restart := before.Changed(next)
 	c := before.WithLive(next)
-	restart = append(restart, s.findFixedRules(before, c)...)
+	if c.Version = next.Version; c.Version == before.Version {
+		restart = append(restart, s.findFixedRules(before, c)...)
+	}
 	if err := apply(c); err != nil {
 		return err
+	}
+	if c.Version != before.Version {
+		s.fixed = c
 	}
 	s.current.Store(&version{c, summarize(c, restart), asked})
 	s.log.Info("configuration reloaded", "changed", live, "needs_restart", restart)
 	return nil
 }
 
-// findFixedRules returns the keys of the channel rules in c that need a restart.
+// findFixedRules returns the keys of the channel rules in c that need a restart or a new Config.Version.
 func (s *Store) findFixedRules(before, c config.Config) []string {
 	// A new home also changes the streams and the shared channels. Those are compared with the old
 	// homes in place, so that only the keys that the operator changed are reported.
-	unmoved, keys := c.WithHomesOf(s.startup.Channels)
-	if !reflect.DeepEqual(s.startup.Streams(), unmoved.Streams()) {
+	unmoved, keys := c.WithHomesOf(s.fixed.Channels)
+	if !reflect.DeepEqual(s.fixed.Streams(), unmoved.Streams()) {
 		// This key is also reported for changes to a history rule's pattern or limits, which are fixed
 		// once the JetStream streams exist.
 		keys = append(keys, "channels[].class")
@@ -99,7 +104,7 @@ func (s *Store) findFixedRules(before, c config.Config) []string {
 			s.log.Warn(text)
 		}
 	}
-	if c.Region.Name != "" && !slices.Equal(s.startup.Sharing(), unmoved.Sharing()) {
+	if c.Region.Name != "" && !slices.Equal(s.fixed.Sharing(), unmoved.Sharing()) {
 		keys = append(keys, "channels[].shared")
 	}
 	return keys
