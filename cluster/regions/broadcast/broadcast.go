@@ -22,6 +22,9 @@ const (
 	// reached yet. During that time, a link that is not up yet does not count as an interruption,
 	// unless the subscribers were inherited from a previous process (see Resume).
 	startupTime = 5 * time.Second
+	// maxEarlyTime is how long a new process keeps its publications while it has reached no node of a
+	// linked region. That region may first have to learn this node's address and commit it to Raft.
+	maxEarlyTime = 3 * startupTime
 	// mismatchTime is how long a region is reported as having different channel rules after the
 	// last sign of a difference.
 	mismatchTime = time.Minute
@@ -57,10 +60,10 @@ type Service struct {
 
 	mu          sync.Mutex
 	outlets     map[regions.Address]*outlet
-	early       *queue                   // the publications since the process started; nil after startupTime
-	served      map[regions.Address]bool // the nodes whose outlets got a copy of "early"; nil after startupTime
+	early       *queue                   // the publications since the process started; nil after endStartup has dropped them
+	served      map[regions.Address]bool // the nodes whose outlets got a copy of "early"; nil if "early" is nil
 	hasSent     bool                     // Send has queued a publication
-	resumed     bool                     // see Resume
+	needsLinks  bool                     // a link that has never been up counts as an interruption
 	closing     bool
 	unreachable map[string]bool      // the linked regions that are down
 	lostAt      map[string]time.Time // time of the latest loss, by tenant or under allTenants
@@ -224,7 +227,7 @@ func (s *Service) Goroutines() (n int) {
 
 // followLoop keeps one outlet for each reachable node, and starts and ends interruptions.
 func (s *Service) followLoop(ctx context.Context) {
-	startup := time.NewTimer(startupTime)
+	began, startup := time.Now(), time.NewTimer(startupTime)
 	defer startup.Stop()
 	expiry := time.NewTimer(noticeTime)
 	defer expiry.Stop()
@@ -233,7 +236,9 @@ func (s *Service) followLoop(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-startup.C:
-			s.locked(func() { s.early, s.served = nil, nil })
+			if !s.endStartup(time.Since(began)) {
+				startup.Reset(startupTime)
+			}
 		case <-expiry.C:
 		case <-s.changed:
 		}
@@ -243,6 +248,24 @@ func (s *Service) followLoop(ctx context.Context) {
 			expiry.Reset(noticeTime / 4)
 		}
 	}
+}
+
+// endStartup drops the early publications unless a region may still need them, and reports whether it did.
+func (s *Service) endStartup(age time.Duration) bool {
+	peers := s.deps.Links.Peers()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.needsLinks = true
+	if age < maxEarlyTime && slices.ContainsFunc(peers, func(p regions.Peer) bool { return s.isAwaited(p.Region) }) {
+		return false
+	}
+	for _, p := range peers {
+		if s.isAwaited(p.Region) {
+			s.statsOf(p.Region).Dropped += uint64(s.early.Len())
+		}
+	}
+	s.early, s.served = nil, nil
+	return true
 }
 
 // applyPeers starts and stops outlets. The caller holds s.mu.
@@ -256,7 +279,7 @@ func (s *Service) applyPeers(ctx context.Context, peers []regions.Peer) {
 		}
 		linked[p.Region] = true
 		s.statsOf(p.Region)
-		if !p.Up && (s.resumed || !s.isAwaited(p.Region)) {
+		if !p.Up && (s.needsLinks || !s.isAwaited(p.Region)) {
 			s.unreachable[p.Region] = true
 		}
 		for _, node := range p.Nodes {

@@ -186,6 +186,28 @@ func TestUpgradeKeepsEarlyPublications(t *testing.T) {
 	})
 }
 
+// TestLateLink verifies that a new node keeps its publications for a limited time while the other
+// region has not connected to it, and that its own subscribers are warned in the meantime.
+func TestLateLink(t *testing.T) {
+	for delay, want := range map[time.Duration][]string{maxEarlyTime - time.Second: {"early"}, maxEarlyTime + time.Second: nil} {
+		testkit.Bubble(t, func(t *testing.T) {
+			w := new(regionstest.Network)
+			west := startNode(t, w, "west", "w1")
+			w.Cut("east", "west")
+			east := startNode(t, w, "east", "e1")
+			east.publish("t", "early")
+			pass(delay)
+			east.wantInterrupted(t, "t", true)
+			w.Heal("east", "west")
+			pass(time.Second)
+			west.want(t, want...)
+			if lost := uint64(1 - len(want)); east.Stats()[0].Dropped != lost || west.Stats()[0].Losses != lost {
+				t.Errorf("after %v: got %+v and %+v, want %d dropped and reported", delay, east.Stats(), west.Stats(), lost)
+			}
+		})
+	}
+}
+
 // TestNodesStop verifies that only the crash of a sender interrupts the other region.
 func TestNodesStop(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {

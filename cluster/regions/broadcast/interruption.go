@@ -32,7 +32,7 @@ func (s *Service) Interrupted(tenant string) bool {
 // notified of an interruption are not told too early that it is over. Resume must be called before
 // Open.
 func (s *Service) Resume() {
-	s.locked(func() { s.resumed, s.lostAt[allTenants] = true, time.Now() })
+	s.locked(func() { s.needsLinks, s.lostAt[allTenants] = true, time.Now() })
 	s.interruption.Store(&interruption{allTenants: true})
 	signal(s.changed)
 }

@@ -3,6 +3,7 @@ package mesh
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"time"
 
 	"hawser/cluster/admin/api"
@@ -24,16 +25,22 @@ type report struct {
 }
 
 // summaryLoop also sends a summary soon after a link has changed, because a node that has just
-// started has none.
+// started has none. It does the same when the addresses have changed, because a new node has no link
+// until the other region knows its address.
 func (m *Mesh) summaryLoop(ctx context.Context) {
 	var sent time.Time
+	var announced []string
 	for generation := uint64(0); ctx.Err() == nil; ticks.Sleep(ctx, summaryPoll) {
 		links := *m.links.Load()
-		if len(links) == 0 || !m.deps.Leads() || time.Since(sent) < summaryInterval && generation == m.generation.Load() {
+		if len(links) == 0 || !m.deps.Leads() {
 			continue
 		}
-		sent, generation = time.Now(), m.generation.Load()
-		data, _ := json.Marshal(report{m.deps.Summarize(), m.deps.Pairing.Addresses()}) // the types have no values that fail
+		addresses := m.deps.Pairing.Addresses()
+		if time.Since(sent) < summaryInterval && generation == m.generation.Load() && slices.Equal(addresses, announced) {
+			continue
+		}
+		sent, generation, announced = time.Now(), m.generation.Load(), addresses
+		data, _ := json.Marshal(report{m.deps.Summarize(), addresses}) // the types have no values that fail
 		for region := range links {
 			_ = m.Tell(regions.Address{Region: region, Node: regions.EveryNode}, summarySubject, data) // the recipients show the summary's age
 		}
