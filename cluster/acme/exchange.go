@@ -81,12 +81,12 @@ func (k *Keeper) sealMessage() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return k.sealing.Seal(nil, nil, plain, nil), nil
+	return k.currentSealing().Seal(nil, nil, plain, nil), nil
 }
 
 // openMessage records the needs of the node that sent a message, and returns that node's state.
 func (k *Keeper) openMessage(sealed []byte) (*state, error) {
-	plain, err := k.sealing.Open(nil, nil, sealed, nil)
+	plain, err := k.currentSealing().Open(nil, nil, sealed, nil)
 	if err != nil {
 		return nil, errSecret
 	}

@@ -36,6 +36,9 @@ type Deps struct {
 	// Secret protects exchanges and must be the same on every node. If it is empty, all
 	// exchanges fail.
 	Secret string
+	// IsPaused reports whether the secret may be outdated. The Keeper then starts no exchange and no
+	// order, because it might not find the certificate that the cluster has. It may be nil.
+	IsPaused func() bool
 	// Leader returns the ID of the Raft leader, if it is known.
 	Leader func() (id string, ok bool)
 	// Nodes returns the IDs of the running nodes, which may include this node.
@@ -57,13 +60,13 @@ type Deps struct {
 type Keeper struct {
 	// Immutable after New.
 	deps    Deps
-	sealing cipher.AEAD
 	now     func() time.Time
 	problem *conditions.Condition
 	expired *conditions.Condition
 
 	limitAttempt func(context.Context) (context.Context, context.CancelFunc)
 
+	sealing          atomic.Pointer[cipher.AEAD] // replaced by SetSecret
 	state            *shared.Value[state]
 	started          atomic.Bool   // see Ready
 	issued, failed   atomic.Uint64 // orders by this node
@@ -93,9 +96,10 @@ func New(c Config, d Deps) (*Keeper, error) {
 	if err != nil {
 		return nil, fmt.Errorf("acme: %w", err)
 	}
-	k := &Keeper{deps: d, sealing: sealing, now: time.Now, config: c, peers: map[string]needs{},
+	k := &Keeper{deps: d, now: time.Now, config: c, peers: map[string]needs{},
 		foreign: map[string]regionChallenges{}, limitAttempt: limitAttempt,
 		problem: d.Log.New(conditions.Kind{Began: "the ACME certificate needs attention", Over: "the ACME certificate is up to date"}, "node", d.Self)}
+	k.sealing.Store(&sealing)
 	k.expired = d.Log.New(conditions.Kind{Began: "the ACME certificate has expired, so clients cannot connect", Over: "the expired ACME certificate has been replaced", Level: slog.LevelError}, "node", d.Self)
 	k.state, err = shared.Open(shared.Config[state]{
 		Merge:    k.merge,
@@ -120,6 +124,18 @@ func (k *Keeper) SetConfig(c Config) {
 	defer k.mu.Unlock()
 	k.config, k.exchangeAt, k.retry = c, time.Time{}, k.state.Load().Orders.StartedAt
 }
+
+// SetSecret replaces Deps.Secret. The certificate is not affected, because only exchanges are encrypted.
+func (k *Keeper) SetSecret(secret string) error {
+	sealing, err := newSealing(secret)
+	if err != nil {
+		return fmt.Errorf("acme: %w", err)
+	}
+	k.sealing.Store(&sealing)
+	return nil
+}
+
+func (k *Keeper) currentSealing() cipher.AEAD { return *k.sealing.Load() }
 
 func (k *Keeper) currentConfig() Config {
 	k.mu.Lock()
@@ -163,6 +179,9 @@ func (k *Keeper) logProblems() {
 
 // step does the work that is currently due.
 func (k *Keeper) step(ctx context.Context) {
+	if k.deps.IsPaused != nil && k.deps.IsPaused() {
+		return
+	}
 	now := k.now()
 	if k.firstStep.IsZero() {
 		k.firstStep = now

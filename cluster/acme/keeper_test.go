@@ -380,6 +380,24 @@ func TestChangedDirectory(t *testing.T) {
 	}
 }
 
+func TestSecretArrivesAndChanges(t *testing.T) {
+	w := newWorld(t, false, "a")
+	w.issue()
+	a, b := w.start("a", "shared secret"), w.start("b", "")
+	b.deps.IsPaused = func() bool { return true }
+	w.advance(0, "b")
+	if w.advance(time.Minute, "b"); b.Ready() == nil {
+		t.Error("a paused node without a certificate is ready")
+	}
+	b.deps.IsPaused = nil
+	if err := errors.Join(a.SetSecret("new secret"), b.SetSecret("new secret")); err != nil {
+		t.Fatal(err)
+	}
+	w.advance(time.Minute, "b", "a")
+	w.wantNames("b", "ws.example.test")
+	w.wantOrders(1)
+}
+
 func TestOtherSecretIsRejected(t *testing.T) {
 	w := newWorld(t, false, "a")
 	w.issue()

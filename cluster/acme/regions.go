@@ -47,7 +47,7 @@ func (k *Keeper) shareWithRegions(ctx context.Context) (problem string) {
 	}
 	challenges := k.ownChallenges()
 	plain, _ := json.Marshal(challenges) // the types have no values that fail
-	request := regionRequest{Sealed: k.sealing.Seal(nil, nil, plain, regionLabel(k.deps.Links.Self()))}
+	request := regionRequest{Sealed: k.currentSealing().Seal(nil, nil, plain, regionLabel(k.deps.Links.Self()))}
 	for _, c := range challenges {
 		request.Names = append(request.Names, c.Name)
 	}
@@ -87,7 +87,7 @@ func (k *Keeper) receiveChallenges(m regions.Message) {
 	var challenges []challenge
 	own := k.currentConfig().Names
 	_ = json.Unmarshal(m.Data, &request) // an invalid request cannot be decrypted
-	if plain, err := k.sealing.Open(nil, nil, request.Sealed, regionLabel(m.From.Region)); err == nil && json.Unmarshal(plain, &challenges) == nil {
+	if plain, err := k.currentSealing().Open(nil, nil, request.Sealed, regionLabel(m.From.Region)); err == nil && json.Unmarshal(plain, &challenges) == nil {
 		challenges = slices.DeleteFunc(challenges[:min(len(challenges), MaxNames)], func(c challenge) bool { return !slices.Contains(own, c.Name) })
 		k.mu.Lock()
 		k.foreign[m.From.Region] = regionChallenges{slices.Clone(challenges), k.now().Add(2 * orderTimeout)} // each attempt sends them again

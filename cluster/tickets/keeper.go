@@ -24,7 +24,7 @@ var ErrRotationInProgress = errors.New("a key rotation is already in progress; t
 
 // Deps holds the dependencies of a Keeper. All fields are required. Only Propose may block.
 type Deps struct {
-	// Secret is used to encrypt the ticket keys and must be the same on every node.
+	// Secret is used to encrypt the ticket keys and must be the same on every node. See Keeper.SetSecret.
 	Secret string
 	// View returns this node's current view of the ring. Changed returns a channel that is
 	// closed when the ring next changes.
@@ -47,25 +47,40 @@ type Deps struct {
 type Keeper struct {
 	// These fields do not change after New returns.
 	deps          Deps
-	vault         vault
+	wake          chan struct{}         // signals a new secret to Run; capacity 1, never closed
 	unwrapFailure *conditions.Condition // reported if this node cannot decrypt some of the ticket keys
 	upgradeNeeded *conditions.Condition // reported if some nodes must be upgraded before ticket keys can be shared
 
-	generation atomic.Uint64 // generation number of the keys last passed to Deps.Use
+	vault      atomic.Pointer[vault] // replaced by SetSecret
+	generation atomic.Uint64         // generation number of the keys last passed to Deps.Use
 
-	used *clusterv1.TicketKeys // the ticket keys that the ring contained at the last check; accessed only by the Run method
+	// Owned by Run.
+	used      *clusterv1.TicketKeys // the ticket keys that the ring contained at the last check
+	usedVault *vault                // the vault at the last check
 }
 
 // New returns a Keeper, which is inactive until Run is called.
 func New(d Deps) (*Keeper, error) {
-	v, err := newVault(d.Secret)
-	if err != nil {
-		return nil, fmt.Errorf("tickets: %w", err)
-	}
-	return &Keeper{deps: d, vault: v,
+	k := &Keeper{deps: d, wake: make(chan struct{}, 1),
 		unwrapFailure: d.Log.New(conditions.Kind{Began: "cannot resume TLS sessions from other nodes; set the same auth.resume_secret on all nodes", Grace: conditions.DefaultGrace}),
 		upgradeNeeded: d.Log.New(conditions.Kind{Began: "TLS session tickets are not shared yet; a node must be upgraded first", Grace: conditions.DefaultGrace}),
-	}, nil
+	}
+	return k, k.SetSecret(d.Secret)
+}
+
+// SetSecret replaces the secret. The installed keys stay in use until the leader has created a key
+// with the new secret. While the secret is empty, the Keeper neither installs nor rotates keys.
+func (k *Keeper) SetSecret(secret string) error {
+	v, err := newVault(secret)
+	if err != nil {
+		return fmt.Errorf("tickets: %w", err)
+	}
+	k.vault.Store(&v)
+	select {
+	case k.wake <- struct{}{}:
+	default:
+	}
+	return nil
 }
 
 // Generation returns the generation number of the keys that this node uses. It returns 0 if
@@ -92,6 +107,7 @@ func (k *Keeper) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-changed:
+		case <-k.wake:
 		case <-ticker.C:
 		}
 	}
@@ -100,17 +116,19 @@ func (k *Keeper) Run(ctx context.Context) {
 // installKeys installs each cluster key that this node can decrypt. If none of the keys can
 // be decrypted, the current keys remain in use.
 func (k *Keeper) installKeys() {
-	state := k.deps.View().State
-	if state.GetTicketKeys() == k.used {
+	state, v := k.deps.View().State, k.vault.Load()
+	if !v.isShared || state.GetTicketKeys() == k.used && v == k.usedVault {
 		return
 	}
-	k.used = state.GetTicketKeys()
+	k.used, k.usedVault = state.GetTicketKeys(), v
 	var keys [][keyBytes]byte
 	var foreign error
 	for _, one := range k.used.GetKeys() {
-		key, err := k.vault.unwrapKey(state.GetClusterId(), one)
+		key, err := v.unwrapKey(state.GetClusterId(), one)
 		if err != nil {
-			foreign = err
+			if one.GetRetiredMs() == 0 { // a retired key may date from before a change of the secret
+				foreign = err
+			}
 			continue
 		}
 		keys = append(keys, key)
@@ -125,15 +143,15 @@ func (k *Keeper) installKeys() {
 // proposeDue proposes the next change to the ticket keys, if one is due. It is called on
 // the leader.
 func (k *Keeper) proposeDue(ctx context.Context, now time.Time) {
-	state := k.deps.View().State
-	if state.GetClusterId() == "" {
+	state, v := k.deps.View().State, k.vault.Load()
+	if state.GetClusterId() == "" || !v.isShared {
 		return
 	}
 	if state.GetCommandSet() < ring.TicketSet {
 		k.raiseCommandSet(ctx, state)
 		return
 	}
-	keys := k.vault.nextKeySet(state, now, len(k.Behind(state)) == 0)
+	keys := v.nextKeySet(state, now, len(k.Behind(state)) == 0)
 	if keys == nil {
 		return
 	}
@@ -194,13 +212,13 @@ func (k *Keeper) RotateCommand(state *clusterv1.State) (*clusterv1.Command, erro
 	if len(state.GetTicketKeys().GetKeys()) == 0 {
 		return k.RevokeCommand(state), nil
 	}
-	return setKeysCommand(k.vault.withNext(state, time.Now())), nil
+	return setKeysCommand(k.vault.Load().withNext(state, time.Now())), nil
 }
 
 // RevokeCommand returns the command that replaces all keys, which invalidates every existing
 // ticket.
 func (k *Keeper) RevokeCommand(state *clusterv1.State) *clusterv1.Command {
-	return setKeysCommand(k.vault.replaceAll(state, time.Now()))
+	return setKeysCommand(k.vault.Load().replaceAll(state, time.Now()))
 }
 
 // setKeysCommand returns the command that stores the given keys in the cluster state.

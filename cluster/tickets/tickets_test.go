@@ -249,3 +249,26 @@ func TestOlderNode(t *testing.T) {
 		t.Errorf("got command set %d after %d commands, want no change", c.state.GetCommandSet(), c.index-before)
 	}
 }
+
+func TestSecretArrivesAndChanges(t *testing.T) {
+	c := newCluster(t, "", "")
+	c.lead(0)
+	c.lead(0)
+	if c.state.GetTicketKeys() != nil {
+		t.Fatal("a leader without a secret has created a key")
+	}
+	for _, next := range []string{secret, "another " + secret} {
+		for _, s := range c.nodes { // the second node sees the keys before it has their secret
+			if err := s.keeper.SetSecret(next); err != nil {
+				t.Fatal(err)
+			}
+			c.lead(FollowWait)
+			c.lead(FollowWait)
+			c.tell(c.nodes...)
+		}
+		b := newBrowser()
+		if b.resumes(t, c.nodes[0]); !b.resumes(t, c.nodes[1]) {
+			t.Errorf("secret %q: the ticket of one node is not valid on the other", next)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package tickets
 
 import (
+	"cmp"
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/hkdf"
@@ -17,7 +18,10 @@ const keyBytes = 32
 
 // vault encrypts (wraps) and decrypts (unwraps) ticket keys, so that the keys in the Raft
 // log are useless without the nodes' shared secret.
-type vault struct{ wrapping cipher.AEAD }
+type vault struct {
+	wrapping cipher.AEAD
+	isShared bool // false if the node has no secret yet; the wrapping key is then random
+}
 
 // errWrapped is returned for a ticket key that this node cannot decrypt.
 var errWrapped = errors.New("tickets: the TLS session ticket keys were encrypted with a different auth.resume_secret")
@@ -25,7 +29,7 @@ var errWrapped = errors.New("tickets: the TLS session ticket keys were encrypted
 // newVault derives the wrapping key from a secret that all nodes share. Because the secret
 // has other uses, the derivation includes a purpose label. That label must never change.
 func newVault(secret string) (vault, error) {
-	key, err := hkdf.Key(sha256.New, []byte(secret), nil, "hawser TLS ticket keys 1", keyBytes)
+	key, err := hkdf.Key(sha256.New, []byte(cmp.Or(secret, rand.Text())), nil, "hawser TLS ticket keys 1", keyBytes)
 	if err != nil {
 		return vault{}, err
 	}
@@ -34,7 +38,7 @@ func newVault(secret string) (vault, error) {
 		return vault{}, err
 	}
 	wrapping, err := cipher.NewGCMWithRandomNonce(block)
-	return vault{wrapping}, err
+	return vault{wrapping, secret != ""}, err
 }
 
 // generateKey creates a ticket key for the given cluster and returns it in encrypted form.

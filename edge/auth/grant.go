@@ -16,7 +16,7 @@ const grantPrefix = 'g'
 // the authentication tag.
 func (r *Resumer) Grant(tenant, session, channel string, since int64) string {
 	buf := make([]byte, 0, sha256.Size+binary.MaxVarintLen64)
-	b := r.signers[0].appendTag(buf, grantBody(tenant, session, channel, since))
+	b := r.currentSigner().appendTag(buf, grantBody(tenant, session, channel, since))
 	if since != 0 {
 		b = binary.AppendVarint(b, since)
 	}
@@ -38,7 +38,8 @@ func (r *Resumer) VerifyGrant(tenant, session, channel, grant string) (since int
 			return 0, false
 		}
 	}
-	return since, r.verifyTag(grantBody(tenant, session, channel, since), tag)
+	s := r.findSigner(grantBody(tenant, session, channel, since), tag)
+	return since, s != nil && (s.retiredAt.IsZero() || r.clock.Now().Sub(s.retiredAt) < retiredGrantTime)
 }
 
 func grantBody(tenant, session, channel string, since int64) []byte {

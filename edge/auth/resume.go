@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"hawser/actors/ports"
@@ -57,16 +58,11 @@ const (
 // even if the same secret is used for another purpose, such as HS256.
 const resumeLabel = "hawser resume token v1"
 
-// ResumeConfig holds the secrets that sign resume tokens. All nodes of a cluster must use
-// the same secrets.
+// ResumeConfig holds the settings of a Resumer. All nodes of a cluster must use the same secret.
 type ResumeConfig struct {
 	// Secret signs new tokens and must be at least 32 bytes long. If it is empty, a random
 	// secret is used, so tokens are valid only in this process.
 	Secret string
-	// Previous is the old value of Secret after a rotation. Tokens that were signed with
-	// the old secret remain valid. Clear this field once those tokens are too old to resume
-	// a session.
-	Previous string
 	// Registration returns a number that distinguishes a tenant from earlier tenants with the
 	// same name, or 0 if the tenant is not registered. A token is valid only while its tenant's
 	// number is unchanged. The function must not block, and it may be nil.
@@ -83,12 +79,6 @@ func (c ResumeConfig) Validate() error {
 	}
 	if len(c.Region) > maxRegionBytes {
 		return fmt.Errorf("auth: ResumeConfig.Region is %d bytes long; it must be at most %d bytes", len(c.Region), maxRegionBytes)
-	}
-	if c.Previous != "" && c.Secret == "" {
-		return errors.New("auth: ResumeConfig.Previous is set without Secret; set the current secret too")
-	}
-	if c.Previous != "" && len(c.Previous) < minSecretBytes {
-		return fmt.Errorf("auth: ResumeConfig.Previous is %d bytes long; it must be at least %d bytes", len(c.Previous), minSecretBytes)
 	}
 	return nil
 }
@@ -111,7 +101,8 @@ type Resumer struct {
 	clock        ports.Clock
 	region       string
 	registration func(tenant string) int64 // may be nil
-	signers      []*signer                 // the first signer signs new tokens; all signers are tried for verification
+
+	signers atomic.Pointer[[]signer] // the current secret, followed by the retired ones; replaced by Rotate
 }
 
 // NewResumer returns a Resumer. If clock is nil, it uses the system clock.
@@ -125,12 +116,31 @@ func NewResumer(cfg ResumeConfig, clock ports.Clock) (*Resumer, error) {
 	if cfg.Secret == "" {
 		cfg.Secret = rand.Text() // a random secret of 128 bits
 	}
-	r := &Resumer{clock: clock, region: cfg.Region, registration: cfg.Registration, signers: []*signer{newSigner(cfg.Secret)}}
-	if cfg.Previous != "" {
-		r.signers = append(r.signers, newSigner(cfg.Previous))
-	}
+	r := &Resumer{clock: clock, region: cfg.Region, registration: cfg.Registration}
+	r.signers.Store(&[]signer{newSigner(cfg.Secret)})
 	return r, nil
 }
+
+const (
+	// maxRetiredSecrets is the number of earlier secrets that a Resumer keeps.
+	maxRetiredSecrets = 3
+	// retiredGrantTime is how long a retired secret still verifies grants. The time is limited because a
+	// forged grant opens a channel, whereas a resume token is useless without a login as the same user.
+	retiredGrantTime = 24 * time.Hour
+)
+
+// Rotate signs all further tokens and grants with the given secret, which must be valid and not empty.
+// The secret that it replaces is still used for verification, because a connected client never receives
+// a new token. Rotate must not be called concurrently with itself.
+func (r *Resumer) Rotate(secret string) {
+	retired := slices.Clone(*r.signers.Load())
+	retired[0].retiredAt = r.clock.Now()
+	retired = slices.DeleteFunc(retired, func(s signer) bool { return s.secret == secret })
+	all := append([]signer{newSigner(secret)}, retired[:min(len(retired), maxRetiredSecrets)]...)
+	r.signers.Store(&all)
+}
+
+func (r *Resumer) currentSigner() *signer { return &(*r.signers.Load())[0] }
 
 func deriveKey(secret string) []byte {
 	mac := hmac.New(sha256.New, []byte(secret))
@@ -165,7 +175,7 @@ func (r *Resumer) Issue(c ResumeClaims) string {
 		b[0] = resumeWithRegion
 		b = append(binary.AppendUvarint(b, uint64(len(r.region))), r.region...)
 	}
-	return base64url.EncodeToString(r.signers[0].appendTag(b, r.bindToTenant(b, c.Tenant)))
+	return base64url.EncodeToString(r.currentSigner().appendTag(b, r.bindToTenant(b, c.Tenant)))
 }
 
 // bindToTenant returns the bytes that a token's tag covers. For a registered tenant, the number
@@ -191,7 +201,7 @@ func (r *Resumer) Open(text string) (ResumeClaims, error) {
 		return ResumeClaims{}, err
 	}
 	c, region, err := parseResume(body)
-	if !r.verifyTag(r.bindToTenant(body, c.Tenant), sum) {
+	if r.findSigner(r.bindToTenant(body, c.Tenant), sum) == nil {
 		return ResumeClaims{}, permanentError(ReasonBadSignature, "resume token was issued by another cluster or for an earlier tenant, or the resume secret has changed")
 	}
 	if err != nil {
@@ -231,25 +241,29 @@ func splitResume(text string) (body, sum []byte, err error) {
 	return raw[:len(raw)-resumeTagBytes], raw[len(raw)-resumeTagBytes:], nil
 }
 
-// verifyTag reports whether sum is a valid tag for body under any of the secrets. It
-// compares in constant time.
-func (r *Resumer) verifyTag(body, sum []byte) bool {
+// findSigner returns the signer for which sum is the tag of body, or nil. It compares in constant time.
+func (r *Resumer) findSigner(body, sum []byte) *signer {
 	var buf [sha256.Size]byte
-	for _, s := range r.signers {
-		if hmac.Equal(s.appendTag(buf[:0], body), sum) {
-			return true
+	all := *r.signers.Load()
+	for i := range all {
+		if hmac.Equal(all[i].appendTag(buf[:0], body), sum) {
+			return &all[i]
 		}
 	}
-	return false
+	return nil
 }
 
 // signer computes authentication tags for one secret. It pools its HMAC instances, because
 // creating an instance costs as much as computing a tag.
-type signer struct{ macs sync.Pool }
+type signer struct {
+	secret    string
+	macs      *sync.Pool
+	retiredAt time.Time // zero for the current secret
+}
 
-func newSigner(secret string) *signer {
+func newSigner(secret string) signer {
 	key := deriveKey(secret)
-	return &signer{sync.Pool{New: func() any { return hmac.New(sha256.New, key) }}}
+	return signer{secret: secret, macs: &sync.Pool{New: func() any { return hmac.New(sha256.New, key) }}}
 }
 
 // appendTag appends the tag of body to b.

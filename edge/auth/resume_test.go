@@ -83,7 +83,10 @@ func TestResumeExpires(t *testing.T) {
 func TestResumeRotation(t *testing.T) {
 	clock := newTestClock()
 	old := newResumer(t, ResumeConfig{Secret: previousSecret}, clock)
-	both := newResumer(t, ResumeConfig{Secret: testSecret, Previous: previousSecret}, clock)
+	both := newResumer(t, ResumeConfig{Secret: previousSecret}, clock)
+	for range 2 * maxRetiredSecrets { // a reload with the same secret must not displace the old one
+		both.Rotate(testSecret)
+	}
 	late := newResumer(t, ResumeConfig{Secret: testSecret}, clock)
 	if _, err := both.Open(old.Issue(goodResume())); err != nil {
 		t.Errorf("sealed before the rotation: %v", err)
@@ -151,7 +154,7 @@ func TestResumeRefuses(t *testing.T) {
 
 // seal returns a token that consists of the given body and a valid tag.
 func seal(r *Resumer, body string) string {
-	return base64.RawURLEncoding.EncodeToString(r.signers[0].appendTag([]byte(body), []byte(body)))
+	return base64.RawURLEncoding.EncodeToString(r.currentSigner().appendTag([]byte(body), []byte(body)))
 }
 
 func TestResumeIssuePanics(t *testing.T) {
@@ -175,9 +178,9 @@ func TestResumeIssuePanics(t *testing.T) {
 }
 
 func TestResumeConfig(t *testing.T) {
-	for _, cfg := range []ResumeConfig{{Secret: "short"}, {Previous: previousSecret}, {Secret: testSecret, Previous: "short"}} {
+	for _, cfg := range []ResumeConfig{{Secret: "short"}, {Secret: testSecret, Region: strings.Repeat("r", maxRegionBytes+1)}} {
 		if _, err := NewResumer(cfg, nil); err == nil || strings.Contains(err.Error(), testSecret) {
-			t.Errorf("%d and %d bytes: got %v, want an error without the secret", len(cfg.Secret), len(cfg.Previous), err)
+			t.Errorf("%d and %d bytes: got %v, want an error without the secret", len(cfg.Secret), len(cfg.Region), err)
 		}
 	}
 	if _, err := NewResumer(ResumeConfig{}, nil); err != nil {

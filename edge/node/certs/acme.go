@@ -27,6 +27,7 @@ func (e *Edge) openACME(cfg config.Config, c *tls.Config) error {
 		Self:     e.env.Node,
 		File:     filepath.Join(cfg.Node.DataDir, acmeFile),
 		Secret:   cfg.Auth.ResumeSecret.Reveal(),
+		IsPaused: e.env.IsCatchingUp,
 		Leader:   e.deps.Leader.ID,
 		Nodes:    e.runningNodes,
 		Ready:    e.deps.Ready,
@@ -53,18 +54,6 @@ func (e *Edge) runningNodes() (ids []string) {
 		}
 	}
 	return ids
-}
-
-// Reload implements component.Reloader.
-func (e *Edge) Reload(cfg config.Config) error {
-	if e.acme == nil {
-		return nil
-	}
-	settings, err := cfg.ACMEClient()
-	if err == nil {
-		e.acme.SetConfig(settings)
-	}
-	return err
 }
 
 // Troubles implements component.TroubleReporter.

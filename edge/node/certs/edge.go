@@ -3,6 +3,7 @@ package certs
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
 
 	"hawser/cluster/acme"
@@ -37,7 +38,7 @@ type Edge struct {
 
 var (
 	_ component.Runner            = (*Edge)(nil)
-	_ component.Reloader          = (*Edge)(nil)
+	_ component.Stager            = (*Edge)(nil)
 	_ component.TroubleReporter   = (*Edge)(nil)
 	_ component.HeartbeatReporter = (*Edge)(nil)
 	_ component.AdminExtender     = (*Edge)(nil)
@@ -77,6 +78,28 @@ func (e *Edge) Run(ctx context.Context) {
 		loops = append(loops, e.tickets.Run)
 	}
 	component.RunAll(ctx, loops...)
+}
+
+// Stage implements component.Stager.
+func (e *Edge) Stage(next config.Config) (change component.Change, err error) {
+	var settings acme.Config
+	if e.acme != nil {
+		if settings, err = next.ACMEClient(); err != nil {
+			return change, err
+		}
+	}
+	change.Commit = func() (err error) {
+		secret := next.Auth.ResumeSecret.Reveal()
+		if e.acme != nil {
+			err = e.acme.SetSecret(secret)
+			e.acme.SetConfig(settings)
+		}
+		if e.tickets != nil {
+			err = errors.Join(err, e.tickets.SetSecret(secret))
+		}
+		return err
+	}
+	return change, nil
 }
 
 // ReportHeartbeat implements component.HeartbeatReporter.
@@ -120,7 +143,7 @@ func (e *Edge) openTickets(cfg config.Config, c *tls.Config) (err error) {
 		Secret:  cfg.Auth.ResumeSecret.Reveal(),
 		View:    e.deps.Member.View,
 		Changed: e.deps.Member.Changed,
-		Leads:   e.deps.Leader.IsLocal,
+		Leads:   func() bool { return e.deps.Leader.IsLocal() && !e.env.IsCatchingUp() },
 		Propose: e.deps.Member.Propose,
 		Fleet:   e.deps.Fleet,
 		Use:     c.SetSessionTicketKeys,

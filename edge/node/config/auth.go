@@ -93,8 +93,9 @@ type Auth struct {
 	// ResumeSecret is the secret for signing resume tokens. It must be at least 32 bytes
 	// long and identical on all nodes. If this setting is empty, the node generates a
 	// random secret. Sessions can then be resumed only on the same node, and only until
-	// that node restarts.
-	ResumeSecret Secret `yaml:"resume_secret"`
+	// that node restarts. After a change, each node accepts the tokens of the old secret until
+	// it is restarted or upgraded, so that connected clients keep their sessions.
+	ResumeSecret Secret `yaml:"resume_secret" reload:"live"`
 	// ResumeWindow is how long a session can be resumed after a disconnect. Default 2m. A
 	// value of 0s disables session resumption.
 	ResumeWindow time.Duration `yaml:"resume_window" range:"0s..24h"`
@@ -106,7 +107,13 @@ type Auth struct {
 
 // Verifier returns the token verification settings for package auth. It reads the files
 // listed in auth.public_keys.
-func (c Config) Verifier() (auth.Config, error) {
+func (c Config) Verifier() (auth.Config, error) { return c.verifier(false) }
+
+// ProvisionalVerifier is like Verifier, but accepts a configuration without keys. It is for a node
+// that has yet to receive the settings of its cluster.
+func (c Config) ProvisionalVerifier() (auth.Config, error) { return c.verifier(true) }
+
+func (c Config) verifier(keysOptional bool) (auth.Config, error) {
 	a := c.Auth
 	keys, err := a.readPublicKeys()
 	if err != nil {
@@ -120,7 +127,7 @@ func (c Config) Verifier() (auth.Config, error) {
 	v.Tenant, v.TenantClaim, v.PermissionsClaim = a.Tenant, a.TenantClaim, a.PermissionsClaim
 	v.Algorithms, v.MaxTokenBytes = a.Algorithms, int(a.MaxTokenBytes)
 	v.Leeway, v.AllowAnonymous = a.Leeway, a.AllowAnonymous
-	v.KeysOptional = c.Hooks.Connect // the connect hook can identify a client that has no token
+	v.KeysOptional = keysOptional || c.Hooks.Connect // the connect hook can identify a client that has no token
 	v.PublicClaims, v.AppClaims = a.PublicClaims, a.AppClaims
 	for _, s := range sectionsOf[module.KeySource](&c) {
 		if err := s.ConfigureVerifier(&v); err != nil {

@@ -15,6 +15,7 @@ import (
 	"hawser/cluster/tenants"
 	"hawser/edge/auth"
 	"hawser/edge/node/component"
+	"hawser/edge/node/config"
 	"hawser/edge/node/messaging"
 	"hawser/edge/sessions/access"
 	"hawser/edge/sessions/credentials"
@@ -57,6 +58,7 @@ type Placement struct {
 
 var (
 	_ component.Runner          = (*Placement)(nil)
+	_ component.Reloader        = (*Placement)(nil)
 	_ component.PeerListener    = (*Placement)(nil)
 	_ component.TroubleReporter = (*Placement)(nil)
 )
@@ -127,6 +129,12 @@ func (pl *Placement) StoreLoads(loads *clusterv1.Loads) { pl.loads.Update(loads)
 
 // Run implements component.Runner.
 func (pl *Placement) Run(ctx context.Context) { pl.evacuator.Run(ctx) }
+
+// Reload implements component.Reloader.
+func (pl *Placement) Reload(next config.Config) error {
+	pl.tokens.Resumer.Rotate(cmp.Or(next.Auth.ResumeSecret.Reveal(), pl.deps.ResumeSecret))
+	return nil
+}
 
 // ListenToPeers implements component.PeerListener.
 func (pl *Placement) ListenToPeers() (stop func(), err error) {

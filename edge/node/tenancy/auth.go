@@ -23,7 +23,7 @@ var (
 
 // OpenAuth creates the verifier, and starts fetching its key set if it has one.
 func OpenAuth(ctx context.Context, env component.Env, registered *tenants.Registry, isLoading func() bool) (*Auth, error) {
-	c, err := env.Config().Verifier()
+	c, err := readVerifier(env, env.Config())
 	if err != nil {
 		return nil, err
 	}
@@ -33,13 +33,20 @@ func OpenAuth(ctx context.Context, env component.Env, registered *tenants.Regist
 		Observe:   env.Metrics.Verified,
 		Omitted:   env.Metrics.ClaimsOmitted,
 		Tenant:    a.credentials.Keys,
-		IsLoading: isLoading,
+		IsLoading: func() bool { return isLoading() || env.IsCatchingUp() },
 	})
 	if err != nil {
 		return nil, err
 	}
 	a.verifier.Open(ctx)
 	return a, nil
+}
+
+func readVerifier(env component.Env, c config.Config) (auth.Config, error) {
+	if env.IsCatchingUp() {
+		return c.ProvisionalVerifier()
+	}
+	return c.Verifier()
 }
 
 // Verifier returns the verifier for client tokens.

@@ -69,7 +69,7 @@ func Open(env component.Env, deps Deps) (*Webhooks, error) {
 	}
 	wh.service = webhook.New(webhook.Deps{
 		Node:        env.Node,
-		IsLeader:    deps.Leader.IsLocal,
+		IsLeader:    func() bool { return deps.Leader.IsLocal() && !env.IsCatchingUp() }, // the receivers may be outdated
 		Journal:     webhookJournal{Journal: j},
 		Checkpoints: webhookCheckpoints{Marks: wh.marks},
 		Condition: func(began, receiver string) webhook.Condition {
@@ -86,7 +86,7 @@ func (wh *Webhooks) Marks() *journal.Marks { return wh.marks }
 
 // Send queues an event that does not come from the journal.
 func (wh *Webhooks) Send(receiver string, e webhook.Direct) {
-	if wh.service != nil {
+	if wh.service != nil && !wh.env.IsCatchingUp() {
 		wh.service.Send(receiver, e)
 	}
 }
