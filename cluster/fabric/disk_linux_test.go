@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"hawser/cluster/fabric/embedded"
@@ -27,7 +28,14 @@ import (
 // smallDisk mounts a small file system for the duration of the test and returns its path.
 func smallDisk(t *testing.T) string {
 	t.Helper()
-	dir := t.TempDir()
+	return smallDiskAt(t, t.TempDir())
+}
+
+func smallDiskAt(t *testing.T, dir string) string {
+	t.Helper()
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
 	if err := syscall.Mount("none", dir, "tmpfs", 0, "size=48m"); err != nil {
 		t.Skipf("a small disk takes root and CAP_SYS_ADMIN: mount: %v", err)
 	}
@@ -277,6 +285,56 @@ func TestFullDisks(t *testing.T) {
 	all("take publications again", stores)
 	if got := streamed(t, nodes[0]); got < acked {
 		t.Errorf("%d publications in the stream, %d were acknowledged", got, acked)
+	}
+}
+
+// TestReplicaAfterFailedWrite verifies that a replica has the same records as the others after one of
+// its writes has failed. Only the streams are on the small disk, so neither the Raft log nor the check
+// of the free space notices the failure. That also happens if a disk is full for only a moment.
+func TestReplicaAfterFailedWrite(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	c, dir := &inside{t: t}, t.TempDir()
+	disk := smallDiskAt(t, filepath.Join(dir, "nats-cluster", "jetstream", "$G", "streams"))
+	var nodes []*Fabric
+	for i, dir := range []string{dir, t.TempDir(), t.TempDir()} {
+		nodes = append(nodes, c.open(fmt.Sprint("n", i+1), func(cfg *Config) {
+			cfg.Embedded.StoreDir, cfg.Embedded.SyncInterval = dir, time.Hour
+			cfg.Classes = diskConfig(t, 8<<20).Classes[1:]
+		}))
+	}
+	const stream = "HW_hw_STATE_s_all"
+	write := func() bool { return setKey(nodes[1], "t", "s.x", 4<<10) == nil }
+	recordsOf := func(f *Fabric) string {
+		all, err := f.server.NATS().JszAccount(&server.JSzOptions{Account: "$G", Streams: true})
+		for i := 0; err == nil && i < len(all.Streams); i++ {
+			if s := all.Streams[i]; s.Name == stream {
+				return fmt.Sprintf("%d records up to %d", s.State.Msgs, s.State.LastSeq)
+			}
+		}
+		return "no stream on " + f.cfg.NodeID
+	}
+	writeAndCompare := func() {
+		t.Helper()
+		testkit.Within(t, time.Minute, "an update is stored", write)
+		if !pollFor(time.Minute, func() bool { return recordsOf(nodes[0]) == recordsOf(nodes[1]) }) {
+			t.Fatalf("the replica has %s, want %s", recordsOf(nodes[0]), recordsOf(nodes[1]))
+		}
+	}
+	writeAndCompare()
+
+	// This file reserves the space for the index that the stream writes when it stops.
+	if err := os.WriteFile(filepath.Join(disk, stream, "msgs", "index.db"), make([]byte, 4<<10), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	ballast := fill(t, disk)
+	testkit.Within(t, time.Minute, "JetStream stops", func() bool {
+		write()
+		return nodes[0].server.IsHalted()
+	})
+	empty(t, ballast)
+	for range 20 { // some of these updates replace the earlier records
+		writeAndCompare()
 	}
 }
 

@@ -2,9 +2,7 @@ package embedded
 
 import (
 	"context"
-	"errors"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -73,7 +71,8 @@ const (
 type disk struct {
 	full      atomic.Bool // true while JetStream is stopped, or is freeing space, because the disk is full
 	halted    atomic.Bool // true while the disk is full, and afterward until all streams have been rechecked
-	sawENOSPC atomic.Bool // true if the server has logged an ENOSPC error
+	sawENOSPC atomic.Bool // true if the server has logged a failed write
+	suspect   atomic.Bool // true from a failed write until discardSuspectIndexes has run
 	removed   atomic.Bool // true if JetStream is stopped because the server was removed from the cluster
 	requested atomic.Bool // true from a call of Reclaim until JetStream runs
 
@@ -154,8 +153,12 @@ func (e *Server) guardDisk(now time.Time, space Space) bool {
 		d.full.Store(true)
 		d.halted.Store(true)
 	}
-	if closed := d.stoppedAt.IsZero(); closed || e.server.JetStreamConfig() != nil { // JetStream is still shutting down
-		d.stoppedAt = now
+	isStopping := e.server.JetStreamConfig() != nil
+	if !isStopping {
+		e.discardSuspectIndexes()
+	}
+	if closed := d.stoppedAt.IsZero(); closed || isStopping {
+		d.stoppedAt = time.Now() // ShutdownJetStream takes two seconds on the leader
 		return closed
 	}
 	if d.removed.Swap(false) {
@@ -239,7 +242,7 @@ type diskLog struct {
 
 // Errorf implements server.Logger.
 func (l diskLog) Errorf(format string, v ...any) {
-	l.detectFullDisk(v)
+	l.detectFullDisk(format, v)
 	if format == removedLine {
 		l.disk.removed.Store(true)
 	}
@@ -248,14 +251,15 @@ func (l diskLog) Errorf(format string, v ...any) {
 
 // Warnf implements server.Logger.
 func (l diskLog) Warnf(format string, v ...any) {
-	l.detectFullDisk(v)
+	l.detectFullDisk(format, v)
 	l.serverLog.Warnf(format, v...)
 }
 
-// detectFullDisk records whether the arguments of a log line include an ENOSPC error.
-func (l diskLog) detectFullDisk(values []any) {
+// detectFullDisk records whether a log line reports a failed write.
+func (l diskLog) detectFullDisk(format string, values []any) {
 	for _, value := range values {
-		if err, ok := value.(error); ok && errors.Is(err, syscall.ENOSPC) {
+		if err, ok := value.(error); ok && isFailedWrite(format, err) {
+			l.disk.suspect.Store(true)
 			l.disk.sawENOSPC.Store(true)
 		}
 	}

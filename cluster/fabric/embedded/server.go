@@ -348,6 +348,7 @@ func (e *Server) Close() {
 	stopServer(e.server)
 	e.gates.close()
 	if e.store != nil {
+		e.discardSuspectIndexes()
 		e.store.release()
 	}
 }
