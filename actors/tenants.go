@@ -1,11 +1,13 @@
 package actors
 
 import (
+	"slices"
 	"time"
 
 	"hawser/actors/ports"
 	"hawser/actors/session"
 	"hawser/proto/cause"
+	"hawser/proto/codec"
 )
 
 // suspendedRetryAfter is the mean delay after which a client of a suspended tenant tries again.
@@ -20,6 +22,15 @@ func (s *System) CloseTenants(causes map[string]cause.Code) {
 	}
 	for _, c := range s.Snapshot() {
 		if code := causes[c.tenant]; code != 0 {
+			c.send(s.newTenantDisconnect(code))
+		}
+	}
+}
+
+// CloseProtocols is like CloseTenants, but closes only the connections that use one of the protocols.
+func (s *System) CloseProtocols(tenants map[string]bool, protocols []codec.Protocol, code cause.Code) {
+	for _, c := range s.Snapshot() {
+		if tenants[c.tenant] && slices.Contains(protocols, c.wire.Protocol) {
 			c.send(s.newTenantDisconnect(code))
 		}
 	}

@@ -25,7 +25,7 @@ type Tenants interface {
 	Ready() error
 	// Check reports the settings that the node cannot use, in addition to Tenant.Validate.
 	Check(t *tenants.Tenant) error
-	// Warnings describes the settings of a new tenant that Check accepts although they have no effect.
+	// Warnings describes the settings that Check accepts although they may not work as intended.
 	Warnings(t *tenants.Tenant) []string
 	// Usage returns a tenant's use of the whole cluster, from memory.
 	Usage(name string) tenants.Usage

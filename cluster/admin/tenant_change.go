@@ -278,9 +278,7 @@ func (c *call) changeTenant(name string, build func(old *clusterv1.TenantRecord)
 		}
 		result = &api.TenantOutcome{Outcome: outcome.Outcome, Message: note, DryRun: outcome.DryRun}
 		describeEffect(result, name, old, c.view)
-		if r := ring.FindTenant(c.view.State.GetTenants(), name); c.s.deps.Tenants != nil && ring.IsRegistered(r) && !ring.IsRegistered(old) {
-			result.Warnings = append(result.Warnings, c.s.deps.Tenants.Warnings(tenants.FromRecord(r))...)
-		}
+		result.Warnings = append(result.Warnings, c.s.findNewWarnings(old, ring.FindTenant(c.view.State.GetTenants(), name))...)
 		return nil
 	})
 	if err != nil {

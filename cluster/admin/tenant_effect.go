@@ -41,6 +41,12 @@ func describeEffect(outcome *api.TenantOutcome, name string, old *clusterv1.Tena
 	case !had && has && !old.GetRemoved():
 		warn("any clients that are already connected to /ws/%s are disconnected, and need a token that is signed with the tenant's keys", name)
 	}
+	if before.Pusher.ID != "" && after.Pusher.ID == "" {
+		warn("tenant %s no longer has its own Pusher app, so only the configured channel rules protect its private channels and their stored events", name)
+	}
+	if ring.IsRegistered(old) && before.Pusher.ID == "" && after.Pusher.ID != "" {
+		warn(`anyone who has the Pusher key can now subscribe to the channels of tenant %s whose rule has "subscribe: allow", without a token`, name)
+	}
 	if after.Pool != "" && after.Pool != before.Pool && !view.PoolAccepts(after.Pool) {
 		warn("no node in pool %q accepts sessions, so other nodes serve the tenant; run hawser node ls to see the pools", after.Pool)
 	}
@@ -52,6 +58,18 @@ func describeEffect(outcome *api.TenantOutcome, name string, old *clusterv1.Tena
 			}
 		}
 	}
+}
+
+// findNewWarnings returns the node's warnings about a record that did not apply to the old record.
+func (s *Server) findNewWarnings(old, record *clusterv1.TenantRecord) []string {
+	list := func(r *clusterv1.TenantRecord) []string {
+		if s.deps.Tenants == nil || !ring.IsRegistered(r) {
+			return nil
+		}
+		return s.deps.Tenants.Warnings(tenants.FromRecord(r))
+	}
+	known := list(old)
+	return slices.DeleteFunc(list(record), func(text string) bool { return slices.Contains(known, text) })
 }
 
 func settingsOf(r *clusterv1.TenantRecord) tenants.Settings {

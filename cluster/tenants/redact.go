@@ -61,6 +61,7 @@ func (s Settings) mapSecrets(f func(Secret) Secret) Settings {
 	}
 	replaceSecrets(reflect.ValueOf(&copied).Elem(), f)
 	copied.Auth.JWKSURL, copied.Hooks.URL = replaceInURL(copied.Auth.JWKSURL, f), replaceInURL(copied.Hooks.URL, f)
+	copied.Pusher.WebhookURL = replaceInURL(copied.Pusher.WebhookURL, f)
 	for i, w := range copied.Webhooks {
 		copied.Webhooks[i].URL = replaceInURL(w.URL, f)
 	}

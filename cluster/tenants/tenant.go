@@ -42,6 +42,7 @@ type Settings struct {
 	NATS     NATS      `json:"nats,omitzero"`
 	Hooks    Hooks     `json:"hooks,omitzero"`
 	Webhooks []Webhook `json:"webhooks,omitempty"`
+	Pusher   PusherApp `json:"pusher,omitzero"`
 	Limits   Limits    `json:"limits,omitzero"`
 	// Identity is set if the name has belonged to another tenant; see Registration. The cluster
 	// assigns it, and the admin API neither shows nor accepts it.
@@ -51,7 +52,7 @@ type Settings struct {
 // Validate reports the settings that cannot work.
 func (t *Tenant) Validate() error {
 	return errors.Join(names.CheckTenant(t.Name), CheckReason(t.Reason), CheckPool(t.Pool),
-		t.validateAuth(), t.validateNATS(), t.validateHooks(), t.validateLimits())
+		t.validateAuth(), t.validateNATS(), t.validateHooks(), t.Pusher.validate(), t.validateLimits())
 }
 
 // CheckReason returns an error unless the reason for a suspension is one short line of text.

@@ -23,12 +23,17 @@ const maxTokenChannels = 1024
 // CentrifugoKeys are the keys for tokens in Centrifugo's format. Such tokens need neither an
 // expiry time nor an audience, so they are accepted only from Centrifugo clients.
 type CentrifugoKeys struct {
+	// Tenant, if not empty, is the only tenant for which the keys are valid. It keeps the keys from
+	// another tenant while a reload changes both.
+	Tenant string
 	// Secret and PreviousSecret verify HS256, HS384 and HS512 tokens. They may have any length,
 	// because an existing application must be able to keep its secret.
 	Secret, PreviousSecret string
 	// PublicKey is a public key in the format of PublicKey.PEM.
 	PublicKey string
 }
+
+func (c CentrifugoKeys) isFor(tenant string) bool { return c.Tenant == "" || c.Tenant == tenant }
 
 func (c CentrifugoKeys) parse() ([]key, error) {
 	var keys []key
@@ -93,7 +98,7 @@ func (v *Verifier) VerifyCentrifugo(tenant, text string, done func(ports.Identit
 		v.Verify(tenant, text, done)
 		return
 	}
-	if !r.isSignedForCentrifugo(t) {
+	if !r.Centrifugo.isFor(tenant) || !r.isSignedForCentrifugo(t) {
 		if err := r.checkOtherKeys(t, true); err != nil {
 			v.finishVerification(done, ports.Identity{}, err)
 			return
@@ -120,7 +125,7 @@ func (v *Verifier) VerifyCentrifugoSubscription(tenant, user, channel, text stri
 	v = v.forTenant(tenant)
 	r := v.rules.Load()
 	t, err := parseToken(text, r.MaxTokenBytes)
-	if err == nil && r.isSignedForCentrifugo(t) {
+	if err == nil && r.Centrifugo.isFor(tenant) && r.isSignedForCentrifugo(t) {
 		var c centrifugoClaims
 		if c, err = r.checkCentrifugoToken(t, scope{tenant, user, channel}, v.clock.Now()); err == nil {
 			v.observe(ReasonOK)

@@ -79,7 +79,7 @@ func (v *Verifier) buildForTenant(settings *Tenant, base *rules) *Verifier {
 		own.log.Error("the signing keys of a tenant are invalid; its tokens are rejected", "err", err)
 		r = &rules{Config: DefaultConfig()}
 	}
-	r.centrifugo, r.isTenants = base.centrifugo, true
+	r.Centrifugo, r.centrifugo, r.isTenants = base.Centrifugo, base.centrifugo, true
 	own.rules.Store(r)
 
 	var unused *remoteKeys

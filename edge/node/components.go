@@ -106,15 +106,15 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 	telemetry := monitors.NewTelemetry(env)
 	list.Add("telemetry", telemetry)
 
-	tokens, err := tenancy.OpenAuth(ctx, env, &registered, isLoading)
+	protocols := dialects.New(env, &registered)
+	tokens, err := tenancy.OpenAuth(ctx, env, &registered, isLoading, protocols.TenantWebhooks)
 	if err != nil {
 		return nil, err
 	}
 	list.AddClosing(component.WithActors, "auth", tokens)
 	verifier, credentials := tokens.Verifier(), tokens.Credentials()
 
-	protocols, err := dialects.Open(env, verifier)
-	if err != nil {
+	if err := protocols.Open(verifier, isLoading); err != nil {
 		return nil, err
 	}
 	list.Add("protocols", protocols)
@@ -248,6 +248,7 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 		Watchdog:      &n.watchdog,
 		IsHandingOver: n.handover.IsCommitted,
 		Export:        n.handover.ExportActors,
+		Rules:         protocols.NewRuleFeed(),
 		Ports: actors.Deps{
 			Broker:        tracedBroker,
 			States:        brokers.ActorStates(),
@@ -287,6 +288,7 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 		IsSettled:     regions.SettledCheck(),
 		Journal:       recorder.Journal,
 		HomeOf:        regions.HomeOf,
+		Rule:          protocols.RuleOf,
 		Recount:       protocols.Recount,
 		NATS:          func() *api.NATS { return later.replicas.Load().State() },
 		Webhooks:      func(ctx context.Context) (*api.Webhooks, error) { return later.webhooks.Load().States(ctx) },
@@ -311,6 +313,7 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 		Presence:    members.Service(),
 		System:      system,
 		Access:      lookup.Access(),
+		Protocols:   protocols,
 		Settings:    n.settings.Summary,
 		Fleet:       fleet,
 	}))
@@ -402,6 +405,7 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 		IsLoading:     isLoading,
 		Usage:         meter.Usage(),
 		Gateways:      protocols.Gateways,
+		Rules:         protocols.NewRuleFeed(),
 		Ready:         ready.Ready,
 		IsEvacuating:  evacuator.Active,
 		IsHandingOver: n.handover.IsCommitted,

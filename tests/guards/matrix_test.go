@@ -39,6 +39,11 @@ var (
 	pusherAPI     = &entrance{name: "Pusher API", backend: pusherBackend, tenant: "pusher", covers: []string{"gateway pusherapi"}}
 	centrifugoAPI = &entrance{name: "Centrifugo API", backend: centrifugoBackend, tenant: centrifugoTenant, covers: []string{"gateway centrifugoapi"}}
 	natsLogin     = &entrance{name: "NATS", backend: natsBackend, tenant: "events", covers: []string{"listener nats.listen"}}
+
+	// The Pusher app of these entrances is a setting of their tenant.
+	tenantApp         = &entrance{name: "tenant app", client: pusherSocket, tenant: appTenant, covers: []string{"tenant setting pusher"}}
+	upgradedTenantApp = &entrance{name: "upgraded tenant app", client: pusherSocket, tenant: appTenant, upgraded: true}
+	tenantAppAPI      = &entrance{name: "tenant app API", backend: pusherBackend, tenant: appTenant}
 )
 
 // rounds lists all entrances. Those of one round are tested together.
@@ -46,20 +51,20 @@ var rounds = []struct {
 	name      string
 	entrances []*entrance
 }{
-	{"clients", of(webSocket, httpStream, eventSource, pusher, centrifugo, link)},
-	{"backends", of(httpAPI, grpcAPI, pusherAPI, centrifugoAPI, natsLogin)},
-	{"upgrade", of(upgradedSocket, upgradedPusher, upgradedCentrifugo)},
+	{"clients", of(webSocket, httpStream, eventSource, pusher, tenantApp, centrifugo, link)},
+	{"backends", of(httpAPI, grpcAPI, pusherAPI, tenantAppAPI, centrifugoAPI, natsLogin)},
+	{"upgrade", of(upgradedSocket, upgradedPusher, upgradedTenantApp, upgradedCentrifugo)},
 }
 
 // These groups abbreviate the table. Add an entrance to one only if every row that names the group fits it.
 var (
 	hawserClients     = of(webSocket, httpStream, upgradedSocket)
-	pusherClients     = of(pusher, upgradedPusher)
+	pusherClients     = of(pusher, upgradedPusher, tenantApp, upgradedTenantApp)
 	centrifugoClients = of(centrifugo, upgradedCentrifugo)
 	localClients      = slices.Concat(hawserClients, pusherClients, centrifugoClients, of(eventSource))
 	clients           = slices.Concat(localClients, of(link))
 	publishers        = slices.Concat(hawserClients, pusherClients, centrifugoClients, of(link))
-	backends          = of(httpAPI, grpcAPI, pusherAPI, centrifugoAPI, natsLogin)
+	backends          = of(httpAPI, grpcAPI, pusherAPI, tenantAppAPI, centrifugoAPI, natsLogin)
 )
 
 func of(entrances ...*entrance) []*entrance { return entrances }
@@ -135,7 +140,7 @@ var guards = []guard{
 	{"token expiry", []string{"cause token_expired"}, []span{
 		run(checkExpiry, clients),
 		skip("keys and passwords do not expire", of(httpAPI, grpcAPI, centrifugoAPI, natsLogin)),
-		run(checkSignatureAge, of(pusherAPI))}},
+		run(checkSignatureAge, of(pusherAPI, tenantAppAPI))}},
 	{"origins", []string{"tenant setting origins"}, []span{
 		run(checkOrigins, clients),
 		skip("a backend is not a web page, and a browser does not send its credentials", backends)}},
@@ -145,7 +150,7 @@ var guards = []guard{
 		run(checkBackendKeys, backends)}},
 	{"key scopes", nil, []span{
 		run(checkScopes, of(httpAPI, grpcAPI, centrifugoAPI)),
-		skip("the credential has no scopes", of(pusherAPI, natsLogin)),
+		skip("the credential has no scopes", of(pusherAPI, tenantAppAPI, natsLogin)),
 		skip("a client has grants instead of scopes", clients)}},
 	{"revoked credentials", nil, []span{run(checkRevokedSecret, clients), run(checkRevokedKey, backends)}},
 	{"another tenant's data", nil, []span{run(checkIsolation, clients), run(checkBackendIsolation, backends)}},

@@ -29,6 +29,7 @@ import (
 const (
 	centrifugoTenant = "centrifugo"
 	centrifugoSecret = "centrifugo-" + harness.Secret
+	appTenant        = "app"   // has its own Pusher app instead of one in the configuration
 	otherTenant      = "other" // belongs to no entrance
 	allowedOrigin    = "https://app.example"
 )
@@ -92,6 +93,9 @@ func startWorld(t *testing.T) *world {
 	}
 	var apps []string
 	for name := range names {
+		if name == appTenant {
+			continue
+		}
 		w.write(t, name+".secret", secretOf(name))
 		apps = append(apps, fmt.Sprintf("{id: %s, key: %[1]s, secret_file: %s/%[1]s.secret, client_events: true}", name, w.dir))
 	}
@@ -110,6 +114,7 @@ func startWorld(t *testing.T) *world {
 			must(t, err)
 		}
 	}
+	w.east.patch(t, appTenant, `{"pusher":{"id":%q,"key":%[1]q,"secret":%q,"client_events":true}}`, appTenant, secretOf(appTenant))
 	return w
 }
 
@@ -173,6 +178,10 @@ func (r *region) patch(t *testing.T, tenant, format string, args ...any) {
 
 // setAppSecret replaces the secret of a Pusher app in a region.
 func (w *world) setAppSecret(t *testing.T, r *region, app, secret string) {
+	if app == appTenant { // replacing the current secret would close the connections of other cells
+		r.patch(t, app, `{"pusher":{"previous_secret":%q}}`, secret)
+		return
+	}
 	w.write(t, app+".secret", secret)
 	before := r.Log.Count("configuration reloaded")
 	r.Signal(syscall.SIGHUP)

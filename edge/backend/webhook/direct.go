@@ -34,10 +34,15 @@ type Direct struct {
 	Encode func() []byte
 }
 
-// Send queues a direct event for the named receiver. It does not block. If the queue or the
+// Send queues a direct event for the named receiver, which may belong to the event's tenant.
+// It does not block. If the queue or the
 // source's share of it is full, the event is dropped and counted in Stats.Dropped.
 func (s *Service) Send(receiver string, e Direct) {
-	if d := (*s.directs.Load())[receiver]; d != nil && d.receiver.isEventAccepted(e.Type, e.Tenant) {
+	d := s.tenantDirects.open(receiver, e)
+	if d == nil {
+		d = (*s.directs.Load())[receiver]
+	}
+	if d != nil && d.receiver.isEventAccepted(e.Type, e.Tenant) {
 		d.add(e, time.Now())
 	}
 }
@@ -45,7 +50,8 @@ func (s *Service) Send(receiver string, e Direct) {
 // directSender delivers one node's direct events to one receiver.
 type directSender struct {
 	*sender
-	wake chan struct{} // wakes run; capacity 1, never closed
+	wake   chan struct{} // wakes run; capacity 1, never closed
+	budget *directBudget // nil unless the receiver belongs to a tenant
 
 	mu      sync.Mutex
 	queue   *queue // guarded by mu
@@ -66,7 +72,7 @@ func (d *directSender) add(direct Direct, now time.Time) {
 	if direct.Merge && d.queue.lanes[e.lane] != nil {
 		return
 	}
-	if fits, _ := d.queue.checkRoom(e.origin, laneScope, 1, now); !fits || d.stopped || !d.hasBytesFor(e) {
+	if fits, _ := d.queue.checkRoom(e.origin, laneScope, 1, now); !fits || d.stopped || !d.hasBytesFor(e) || !d.budget.take(d, e) {
 		d.dropped.Add(1)
 		d.log.Warn("dropping webhook events because the receiver does not accept them fast enough", "webhook", d.receiver.Name)
 		return
@@ -133,6 +139,7 @@ func (d *directSender) stop() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.dropped.Add(uint64(d.queue.len()))
+	d.budget.release(d.queue.len(), d.bytes)
 	d.stopped, d.queue, d.bytes = true, newQueue(1, 1), 0
 }
 
@@ -143,6 +150,7 @@ func (d *directSender) sendReady(now time.Time, start func(*request)) time.Durat
 	defer d.mu.Unlock()
 	for _, e := range d.queue.removeExpired(now.Add(-directGiveUp)) {
 		d.bytes -= len(e.body)
+		d.budget.release(1, len(e.body))
 		d.dropped.Add(1)
 	}
 	return d.queue.startReady(now, start)
@@ -160,6 +168,7 @@ func (d *directSender) recordOutcome(r *request, f *failure) {
 	}
 	d.sent.Add(1)
 	d.bytes -= len(r.events[0].body)
+	d.budget.release(1, len(r.events[0].body))
 	d.queue.recordSuccess(r, time.Now())
 }
 

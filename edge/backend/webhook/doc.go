@@ -50,7 +50,8 @@
 // receiver's outlet, which has its own queue, circuit breakers and connections, and exists only
 // while the receiver has events (tenant_outlet.go). The reader never waits. If an outlet is full,
 // a separate pass over the journal fetches its events later. The checkpoint holds only the first
-// undelivered batch of each receiver, and abandoned events cannot be replayed.
+// undelivered batch of each receiver, and abandoned events cannot be replayed. The receivers with a
+// Format share a second reader and checkpoint, because their channel events are delayed.
 //
 // # Goroutines
 //
@@ -60,8 +61,8 @@
 //     backlogs, the third starts requests, and the fourth saves checkpoints. Each request
 //     also runs in its own goroutine.
 //   - On every node, one goroutine for each receiver with a Format starts the requests for direct
-//     events.
-//   - For the receivers of tenants, one goroutine reads the journal and one saves the checkpoint.
+//     events. A tenant's receiver has this goroutine only while it has events (tenant_direct.go).
+//   - For each kind of tenant receiver, one goroutine reads the journal and one saves the checkpoint.
 //     Each outlet has one goroutine, and a second one during a pass.
 //
 // # Limits
@@ -73,6 +74,7 @@
 //	undelivered events in a checkpoint  maxOwed      the next sender may repeat later events
 //	dead-letter ranges in a checkpoint  maxDead      ranges merge; a replay also sends the events between them
 //	direct events per receiver          maxDirect    the event is dropped; see Stats.Dropped
+//	direct events of all tenants        directShare  the event is dropped; see Stats.Dropped
 //	queued events per outlet            see hasRoom  further events stay in the journal
 //	passes that are reading             maxScans     further passes wait
 //	outlets in the shared checkpoint    maxPending   the next sender may repeat events

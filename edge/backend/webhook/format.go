@@ -39,7 +39,7 @@ func (c memberChange) describe(at time.Time) Change {
 // applyFormat makes a candidate use the receiver's Format, if there is one. It returns false if
 // the Format does not accept the event.
 func (r Receiver) applyFormat(c *candidate, change Change) bool {
-	if r.Format == nil {
+	if c.change = change; r.Format == nil {
 		return true
 	}
 	build := c.build

@@ -21,6 +21,7 @@ type candidate struct {
 	channel string     // empty for a session event
 	cause   cause.Code // 0 unless a connection has ended
 	timeMs  int64
+	change  Change // empty for a session event
 }
 
 // eventReader converts journal batches to events. It must be fed all batches from the
@@ -28,7 +29,7 @@ type candidate struct {
 // is not safe for concurrent use.
 type eventReader struct {
 	receiver Receiver
-	ledger   *ledger
+	ledger   *ledger // nil if the receiver gets no session events
 	channels *channels
 	members  *members
 }
@@ -36,6 +37,9 @@ type eventReader struct {
 func newEventReader(r Receiver) *eventReader {
 	reader := &eventReader{r, newLedger(), newChannels(r.Channels), newMembers(r.MemberChannels())}
 	reader.channels.delayMs = r.VacateDelay.Milliseconds()
+	if len(r.Events) > 0 && !slices.ContainsFunc(r.Events, func(kind string) bool { return !NeedsChannels(kind) }) {
+		reader.ledger = nil
+	}
 	return reader
 }
 
@@ -44,7 +48,7 @@ func newEventReader(r Receiver) *eventReader {
 func (r *eventReader) read(batch uint64, b *clusterv1.JournalBatch) iter.Seq[candidate] {
 	return func(yield func(candidate) bool) {
 		for i, record := range b.GetRecords() {
-			if len(r.receiver.Tenants) > 0 && !slices.Contains(r.receiver.Tenants, record.GetTenant()) {
+			if r.ledger == nil || len(r.receiver.Tenants) > 0 && !slices.Contains(r.receiver.Tenants, record.GetTenant()) {
 				continue // the ledger does not need the sessions of other tenants
 			}
 			kind, at := r.ledger.add(b, record), position{batch, i}

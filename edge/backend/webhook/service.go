@@ -76,10 +76,12 @@ type Deps struct {
 // safe for concurrent use.
 type Service struct {
 	deps    Deps
-	tenants *tenantSender
 	changed chan struct{}                            // wakes Run; capacity 1, never closed
 	directs atomic.Pointer[map[string]*directSender] // keyed by receiver name; replaced by Reload
 	paused  atomic.Pointer[chan struct{}]            // nil unless Pause is in effect; Run signals the channel once no journal events are being sent
+
+	tenants, formatted *tenantSender // for the tenants' receivers without and with a Format
+	tenantDirects      *tenantDirects
 
 	mu        sync.Mutex
 	receivers []Receiver         // guarded by mu
@@ -118,7 +120,8 @@ const (
 // New returns a Service for the given receivers, which must already be validated.
 func New(d Deps, receivers []Receiver) *Service {
 	s := &Service{deps: d, changed: make(chan struct{}, 1), senders: make(map[string]*sender)}
-	s.tenants = s.newTenantSender()
+	s.tenants, s.formatted = s.newTenantSender(plainReader), s.newTenantSender(formattedReader)
+	s.tenantDirects = newTenantDirects(s.formatted.sender)
 	s.directs.Store(new(map[string]*directSender))
 	s.Reload(receivers)
 	return s
@@ -164,20 +167,22 @@ func (s *Service) newSender(r Receiver, old *sender) *sender {
 	return next
 }
 
-// runner is a sender, a directSender or the tenantSender.
+// runner is a sender, a directSender, a tenantSender or the tenantDirects.
 type runner interface{ run(ctx context.Context) }
 
 // desiredSenders returns the senders that should be running on this node now.
 func (s *Service) desiredSenders(paused bool) map[string]runner {
-	all := make(map[string]runner)
+	all := map[string]runner{formattedName + "/direct": s.tenantDirects}
 	for name, d := range *s.directs.Load() {
 		all[name+"/direct"] = d
 	}
 	if paused || !s.deps.IsLeader() {
 		return all
 	}
-	if s.tenants.hasReceivers() {
-		all[tenantsName] = s.tenants
+	for _, ts := range s.tenantSenders() {
+		if ts.hasReceivers() {
+			all[ts.receiver.Name] = ts
+		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -296,8 +301,12 @@ type Stats struct {
 // Stats returns the current totals. The receivers of tenants do not count toward Oldest, Down,
 // Failing and Backlogs, because an operator cannot repair them.
 func (s *Service) Stats() Stats {
-	now, ts := time.Now(), s.tenants
-	all := Stats{Sent: ts.sent.Load(), Failed: ts.failed.Load(), Dead: ts.dead.Load(), Lost: ts.lost.Load(), Waiting: ts.waiting()}
+	now, all := time.Now(), Stats{Dropped: s.formatted.dropped.Load(), Waiting: s.tenantDirects.waiting()}
+	for _, ts := range s.tenantSenders() {
+		all.Sent, all.Failed = all.Sent+ts.sent.Load(), all.Failed+ts.failed.Load()
+		all.Dead, all.Lost = all.Dead+ts.dead.Load(), all.Lost+ts.lost.Load()
+		all.Waiting += ts.waiting()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, d := range *s.directs.Load() {
@@ -364,8 +373,14 @@ func (s *Service) Statuses(ctx context.Context) ([]Status, error) {
 		}
 		all = append(all, status)
 	}
-	late, err := s.tenants.listStatuses(ctx)
-	return append(all, late...), err
+	for _, ts := range s.tenantSenders() {
+		late, err := ts.listStatuses(ctx)
+		if err != nil {
+			return all, err
+		}
+		all = append(all, late...)
+	}
+	return all, nil
 }
 
 // ErrUnknown is returned if the named receiver is not in the configuration.

@@ -16,9 +16,28 @@ import (
 	"hawser/proto/names"
 )
 
-// tenantsName names the checkpoint that the receivers of all tenants share. It cannot clash with
-// the name of a configured receiver, because those names cannot contain "+".
-const tenantsName = "+tenants"
+// These are the names of the checkpoints that the receivers of all tenants share. They cannot clash
+// with the name of a configured receiver, because those names cannot contain "+".
+const (
+	tenantsName   = "+tenants"
+	formattedName = "+formatted" // for the receivers that have a Format
+)
+
+// FormatVacateDelay is the VacateDelay of every tenant's receiver that has a Format. It hides a page
+// reload from the backend.
+const FormatVacateDelay = 3 * time.Second
+
+// These receivers describe how the two tenantSenders read the journal.
+var (
+	plainReader     = Receiver{Name: tenantsName, Events: Types, Channels: []string{">"}}
+	formattedReader = Receiver{
+		Name:        formattedName,
+		Events:      []string{ChannelOccupied, ChannelVacated, MemberJoined, MemberLeft},
+		Channels:    []string{">"},
+		VacateDelay: FormatVacateDelay,
+		Enclose:     true,
+	}
+)
 
 // tenantReceiver is a receiver that belongs to one tenant. It is immutable.
 type tenantReceiver struct {
@@ -36,11 +55,13 @@ func (r *tenantReceiver) accepts(c candidate) bool {
 		return false
 	case (c.kind == MemberJoined || c.kind == MemberLeft) && len(r.Events) == 0:
 		return false
+	case r.Format != nil && !r.Format.Accepts(c.change):
+		return false
 	}
 	return !NeedsChannels(c.kind) || slices.ContainsFunc(r.Channels, func(p string) bool { return names.Match(p, c.channel) })
 }
 
-// tenantSender delivers events to the receivers of all tenants, using one journal reader.
+// tenantSender delivers events to the tenants' receivers of one kind, using one journal reader.
 type tenantSender struct {
 	*sender
 
@@ -51,20 +72,35 @@ type tenantSender struct {
 	term     *tenantTerm // nil unless this node is delivering events
 }
 
-func (s *Service) newTenantSender() *tenantSender {
-	base := s.newSender(Receiver{Name: tenantsName}, nil)
+func (s *Service) newTenantSender(reader Receiver) *tenantSender {
+	base := s.newSender(reader, nil)
 	return &tenantSender{sender: base, byTenant: make(map[string][]*tenantReceiver), byID: make(map[string]*tenantReceiver)}
 }
 
 // SetTenantReceivers replaces a tenant's own receivers, which must already be validated. They get
-// only the tenant's events since its registration, which is given in Unix milliseconds. Their
-// Tenants, VacateDelay, Enclose and Format fields must not be set. Undelivered events are kept for a
-// receiver whose name is unchanged.
+// only the tenant's events since its registration, which is given in Unix milliseconds. At most one
+// of them may have a Format, which implies Enclose and FormatVacateDelay. Their Tenants, VacateDelay
+// and Enclose fields are ignored. Undelivered journal events are kept for a receiver whose name is unchanged.
 func (s *Service) SetTenantReceivers(tenant string, created int64, receivers []Receiver) {
-	ts := s.tenants
+	var plain, formatted []Receiver
+	for _, r := range receivers {
+		if r.Tenants = nil; r.Format == nil {
+			plain = append(plain, r)
+		} else {
+			formatted = append(formatted, r)
+		}
+	}
+	s.tenants.setReceivers(tenant, created, plain)
+	s.formatted.setReceivers(tenant, created, formatted)
+	s.tenantDirects.setReceivers(tenant, formatted)
+	notify(s.changed)
+}
+
+func (s *Service) tenantSenders() []*tenantSender { return []*tenantSender{s.tenants, s.formatted} }
+
+func (ts *tenantSender) setReceivers(tenant string, created int64, receivers []Receiver) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	defer notify(s.changed)
 	if len(ts.byID) == 0 {
 		ts.began = time.Now()
 	}
@@ -135,7 +171,7 @@ func (ts *tenantSender) listStatuses(ctx context.Context) (all []Status, err err
 // loadCheckpoint returns the shared checkpoint and its revision number, which is 0 if the checkpoint
 // does not exist.
 func (ts *tenantSender) loadCheckpoint(ctx context.Context) (m tenantCheckpoint, number uint64, err error) {
-	text, number, err := ts.marks.Load(ctx, tenantsName)
+	text, number, err := ts.marks.Load(ctx, ts.receiver.Name)
 	if err != nil || number == 0 {
 		return m, 0, err
 	}

@@ -56,7 +56,7 @@ func (t *tenantTerm) offer(r *tenantReceiver, c candidate) {
 	switch {
 	case o.behind:
 	case t.hasRoom(o, 1):
-		t.push(o, c)
+		t.push(o, r, c)
 	default:
 		o.behind, o.from = true, c.at
 		t.log.Warn("a tenant's webhook has fallen behind; its further events wait in the session journal", "tenant", r.tenant, "webhook", r.Name)
@@ -71,7 +71,8 @@ func (t *tenantTerm) hasRoom(o *outlet, factor int) bool {
 }
 
 // push adds an event to an outlet. The caller must hold mu.
-func (t *tenantTerm) push(o *outlet, c candidate) {
+func (t *tenantTerm) push(o *outlet, r *tenantReceiver, c candidate) {
+	r.applyFormat(&c, c.change)
 	o.used = time.Now()
 	o.queue.push(c.build(), o.used)
 	t.queued++
@@ -100,7 +101,9 @@ func (t *tenantTerm) resetOutlet(o *outlet) *tenantReceiver {
 		t.queued, t.changed = t.queued-old.len(), true
 		return nil
 	}
-	o.queue = newQueue(r.Concurrency, r.Batch)
+	if o.queue = newQueue(r.Concurrency, r.Batch); t.receiver.Enclose {
+		o.queue.turns = make(map[channelKey]*turn)
+	}
 	for at, now := old.waiting.Front(), time.Now(); at != nil; at = at.Next() {
 		o.queue.push(at.Value.(*event), now)
 	}
@@ -206,7 +209,12 @@ func (t *tenantTerm) catchUp(ctx context.Context, o *outlet, r *tenantReceiver) 
 	if !slot.acquire(ctx) {
 		return
 	}
-	events := newEventReader(Receiver{Events: r.Events, Channels: r.Channels, Tenants: []string{r.tenant}})
+	reader := Receiver{Events: r.Events, Channels: r.Channels}
+	if t.receiver.Enclose {
+		reader = t.receiver // the position of a delayed event depends on the members and on other channels
+	}
+	reader.Tenants = []string{r.tenant}
+	events := newEventReader(reader)
 	t.followJournal(ctx, func() {}, func(from, batch uint64, b *clusterv1.JournalBatch) error {
 		t.mu.Lock()
 		defer t.mu.Unlock()
@@ -222,7 +230,7 @@ func (t *tenantTerm) catchUp(ctx context.Context, o *outlet, r *tenantReceiver) 
 				if !t.hasRoom(o, 1) && !t.awaitRoom(ctx, o, &slot) {
 					return errCaughtUp
 				}
-				t.push(o, c)
+				t.push(o, r, c)
 				o.from = position{batch, c.at.index + 1}
 			}
 		}

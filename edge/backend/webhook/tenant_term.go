@@ -86,7 +86,7 @@ func (t *tenantTerm) load() error {
 			return err
 		}
 	case m.Stream != extent.Stream:
-		t.log.Warn("the journal was recreated; sending all of its events to the webhook", "webhook", tenantsName)
+		t.log.Warn("the journal was recreated; sending all of its events to the webhook", "webhook", t.receiver.Name)
 		t.start = 1
 	default:
 		t.start, t.resume = min(m.Next[0], extent.Last+1), m.Pending
@@ -96,7 +96,7 @@ func (t *tenantTerm) load() error {
 
 // readLoop hands the events of the journal to the outlets. It never waits for a receiver.
 func (t *tenantTerm) readLoop() {
-	events := newEventReader(Receiver{Events: Types, Channels: []string{">"}})
+	events := newEventReader(t.receiver)
 	t.followJournal(t.ctx, func() { t.endGracePeriods(events) }, func(from, batch uint64, b *clusterv1.JournalBatch) error {
 		t.mu.Lock()
 		defer t.mu.Unlock()
@@ -150,7 +150,7 @@ func (t *tenantTerm) save(ctx context.Context, always bool) error {
 	t.changed = false
 	t.mu.Unlock()
 	text, _ := json.Marshal(m) // cannot fail for numbers, strings and recent times
-	number, err := t.marks.Save(ctx, tenantsName, text, t.number)
+	number, err := t.marks.Save(ctx, t.receiver.Name, text, t.number)
 	if err != nil {
 		t.mu.Lock()
 		defer t.mu.Unlock()

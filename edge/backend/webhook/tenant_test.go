@@ -182,3 +182,37 @@ func TestTenantCheckpointSize(t *testing.T) {
 		}
 	}
 }
+
+// TestTenantDirect verifies that only a tenant with events has a sender, that the sender follows the
+// tenant's settings, and that its memory is released.
+func TestTenantDirect(t *testing.T) {
+	n, first, second := newWorld().start(t), newTarget(t), newTarget(t)
+	for i, x := range []*target{first, second} {
+		x.Format = plainFormat{}
+		n.SetTenantReceivers("idle", 1, []Receiver{x.Receiver})
+		n.SetTenantReceivers("demo", 1, []Receiver{x.Receiver})
+		n.Send(x.Name, directEvent("client", i, 0))
+		x.await(t, 1)
+	}
+	n.SetTenantReceivers("demo", 1, nil)
+	n.Send(second.Name, directEvent("client", 2, 0))
+	n.tenantDirects.mu.Lock()
+	active := len(n.tenantDirects.active)
+	n.tenantDirects.mu.Unlock()
+	if n.end(); active > 0 || n.Stats().Waiting != 0 || n.tenantDirects.budget.bytes != 0 || !slices.Equal(second.of("client"), []string{"1"}) {
+		t.Errorf("got %d senders, %+v and the events %q, want only event 1", active, n.Stats(), second.of("client"))
+	}
+}
+
+// TestTenantDirectBudget verifies that tenants with full queues stay within the node's limit together.
+func TestTenantDirectBudget(t *testing.T) {
+	td, body := New(newWorld().start(t).deps, nil).tenantDirects, make([]byte, 1<<20)
+	for i := range 12 * 16 {
+		e := Direct{Tenant: fmt.Sprint(i / 16), Source: fmt.Sprint(i), Lane: fmt.Sprint(i), Encode: func() []byte { return body }}
+		td.setReceivers(e.Tenant, []Receiver{{Name: "app"}})
+		td.open("app", e).add(e, time.Now())
+	}
+	if last := td.active["11"].waiting(); td.budget.bytes > maxTenantDirectBytes || last < 2 || td.base.dropped.Load() == 0 {
+		t.Errorf("got %d bytes and %d events of the last tenant, want at most the limit and several events", td.budget.bytes, last)
+	}
+}

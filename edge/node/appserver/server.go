@@ -25,6 +25,7 @@ type Deps struct {
 	States      appapi.States
 	Cluster     appapi.Cluster
 	Credentials *credentials.Store
+	Rules       component.RuleFeed
 	Usage       *usage.Meter
 	// IsLoading reports whether the node is still loading the tenants.
 	IsLoading func() bool
@@ -96,7 +97,7 @@ func New(env component.Env, deps Deps) (*Server, error) {
 	}, access)
 	metrics.RegisterAppends(env.Registry, sv.app.Appends)
 	sv.keys = len(access.Keys)
-	return sv, nil
+	return sv, sv.applyAccess(cfg, access)
 }
 
 // Start serves the API over NATS and, if there is a listener, over HTTP and gRPC. The stop function
@@ -139,15 +140,23 @@ func (sv *Server) Arrivals() uint64 { return sv.arrivals.Load() }
 func (sv *Server) Reload(c config.Config) error {
 
 	access, err := sv.appAccess(c)
-	if err == nil {
-		sv.app.Reload(access)
+	if err != nil {
+		return err
 	}
-	return err
+	return sv.applyAccess(c, access)
 }
 
-// appAccess returns the API keys and the channel rules that are configured in c.
+// applyAccess applies the result of appAccess together with the channel rules of c.
+func (sv *Server) applyAccess(c config.Config, access appapi.Access) error {
+	return sv.deps.Rules(c, func(rules []config.ChannelRule) error {
+		access.Rules = rules
+		sv.app.Reload(access)
+		return nil
+	})
+}
+
+// appAccess returns the API keys and the gateways that are configured in c.
 func (sv *Server) appAccess(c config.Config) (a appapi.Access, err error) {
-	a.Rules = c.EffectiveRules()
 	a.Gateways = sv.deps.Gateways(c)
 	a.Keys, err = c.Applications.ReadKeys()
 	return a, err

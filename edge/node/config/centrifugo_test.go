@@ -29,13 +29,13 @@ func TestCentrifugoSection(t *testing.T) {
 func TestCentrifugoWarnings(t *testing.T) {
 	c := Default()
 	c.Edge.Listen, c.Centrifugo = "192.0.2.1:8080", centrifugonode.Section{Tenant: "shop", TokenSecret: "short", APIKey: "short"}
-	if got := c.Centrifugo.Warnings(c.surroundings()); len(got) != 3 {
+	if got := c.Centrifugo.Warnings(c.Surroundings()); len(got) != 3 {
 		t.Errorf("got %q, want warnings about the secret, the key and the rule", got)
 	}
 	long := Secret(strings.Repeat("s", minSecretBytes))
 	c.Centrifugo.TokenSecret, c.Centrifugo.APIKey = long, long
 	c.Channels = append([]ChannelRule{{Pattern: "$*", Subscribe: Refuse}}, c.Channels...)
-	if got := c.Centrifugo.Warnings(c.surroundings()); len(got) != 0 {
+	if got := c.Centrifugo.Warnings(c.Surroundings()); len(got) != 0 {
 		t.Errorf("got %q, want no warnings", got)
 	}
 }

@@ -9,16 +9,17 @@ import (
 )
 
 // EffectiveRules returns the rules that a node applies, in order. They include the rules that the
-// client protocols imply.
+// sections of the client protocols imply, but not those of registered tenants.
 func (c Config) EffectiveRules() []ChannelRule {
-	rules := c.numberedRules()
+	rules := c.NumberedRules()
 	for _, s := range sectionsOf[module.RuleSource](&c) {
 		rules = s.ImplyRules(rules)
 	}
 	return rules
 }
 
-func (c Config) numberedRules() []ChannelRule {
+// NumberedRules is like Rules, but also sets the Number of each rule.
+func (c Config) NumberedRules() []ChannelRule {
 	rules := c.Rules()
 	for i := range rules {
 		rules[i].Number = i + 1
@@ -29,7 +30,12 @@ func (c Config) numberedRules() []ChannelRule {
 // EffectiveRuleOf returns the rule that applies to a tenant's channel. For a cache channel, the
 // result has the class, the retention and the sharing that the channel actually has.
 func (c Config) EffectiveRuleOf(tenant, channel string) (rule ChannelRule, known bool) {
-	found, known := channelrule.Find(c.EffectiveRules(), tenant, channel)
+	return c.FindRule(c.EffectiveRules(), tenant, channel)
+}
+
+// FindRule is like EffectiveRuleOf for the given effective rules.
+func (c Config) FindRule(effective []ChannelRule, tenant, channel string) (rule ChannelRule, known bool) {
+	found, known := channelrule.Find(effective, tenant, channel)
 	if !known {
 		return ChannelRule{}, false
 	}
@@ -47,7 +53,7 @@ func (c Config) EffectiveRuleOf(tenant, channel string) (rule ChannelRule, known
 // tenants. They include the history rules that the client protocols imply. The second result has
 // the index in c.Channels of each rule, or -1.
 func (c Config) storageRules() (rules []ChannelRule, indexes []int) {
-	rules = c.numberedRules()
+	rules = c.NumberedRules()
 	if c.NATS.JetStream {
 		for _, s := range sectionsOf[module.RuleSource](&c) {
 			rules = s.ImplyStorage(rules)
@@ -63,7 +69,7 @@ func (c Config) storageRules() (rules []ChannelRule, indexes []int) {
 // protocolStoring returns the name of the protocol that implies the history rule with the pattern.
 func (c Config) protocolStoring(pattern string) string {
 	for _, s := range sectionsOf[module.RuleSource](&c) {
-		if slices.ContainsFunc(s.ImplyStorage(c.numberedRules()), func(r ChannelRule) bool { return r.Number == 0 && r.Pattern == pattern }) {
+		if slices.ContainsFunc(s.ImplyStorage(c.NumberedRules()), func(r ChannelRule) bool { return r.Number == 0 && r.Pattern == pattern }) {
 			return s.(module.Section).Summarize().Name
 		}
 	}

@@ -48,7 +48,8 @@ func protocolItem(t reflect.Type) module.Item {
 	return item
 }
 
-func (c Config) surroundings() module.Surroundings {
+// Surroundings returns the settings of other sections that a protocol may depend on.
+func (c Config) Surroundings() module.Surroundings {
 	n := module.Surroundings{
 		Rules:       c.Rules(),
 		IsLocal:     IsLocal(c.Edge.Listen),
@@ -74,7 +75,7 @@ func (c Config) protocolWebhooks() (all []Webhook) {
 func (k *checker) checkProtocols(c Config) {
 	adapter := &protocolChecker{checker: k, canSendWebhooks: c.canSendWebhooks(), webhooks: len(c.Webhooks)}
 	for _, s := range c.Protocols() {
-		s.Check(adapter, c.surroundings())
+		s.Check(adapter, c.Surroundings())
 	}
 }
 

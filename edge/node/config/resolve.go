@@ -35,8 +35,14 @@ func (c Config) Resolve() Config {
 // Subject returns the NATS subject that backends use to publish to a channel. The subject
 // depends on the class of the channel's rule.
 func (c Config) Subject(tenant, channel string) string {
+	rule, _ := c.EffectiveRuleOf(tenant, channel)
+	return c.SubjectFor(rule, tenant, channel)
+}
+
+// SubjectFor is like Subject for a channel that has the given rule.
+func (c Config) SubjectFor(rule ChannelRule, tenant, channel string) string {
 	kind := "fire"
-	if rule, _ := c.EffectiveRuleOf(tenant, channel); rule.Class == History {
+	if rule.Class == History {
 		kind = "pub"
 	}
 	return strings.Join([]string{c.NATS.Prefix, kind, tenant, names.Subject(channel)}, ".")

@@ -32,7 +32,7 @@ func (c Config) Warnings() []string {
 	}
 	all = append(all, c.acmeWarnings()...)
 	for _, s := range c.Protocols() {
-		all = append(all, s.Warnings(c.surroundings())...)
+		all = append(all, s.Warnings(c.Surroundings())...)
 	}
 	if !c.ServesTLS() && !IsLocal(c.Edge.Listen) {
 		all = append(all, "edge.listen "+c.Edge.Listen+" does not use TLS: tokens are sent unencrypted unless a load balancer terminates TLS")

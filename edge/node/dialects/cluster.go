@@ -7,6 +7,7 @@ import (
 	"hawser/cluster/membership"
 	"hawser/edge/backend/webhook"
 	"hawser/edge/protocols/module"
+	"hawser/proto/cause"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/codec"
 )
@@ -54,13 +55,16 @@ func (c cluster) Nodes() string {
 	return string(text)
 }
 
-// LocalChannels implements module.Cluster.
-func (c cluster) LocalChannels(tenant string, limit int) (channels []string) {
-	found, _ := c.owner.deps.System.Channels(tenant, ">", "", limit)
-	for _, one := range found {
-		channels = append(channels, one.Channel)
+// EachLocalChannel implements module.Cluster.
+func (c cluster) EachLocalChannel(f func(tenant, channel string)) {
+	c.owner.deps.System.EachBrokerSubscription(f)
+}
+
+// Reauthenticate implements module.Cluster.
+func (c cluster) Reauthenticate(tenants map[string]bool, protocols ...codec.Protocol) {
+	if system := c.owner.deps.System; system != nil { // tenants can change before Attach
+		system.CloseProtocols(tenants, protocols, cause.TokenExpired)
 	}
-	return channels
 }
 
 // Broadcast implements module.Cluster.

@@ -2,11 +2,14 @@ package dialects
 
 import (
 	"context"
+	"sync"
+	"sync/atomic"
 
 	"hawser/actors"
 	"hawser/actors/ports"
 	"hawser/cluster/membership"
 	"hawser/cluster/presence"
+	"hawser/cluster/tenants"
 	"hawser/edge/auth"
 	appapi "hawser/edge/backend/api"
 	"hawser/edge/node/component"
@@ -32,22 +35,51 @@ type Deps struct {
 // Protocols holds the endpoints and the backend APIs of all protocols. An endpoint exists even while
 // its protocol is turned off.
 type Protocols struct {
-	deps     Deps             // set by Attach
-	services []module.Service // in the order of Config.Protocols
+	env        component.Env
+	registered *tenants.Registry
+	deps       Deps                   // set by Attach
+	services   []module.Service       // set by Open, in the order of Config.Protocols
+	ofTenants  []module.TenantService // set by Open
+
+	rules atomic.Pointer[[]config.ChannelRule] // the rules that were applied last
+
+	mu        sync.Mutex  // serializes the changes of the configuration and of the tenants
+	followers []*follower // guarded by mu
 }
 
 var (
-	_ component.Runner = (*Protocols)(nil)
-	_ component.Stager = (*Protocols)(nil)
+	_ component.Runner          = (*Protocols)(nil)
+	_ component.Stager          = (*Protocols)(nil)
+	_ component.TroubleReporter = (*Protocols)(nil)
 )
 
+// New must be called before the store of the tenants' credentials watches the registry, and Open
+// afterward. The rules that a tenant implies then apply before any of its clients is admitted, and
+// a protocol admits clients only when the tenant's other settings apply. The registry must be empty.
+func New(env component.Env, registered *tenants.Registry) *Protocols {
+	ps := &Protocols{env: env, registered: registered}
+	ps.watchTenants(module.TenantService.Protect)
+	return ps
+}
+
 // Open creates the service of each protocol that has a section in the configuration.
-func Open(env component.Env, verifier *auth.Verifier) (*Protocols, error) {
-	cfg, ps := env.Config(), new(Protocols)
+func (ps *Protocols) Open(verifier *auth.Verifier, isLoading func() bool) error {
+	env, cfg := ps.env, ps.env.Config()
 	for _, section := range cfg.Protocols() {
-		s, err := section.Open(module.Host{Version: env.Version, Verifier: verifier, Cluster: cluster{ps}})
+		s, err := section.Open(module.Host{
+			Version:      env.Version,
+			Verifier:     verifier,
+			Cluster:      cluster{ps},
+			Rules:        cfg.Rules(),
+			Log:          env.Conditions.Slog(),
+			IsLoading:    func() bool { return isLoading() || env.IsCatchingUp() },
+			IsCatchingUp: env.IsCatchingUp,
+		})
 		if err != nil {
-			return nil, err
+			return err
+		}
+		if s.Tenants != nil {
+			ps.ofTenants = append(ps.ofTenants, s.Tenants)
 		}
 		env.Metrics.AddAPIMethods(s.APIMethods)
 		if s.Stats != nil {
@@ -55,11 +87,14 @@ func Open(env component.Env, verifier *auth.Verifier) (*Protocols, error) {
 		}
 		ps.services = append(ps.services, s)
 	}
-	return ps, nil
+	ps.watchTenants(module.TenantService.Apply)
+	return nil
 }
 
 // Attach connects the protocols to the components that are opened after them.
 func (ps *Protocols) Attach(deps Deps) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
 	ps.deps = deps
 	deps.System.ObserveSubscribers(func(tenant, channel string) {
 		for i := range ps.services {
@@ -118,10 +153,12 @@ func (ps *Protocols) Run(ctx context.Context) {
 
 // Stage implements component.Stager, because credentials must not outlive the rules that they imply.
 func (ps *Protocols) Stage(next config.Config) (component.Change, error) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
 	var commits []func()
 	for i, section := range next.Protocols() {
 		if stage := ps.services[i].Stage; stage != nil {
-			commit, err := stage(section)
+			commit, err := stage(section, next.Rules())
 			if err != nil {
 				return component.Change{}, err
 			}
@@ -129,6 +166,8 @@ func (ps *Protocols) Stage(next config.Config) (component.Change, error) {
 		}
 	}
 	commitAll := func() error {
+		ps.mu.Lock()
+		defer ps.mu.Unlock()
 		for _, commit := range commits {
 			commit()
 		}

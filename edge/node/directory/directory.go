@@ -36,6 +36,7 @@ type Deps struct {
 	// The registry documents these functions.
 	Journal  func() *journal.Journal
 	HomeOf   func(channel string) string
+	Rule     func(tenant, channel string) (config.ChannelRule, bool)
 	Recount  func(tenant, channel string)
 	NATS     func() *api.NATS
 	Webhooks func(context.Context) (*api.Webhooks, error)
@@ -98,10 +99,11 @@ func New(env component.Env, deps Deps) *Directory {
 			Tracer:   dr.tracer,
 			IsSilent: deps.IsSilent,
 		},
-		Rule: func(tenant, channel string) (config.ChannelRule, bool) {
-			return env.Config().EffectiveRuleOf(tenant, channel)
+		Rule: deps.Rule,
+		Subject: func(tenant, channel string) string {
+			rule, _ := deps.Rule(tenant, channel)
+			return env.Config().SubjectFor(rule, tenant, channel)
 		},
-		Subject:  func(tenant, channel string) string { return env.Config().Subject(tenant, channel) },
 		HasHooks: func() bool { return env.Config().Hooks.URL != "" },
 	})
 	return dr

@@ -18,6 +18,7 @@ import (
 
 // Deps holds the dependencies of Actors.
 type Deps struct {
+	Rules component.RuleFeed
 	// Ports holds the interfaces that other components implement. Open adds the encoders, the clock,
 	// the sources of randomness, the logger and the recorders.
 	Ports    actors.Deps
@@ -53,7 +54,10 @@ func Open(env component.Env, deps Deps) (a *Actors, err error) {
 	p.RTT, p.Recorder, p.Logger = a.roundTrips, env.Metrics, env.Conditions.Slog()
 	p.Clock, p.Random, p.Jitter = wallClock{}, crand.Reader, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 	a.system, err = actors.NewSystem(ActorsConfig(cfg), p)
-	return a, err
+	if err != nil {
+		return nil, err
+	}
+	return a, deps.Rules(cfg, a.system.SetRules)
 }
 
 // System returns the actor system.
@@ -89,7 +93,7 @@ func (a *Actors) Run(ctx context.Context) {
 
 // Stage implements component.Stager.
 func (a *Actors) Stage(next config.Config) (component.Change, error) {
-	return component.Change{Commit: func() error { return a.system.SetRules(next.EffectiveRules()) }}, nil
+	return component.Change{Commit: func() error { return a.deps.Rules(next, a.system.SetRules) }}, nil
 }
 
 // ReportHeartbeat implements component.HeartbeatReporter.

@@ -24,10 +24,11 @@ func (a tenantAdmin) Check(t *tenants.Tenant) error {
 
 // Warnings implements admin.Tenants.
 func (a tenantAdmin) Warnings(t *tenants.Tenant) []string {
+	all := a.owner.deps.Protocols.TenantWarnings(t)
 	if err := a.owner.backendPorts().CheckAPI(t.Name); err != nil && len(t.APIKeys) > 0 {
-		return []string{"the tenant's API keys have no effect yet: " + err.Error()}
+		all = append(all, "the tenant's API keys have no effect yet: "+err.Error())
 	}
-	return nil
+	return all
 }
 
 // Usage implements admin.Tenants.

@@ -22,12 +22,12 @@ var (
 )
 
 // OpenAuth creates the verifier, and starts fetching its key set if it has one.
-func OpenAuth(ctx context.Context, env component.Env, registered *tenants.Registry, isLoading func() bool) (*Auth, error) {
+func OpenAuth(ctx context.Context, env component.Env, registered *tenants.Registry, isLoading func() bool, webhooks credentials.WebhookSource) (*Auth, error) {
 	c, err := readVerifier(env, env.Config())
 	if err != nil {
 		return nil, err
 	}
-	a := &Auth{credentials: credentials.New(registered)}
+	a := &Auth{credentials: credentials.New(registered, webhooks)}
 	a.verifier, err = auth.New(c, auth.Options{
 		Log:       env.Conditions.Slog(),
 		Observe:   env.Metrics.Verified,

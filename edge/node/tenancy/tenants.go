@@ -15,6 +15,7 @@ import (
 	"hawser/cluster/tenants/feed"
 	"hawser/cluster/tenants/usage"
 	"hawser/edge/auth"
+	"hawser/edge/backend/webhook"
 	"hawser/edge/node/component"
 	"hawser/edge/node/journaling"
 	"hawser/edge/sessions/access"
@@ -22,12 +23,23 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
+// Protocols interprets the settings that tenants have for client protocols.
+type Protocols interface {
+	// CheckTenant reports the settings that are invalid or belong to someone else.
+	CheckTenant(*tenants.Tenant) error
+	// TenantWarnings describes the settings that are valid but may not work as intended.
+	TenantWarnings(*tenants.Tenant) []string
+	// TenantWebhooks returns the webhooks in the settings.
+	TenantWebhooks(*tenants.Tenant) []webhook.Receiver
+}
+
 // Deps holds the dependencies of Tenants.
 type Deps struct {
 	Tenants     *tenants.Registry
 	TenantFeed  *feed.Feed
 	Credentials *credentials.Store
 	Verifier    *auth.Verifier
+	Protocols   Protocols
 	Usage       *usage.Meter
 	Member      *membership.Member
 	Leader      *membership.Leader
@@ -87,7 +99,7 @@ func (tn *Tenants) enforceTenants(old, next *tenants.Set) {
 func (tn *Tenants) checkTenant(t *tenants.Tenant) error {
 	set := tn.deps.Tenants.Current()
 	before := set.Get(t.Name)
-	if len(t.Webhooks) > 0 && (before == nil || len(before.Webhooks) == 0) && !journaling.IsEnabled(tn.env.Config()) {
+	if tn.hasWebhooks(t) && !tn.hasWebhooks(before) && !journaling.IsEnabled(tn.env.Config()) {
 		return errors.New(`webhooks require the session journal; set journal.mode to "prefer" or "require", and enable nats.jetstream`)
 	}
 	if set.Removed(t.Name) {
@@ -95,7 +107,11 @@ func (tn *Tenants) checkTenant(t *tenants.Tenant) error {
 			return err
 		}
 	}
-	return errors.Join(credentials.Check(t, set, tn.deps.Verifier.Config()), tn.backendPorts().CheckAdded(before, t))
+	return errors.Join(credentials.Check(t, set, tn.deps.Verifier.Config()), tn.backendPorts().CheckAdded(before, t), tn.deps.Protocols.CheckTenant(t))
+}
+
+func (tn *Tenants) hasWebhooks(t *tenants.Tenant) bool {
+	return t != nil && len(t.Webhooks)+len(tn.deps.Protocols.TenantWebhooks(t)) > 0
 }
 
 // backendPorts collects the ports of all nodes. Only the leader receives their heartbeats.

@@ -1,6 +1,7 @@
 package webhooks
 
 import (
+	"cmp"
 	"slices"
 
 	"hawser/cluster/presence"
@@ -74,19 +75,19 @@ func (wh *Webhooks) recordExisting(isWatched func(tenant, channel string) bool) 
 func (wh *Webhooks) applyTenantWebhooks(old, next *tenants.Set) {
 	watchesMore := make(map[string]bool)
 	for before, after := range tenants.Changes(old, next) {
-		var had []tenants.Webhook
-		if before != nil {
-			had = before.Webhooks
-		}
-		switch {
-		case after != nil && len(after.Webhooks) > 0:
+		t := cmp.Or(after, before)
+		had := wh.ofTenants[t.Name]
+		switch has := wh.deps.Credentials.Webhooks(t.Name); {
+		case after != nil && len(has) > 0:
+			wh.ofTenants[t.Name] = has
 			wh.marks.EnsureStream()
-			wh.service.SetTenantReceivers(after.Name, after.Created, wh.deps.Credentials.Webhooks(after.Name))
-			if hasNewPatterns(had, after.Webhooks) {
-				watchesMore[after.Name] = true
+			wh.service.SetTenantReceivers(t.Name, t.Created, has)
+			if hasNewPatterns(had, has) {
+				watchesMore[t.Name] = true
 			}
 		case len(had) > 0:
-			wh.service.SetTenantReceivers(before.Name, before.Created, nil)
+			delete(wh.ofTenants, t.Name)
+			wh.service.SetTenantReceivers(t.Name, t.Created, nil)
 		}
 	}
 	if len(watchesMore) == 0 {
@@ -103,9 +104,9 @@ func (wh *Webhooks) applyTenantWebhooks(old, next *tenants.Set) {
 
 // hasNewPatterns reports whether a webhook in the second list may request channel events or member
 // events that the first list does not.
-func hasNewPatterns(before, after []tenants.Webhook) bool {
-	return slices.ContainsFunc(after, func(w tenants.Webhook) bool {
-		return len(w.Channels) > 0 && !slices.ContainsFunc(before, func(old tenants.Webhook) bool {
+func hasNewPatterns(before, after []webhook.Receiver) bool {
+	return slices.ContainsFunc(after, func(w webhook.Receiver) bool {
+		return len(w.Channels) > 0 && !slices.ContainsFunc(before, func(old webhook.Receiver) bool {
 			return slices.Equal(old.Channels, w.Channels) && slices.Equal(old.Events, w.Events)
 		})
 	})

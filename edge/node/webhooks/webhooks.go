@@ -38,6 +38,8 @@ type Webhooks struct {
 	service *webhook.Service // nil without a journal and on a simulated machine
 	marks   *journal.Marks   // stores the delivery progress; nil if the service is nil
 
+	ofTenants map[string][]webhook.Receiver // owned by applyTenantWebhooks
+
 	mu     sync.Mutex    // held while the watchers of the Broker change
 	config config.Config // guarded by mu
 }
@@ -53,7 +55,7 @@ var (
 // a node without a journal has no webhook service.
 func Open(env component.Env, deps Deps) (*Webhooks, error) {
 	cfg, j := env.Config(), deps.Journal
-	wh := &Webhooks{env: env, deps: deps, config: cfg}
+	wh := &Webhooks{env: env, deps: deps, config: cfg, ofTenants: map[string][]webhook.Receiver{}}
 	if j == nil || env.IsSimulated {
 		return wh, nil
 	}

@@ -42,7 +42,7 @@ func (t *translator) translateRequest(c *protocol.Command, out *ports.Translatio
 	run := func(k kind, m *clientv1.ClientMessage) { t.run(&call{clientID: c.Id, kind: k}, m, out) }
 	switch {
 	case c.Subscribe != nil:
-		if slices.ContainsFunc(t.dialect.joinLeave, func(pattern string) bool { return names.Match(pattern, c.Subscribe.Channel) }) {
+		if slices.ContainsFunc(t.dialect.settings.Load().joinLeave, func(pattern string) bool { return names.Match(pattern, c.Subscribe.Channel) }) {
 			c.Subscribe.JoinLeave = true
 		}
 		t.subscribe(c.Id, c.Subscribe, out)

@@ -1,6 +1,8 @@
 package centrifugo
 
 import (
+	"sync/atomic"
+
 	"github.com/centrifugal/protocol"
 
 	"hawser/actors/ports"
@@ -13,14 +15,15 @@ import (
 
 // Dialect is one encoding of the Centrifugo client protocol.
 type Dialect struct {
-	protocol  codec.Protocol
-	tenant    string
-	version   string // the server's version
-	verifier  *auth.Verifier
-	joinLeave []string // channel patterns; see NewEndpoint
+	protocol codec.Protocol
+	version  string // the server's version
+	verifier *auth.Verifier
+	settings *atomic.Pointer[settings] // shared by both encodings
 }
 
 var _ ports.Dialect = (*Dialect)(nil)
+
+func (d *Dialect) tenant() string { return d.settings.Load().tenant }
 
 // Protocol implements ports.Dialect.
 func (d *Dialect) Protocol() codec.Protocol { return d.protocol }
@@ -65,9 +68,16 @@ func (d *Dialect) infoOf(m *clientv1.Member) *protocol.ClientInfo {
 // translator. A Centrifugo client replaces an expired token, but gives up on any other bad token.
 const statusTokenExpired = 419
 
+// errTenantChanged rejects a client whose handshake preceded a change of the tenant.
+var errTenantChanged = status.Temporary(status.Unavailable, "centrifugo.tenant has changed; reconnect")
+
 // Verify implements ports.Dialect.
 func (d *Dialect) Verify(c ports.Credential, done func(ports.Identity, error)) {
-	d.verifier.VerifyCentrifugo(d.tenant, c.Token, func(id ports.Identity, err error) {
+	if c.Tenant != d.tenant() {
+		done(ports.Identity{}, errTenantChanged)
+		return
+	}
+	d.verifier.VerifyCentrifugo(c.Tenant, c.Token, func(id ports.Identity, err error) {
 		if auth.ReasonOf(err) == auth.ReasonExpired {
 			err = status.Permanent(statusTokenExpired, err.Error())
 		}
@@ -77,7 +87,7 @@ func (d *Dialect) Verify(c ports.Credential, done func(ports.Identity, error)) {
 
 // VerifySubscription implements ports.Dialect.
 func (d *Dialect) VerifySubscription(c ports.Credential, done func(session.Permit, error)) {
-	d.verifier.VerifyCentrifugoSubscription(d.tenant, c.User, c.Channel, c.Token, func(s auth.CentrifugoSubscription, err error) {
+	d.verifier.VerifyCentrifugoSubscription(c.Tenant, c.User, c.Channel, c.Token, func(s auth.CentrifugoSubscription, err error) {
 		done(session.Permit{Data: s.Info}, err)
 	})
 }

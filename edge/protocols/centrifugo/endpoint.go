@@ -3,6 +3,7 @@ package centrifugo
 import (
 	"net/http"
 	"strings"
+	"sync/atomic"
 
 	"hawser/actors/ports"
 	"hawser/edge/auth"
@@ -18,24 +19,39 @@ type Endpoint struct{ json, protobuf *Dialect }
 
 var _ protocols.Endpoint = (*Endpoint)(nil)
 
-// NewEndpoint returns an endpoint whose clients all belong to the given tenant. If the tenant is
-// empty, the endpoint matches no request. Subscribers of the channels that match a pattern in
-// joinLeave receive join and leave events without asking for them. Clients receive the version
-// in the connect reply.
+// NewEndpoint returns an endpoint with the settings that Configure describes. Clients receive the
+// version in the connect reply.
 func NewEndpoint(tenant, version string, verifier *auth.Verifier, joinLeave ...string) *Endpoint {
-	return &Endpoint{&Dialect{codec.CentrifugoJSON, tenant, version, verifier, joinLeave}, &Dialect{codec.CentrifugoProto, tenant, version, verifier, joinLeave}}
+	shared := new(atomic.Pointer[settings])
+	shared.Store(&settings{tenant, joinLeave})
+	return &Endpoint{&Dialect{codec.CentrifugoJSON, version, verifier, shared}, &Dialect{codec.CentrifugoProto, version, verifier, shared}}
+}
+
+// settings holds the arguments of Configure. It is immutable.
+type settings struct {
+	tenant    string
+	joinLeave []string
+}
+
+// Configure sets the tenant of all clients, and returns the previous tenant. If they differ, the caller
+// must close the existing connections. If the tenant is empty, the endpoint matches no request. New
+// subscribers of the channels that match a pattern in joinLeave receive join and leave events without
+// asking for them.
+func (e *Endpoint) Configure(tenant string, joinLeave []string) (previous string) {
+	return e.json.settings.Swap(&settings{tenant, joinLeave}).tenant
 }
 
 // Match implements protocols.Endpoint.
 func (e *Endpoint) Match(r *http.Request) (protocols.Match, bool) {
-	if r.URL.Path != Path || e.json.tenant == "" {
+	tenant := e.json.tenant()
+	if r.URL.Path != Path || tenant == "" {
 		return protocols.Match{}, false
 	}
 	d := e.json
 	if asksForProtobuf(r) {
 		d = e.protobuf
 	}
-	return protocols.Match{Dialect: d, Tenant: d.tenant}, true
+	return protocols.Match{Dialect: d, Tenant: tenant}, true
 }
 
 // Dialects implements protocols.Endpoint.
@@ -43,7 +59,7 @@ func (e *Endpoint) Dialects() []ports.Dialect { return []ports.Dialect{e.json, e
 
 // HealthResponse implements protocols.Endpoint.
 func (e *Endpoint) HealthResponse(path string) (body string, ok bool) {
-	return "{}", path == "/health" && e.json.tenant != ""
+	return "{}", path == "/health" && e.json.tenant() != ""
 }
 
 // asksForProtobuf reports whether the client selects protobuf, by URL or by subprotocol.

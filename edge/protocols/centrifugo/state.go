@@ -88,8 +88,8 @@ func (c *call) save() (saved savedCall, err error) {
 
 // RestoreTranslator implements ports.Dialect.
 func (d *Dialect) RestoreTranslator(tenant string, state []byte) (ports.Translator, error) {
-	if tenant != d.tenant {
-		return nil, fmt.Errorf("centrifugo: the connection belongs to tenant %q, but centrifugo.tenant is now %q", tenant, d.tenant)
+	if tenant != d.tenant() {
+		return nil, fmt.Errorf("centrifugo: the connection belongs to tenant %q, but centrifugo.tenant is now %q", tenant, d.tenant())
 	}
 	if len(state) == 0 || state[0] != stateVersion {
 		return nil, errors.New("centrifugo: the saved state has an unknown version")

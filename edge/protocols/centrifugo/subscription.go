@@ -142,7 +142,7 @@ func (t *translator) refreshSubscription(id uint32, r *protocol.SubRefreshReques
 	t.track(c)
 	out.Async = func(resume func(func(*ports.Translation))) {
 		verify := func(before func(*ports.Translation)) {
-			d.verifier.VerifyCentrifugoSubscription(d.tenant, user, r.Channel, r.Token, func(s auth.CentrifugoSubscription, err error) {
+			d.verifier.VerifyCentrifugoSubscription(d.tenant(), user, r.Channel, r.Token, func(s auth.CentrifugoSubscription, err error) {
 				resume(func(out *ports.Translation) {
 					before(out)
 					t.handleSubRefreshed(c, unixMilli(s.Expires), err, out)

@@ -2,6 +2,7 @@ package module
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
 	"hawser/edge/auth"
@@ -9,6 +10,7 @@ import (
 	"hawser/edge/backend/webhook"
 	"hawser/edge/protocols"
 	"hawser/proto/codec"
+	"hawser/proto/support/channelrule"
 )
 
 // Service is a protocol on a running node. Only Endpoint and Gateway are required. The sections
@@ -19,8 +21,11 @@ type Service struct {
 	Gateway func(Section) api.Gateway
 	// APIMethods lists the labels of the backend API's methods that metrics report from the start.
 	APIMethods []string
-	// Stage reads a reloaded section. The node calls commit after it has applied the implied rules.
-	Stage func(Section) (commit func(), err error)
+	// Stage reads a reloaded section and the configured rules, and must have no effect. The node calls
+	// commit after it has applied the implied rules.
+	Stage func(Section, []channelrule.Rule) (commit func(), err error)
+	// Tenants is set if registered tenants can have settings for the protocol.
+	Tenants TenantService
 	// Run does background work until ctx is done.
 	Run func(ctx context.Context)
 	// SubscribersChanged is told that the number of a channel's subscribers has changed on this node,
@@ -34,7 +39,13 @@ type Service struct {
 type Host struct {
 	Version  string
 	Verifier *auth.Verifier
-	Cluster  Cluster // must not be used during Section.Open
+	Cluster  Cluster            // must not be used during Section.Open
+	Rules    []channelrule.Rule // the configured rules at startup
+	Log      *slog.Logger       // suppresses repeated lines
+	// IsLoading reports whether the node may still lack some of the cluster's tenants or settings.
+	IsLoading func() bool
+	// IsCatchingUp reports whether the node is receiving settings that the cluster has already accepted.
+	IsCatchingUp func() bool
 }
 
 // Sessions finds the sessions of all nodes.
@@ -67,8 +78,11 @@ type Cluster interface {
 	Count(ctx context.Context, tenant string, channels []string, changed int) (map[string]int, error)
 	// Nodes returns a fingerprint of the running nodes, which changes when a node leaves or restarts.
 	Nodes() string
-	// LocalChannels lists up to limit channels of a tenant that have subscribers on this node.
-	LocalChannels(tenant string, limit int) []string
+	// EachLocalChannel calls f for each channel that may have subscribers on this node. f must not block.
+	EachLocalChannel(f func(tenant, channel string))
+	// Reauthenticate closes the tenants' connections on this node that use one of the protocols, and asks
+	// the clients to reconnect. Only a commit function and TenantService.Apply may call it.
+	Reauthenticate(tenants map[string]bool, protocols ...codec.Protocol)
 	// Broadcast sends a message to the channel's subscribers on this node that use the given protocol.
 	Broadcast(tenant, channel string, p codec.Protocol, payload []byte)
 	// SendWebhook queues an event for one of the section's webhooks. It does not block.

@@ -17,6 +17,8 @@ type App struct {
 	Key    string // public; identifies the app in the WebSocket URL and in signatures
 	Secret string
 	Tenant string
+	// PreviousSecret, if not empty, also verifies signatures.
+	PreviousSecret string
 	// ClientEvents allows clients to send events to their private and presence channels.
 	ClientEvents bool
 	// MaxEventBytes limits the size of an event's data.
@@ -26,17 +28,17 @@ type App struct {
 }
 
 // Sign returns the hex-encoded HMAC-SHA256 of a message.
-func (a *App) Sign(message []byte) string { return hex.EncodeToString(a.digest(message)) }
+func (a *App) Sign(message []byte) string { return hex.EncodeToString(digest(a.Secret, message)) }
 
-// Verify reports whether signature is the result of Sign for the message. The comparison takes
-// constant time.
+// Verify reports whether signature is the result of Sign for the message, with the current or the
+// previous secret. The comparison takes constant time.
 func (a *App) Verify(message []byte, signature string) bool {
 	got, err := hex.DecodeString(signature)
-	return err == nil && hmac.Equal(got, a.digest(message))
+	return err == nil && (hmac.Equal(got, digest(a.Secret, message)) || a.PreviousSecret != "" && hmac.Equal(got, digest(a.PreviousSecret, message)))
 }
 
-func (a *App) digest(message []byte) []byte {
-	mac := hmac.New(sha256.New, []byte(a.Secret))
+func digest(secret string, message []byte) []byte {
+	mac := hmac.New(sha256.New, []byte(secret))
 	mac.Write(message)
 	return mac.Sum(nil)
 }
@@ -44,19 +46,23 @@ func (a *App) digest(message []byte) []byte {
 // Apps holds the current apps of a node. The zero value is empty. Apps is safe for concurrent
 // use. Callers must not modify the apps that it returns.
 type Apps struct {
+	// IsLoading, if not nil, reports whether the node may still lack some apps. It must be set before use.
+	IsLoading func() bool
+
 	current atomic.Pointer[appIndex]
 }
 
 type appIndex struct {
-	all                   []*App
+	counts                bool // some app has SubscriptionCount
 	byID, byKey, byTenant map[string]*App
 }
 
 // Set replaces all apps.
 func (a *Apps) Set(apps []App) {
-	x := &appIndex{byID: map[string]*App{}, byKey: map[string]*App{}, byTenant: map[string]*App{}}
+	n := len(apps)
+	x := &appIndex{byID: make(map[string]*App, n), byKey: make(map[string]*App, n), byTenant: make(map[string]*App, n)}
 	for _, app := range apps {
-		x.all = append(x.all, &app)
+		x.counts = x.counts || app.SubscriptionCount
 		x.byID[app.ID], x.byKey[app.Key], x.byTenant[app.Tenant] = &app, &app, &app
 	}
 	a.current.Store(x)
@@ -71,8 +77,14 @@ func (a *Apps) index() *appIndex {
 	return &noApps
 }
 
-// All returns the apps in the order in which they were set.
-func (a *Apps) All() []*App { return a.index().all }
+// Len returns the number of apps.
+func (a *Apps) Len() int { return len(a.index().byID) }
+
+// MayBeIncomplete reports whether an unknown app may become known in a moment.
+func (a *Apps) MayBeIncomplete() bool { return a.IsLoading != nil && a.IsLoading() }
+
+// HasSubscriptionCount reports whether any app has enabled SubscriptionCount.
+func (a *Apps) HasSubscriptionCount() bool { return a.index().counts }
 
 // ByID returns the app with the given ID, or nil.
 func (a *Apps) ByID(id string) *App { return a.index().byID[id] }

@@ -56,18 +56,20 @@ func (d *Dialect) Dialects() []ports.Dialect { return []ports.Dialect{d} }
 
 // HealthResponse implements protocols.Endpoint. The path and the response are those of Reverb.
 func (d *Dialect) HealthResponse(path string) (body string, ok bool) {
-	return `{"health":"OK"}`, path == "/up" && len(d.apps.All()) > 0
+	return `{"health":"OK"}`, path == "/up" && d.apps.Len() > 0
 }
 
 // Match implements protocols.Endpoint. It accepts a URL without a version, because other servers
 // do and some clients depend on that.
 func (d *Dialect) Match(r *http.Request) (protocols.Match, bool) {
 	key, ok := strings.CutPrefix(r.URL.Path, "/app/")
-	if !ok || len(d.apps.All()) == 0 {
+	if !ok || d.apps.Len() == 0 {
 		return protocols.Match{}, false
 	}
 	m, app, text := protocols.Match{Dialect: d}, d.apps.ByKey(strings.TrimSuffix(key, "/")), r.URL.Query().Get("protocol")
 	switch version, err := strconv.Atoi(text); {
+	case app == nil && d.apps.MayBeIncomplete():
+		m.Reject = stillLoading
 	case app == nil:
 		m.Reject = unknownApp
 	case text != "" && err != nil:
@@ -80,7 +82,10 @@ func (d *Dialect) Match(r *http.Request) (protocols.Match, bool) {
 	return m, true
 }
 
-var unknownApp = newRefusal(codeUnknownApp, "unknown app key; check pusher.apps in the server's configuration")
+var (
+	unknownApp   = newRefusal(codeUnknownApp, "unknown app key; check the tenant's pusher.key, or pusher.apps in the server's configuration")
+	stillLoading = &ports.Farewell{Code: codeOverCapacity, Reason: "overload: the node has not received all apps yet"}
+)
 
 // newRefusal returns the farewell for a client that must not reconnect. It includes an error
 // event, because the Java and Swift clients do not report close codes to the application.
@@ -118,7 +123,7 @@ var explanations = map[cause.Code]string{
 	cause.Replaced:     "a newer connection has replaced this connection",
 	cause.Shutdown:     "the node is stopping",
 	cause.Moved:        "the node is draining; reconnect to reach another node",
-	cause.TokenExpired: "the login from the connect hook has expired",
+	cause.TokenExpired: "the login from the connect hook has expired, or the app's credentials have changed",
 	cause.PongTimeout:  "the client did not answer a ping",
 	cause.TooBig:       "a message exceeded edge.max_message_bytes",
 	cause.SlowConsumer: "the client read its events too slowly",

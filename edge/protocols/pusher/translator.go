@@ -42,7 +42,7 @@ func (d *Dialect) NewTranslator(tenant string) ports.Translator {
 	return &translator{dialect: d, tenant: tenant, maxChannels: session.DefaultMaxChannels}
 }
 
-// app returns the connection's app, or nil if a reload has removed it.
+// app returns the connection's app, or nil if it has been removed.
 func (t *translator) app() *App { return t.dialect.apps.ByTenant(t.tenant) }
 
 // nextID returns an ID for a command. It skips 0, which marks a push.
@@ -139,7 +139,7 @@ func (t *translator) publish(f frame, out *ports.Translation) {
 	var reason string
 	switch i := t.findJoined(f.channel); {
 	case app == nil || !app.ClientEvents:
-		reason = "client events are disabled; set client_events for the app in the server's configuration"
+		reason = "client events are disabled; set client_events in the app's settings"
 	case kind != Private && kind != Presence:
 		reason = "only private and presence channels without encryption accept client events"
 	case i < 0:

@@ -125,6 +125,11 @@ func listCredentials(t *tenants.Tenant) (all []credential) {
 	if keys := SigningKeys(t); keys != nil {
 		all = listSigningKeys(keys)
 	}
+	for _, secret := range []tenants.Secret{t.Pusher.Secret, t.Pusher.PreviousSecret} {
+		if secret != "" {
+			all = append(all, credential{kind: "Pusher secret", value: secret.Reveal()})
+		}
+	}
 	for _, k := range t.APIKeys {
 		all = append(all, credential{kind: "API key", value: strings.ToLower(k.Hash.Reveal())})
 	}

@@ -26,6 +26,7 @@ import (
 type Store struct {
 	current atomic.Pointer[snapshot]
 	hooks   Hooks // set by OpenHooks
+	sources []WebhookSource
 
 	mu       sync.Mutex
 	closed   bool          // guarded by mu
@@ -53,10 +54,13 @@ type entry struct {
 
 var unregistered entry
 
+// WebhookSource returns the webhooks that a tenant has in addition to its webhooks setting.
+type WebhookSource func(*tenants.Tenant) []webhook.Receiver
+
 // New returns a Store that follows the registry. Watchers that are added to the registry later see
 // each change after the Store has applied it.
-func New(r *tenants.Registry) *Store {
-	s := &Store{closing: make(chan struct{})}
+func New(r *tenants.Registry, sources ...WebhookSource) *Store {
+	s := &Store{sources: sources, closing: make(chan struct{})}
 	s.current.Store(&snapshot{byName: make(map[string]*entry)})
 	r.Watch(s.apply)
 	return s
@@ -74,6 +78,9 @@ func (s *Store) apply(old, set *tenants.Set) {
 		}
 		if after != nil {
 			now = newEntry(after, was)
+			for _, source := range s.sources {
+				now.webhooks = append(now.webhooks, source(after)...)
+			}
 			next.byName[after.Name] = now
 		}
 		if was.hooks != nil && was.hooks != now.hooks {

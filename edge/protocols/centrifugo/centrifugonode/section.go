@@ -18,8 +18,8 @@ import (
 type Section struct {
 	// Tenant is the tenant of all clients and backends that use the Centrifugo protocol. If
 	// this setting is empty, the protocol is disabled. The "hawser dev" command sets it to
-	// "demo".
-	Tenant string `yaml:"tenant" scope:"cluster"`
+	// "demo". A change closes the Centrifugo connections of the previous tenant.
+	Tenant string `yaml:"tenant" reload:"live" scope:"cluster"`
 	// TokenSecret is the HMAC secret for connection and subscription tokens in Centrifugo's
 	// format. In these tokens, the "exp" and "aud" claims are optional. Tokens that are not
 	// signed with this secret or with token_public_key_file are verified according to the auth
@@ -37,8 +37,8 @@ type Section struct {
 	APIKey secret.Text `yaml:"api_key" reload:"live" scope:"confidential"`
 	// ForcePushJoinLeave lists channel patterns, such as "chat:*". In these channels, Centrifugo
 	// clients receive join and leave events even if they do not set the joinLeave option. The
-	// channel's rule must enable presence.
-	ForcePushJoinLeave []string `yaml:"force_push_join_leave" scope:"cluster"`
+	// channel's rule must enable presence. A change applies to new subscriptions.
+	ForcePushJoinLeave []string `yaml:"force_push_join_leave" reload:"live" scope:"cluster"`
 }
 
 // devSecret is the token secret of "hawser dev". Centrifugo's examples use the same one.
@@ -65,7 +65,7 @@ func (s *Section) HasKeys() bool {
 // keys returns the keys for tokens in Centrifugo's format. It reads
 // centrifugo.token_public_key_file.
 func (s *Section) keys() (auth.CentrifugoKeys, error) {
-	keys := auth.CentrifugoKeys{Secret: s.TokenSecret.Reveal(), PreviousSecret: s.TokenPreviousSecret.Reveal()}
+	keys := auth.CentrifugoKeys{Tenant: s.Tenant, Secret: s.TokenSecret.Reveal(), PreviousSecret: s.TokenPreviousSecret.Reveal()}
 	if s.TokenPublicKeyFile == "" {
 		return keys, nil
 	}

@@ -7,6 +7,8 @@ import (
 	"hawser/edge/protocols/centrifugo"
 	"hawser/edge/protocols/centrifugo/centrifugoapi"
 	"hawser/edge/protocols/module"
+	"hawser/proto/codec"
+	"hawser/proto/support/channelrule"
 )
 
 var (
@@ -16,8 +18,17 @@ var (
 
 // Open implements module.Section.
 func (s *Section) Open(h module.Host) (module.Service, error) {
+	endpoint := centrifugo.NewEndpoint(s.Tenant, h.Version, h.Verifier, s.ForcePushJoinLeave...)
 	return module.Service{
-		Endpoint: centrifugo.NewEndpoint(s.Tenant, h.Version, h.Verifier, s.ForcePushJoinLeave...),
+		Endpoint: endpoint,
+		Stage: func(next module.Section, _ []channelrule.Rule) (commit func(), err error) {
+			s := next.(*Section)
+			return func() {
+				if previous := endpoint.Configure(s.Tenant, s.ForcePushJoinLeave); previous != "" && previous != s.Tenant {
+					h.Cluster.Reauthenticate(map[string]bool{previous: true}, codec.CentrifugoJSON, codec.CentrifugoProto)
+				}
+			}, nil
+		},
 		Gateway: func(current module.Section) api.Gateway {
 			if s := current.(*Section); s.Tenant != "" {
 				return centrifugoapi.New(s.Tenant, s.APIKey.Reveal(), h.Cluster.Sessions())

@@ -150,7 +150,7 @@ func (e *event) encodeData(limit int) ([]byte, error) {
 		}
 	}
 	if len(text) > limit {
-		return nil, api.NewError(http.StatusRequestEntityTooLarge, fmt.Sprintf(`"data" is %d bytes long; the limit is %d bytes (see pusher.apps[].max_event_bytes)`, len(text), limit))
+		return nil, api.NewError(http.StatusRequestEntityTooLarge, fmt.Sprintf(`"data" is %d bytes long; the limit is %d bytes (see the app's max_event_bytes)`, len(text), limit))
 	}
 	return pusher.EncodeData(text), nil
 }

@@ -87,7 +87,7 @@ func parsePath(path string) (appID string, found *endpoint, argument string) {
 
 // Route implements api.Gateway.
 func (g *Gateway) Route(r *http.Request) (method string, ok bool) {
-	if !strings.HasPrefix(r.URL.Path, pathPrefix) || len(g.Apps.All()) == 0 {
+	if !strings.HasPrefix(r.URL.Path, pathPrefix) || g.Apps.Len() == 0 && !g.Apps.MayBeIncomplete() {
 		return "", false
 	}
 	if _, e, _ := parsePath(r.URL.Path); e != nil {
@@ -110,7 +110,7 @@ func (g *Gateway) Serve(w http.ResponseWriter, r *http.Request, c *api.Call) err
 	appID, e, argument := parsePath(r.URL.Path)
 	app := g.Apps.ByID(appID)
 	switch {
-	case app == nil || app.Tenant != c.Key.Tenant: // the configuration was reloaded during the call
+	case app == nil || app.Tenant != c.Key.Tenant: // the app was changed during the call
 		return errUnknownApp
 	case e == nil:
 		return api.NewError(http.StatusNotFound, fmt.Sprintf("unknown path %q", names.Clip(r.URL.Path)))

@@ -27,8 +27,9 @@ const (
 )
 
 var (
-	errUnknownApp = unauthorized("unknown app ID, or auth_key is not the key of that app; check pusher.apps on this node")
+	errUnknownApp = unauthorized("unknown app ID, or auth_key is not the key of that app; check the tenant's pusher setting, or pusher.apps on this node")
 	errSignature  = unauthorized("invalid signature; check the app secret, and make sure that no proxy changes the path or the query")
+	errLoading    = api.NewError(http.StatusServiceUnavailable, "this node has not received all apps yet; retry, or send the request to another node")
 	errBodyHash   = unauthorized("body_md5 is missing or does not match the request body")
 )
 
@@ -41,6 +42,9 @@ func unauthorized(message string) error { return api.NewError(http.StatusUnautho
 // compares with the body itself.
 func (g *Gateway) Authenticate(r *http.Request, _ func(string) *api.Key) (*api.Key, error) {
 	app, err := g.verify(r, time.Now())
+	if (err == errUnknownApp || err == errSignature) && g.Apps.MayBeIncomplete() {
+		err = errLoading
+	}
 	if err != nil {
 		return nil, err
 	}

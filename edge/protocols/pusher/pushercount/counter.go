@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
-	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -18,6 +17,7 @@ const (
 	roundInterval = 500 * time.Millisecond
 	maxPerRound   = 1000
 	maxMarked     = 100_000
+	maxRequests   = 32 // in flight; each is for another tenant
 	// A channel with more than smallChannel subscribers gets one event per largeInterval at most.
 	smallChannel  = 100
 	largeInterval = 5 * time.Second
@@ -27,8 +27,8 @@ const (
 type Cluster interface {
 	// Nodes returns a fingerprint of the running nodes, which changes when a node leaves or restarts.
 	Nodes() string
-	// LocalChannels lists up to limit channels of a tenant that have subscribers on this node.
-	LocalChannels(tenant string, limit int) []string
+	// EachLocalChannel calls f for each channel that may have subscribers on this node. f must not block.
+	EachLocalChannel(f func(tenant, channel string))
 	// Count returns the number of subscribers that each channel has on all nodes. The other nodes
 	// call Counter.Recount for those of the first "changed" channels that have subscribers there.
 	Count(ctx context.Context, tenant string, channels []string, changed int) (map[string]int, error)
@@ -50,7 +50,7 @@ type Counter struct {
 	// Owned by Run.
 	nodes string
 	due   []batch                  // taken from marked in the previous round
-	quiet map[channelKey]time.Time // the time before which a large channel gets no event
+	quiet map[channelKey]time.Time // the time before which a large channel gets no event; concurrent reports hold mu
 }
 
 type channelKey struct{ tenant, channel string }
@@ -118,9 +118,16 @@ func (c *Counter) Run(ctx context.Context) {
 // runRound reports the channels that the previous round selected. The delay ensures that a
 // subscriber that was still joining at that time receives the count.
 func (c *Counter) runRound(ctx context.Context, now time.Time) {
+	var reports sync.WaitGroup
+	slots := make(chan struct{}, maxRequests)
 	for _, b := range c.due {
-		c.report(ctx, b, now)
+		slots <- struct{}{}
+		reports.Go(func() {
+			c.report(ctx, b, now)
+			<-slots
+		})
 	}
+	reports.Wait()
 	c.markAfterNodeChange()
 	maps.DeleteFunc(c.quiet, func(_ channelKey, until time.Time) bool { return !now.Before(until) })
 	c.due = c.takeBatches()
@@ -128,18 +135,12 @@ func (c *Counter) runRound(ctx context.Context, now time.Time) {
 
 // markAfterNodeChange marks all local channels if a node may have left with its subscribers.
 func (c *Counter) markAfterNodeChange() {
-	apps := slices.DeleteFunc(slices.Clone(c.apps.All()), func(a *pusher.App) bool { return !a.SubscriptionCount })
-	if len(apps) == 0 {
+	if !c.apps.HasSubscriptionCount() {
 		return
 	}
 	before := c.nodes
-	if c.nodes = c.cluster.Nodes(); c.nodes == before {
-		return
-	}
-	for _, app := range apps {
-		for _, channel := range c.cluster.LocalChannels(app.Tenant, maxMarked) {
-			c.Recount(app.Tenant, channel)
-		}
+	if c.nodes = c.cluster.Nodes(); c.nodes != before {
+		c.cluster.EachLocalChannel(c.Recount)
 	}
 }
 
@@ -182,7 +183,9 @@ func (c *Counter) report(ctx context.Context, b batch, now time.Time) {
 		case n > 0:
 			c.cluster.Send(b.tenant, channel, encodeCount(channel, n))
 			if n > smallChannel {
+				c.mu.Lock()
 				c.quiet[channelKey{b.tenant, channel}] = now.Add(largeInterval)
+				c.mu.Unlock()
 			}
 		}
 	}

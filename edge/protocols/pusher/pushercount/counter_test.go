@@ -3,7 +3,6 @@ package pushercount
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"strconv"
 	"testing"
@@ -69,7 +68,11 @@ func (n *node) want(counts ...int) {
 
 func (n *node) Nodes() string { return strconv.Itoa(len(n.world.nodes)) }
 
-func (n *node) LocalChannels(string, int) []string { return slices.Collect(maps.Keys(n.subscribers)) }
+func (n *node) EachLocalChannel(f func(tenant, channel string)) {
+	for channel := range n.subscribers {
+		f("on", channel)
+	}
+}
 
 func (n *node) Send(_, _ string, payload []byte) { n.sent = append(n.sent, string(payload)) }
 

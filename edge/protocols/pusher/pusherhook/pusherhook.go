@@ -27,9 +27,6 @@ var Events = []string{ChannelOccupied, ChannelVacated, MemberAdded, MemberRemove
 var journalEvents = map[string]string{webhook.ChannelOccupied: ChannelOccupied, webhook.ChannelVacated: ChannelVacated,
 	webhook.MemberJoined: MemberAdded, webhook.MemberLeft: MemberRemoved}
 
-// vacateDelay hides a page reload from the backend. Pusher's service uses the same delay.
-const vacateDelay = 3 * time.Second
-
 // ReceiverName returns the name of an app's webhook in logs and commands.
 func ReceiverName(appID string) string { return "pusher-" + appID }
 
@@ -38,7 +35,7 @@ func NewReceiver(app pusher.App, url string, events []string) webhook.Receiver {
 	if len(events) == 0 {
 		events = Events
 	}
-	r := webhook.Receiver{Name: ReceiverName(app.ID), URL: url, Tenants: []string{app.Tenant}, VacateDelay: vacateDelay, Enclose: true,
+	r := webhook.Receiver{Name: ReceiverName(app.ID), URL: url, Tenants: []string{app.Tenant}, VacateDelay: webhook.FormatVacateDelay, Enclose: true,
 		Format: format{pusher.App{Key: app.Key, Secret: app.Secret}}, Batch: 1, Concurrency: webhook.DefaultConcurrency,
 		Timeout: webhook.DefaultTimeout, GiveUp: webhook.DefaultGiveUp}
 	for _, name := range events {

@@ -23,13 +23,25 @@ const cacheBytes = 128 * bytesize.MiB
 //
 // The app of "hawser dev" does not add public channels, so that developers can test their rules
 // in its tenant.
-func (s *Section) ImplyRules(rules []channelrule.Rule) (all []channelrule.Rule) {
-	tenants, open, public := map[string]bool{}, map[string]bool{}, map[string]bool{}
-	for _, app := range s.Apps {
-		tenants[app.resolve().Tenant], open[app.resolve().Tenant] = true, !app.IsDev()
-		if app.PublicChannels {
-			public[app.resolve().Tenant] = true
+func (s *Section) ImplyRules(rules []channelrule.Rule) []channelrule.Rule {
+	return s.implyRulesWith(nil, rules)
+}
+
+// implyRulesWith also covers the apps of registered tenants. The map holds their public_channels by tenant.
+func (s *Section) implyRulesWith(registered map[string]bool, rules []channelrule.Rule) (all []channelrule.Rule) {
+	n := len(s.Apps) + len(registered)
+	tenants, open, public := make(map[string]bool, n), make(map[string]bool, n), map[string]bool{}
+	add := func(tenant string, isOpen, isPublic bool) {
+		tenants[tenant], open[tenant] = true, isOpen
+		if delete(public, tenant); isPublic {
+			public[tenant] = true
 		}
+	}
+	for _, app := range s.Apps {
+		add(app.resolve().Tenant, !app.IsDev(), app.PublicChannels)
+	}
+	for tenant, isPublic := range registered {
+		add(tenant, true, isPublic)
 	}
 	if len(tenants) > 0 {
 		all = encryptedRules(rules, tenants)
@@ -44,7 +56,7 @@ func (s *Section) ImplyRules(rules []channelrule.Rule) (all []channelrule.Rule) 
 		}
 		all = append(all, r)
 	}
-	if s.hasOwnApp() {
+	if s.hasOwnApp() || len(registered) > 0 {
 		all = append(all, channelrule.Rule{Pattern: ">", Subscribe: channelrule.Allow, Scope: &names.Scope{Tenants: open}}.Resolve())
 	}
 	return all
@@ -119,6 +131,17 @@ func (s *Section) ImplyStorage(rules []channelrule.Rule) []channelrule.Rule {
 		}
 	}
 	return rules
+}
+
+// findUncachedPrefixes returns the cache prefixes that have no storage although caching is enabled. A
+// tenant's app implies no storage, because that would change the same channels in all other tenants.
+func (s *Section) findUncachedPrefixes(rules []channelrule.Rule) (prefixes []string) {
+	for _, prefix := range pusher.CachePrefixes {
+		if _, needed := findCacheRulePosition(rules, prefix); needed && s.CacheAge > 0 && !s.hasOwnApp() {
+			prefixes = append(prefixes, prefix)
+		}
+	}
+	return prefixes
 }
 
 // findCacheRulePosition returns the position of the first general rule that would leave channels

@@ -21,9 +21,10 @@ import (
 type Section struct {
 	// CacheAge is how long a cache channel retains its last event. Default 30m. A value of 0s
 	// disables caching, which saves up to four JetStream streams and some NATS traffic. If the
-	// channel's rule has "class: history", the retention of that rule applies instead.
-	CacheAge time.Duration `yaml:"cache_age" range:"0s..720h" scope:"cluster"`
-	// Apps lists the applications. If the list is empty, the protocol is disabled. In
+	// channel's rule has "class: history", the retention of that rule applies instead. The streams exist only
+	// if pusher.apps is not empty.
+	CacheAge time.Duration `yaml:"cache_age" range:"0s..720h" reload:"live" scope:"cluster"`
+	// Apps lists the applications, in addition to those of registered tenants. In
 	// HAWSER_PUSHER_APPS or --pusher.apps, write the list on one line.
 	Apps []App `yaml:"apps" reload:"live" scope:"confidential"`
 }

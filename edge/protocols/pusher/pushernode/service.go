@@ -2,6 +2,8 @@ package pushernode
 
 import (
 	"context"
+	"slices"
+	"strings"
 
 	"hawser/edge/backend/api"
 	"hawser/edge/protocols/module"
@@ -10,6 +12,7 @@ import (
 	"hawser/edge/protocols/pusher/pushercount"
 	"hawser/edge/protocols/pusher/pusherhook"
 	"hawser/proto/codec"
+	"hawser/proto/support/channelrule"
 )
 
 var (
@@ -27,28 +30,46 @@ type stats struct {
 
 // Open implements module.Section.
 func (s *Section) Open(h module.Host) (module.Service, error) {
-	initial, err := s.ReadApps()
+	c := newCatalog(h)
+	commit, err := c.stage(s, h.Rules)
 	if err != nil {
 		return module.Service{}, err
 	}
-	apps, nodes := new(pusher.Apps), cluster{h.Cluster}
-	apps.Set(initial)
+	commit()
+	apps, nodes := &c.served, cluster{h.Cluster}
 	counts := pushercount.New(apps, nodes)
 	return module.Service{
-		Endpoint: pusher.New(apps, pusherhook.Observer(h.Cluster.SendWebhook)),
+		Endpoint: pusher.New(apps, observer{h.Cluster.SendWebhook, c}),
 		Gateway: func(current module.Section) api.Gateway {
 			return &pusherapi.Gateway{Apps: apps, Cluster: nodes, CacheAge: current.(*Section).CacheAge}
 		},
-		APIMethods: pusherapi.Methods(),
-		Stage: func(next module.Section) (commit func(), err error) {
-			read, err := next.(*Section).ReadApps()
-			return func() { apps.Set(read) }, err
-		},
+		APIMethods:         pusherapi.Methods(),
+		Stage:              c.stage,
+		Tenants:            c,
 		Run:                counts.Run,
 		SubscribersChanged: counts.Changed,
 		Recount:            counts.Recount,
 		Stats:              func() any { return stats{counts.Skipped()} },
 	}, nil
+}
+
+// observer sends the webhook events, and tells the operator about cache channels without storage.
+type observer struct {
+	pusherhook.Observer
+	catalog *catalog
+}
+
+// CacheMiss implements pusher.Observer.
+func (o observer) CacheMiss(app *pusher.App, channel string) {
+	o.Observer.CacheMiss(app, channel)
+	c := o.catalog.configured.Load()
+	if !slices.ContainsFunc(c.uncached, func(prefix string) bool { return strings.HasPrefix(channel, prefix) }) {
+		return
+	}
+	if r, _ := channelrule.Find(c.rules, app.Tenant, channel); !r.IsHistory() {
+		o.catalog.host.Log.Warn(`a Pusher cache channel stores no events; add a channel rule with "class: history" for it, or set pusher.cache_age to 0s`,
+			"tenant", app.Tenant, "channel", channel)
+	}
 }
 
 // cluster gives the HTTP API and the subscription counter access to all nodes.

@@ -42,6 +42,10 @@ type tenantChange struct {
 	// NATSUser and NATSPassword are the login that "hawser tenant nats add" generated.
 	NATSUser     string `json:"nats_user,omitempty"`
 	NATSPassword string `json:"nats_password,omitempty"`
+	// PusherID and PusherKey identify the app of a command with --pusher. PusherSecret is set if it was generated.
+	PusherID     string `json:"pusher_id,omitempty"`
+	PusherKey    string `json:"pusher_key,omitempty"`
+	PusherSecret string `json:"pusher_secret,omitempty"`
 }
 
 // newTenantChange sets up cmd to change the tenant that its argument names. The "done" parameter
@@ -61,6 +65,9 @@ func newTenantChange(p command.Process, cmd *cobra.Command, done string,
 			change, err := request(ctx, c, args[0], when.Options())
 			if err != nil {
 				return err
+			}
+			if change.DryRun {
+				change = tenantChange{TenantOutcome: change.TenantOutcome} // the generated credentials were not stored
 			}
 			return r.Out.Write(cmd.OutOrStdout(), change, func(w io.Writer) { tenantChangeTable(w, "tenant "+args[0]+" "+done, change) })
 		})
@@ -91,7 +98,10 @@ func tenantChangeTable(w io.Writer, summary string, c tenantChange) {
 	command.Row(w, "API key", c.APIKey)
 	command.Row(w, "NATS user", c.NATSUser)
 	command.Row(w, "NATS password", c.NATSPassword)
-	if c.SigningSecret != "" || c.APIKey != "" || c.NATSPassword != "" {
+	command.Row(w, "Pusher app ID", c.PusherID)
+	command.Row(w, "Pusher key", c.PusherKey)
+	command.Row(w, "Pusher secret", c.PusherSecret)
+	if c.SigningSecret != "" || c.PusherSecret != "" || c.APIKey != "" || c.NATSPassword != "" {
 		fmt.Fprintln(w, "\nStore these credentials now. They are not shown again.")
 	}
 	for _, warning := range c.Warnings {
@@ -110,10 +120,11 @@ func newTenantAdd(p command.Process) *cobra.Command {
 		Long: "Register a tenant. Unless the settings contain them, the command generates a secret for signing the tokens of the tenant's clients " +
 			"and a key for the application API, and prints them once. From then on, the node-wide keys are not valid for the tenant's clients, " +
 			"and clients that are already connected under this name are disconnected.",
-		Example: "  hawser tenant add acme\n  hawser tenant add acme --max-connections 5000 --origin https://app.acme.example\n  hawser tenant add acme --file acme.yml",
+		Example: "  hawser tenant add acme\n  hawser tenant add acme --max-connections 5000 --origin https://app.acme.example\n" +
+			"  hawser tenant add acme --file acme.yml\n  hawser tenant add shop --pusher --set pusher.client_events=true",
 	}
 	in := addSettingsFlags(p, cmd)
-	cmd.Flags().BoolVar(&noKeys, "no-keys", false, "do not generate credentials; a tenant without signing keys accepts tokens that are signed with the node-wide keys")
+	cmd.Flags().BoolVar(&noKeys, "no-keys", false, "generate no signing secret or API key; a tenant without signing keys accepts tokens that are signed with the node-wide keys")
 	return newTenantChange(p, cmd, "added", func(ctx context.Context, c *adminclient.Client, name string, opts []adminclient.Option) (change tenantChange, err error) {
 		settings, err := in.read()
 		if err != nil {
@@ -122,9 +133,10 @@ func newTenantAdd(p command.Process) *cobra.Command {
 		if !noKeys {
 			change = generateKeys(name, settings)
 		}
-		if change.TenantOutcome, err = c.AddTenant(ctx, name, settings, opts...); err == nil && change.DryRun {
-			change.SigningSecret, change.APIKey = "", ""
+		if in.pusher {
+			completePusherApp(settings, tenants.PusherApp{}, &change)
 		}
+		change.TenantOutcome, err = c.AddTenant(ctx, name, settings, opts...)
 		return change, err
 	})
 }
@@ -172,6 +184,13 @@ func newTenantSet(p command.Process) *cobra.Command {
 		case err != nil:
 		case replace && in.file == "":
 			err = command.Usagef("--replace requires --file")
+		case replace && in.pusher:
+			err = command.Usagef("--pusher cannot be combined with --replace")
+		case in.pusher:
+			return editTenant(ctx, cmd, c, name, opts, func(_ string, s tenants.Settings, change *tenantChange) (api.TenantSettings, error) {
+				completePusherApp(settings, s.Pusher, change)
+				return settings, nil
+			})
 		case replace:
 			change.TenantOutcome, err = c.PutTenant(ctx, name, settings, opts...)
 		case len(settings) == 0:

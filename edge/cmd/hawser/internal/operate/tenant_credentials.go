@@ -25,39 +25,46 @@ type tenantEdit func(name string, s tenants.Settings, change *tenantChange) (pat
 // newTenantEdit is like newTenantChange for a change that depends on the current settings. The
 // change fails if the tenant is modified between the read and the write.
 func newTenantEdit(p command.Process, cmd *cobra.Command, done string, edit tenantEdit) *cobra.Command {
-	return newTenantChange(p, cmd, done, func(ctx context.Context, c *adminclient.Client, name string, opts []adminclient.Option) (change tenantChange, err error) {
-		t, err := c.Tenant(ctx, name)
-		if err != nil {
-			return change, err
-		}
-		if t.State == api.TenantRemoved {
-			return change, fmt.Errorf("tenant %s has been removed; run \"hawser tenant add %[1]s\" to register the name as a new tenant", name)
-		}
-		patch, err := edit(name, typedSettings(t.Settings), &change)
-		if err != nil {
-			return change, err
-		}
-		if !cmd.Flags().Changed("if-match") {
-			opts = append(opts, adminclient.IfMatch(t.ModifyIndex))
-		}
-		if change.TenantOutcome, err = c.PatchTenant(ctx, name, patch, opts...); err == nil && change.DryRun {
-			change.SigningSecret, change.APIKey = "", ""
-		}
-		return change, err
+	return newTenantChange(p, cmd, done, func(ctx context.Context, c *adminclient.Client, name string, opts []adminclient.Option) (tenantChange, error) {
+		return editTenant(ctx, cmd, c, name, opts, edit)
 	})
 }
 
+func editTenant(ctx context.Context, cmd *cobra.Command, c *adminclient.Client, name string, opts []adminclient.Option,
+	edit tenantEdit) (change tenantChange, err error) {
+	t, err := c.Tenant(ctx, name)
+	if err != nil {
+		return change, err
+	}
+	if t.State == api.TenantRemoved {
+		return change, fmt.Errorf("tenant %s has been removed; run \"hawser tenant add %[1]s\" to register the name as a new tenant", name)
+	}
+	patch, err := edit(name, typedSettings(t.Settings), &change)
+	if err != nil {
+		return change, err
+	}
+	if !cmd.Flags().Changed("if-match") {
+		opts = append(opts, adminclient.IfMatch(t.ModifyIndex))
+	}
+	change.TenantOutcome, err = c.PatchTenant(ctx, name, patch, opts...)
+	return change, err
+}
+
 func newTenantRotateSecret(p command.Process) *cobra.Command {
-	var revoke bool
+	var revoke, pusher bool
 	cmd := &cobra.Command{
 		Use:   "rotate-secret NAME",
 		Short: "Generate a new secret for signing the tokens of a tenant's clients",
 		Long: "Generate a new signing secret and print it once. The current secret stays valid as auth.hmac_previous until you remove it " +
 			"with \"hawser tenant set NAME --unset auth.hmac_previous\". Open connections are closed only with --revoke.",
-		Example: "  hawser tenant rotate-secret acme\n  hawser tenant rotate-secret acme --revoke",
+		Example: "  hawser tenant rotate-secret acme\n  hawser tenant rotate-secret acme --revoke\n  hawser tenant rotate-secret shop --pusher",
 	}
 	cmd.Flags().BoolVar(&revoke, "revoke", false, "stop accepting all earlier secrets at once and close the connections, for example after a leak")
+	cmd.Flags().BoolVar(&pusher, "pusher", false, "rotate the secret of the tenant's Pusher app instead; the current one becomes pusher.previous_secret")
 	return newTenantEdit(p, cmd, "has a new signing secret", func(name string, s tenants.Settings, change *tenantChange) (api.TenantSettings, error) {
+		if pusher {
+			return rotatePusherSecret(name, s.Pusher, revoke, change)
+		}
 		change.SigningSecret = tenants.NewSigningSecret().Reveal()
 		auth := map[string]any{"hmac_secret": change.SigningSecret, "hmac_previous": nil}
 		switch {

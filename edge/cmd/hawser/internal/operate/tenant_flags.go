@@ -40,6 +40,9 @@ var tenantFlags = []tenantFlag{
 	{name: "allow-anonymous", key: "auth.allow_anonymous", usage: "allow clients to connect without a token"},
 	{name: "hooks-url", key: "hooks.url", parse: parseText, usage: "`URL` of the tenant's hooks, which replace the node-wide hooks"},
 	{name: "connect-hook", key: "hooks.connect", usage: "let the tenant's connect hook approve each connection"},
+	{name: "pusher-id", key: "pusher.id", parse: parseText, usage: "`ID` of the tenant's Pusher app"},
+	{name: "pusher-key", key: "pusher.key", parse: parseText, usage: "`key` of the tenant's Pusher app"},
+	{name: "pusher-secret-file", key: "pusher.secret", parse: readSecretFile, usage: "`file` with the secret of the tenant's Pusher app"},
 }
 
 func parseText(text string) (any, error) { return text, nil }
@@ -64,6 +67,7 @@ type settingsInput struct {
 	stdin      io.Reader
 	file       string
 	set, unset []string
+	pusher     bool
 }
 
 func addSettingsFlags(p command.Process, cmd *cobra.Command) *settingsInput {
@@ -71,6 +75,7 @@ func addSettingsFlags(p command.Process, cmd *cobra.Command) *settingsInput {
 	f := cmd.Flags()
 	f.StringVarP(&in.file, "file", "f", "", "YAML or JSON `file` with settings, or - for standard input; other flags take precedence")
 	f.StringArrayVar(&in.set, "set", nil, "any setting as `KEY=VALUE`, such as hooks.connect=true, where VALUE is YAML; can be repeated")
+	f.BoolVar(&in.pusher, "pusher", false, "give the tenant a Pusher app, and generate its ID, key and secret unless it has them")
 	for _, one := range tenantFlags {
 		if one.parse == nil {
 			f.Bool(one.name, false, one.usage)
@@ -186,11 +191,13 @@ func setKey(fields map[string]any, key string, value any) {
 
 // convertSizes replaces limits such as "256MiB" with the number of bytes, which the API requires.
 func convertSizes(settings map[string]any) (err error) {
-	limits, _ := settings["limits"].(map[string]any)
-	for key, value := range limits {
-		if text, ok := value.(string); ok && strings.HasSuffix(key, "_bytes") {
-			if limits[key], err = parseSize(text); err != nil {
-				return fmt.Errorf("limits.%s: %w", key, err)
+	for _, section := range []string{"limits", "pusher"} {
+		limits, _ := settings[section].(map[string]any)
+		for key, value := range limits {
+			if text, ok := value.(string); ok && strings.HasSuffix(key, "_bytes") {
+				if limits[key], err = parseSize(text); err != nil {
+					return fmt.Errorf("%s.%s: %w", section, key, err)
+				}
 			}
 		}
 	}

@@ -38,9 +38,7 @@ func newTenantNATSAdd(p command.Process) *cobra.Command {
 			}
 			return append(all, credential), nil
 		})
-		if err == nil && !change.DryRun {
-			change.NATSUser, change.NATSPassword = tenant, password
-		}
+		change.NATSUser, change.NATSPassword = tenant, password
 		return change, err
 	})
 }
