@@ -60,6 +60,9 @@ func findOpponents(reports map[string]*clusterv1.Settings, key string) map[strin
 // differsIn reports whether two nodes are known to have different values for a key. If their digests
 // are keyed with different secrets, only that secret and the use of defaults can be compared.
 func differsIn(a, b *clusterv1.Settings, key string) bool {
+	if a.GetStoredVersion() != b.GetStoredVersion() {
+		return false // a change is in progress, and a node that cannot follow it reports that itself
+	}
 	ours, inA := a.GetDigests()[key]
 	theirs, inB := b.GetDigests()[key]
 	if inA != inB || ours == theirs {

@@ -28,6 +28,8 @@ type hello struct {
 	// Term and ModifyIndex identify the ring that the You field was read from.
 	Term        uint64 `json:"term"`
 	ModifyIndex uint64 `json:"modify_index"`
+	// HasSettings is true if the cluster has ever stored settings.
+	HasSettings bool `json:"has_settings,omitempty"`
 	// You describes the node named in the "node" query parameter. It is nil if that node is
 	// not in the ring.
 	You *earlierStart `json:"you,omitempty"`
@@ -55,6 +57,7 @@ func (m *Member) ServeHello(w http.ResponseWriter, r *http.Request) {
 	h := hello{Node: m.Self, PeerAddr: m.record.GetPeerAddr(), Cluster: m.ClusterID(), Expect: m.cfg.BootstrapExpect,
 		NATSRoute: m.record.GetNatsRoute(), Term: view.State.GetTerm(), ModifyIndex: view.State.GetModifyIndex()}
 	h.HasJetStream = m.fabric.CountServers() > 0
+	h.HasSettings = m.NewestState().GetSettingsHash() != 0
 	h.You = startOf(view.Node(r.URL.Query().Get("node")))
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(h) // if the write fails, the requesting node retries

@@ -11,20 +11,20 @@ import (
 	"hawser/cluster/ring"
 )
 
-// Limits of CallPeer. The largest response contains all tenant records.
+// Limits of CallPeer. The largest request proposes settings with their files, and the largest response contains a whole table.
 const (
-	maxCallBytes     = 1 << 20
+	maxCallBytes     = ring.MaxAllSettingsBytes
 	maxResponseBytes = 2 * ring.MaxAllTenantsBytes
 )
 
 // HandleCalls adds a POST route to the peer API for another component of the node. Only nodes in
 // the ring can call it. If the handler returns an error, CallPeer returns the error's text.
 func (m *Member) HandleCalls(path string, handle func(request []byte) ([]byte, error)) {
-	m.handleCalls(path, func(_ context.Context, _ string, request []byte) ([]byte, error) { return handle(request) })
+	m.HandleCallsFrom(path, func(_ context.Context, _ string, request []byte) ([]byte, error) { return handle(request) })
 }
 
-// handleCalls is like HandleCalls, but also passes the request's context and the calling node.
-func (m *Member) handleCalls(path string, handle func(ctx context.Context, caller string, request []byte) ([]byte, error)) {
+// HandleCallsFrom is like HandleCalls, but also passes the request's context and the calling node.
+func (m *Member) HandleCallsFrom(path string, handle func(ctx context.Context, caller string, request []byte) ([]byte, error)) {
 	m.server.Handler.(*http.ServeMux).HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
 		caller := callingNode(r)
 		if m.View().Node(caller) == nil { // a removed node may still have a valid certificate, but it must not receive new secrets

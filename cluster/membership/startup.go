@@ -31,6 +31,7 @@ var ErrRemoved = errors.New("this node was removed from its cluster; to add it a
 type StartupStatus struct {
 	Last    *ring.View    // the last ring that the node saved; empty if there is none
 	Outside bool          // the node must join the cluster before it starts its NATS server
+	HasSettings bool // the last ring or another node shows that the cluster has stored settings
 	removed bool          // the node was a member but has been removed
 	earlier *earlierStart // the node's previous incarnation according to other nodes; nil if unknown
 }
@@ -48,6 +49,7 @@ func CheckMembership(ctx context.Context, cfg Config, web *http.Client) (*Startu
 	}
 	s := &StartupStatus{Last: follower.View()}
 	follower.Close()
+	s.HasSettings = s.Last.State.GetSettingsHash() != 0
 	cluster, self := s.Last.State.GetClusterId(), cfg.Record.GetId()
 	if cfg.Continues {
 		return s, nil // the previous process was a member a moment ago
@@ -61,6 +63,7 @@ func CheckMembership(ctx context.Context, cfg Config, web *http.Client) (*Startu
 	found := false // whether any other node belongs to a cluster
 	for _, h := range answers {
 		found = found || h.Cluster != ""
+		s.HasSettings = s.HasSettings || h.HasSettings
 		if h.Cluster == cluster && h.You != nil {
 			s.earlier = h.You
 		}

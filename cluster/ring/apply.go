@@ -146,6 +146,8 @@ func handlerFor(c *clusterv1.Command) func(*change) outcome {
 		return func(ch *change) outcome { return ch.removeTenant(b.RemoveTenant) }
 	case *clusterv1.Command_ImportTenants:
 		return func(ch *change) outcome { return ch.importTenants(b.ImportTenants.GetTenants()) }
+	case *clusterv1.Command_ChangeSettings:
+		return func(ch *change) outcome { return ch.changeSettings(b.ChangeSettings) }
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ func createTenant(name, document string) *clusterv1.PutTenant {
 
 func (w *world) tenant(name string) *clusterv1.TenantRecord {
 	w.t.Helper()
-	if err := CheckTenants(w.state.GetTenants(), w.state.GetTenantsHash()); err != nil {
+	if err := Tenants.Check(w.state.GetTenants(), w.state.GetTenantsHash()); err != nil {
 		w.t.Fatal(err)
 	}
 	return FindTenant(w.state.GetTenants(), name)

@@ -50,9 +50,11 @@ func checkState(s *clusterv1.State) error {
 	if err := checkLists(s); err != nil {
 		return err
 	}
-	if len(s.GetTenants()) > 0 { // a ring update has the hash, but no records
-		if err := CheckTenants(s.GetTenants(), s.GetTenantsHash()); err != nil {
-			return err
+	for _, t := range []Table{Tenants, Settings} {
+		if records := t.Records(s); len(records) > 0 { // a ring update has the hash, but no records
+			if err := t.Check(records, t.Hash(s)); err != nil {
+				return err
+			}
 		}
 	}
 	if got, most := potentialPoints(s), maxPoints(s); got > most {

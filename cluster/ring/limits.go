@@ -6,7 +6,8 @@ package ring
 //	1 all commands of the first release
 //	2 SetTicketKeys
 //	3 PutTenant, RemoveTenant, ImportTenants, SetRegions
-const CommandSet = 3
+//	4 ChangeSettings
+const CommandSet = 4
 
 // Limits on the values in the cluster state. They determine which log entries are accepted,
 // so voters with different limits would diverge. To change a limit, you must also increment
@@ -27,6 +28,10 @@ const (
 	MaxTenantBytes     = 64 << 10 // size of one tenant's document
 	MaxAllTenantsBytes = 32 << 20 // total size of the documents
 	TenantSaltBytes    = 16
+
+	MaxSettingsRecords     = 4096
+	MaxSettingsRecordBytes = 2 << 20
+	MaxAllSettingsBytes    = 48 << 20 // total size of the records
 
 	MaxRegionsBytes = 256 << 10 // size of the links to other regions and the invitations
 

@@ -46,6 +46,7 @@ const (
 	kindToken  kind = 5 // a JoinToken message
 	kindAnswer kind = 6 // an Answered message (a cached command result)
 	kindTenant kind = 7 // a TenantRecord message; only with command set 3 or higher
+	kindSettings kind = 8 // a TenantRecord message of the stored settings; only with command set 4 or higher
 )
 
 // ErrCorrupt indicates a damaged file. ReadSnapshot returns it wrapped in a more specific
@@ -58,13 +59,14 @@ func WriteSnapshot(w io.Writer, s *clusterv1.State) error {
 	err := writeWithChecksum(w, func(out *recordWriter) {
 		out.writeRecord(kindHeader, &clusterv1.SnapshotHeader{Format: SnapshotFormat, CommandSet: s.GetCommandSet()})
 		base := shallowCopy(s)
-		base.Nodes, base.Pins, base.JoinTokens, base.Answered, base.Tenants = nil, nil, nil, nil, nil
+		base.Nodes, base.Pins, base.JoinTokens, base.Answered, base.Tenants, base.Settings = nil, nil, nil, nil, nil, nil
 		out.writeRecord(kindBase, base)
 		writeRecords(out, kindNode, s.GetNodes())
 		writeRecords(out, kindPin, s.GetPins())
 		writeRecords(out, kindToken, s.GetJoinTokens())
 		writeRecords(out, kindAnswer, s.GetAnswered())
 		writeRecords(out, kindTenant, s.GetTenants())
+		writeRecords(out, kindSettings, s.GetSettings())
 	})
 	if err != nil {
 		return fmt.Errorf("ring: write snapshot: %w", err)
@@ -213,6 +215,8 @@ func appendRecord(s *clusterv1.State, k kind, body []byte) error {
 		s.Answered, err = appendMessage(s.Answered, &clusterv1.Answered{}, body)
 	case kindTenant:
 		s.Tenants, err = appendMessage(s.Tenants, &clusterv1.TenantRecord{}, body)
+	case kindSettings:
+		s.Settings, err = appendMessage(s.Settings, &clusterv1.TenantRecord{}, body)
 	default:
 		return fmt.Errorf("unknown record kind %d in format %d: %w", k, SnapshotFormat, ErrCorrupt)
 	}

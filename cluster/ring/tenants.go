@@ -59,17 +59,6 @@ func hashTenant(r *clusterv1.TenantRecord) uint64 {
 	return h.Sum64()
 }
 
-// CheckTenants validates a complete list of records that comes from a file or another node.
-func CheckTenants(records []*clusterv1.TenantRecord, hash uint64) error {
-	if o := firstFailure(checkTenants(records), checkTenantTotals(records)); !o.ok() {
-		return fmt.Errorf("ring: invalid tenants: %s", o.message)
-	}
-	if _, got := MergeTenants(nil, 0, records); got != hash {
-		return errors.New("ring: the tenant records do not match tenants_hash; they are damaged or incomplete")
-	}
-	return nil
-}
-
 // checkTenants validates the order of the records and each record. The state machine does not
 // interpret documents, so that a release can add settings without a new command set.
 func checkTenants(records []*clusterv1.TenantRecord) outcome {

@@ -53,5 +53,5 @@ func ParseExport(data []byte) ([]*clusterv1.TenantRecord, error) {
 		records = append(records, &clusterv1.TenantRecord{Name: t.Name, CreatedMs: t.Created, Removed: t.Removed, Successor: t.Successor, Salt: t.Salt, Document: document.Bytes()})
 	}
 	_, hash := ring.MergeTenants(nil, 0, records)
-	return records, ring.CheckTenants(records, hash)
+	return records, ring.Tenants.Check(records, hash)
 }

@@ -1,6 +1,7 @@
-// Package feed keeps a node's copy of the registered tenants current and stores it on disk.
+// Package feed keeps a node's copy of a [ring.Table] current and stores it on disk. A node has one
+// Feed for the registered tenants and one for the stored settings.
 //
-// Tenant records contain secrets, so ring updates carry only their hash. If the hash in the ring
+// The records contain secrets, so ring updates carry only their hash. If the hash in the ring
 // differs from the hash of the node's copy, the Feed reads the records from the node's own Raft
 // member. If that member is behind or does not exist, the Feed requests the records that changed
 // from another node's peer port. Every node serves its copy, so a node can catch up without a
@@ -8,7 +9,7 @@
 //
 // # Goroutines
 //
-// [Feed.Run] follows the ring. [Open] starts saveLoop, which is the only writer of the file, and
+// [Feed.Run] follows the ring. [Open] starts saveLoop, which writes the file, and
 // [Feed.Close] waits for it. [Feed.Distribute] starts up to maxParallel goroutines and waits
 // for them.
 //

@@ -4,15 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"hawser/cluster/nodecall"
 	"hawser/cluster/ring"
-	"hawser/cluster/tenants"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/conditions"
 )
@@ -26,16 +24,18 @@ const (
 	maxRetry = 2 * time.Second
 )
 
-// ErrLoading is returned by Ready until the node has the cluster's tenants.
-var ErrLoading = errors.New("node: the registered tenants have not been loaded from the cluster yet")
+// ErrLoading is returned by Ready until the node has the cluster's records.
+var ErrLoading = errors.New("have not been loaded from the cluster yet")
 
 // Deps holds the dependencies of a Feed. All fields are required.
 type Deps struct {
 	Self     string
-	Path     string // the file that stores the copy
-	Registry *tenants.Registry
+	Table ring.Table
+	Dir string // the directory that stores the copy
 	Log      *conditions.Log
-	// Founder is true if the node creates a new cluster by itself, which has no tenants.
+	// OnChange is called with the old and the new records, before the copy is replaced.
+	OnChange func(old, next []*clusterv1.TenantRecord)
+	// Founder is true if the node creates a new cluster by itself, which has no records.
 	Founder bool
 	// View returns the node's ring, and Changed returns a channel that is closed when it changes.
 	View    func() *ring.View
@@ -50,7 +50,7 @@ type Deps struct {
 	Call nodecall.Transport
 }
 
-// Feed maintains a node's copy of the tenant records and fills its Registry.
+// Feed maintains a node's copy of a table.
 type Feed struct {
 	// Immutable after Open.
 	deps     Deps
@@ -60,16 +60,23 @@ type Feed struct {
 	dirty    chan struct{} // capacity 1; signals that the file is outdated
 	stopSave context.CancelFunc
 	saving   sync.WaitGroup
+	writing sync.Mutex // held while the file is written
 
 	mu       sync.Mutex                            // serializes install
-	copy     atomic.Pointer[clusterv1.TenantsCopy] // nil until the tenants are known; stored after the watchers have returned
+	copy     atomic.Pointer[clusterv1.TenantsCopy] // nil until the records are known; stored after OnChange has returned
 	caughtUp atomic.Bool                           // the copy has matched a ring that contains this run of the node
 }
 
-// Open loads the saved copy and fills the registry. It does not use the network.
+// Open loads the saved copy. It does not use the network.
 func Open(deps Deps) *Feed {
-	f := &Feed{deps: deps, opened: time.Now(), fetching: make(chan struct{}, 1), dirty: make(chan struct{}, 1),
-		outdated: deps.Log.New(conditions.Kind{Began: "cannot fetch the current tenants from other nodes", Grace: conditions.DefaultGrace}, "node", deps.Self)}
+	outdated := conditions.Kind{Began: "cannot fetch the current " + deps.Table.Name + " from other nodes", Grace: conditions.DefaultGrace}
+	f := &Feed{
+		deps: deps,
+		opened: time.Now(),
+		fetching: make(chan struct{}, 1),
+		dirty: make(chan struct{}, 1),
+		outdated: deps.Log.New(outdated, "node", deps.Self),
+	}
 	f.load()
 	f.ReadLocal()
 	if f.copy.Load() == nil && deps.Founder && deps.View().State.GetClusterId() == "" {
@@ -90,8 +97,8 @@ func (f *Feed) Close() {
 // Records returns the node's copy of the records, sorted by name. The caller must not modify them.
 func (f *Feed) Records() []*clusterv1.TenantRecord { return f.copy.Load().GetTenants() }
 
-// Copy returns the node's copy, or nil. It waits for a change that is being applied, so a watcher of the
-// registry must not call it. The caller must not modify the result.
+// Copy returns the node's copy, or nil. It waits for a change that is being applied, so OnChange
+// must not call it. The caller must not modify the result.
 func (f *Feed) Copy() *clusterv1.TenantsCopy {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -99,18 +106,23 @@ func (f *Feed) Copy() *clusterv1.TenantsCopy {
 }
 
 // Outdated reports whether the ring shows a change that the node has not applied yet.
-func (f *Feed) Outdated() bool { return !f.covers(headerOf(f.deps.View().State)) }
+func (f *Feed) Outdated() bool { return !f.covers(f.HeaderOf(f.deps.View().State)) }
 
 // Ready returns ErrLoading if the node must not receive clients yet.
 func (f *Feed) Ready() error {
-	if f.Outdated() && f.deps.View().State.GetTenantsHash() == 0 {
-		f.ReadLocal() // a cluster without tenants does not have to wait for Run
+	if f.Outdated() && f.deps.Table.Hash(f.deps.View().State) == 0 {
+		f.ReadLocal() // a cluster without records does not have to wait for Run
 	}
 	if f.IsLoading() {
-		return ErrLoading
+		return f.loadingError()
 	}
 	return nil
 }
+
+func (f *Feed) loadingError() error { return fmt.Errorf("node: the %s %w", f.deps.Table.Name, ErrLoading) }
+
+// HasCaughtUp reports whether the copy has matched a ring that contains this run of the node.
+func (f *Feed) HasCaughtUp() bool { return f.caughtUp.Load() }
 
 // IsLoading reports whether the node has no copy, or has just started with an outdated one. It does not block.
 func (f *Feed) IsLoading() bool {
@@ -125,7 +137,7 @@ func (f *Feed) Run(ctx context.Context) {
 		var retry <-chan time.Time
 		if view.State.GetClusterId() != "" {
 			leader, _ := f.deps.Leader()
-			err := f.catchUp(ctx, headerOf(view.State), leader)
+			err := f.CatchUp(ctx, f.HeaderOf(view.State), leader)
 			f.outdated.Report(err)
 			if err != nil {
 				retry, delay = time.After(delay), min(2*delay, maxRetry)
@@ -143,9 +155,9 @@ func (f *Feed) Run(ctx context.Context) {
 	}
 }
 
-// headerOf returns the position and the hash of a state, without records.
-func headerOf(s *clusterv1.State) *clusterv1.TenantsCopy {
-	return &clusterv1.TenantsCopy{ClusterId: s.GetClusterId(), Term: s.GetTerm(), ModifyIndex: s.GetModifyIndex(), TenantsHash: s.GetTenantsHash()}
+// HeaderOf returns the position and the hash of a state, without records.
+func (f *Feed) HeaderOf(s *clusterv1.State) *clusterv1.TenantsCopy {
+	return &clusterv1.TenantsCopy{ClusterId: s.GetClusterId(), Term: s.GetTerm(), ModifyIndex: s.GetModifyIndex(), TenantsHash: f.deps.Table.Hash(s)}
 }
 
 // isNewer compares the terms first, because indexes can repeat after hawser raft recover.
@@ -163,11 +175,11 @@ func (f *Feed) covers(target *clusterv1.TenantsCopy) bool {
 // and a ring whose records the node can tell from the hash.
 func (f *Feed) ReadLocal() {
 	if s := f.deps.Local(); s.GetClusterId() != "" {
-		next := headerOf(s)
-		next.Tenants = s.GetTenants()
+		next := f.HeaderOf(s)
+		next.Tenants = f.deps.Table.Records(s)
 		f.install(next)
 	}
-	next, have := headerOf(f.deps.View().State), f.copy.Load()
+	next, have := f.HeaderOf(f.deps.View().State), f.copy.Load()
 	switch {
 	case next.GetClusterId() == "":
 	case next.GetTenantsHash() == 0:
@@ -187,11 +199,7 @@ func (f *Feed) install(next *clusterv1.TenantsCopy) {
 		return
 	}
 	if have == nil || have.GetTenantsHash() != next.GetTenantsHash() {
-		registry := f.deps.Registry
-		registry.Store(registry.Current().Next(next.GetTenants(), func(r *clusterv1.TenantRecord) bool {
-			old := ring.FindTenant(have.GetTenants(), r.GetName())
-			return old == r || proto.Equal(old, r)
-		}))
+		f.deps.OnChange(have.GetTenants(), next.GetTenants())
 	}
 	f.copy.Store(next)
 	if have.GetTenantsHash() != next.GetTenantsHash() {

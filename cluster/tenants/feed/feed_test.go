@@ -92,7 +92,7 @@ func (c *cluster) start(id string, cutOff bool) *node {
 	n, log := &node{ring: follower}, conditions.NewLog(slog.New(slog.DiscardHandler))
 	n.cutOff.Store(cutOff)
 	c.announce(n)
-	n.Feed = Open(Deps{Self: id, Path: c.path(id), Registry: &n.registry, Log: log, View: follower.View, Changed: follower.Changed,
+	n.Feed = Open(Deps{Self: id, Table: ring.Tenants, Dir: filepath.Dir(c.path(id)), OnChange: n.registry.Replace, Log: log, View: follower.View, Changed: follower.Changed,
 		Leader: func() (string, bool) { return "n1", true }, Incarnation: func() uint64 { return 1 },
 		Local: func() *clusterv1.State {
 			if id != "n1" {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -20,21 +21,32 @@ import (
 // rewrite all records for each change.
 const savePause = 500 * time.Millisecond
 
+// Path returns the file in which a node with the given data directory keeps its copy of a table.
+func Path(dir string, table ring.Table) string { return filepath.Join(dir, table.Name+".pb") }
+
+// ReadSaved reads and verifies the copy in a data directory.
+func ReadSaved(dir string, table ring.Table) (*clusterv1.TenantsCopy, error) {
+	data, err := os.ReadFile(Path(dir, table))
+	if err != nil {
+		return nil, err
+	}
+	saved := new(clusterv1.TenantsCopy)
+	if err := proto.Unmarshal(data, saved); err != nil {
+		return nil, err
+	}
+	return saved, table.Check(saved.GetTenants(), saved.GetTenantsHash())
+}
+
+func (f *Feed) path() string { return Path(f.deps.Dir, f.deps.Table) }
+
 // load installs the saved copy. It ignores a file that is damaged or belongs to another cluster.
 func (f *Feed) load() {
-	data, err := os.ReadFile(f.deps.Path)
+	saved, err := ReadSaved(f.deps.Dir, f.deps.Table)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
-	saved := new(clusterv1.TenantsCopy)
-	if err == nil {
-		err = proto.Unmarshal(data, saved)
-	}
-	if err == nil {
-		err = ring.CheckTenants(saved.GetTenants(), saved.GetTenantsHash())
-	}
 	if err != nil {
-		f.deps.Log.Warn("cannot read the saved tenants; the node will fetch them from the cluster", "path", f.deps.Path, "err", err)
+		f.deps.Log.Warn("cannot read the saved "+f.deps.Table.Name+"; the node will fetch them from the cluster", "path", f.path(), "err", err)
 		return
 	}
 	// A file that was cut off after its first fields would look like an empty copy.
@@ -46,7 +58,8 @@ func (f *Feed) load() {
 
 // saveLoop writes the copy after each change, and for the last time when ctx is done.
 func (f *Feed) saveLoop(ctx context.Context) {
-	failure := f.deps.Log.New(conditions.Kind{Began: "cannot save the tenants; if this node restarts while no other node is reachable, it will use outdated settings"}, "path", f.deps.Path)
+	began := "cannot save the " + f.deps.Table.Name + "; if this node restarts while no other node is reachable, its copy will be outdated"
+	failure := f.deps.Log.New(conditions.Kind{Began: began}, "path", f.path())
 	for pending := false; ; {
 		if !pending {
 			select {
@@ -58,7 +71,7 @@ func (f *Feed) saveLoop(ctx context.Context) {
 			}
 		}
 		last := ctx.Err() != nil
-		err := f.save()
+		err := f.Save()
 		failure.Report(err)
 		if pending = err != nil; last {
 			return
@@ -67,11 +80,13 @@ func (f *Feed) saveLoop(ctx context.Context) {
 	}
 }
 
-// save replaces the file atomically. Only the node's user can read it.
-func (f *Feed) save() error {
+// Save replaces the file atomically. Only the node's user can read it.
+func (f *Feed) Save() error {
+	f.writing.Lock()
+	defer f.writing.Unlock()
 	data, err := proto.Marshal(f.copy.Load())
 	if err != nil {
 		return err
 	}
-	return textfile.Replace(f.deps.Path, data)
+	return textfile.Replace(f.path(), data)
 }

@@ -15,12 +15,14 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// Calls on the peer port.
-var (
-	fetchCall = nodecall.Proto[*clusterv1.TenantsAsk, *clusterv1.TenantsCopy]("/tenants/fetch")
-	// The request of applyCall has no records. The node responds when it has caught up with it.
-	applyCall = nodecall.Proto[*clusterv1.TenantsCopy, *emptypb.Empty]("/tenants/apply")
-)
+func (f *Feed) fetchCall() nodecall.Method[*clusterv1.TenantsAsk, *clusterv1.TenantsCopy] {
+	return nodecall.Proto[*clusterv1.TenantsAsk, *clusterv1.TenantsCopy]("/" + f.deps.Table.Name + "/fetch")
+}
+
+// applyCall has a request without records. The node responds when it has caught up with it.
+func (f *Feed) applyCall() nodecall.Method[*clusterv1.TenantsCopy, *emptypb.Empty] {
+	return nodecall.Proto[*clusterv1.TenantsCopy, *emptypb.Empty]("/" + f.deps.Table.Name + "/apply")
+}
 
 const (
 	fetchTimeout     = 5 * time.Second
@@ -31,10 +33,10 @@ const (
 // Routes returns the handlers that the node must serve to other members of its cluster.
 func (f *Feed) Routes() map[string]func(ctx context.Context, caller string, request []byte) ([]byte, error) {
 	return map[string]func(context.Context, string, []byte) ([]byte, error){
-		fetchCall.Name: func(_ context.Context, _ string, request []byte) ([]byte, error) {
-			return fetchCall.Serve(request, f.serveFetch)
+		f.fetchCall().Name: func(_ context.Context, _ string, request []byte) ([]byte, error) {
+			return f.fetchCall().Serve(request, f.serveFetch)
 		},
-		applyCall.Name: f.serveApply,
+		f.applyCall().Name: f.serveApply,
 	}
 }
 
@@ -42,7 +44,7 @@ func (f *Feed) serveFetch(ask *clusterv1.TenantsAsk) (*clusterv1.TenantsCopy, er
 	f.ReadLocal()
 	have := f.copy.Load()
 	if have == nil {
-		return nil, ErrLoading
+		return nil, f.loadingError()
 	}
 	response := withoutRecords(have)
 	for _, r := range have.GetTenants() {
@@ -54,11 +56,11 @@ func (f *Feed) serveFetch(ask *clusterv1.TenantsAsk) (*clusterv1.TenantsCopy, er
 }
 
 func (f *Feed) serveApply(ctx context.Context, caller string, request []byte) ([]byte, error) {
-	return applyCall.Serve(request, func(target *clusterv1.TenantsCopy) (*emptypb.Empty, error) {
+	return f.applyCall().Serve(request, func(target *clusterv1.TenantsCopy) (*emptypb.Empty, error) {
 		if target.GetClusterId() != f.deps.View().State.GetClusterId() {
 			return nil, errors.New("the request is for another cluster")
 		}
-		return nil, f.catchUp(ctx, target, caller)
+		return nil, f.CatchUp(ctx, target, caller)
 	})
 }
 
@@ -80,13 +82,13 @@ func (f *Feed) Distribute(ctx context.Context) (pending []string) {
 			others = append(others, n.GetId())
 		}
 	}
-	_, failures := nodecall.All(others, maxParallel, func(node string) (*emptypb.Empty, error) { return applyCall.Call(ctx, f.deps.Call, node, target) })
+	_, failures := nodecall.All(others, maxParallel, func(node string) (*emptypb.Empty, error) { return f.applyCall().Call(ctx, f.deps.Call, node, target) })
 	return slices.Sorted(maps.Keys(failures))
 }
 
-// catchUp updates the copy until it covers the target. It asks the node named "first" before
+// CatchUp updates the copy until it covers the target. It asks the node named "first" before
 // the other nodes.
-func (f *Feed) catchUp(ctx context.Context, target *clusterv1.TenantsCopy, first string) error {
+func (f *Feed) CatchUp(ctx context.Context, target *clusterv1.TenantsCopy, first string) error {
 	if f.ReadLocal(); f.covers(target) {
 		return nil
 	}
@@ -96,12 +98,12 @@ func (f *Feed) catchUp(ctx context.Context, target *clusterv1.TenantsCopy, first
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	failure := errors.New("no other node has the current tenants")
+	failure := errors.New("no other node has the current " + f.deps.Table.Name)
 	for _, node := range f.sources(first) {
 		if f.ReadLocal(); f.covers(target) || ctx.Err() != nil {
 			break
 		}
-		if err := f.fetch(ctx, node, target.GetClusterId()); err != nil {
+		if err := f.Fetch(ctx, node, target.GetClusterId()); err != nil {
 			failure = fmt.Errorf("node %s: %w", node, err)
 		}
 	}
@@ -129,9 +131,9 @@ func (f *Feed) sources(first string) []string {
 	return append(up, down...)
 }
 
-// fetch installs another node's copy if it is newer. It requests only the changed records
+// Fetch installs another node's copy if it is newer. It requests only the changed records
 // first. That is not enough if a record was purged or a backup was restored.
-func (f *Feed) fetch(ctx context.Context, node, cluster string) error {
+func (f *Feed) Fetch(ctx context.Context, node, cluster string) error {
 	have := f.copy.Load()
 	if have.GetClusterId() != cluster {
 		have = nil
@@ -148,7 +150,7 @@ func (f *Feed) fetch(ctx context.Context, node, cluster string) error {
 			return nil
 		}
 		_, changedHash := ring.MergeTenants(nil, 0, next.GetTenants())
-		if err := ring.CheckTenants(next.GetTenants(), changedHash); err != nil {
+		if err := f.deps.Table.Check(next.GetTenants(), changedHash); err != nil {
 			return err
 		}
 		merged, hash := ring.MergeTenants(have.GetTenants(), have.GetTenantsHash(), next.GetTenants())
@@ -167,5 +169,5 @@ func (f *Feed) fetch(ctx context.Context, node, cluster string) error {
 func (f *Feed) request(ctx context.Context, node string, afterIndex uint64) (*clusterv1.TenantsCopy, error) {
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
-	return fetchCall.Call(ctx, f.deps.Call, node, &clusterv1.TenantsAsk{AfterIndex: afterIndex})
+	return f.fetchCall().Call(ctx, f.deps.Call, node, &clusterv1.TenantsAsk{AfterIndex: afterIndex})
 }

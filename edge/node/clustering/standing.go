@@ -37,6 +37,9 @@ func LoadStanding(ctx context.Context, env component.Env, addrs machine.Addrs, i
 // LastRing returns the last placement ring that the node has stored.
 func (s Standing) LastRing() *ring.View { return s.status.Last }
 
+// HasSettings reports whether the cluster is known to have stored settings.
+func (s Standing) HasSettings() bool { return s.status.HasSettings }
+
 // HoldsNATS reports whether the embedded NATS server must not start until the node has entered its cluster.
 func (s Standing) HoldsNATS() bool { return s.status.HoldsNATS(s.config) }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"hawser/cluster/membership"
+	"hawser/cluster/ring"
 	"hawser/cluster/tenants"
 	"hawser/cluster/tenants/feed"
 	"hawser/edge/node/component"
@@ -24,7 +25,7 @@ var (
 
 // OpenCopy loads the stored copy into the registry.
 func OpenCopy(env component.Env, member *membership.Member, registered *tenants.Registry) *Copy {
-	c := &Copy{member, member.OpenTenants(registered), registered}
+	c := &Copy{member, member.OpenFeed(ring.Tenants, registered.Replace), registered}
 	metrics.RegisterTenantCopy(env.Registry, func() int { return c.Current().Len() }, c.feed.Outdated)
 	return c
 }

@@ -323,7 +323,9 @@ type Settings struct {
 	// Configuration keys that a reload could not apply, because they require a restart.
 	PendingRestart []string `protobuf:"bytes,3,rep,name=pending_restart,json=pendingRestart,proto3" json:"pending_restart,omitempty"`
 	// Release 7398eeef and earlier do not set this field.
-	BackendPorts  *BackendPorts `protobuf:"bytes,4,opt,name=backend_ports,json=backendPorts,proto3" json:"backend_ports,omitempty"`
+	BackendPorts *BackendPorts `protobuf:"bytes,4,opt,name=backend_ports,json=backendPorts,proto3" json:"backend_ports,omitempty"`
+	// The version of the stored settings that the node uses, or 0 if it uses its files.
+	StoredVersion uint64 `protobuf:"varint,5,opt,name=stored_version,json=storedVersion,proto3" json:"stored_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -384,6 +386,13 @@ func (x *Settings) GetBackendPorts() *BackendPorts {
 		return x.BackendPorts
 	}
 	return nil
+}
+
+func (x *Settings) GetStoredVersion() uint64 {
+	if x != nil {
+		return x.StoredVersion
+	}
+	return 0
 }
 
 // BackendPorts describes the ports on which a node receives the credentials of tenants' backends.
@@ -1879,12 +1888,13 @@ const file_cluster_v1_feed_proto_rawDesc = "" +
 	"moveStatus\x12\x1c\n" +
 	"\tsaturated\x18\x1a \x01(\bR\tsaturated\x127\n" +
 	"\bsettings\x18\x1b \x01(\v2\x1b.hawser.cluster.v1.SettingsR\bsettings\x12!\n" +
-	"\fstands_aside\x18\x1c \x01(\bR\vstandsAside\"\x94\x02\n" +
+	"\fstands_aside\x18\x1c \x01(\bR\vstandsAside\"\xbb\x02\n" +
 	"\bSettings\x12B\n" +
 	"\adigests\x18\x01 \x03(\v2(.hawser.cluster.v1.Settings.DigestsEntryR\adigests\x12\x19\n" +
 	"\bkeyed_by\x18\x02 \x01(\tR\akeyedBy\x12'\n" +
 	"\x0fpending_restart\x18\x03 \x03(\tR\x0ependingRestart\x12D\n" +
-	"\rbackend_ports\x18\x04 \x01(\v2\x1f.hawser.cluster.v1.BackendPortsR\fbackendPorts\x1a:\n" +
+	"\rbackend_ports\x18\x04 \x01(\v2\x1f.hawser.cluster.v1.BackendPortsR\fbackendPorts\x12%\n" +
+	"\x0estored_version\x18\x05 \x01(\x04R\rstoredVersion\x1a:\n" +
 	"\fDigestsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x06R\x05value:\x028\x01\"d\n" +

@@ -265,7 +265,13 @@ type State struct {
 	// updates, so that a node can tell whether its copy of the records is current.
 	TenantsHash uint64 `protobuf:"fixed64,18,opt,name=tenants_hash,json=tenantsHash,proto3" json:"tenants_hash,omitempty"`
 	// Links to other regions. It is absent unless a link was ever prepared, and requires command set 3.
-	Regions       *Regions `protobuf:"bytes,19,opt,name=regions,proto3" json:"regions,omitempty"`
+	Regions *Regions `protobuf:"bytes,19,opt,name=regions,proto3" json:"regions,omitempty"`
+	// The stored settings, sorted by name. Package cluster/settings defines the records, which use only
+	// the fields name, modify_index and document. They contain secrets and are not sent in ring updates.
+	// This field and the next require command set 4.
+	Settings []*TenantRecord `protobuf:"bytes,20,rep,name=settings,proto3" json:"settings,omitempty"`
+	// Like tenants_hash, for the records of the settings.
+	SettingsHash  uint64 `protobuf:"fixed64,21,opt,name=settings_hash,json=settingsHash,proto3" json:"settings_hash,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -431,6 +437,20 @@ func (x *State) GetRegions() *Regions {
 		return x.Regions
 	}
 	return nil
+}
+
+func (x *State) GetSettings() []*TenantRecord {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *State) GetSettingsHash() uint64 {
+	if x != nil {
+		return x.SettingsHash
+	}
+	return 0
 }
 
 // Regions holds a region's links and invitations. It contains no secrets.
@@ -1788,6 +1808,7 @@ type Command struct {
 	//	*Command_RemoveTenant
 	//	*Command_ImportTenants
 	//	*Command_SetRegions
+	//	*Command_ChangeSettings
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2086,6 +2107,15 @@ func (x *Command) GetSetRegions() *SetRegions {
 	return nil
 }
 
+func (x *Command) GetChangeSettings() *ChangeSettings {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ChangeSettings); ok {
+			return x.ChangeSettings
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -2182,6 +2212,10 @@ type Command_SetRegions struct {
 	SetRegions *SetRegions `protobuf:"bytes,32,opt,name=set_regions,json=setRegions,proto3,oneof"`
 }
 
+type Command_ChangeSettings struct {
+	ChangeSettings *ChangeSettings `protobuf:"bytes,33,opt,name=change_settings,json=changeSettings,proto3,oneof"`
+}
+
 func (*Command_Bootstrap) isCommand_Body() {}
 
 func (*Command_RegisterNode) isCommand_Body() {}
@@ -2227,6 +2261,8 @@ func (*Command_RemoveTenant) isCommand_Body() {}
 func (*Command_ImportTenants) isCommand_Body() {}
 
 func (*Command_SetRegions) isCommand_Body() {}
+
+func (*Command_ChangeSettings) isCommand_Body() {}
 
 // Bootstrap sets the cluster ID. It is the first command in the log.
 type Bootstrap struct {
@@ -3625,11 +3661,75 @@ func (x *SnapshotHeader) GetCommandSet() uint32 {
 	return 0
 }
 
+// ChangeSettings removes and adds records of the stored settings. It requires command set 4.
+type ChangeSettings struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The command is rejected unless this value equals the settings_hash of the state.
+	IfHash uint64 `protobuf:"fixed64,1,opt,name=if_hash,json=ifHash,proto3" json:"if_hash,omitempty"`
+	// Names of the records to remove.
+	Remove []string `protobuf:"bytes,2,rep,name=remove,proto3" json:"remove,omitempty"`
+	// Records to add or replace afterward, sorted by name.
+	Put           []*TenantRecord `protobuf:"bytes,3,rep,name=put,proto3" json:"put,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeSettings) Reset() {
+	*x = ChangeSettings{}
+	mi := &file_cluster_v1_ring_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeSettings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeSettings) ProtoMessage() {}
+
+func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_ring_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeSettings.ProtoReflect.Descriptor instead.
+func (*ChangeSettings) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *ChangeSettings) GetIfHash() uint64 {
+	if x != nil {
+		return x.IfHash
+	}
+	return 0
+}
+
+func (x *ChangeSettings) GetRemove() []string {
+	if x != nil {
+		return x.Remove
+	}
+	return nil
+}
+
+func (x *ChangeSettings) GetPut() []*TenantRecord {
+	if x != nil {
+		return x.Put
+	}
+	return nil
+}
+
 var File_cluster_v1_ring_proto protoreflect.FileDescriptor
 
 const file_cluster_v1_ring_proto_rawDesc = "" +
 	"\n" +
-	"\x15cluster/v1/ring.proto\x12\x11hawser.cluster.v1\"\xc5\x06\n" +
+	"\x15cluster/v1/ring.proto\x12\x11hawser.cluster.v1\"\xa7\a\n" +
 	"\x05State\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x18\n" +
@@ -3654,7 +3754,9 @@ const file_cluster_v1_ring_proto_rawDesc = "" +
 	"ticketKeys\x129\n" +
 	"\atenants\x18\x11 \x03(\v2\x1f.hawser.cluster.v1.TenantRecordR\atenants\x12!\n" +
 	"\ftenants_hash\x18\x12 \x01(\x06R\vtenantsHash\x124\n" +
-	"\aregions\x18\x13 \x01(\v2\x1a.hawser.cluster.v1.RegionsR\aregions\"\xb9\x01\n" +
+	"\aregions\x18\x13 \x01(\v2\x1a.hawser.cluster.v1.RegionsR\aregions\x12;\n" +
+	"\bsettings\x18\x14 \x03(\v2\x1f.hawser.cluster.v1.TenantRecordR\bsettings\x12#\n" +
+	"\rsettings_hash\x18\x15 \x01(\x06R\fsettingsHash\"\xb9\x01\n" +
 	"\aRegions\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04R\n" +
@@ -3776,7 +3878,7 @@ const file_cluster_v1_ring_proto_rawDesc = "" +
 	"\x05voter\x18\x05 \x01(\bR\x05voter\"O\n" +
 	"\bAnswered\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x121\n" +
-	"\x06result\x18\x02 \x01(\v2\x19.hawser.cluster.v1.ResultR\x06result\"\xbc\x0e\n" +
+	"\x06result\x18\x02 \x01(\v2\x19.hawser.cluster.v1.ResultR\x06result\"\x8a\x0f\n" +
 	"\aCommand\x12\x1f\n" +
 	"\vcommand_set\x18\x01 \x01(\rR\n" +
 	"commandSet\x12'\n" +
@@ -3816,7 +3918,8 @@ const file_cluster_v1_ring_proto_rawDesc = "" +
 	"\rremove_tenant\x18\x1e \x01(\v2\x1f.hawser.cluster.v1.RemoveTenantH\x00R\fremoveTenant\x12I\n" +
 	"\x0eimport_tenants\x18\x1f \x01(\v2 .hawser.cluster.v1.ImportTenantsH\x00R\rimportTenants\x12@\n" +
 	"\vset_regions\x18  \x01(\v2\x1d.hawser.cluster.v1.SetRegionsH\x00R\n" +
-	"setRegionsB\x06\n" +
+	"setRegions\x12L\n" +
+	"\x0fchange_settings\x18! \x01(\v2!.hawser.cluster.v1.ChangeSettingsH\x00R\x0echangeSettingsB\x06\n" +
 	"\x04body\"\x9a\x01\n" +
 	"\tBootstrap\x12\x1d\n" +
 	"\n" +
@@ -3903,7 +4006,11 @@ const file_cluster_v1_ring_proto_rawDesc = "" +
 	"\x0eSnapshotHeader\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x1f\n" +
 	"\vcommand_set\x18\x02 \x01(\rR\n" +
-	"commandSet*\x99\x01\n" +
+	"commandSet\"t\n" +
+	"\x0eChangeSettings\x12\x17\n" +
+	"\aif_hash\x18\x01 \x01(\x06R\x06ifHash\x12\x16\n" +
+	"\x06remove\x18\x02 \x03(\tR\x06remove\x121\n" +
+	"\x03put\x18\x03 \x03(\v2\x1f.hawser.cluster.v1.TenantRecordR\x03put*\x99\x01\n" +
 	"\tNodeState\x12\x1a\n" +
 	"\x16NODE_STATE_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12NODE_STATE_JOINING\x10\x01\x12\x15\n" +
@@ -3939,7 +4046,7 @@ func file_cluster_v1_ring_proto_rawDescGZIP() []byte {
 }
 
 var file_cluster_v1_ring_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_cluster_v1_ring_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
+var file_cluster_v1_ring_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_cluster_v1_ring_proto_goTypes = []any{
 	(NodeState)(0),           // 0: hawser.cluster.v1.NodeState
 	(RebalanceState)(0),      // 1: hawser.cluster.v1.RebalanceState
@@ -3987,6 +4094,7 @@ var file_cluster_v1_ring_proto_goTypes = []any{
 	(*ImportTenants)(nil),    // 43: hawser.cluster.v1.ImportTenants
 	(*Result)(nil),           // 44: hawser.cluster.v1.Result
 	(*SnapshotHeader)(nil),   // 45: hawser.cluster.v1.SnapshotHeader
+	(*ChangeSettings)(nil),   // 46: hawser.cluster.v1.ChangeSettings
 }
 var file_cluster_v1_ring_proto_depIdxs = []int32{
 	10, // 0: hawser.cluster.v1.State.config:type_name -> hawser.cluster.v1.RingConfig
@@ -3999,59 +4107,62 @@ var file_cluster_v1_ring_proto_depIdxs = []int32{
 	8,  // 7: hawser.cluster.v1.State.ticket_keys:type_name -> hawser.cluster.v1.TicketKeys
 	7,  // 8: hawser.cluster.v1.State.tenants:type_name -> hawser.cluster.v1.TenantRecord
 	4,  // 9: hawser.cluster.v1.State.regions:type_name -> hawser.cluster.v1.Regions
-	5,  // 10: hawser.cluster.v1.Regions.links:type_name -> hawser.cluster.v1.RegionLink
-	6,  // 11: hawser.cluster.v1.Regions.invitations:type_name -> hawser.cluster.v1.RegionInvitation
-	9,  // 12: hawser.cluster.v1.TicketKeys.keys:type_name -> hawser.cluster.v1.TicketKey
-	0,  // 13: hawser.cluster.v1.Node.state:type_name -> hawser.cluster.v1.NodeState
-	13, // 14: hawser.cluster.v1.Node.drain:type_name -> hawser.cluster.v1.Drain
-	1,  // 15: hawser.cluster.v1.Rebalance.state:type_name -> hawser.cluster.v1.RebalanceState
-	16, // 16: hawser.cluster.v1.Rebalance.transfers:type_name -> hawser.cluster.v1.Transfer
-	44, // 17: hawser.cluster.v1.Answered.result:type_name -> hawser.cluster.v1.Result
-	20, // 18: hawser.cluster.v1.Command.bootstrap:type_name -> hawser.cluster.v1.Bootstrap
-	21, // 19: hawser.cluster.v1.Command.register_node:type_name -> hawser.cluster.v1.RegisterNode
-	22, // 20: hawser.cluster.v1.Command.set_node_state:type_name -> hawser.cluster.v1.SetNodeState
-	23, // 21: hawser.cluster.v1.Command.set_weight:type_name -> hawser.cluster.v1.SetWeight
-	24, // 22: hawser.cluster.v1.Command.set_health:type_name -> hawser.cluster.v1.SetHealth
-	26, // 23: hawser.cluster.v1.Command.remove_node:type_name -> hawser.cluster.v1.RemoveNode
-	27, // 24: hawser.cluster.v1.Command.start_drain:type_name -> hawser.cluster.v1.StartDrain
-	28, // 25: hawser.cluster.v1.Command.cancel_drain:type_name -> hawser.cluster.v1.CancelDrain
-	29, // 26: hawser.cluster.v1.Command.set_pin:type_name -> hawser.cluster.v1.SetPin
-	30, // 27: hawser.cluster.v1.Command.set_ring_config:type_name -> hawser.cluster.v1.SetRingConfig
-	31, // 28: hawser.cluster.v1.Command.set_health_policy:type_name -> hawser.cluster.v1.SetHealthPolicy
-	32, // 29: hawser.cluster.v1.Command.freeze:type_name -> hawser.cluster.v1.Freeze
-	33, // 30: hawser.cluster.v1.Command.set_command_set:type_name -> hawser.cluster.v1.SetCommandSet
-	34, // 31: hawser.cluster.v1.Command.put_join_token:type_name -> hawser.cluster.v1.PutJoinToken
-	35, // 32: hawser.cluster.v1.Command.delete_join_token:type_name -> hawser.cluster.v1.DeleteJoinToken
-	36, // 33: hawser.cluster.v1.Command.start_rebalance:type_name -> hawser.cluster.v1.StartRebalance
-	37, // 34: hawser.cluster.v1.Command.set_rebalance:type_name -> hawser.cluster.v1.SetRebalance
-	38, // 35: hawser.cluster.v1.Command.report_rebalance:type_name -> hawser.cluster.v1.ReportRebalance
-	39, // 36: hawser.cluster.v1.Command.set_ticket_keys:type_name -> hawser.cluster.v1.SetTicketKeys
-	41, // 37: hawser.cluster.v1.Command.put_tenant:type_name -> hawser.cluster.v1.PutTenant
-	42, // 38: hawser.cluster.v1.Command.remove_tenant:type_name -> hawser.cluster.v1.RemoveTenant
-	43, // 39: hawser.cluster.v1.Command.import_tenants:type_name -> hawser.cluster.v1.ImportTenants
-	40, // 40: hawser.cluster.v1.Command.set_regions:type_name -> hawser.cluster.v1.SetRegions
-	10, // 41: hawser.cluster.v1.Bootstrap.config:type_name -> hawser.cluster.v1.RingConfig
-	11, // 42: hawser.cluster.v1.Bootstrap.health:type_name -> hawser.cluster.v1.HealthPolicy
-	12, // 43: hawser.cluster.v1.RegisterNode.node:type_name -> hawser.cluster.v1.Node
-	0,  // 44: hawser.cluster.v1.SetNodeState.state:type_name -> hawser.cluster.v1.NodeState
-	25, // 45: hawser.cluster.v1.SetHealth.nodes:type_name -> hawser.cluster.v1.NodeHealth
-	13, // 46: hawser.cluster.v1.StartDrain.drain:type_name -> hawser.cluster.v1.Drain
-	14, // 47: hawser.cluster.v1.SetPin.pin:type_name -> hawser.cluster.v1.Pin
-	10, // 48: hawser.cluster.v1.SetRingConfig.config:type_name -> hawser.cluster.v1.RingConfig
-	11, // 49: hawser.cluster.v1.SetHealthPolicy.health:type_name -> hawser.cluster.v1.HealthPolicy
-	17, // 50: hawser.cluster.v1.PutJoinToken.token:type_name -> hawser.cluster.v1.JoinToken
-	15, // 51: hawser.cluster.v1.StartRebalance.rebalance:type_name -> hawser.cluster.v1.Rebalance
-	1,  // 52: hawser.cluster.v1.SetRebalance.state:type_name -> hawser.cluster.v1.RebalanceState
-	16, // 53: hawser.cluster.v1.ReportRebalance.transfers:type_name -> hawser.cluster.v1.Transfer
-	8,  // 54: hawser.cluster.v1.SetTicketKeys.ticket_keys:type_name -> hawser.cluster.v1.TicketKeys
-	4,  // 55: hawser.cluster.v1.SetRegions.regions:type_name -> hawser.cluster.v1.Regions
-	7,  // 56: hawser.cluster.v1.ImportTenants.tenants:type_name -> hawser.cluster.v1.TenantRecord
-	2,  // 57: hawser.cluster.v1.Result.code:type_name -> hawser.cluster.v1.Code
-	58, // [58:58] is the sub-list for method output_type
-	58, // [58:58] is the sub-list for method input_type
-	58, // [58:58] is the sub-list for extension type_name
-	58, // [58:58] is the sub-list for extension extendee
-	0,  // [0:58] is the sub-list for field type_name
+	7,  // 10: hawser.cluster.v1.State.settings:type_name -> hawser.cluster.v1.TenantRecord
+	5,  // 11: hawser.cluster.v1.Regions.links:type_name -> hawser.cluster.v1.RegionLink
+	6,  // 12: hawser.cluster.v1.Regions.invitations:type_name -> hawser.cluster.v1.RegionInvitation
+	9,  // 13: hawser.cluster.v1.TicketKeys.keys:type_name -> hawser.cluster.v1.TicketKey
+	0,  // 14: hawser.cluster.v1.Node.state:type_name -> hawser.cluster.v1.NodeState
+	13, // 15: hawser.cluster.v1.Node.drain:type_name -> hawser.cluster.v1.Drain
+	1,  // 16: hawser.cluster.v1.Rebalance.state:type_name -> hawser.cluster.v1.RebalanceState
+	16, // 17: hawser.cluster.v1.Rebalance.transfers:type_name -> hawser.cluster.v1.Transfer
+	44, // 18: hawser.cluster.v1.Answered.result:type_name -> hawser.cluster.v1.Result
+	20, // 19: hawser.cluster.v1.Command.bootstrap:type_name -> hawser.cluster.v1.Bootstrap
+	21, // 20: hawser.cluster.v1.Command.register_node:type_name -> hawser.cluster.v1.RegisterNode
+	22, // 21: hawser.cluster.v1.Command.set_node_state:type_name -> hawser.cluster.v1.SetNodeState
+	23, // 22: hawser.cluster.v1.Command.set_weight:type_name -> hawser.cluster.v1.SetWeight
+	24, // 23: hawser.cluster.v1.Command.set_health:type_name -> hawser.cluster.v1.SetHealth
+	26, // 24: hawser.cluster.v1.Command.remove_node:type_name -> hawser.cluster.v1.RemoveNode
+	27, // 25: hawser.cluster.v1.Command.start_drain:type_name -> hawser.cluster.v1.StartDrain
+	28, // 26: hawser.cluster.v1.Command.cancel_drain:type_name -> hawser.cluster.v1.CancelDrain
+	29, // 27: hawser.cluster.v1.Command.set_pin:type_name -> hawser.cluster.v1.SetPin
+	30, // 28: hawser.cluster.v1.Command.set_ring_config:type_name -> hawser.cluster.v1.SetRingConfig
+	31, // 29: hawser.cluster.v1.Command.set_health_policy:type_name -> hawser.cluster.v1.SetHealthPolicy
+	32, // 30: hawser.cluster.v1.Command.freeze:type_name -> hawser.cluster.v1.Freeze
+	33, // 31: hawser.cluster.v1.Command.set_command_set:type_name -> hawser.cluster.v1.SetCommandSet
+	34, // 32: hawser.cluster.v1.Command.put_join_token:type_name -> hawser.cluster.v1.PutJoinToken
+	35, // 33: hawser.cluster.v1.Command.delete_join_token:type_name -> hawser.cluster.v1.DeleteJoinToken
+	36, // 34: hawser.cluster.v1.Command.start_rebalance:type_name -> hawser.cluster.v1.StartRebalance
+	37, // 35: hawser.cluster.v1.Command.set_rebalance:type_name -> hawser.cluster.v1.SetRebalance
+	38, // 36: hawser.cluster.v1.Command.report_rebalance:type_name -> hawser.cluster.v1.ReportRebalance
+	39, // 37: hawser.cluster.v1.Command.set_ticket_keys:type_name -> hawser.cluster.v1.SetTicketKeys
+	41, // 38: hawser.cluster.v1.Command.put_tenant:type_name -> hawser.cluster.v1.PutTenant
+	42, // 39: hawser.cluster.v1.Command.remove_tenant:type_name -> hawser.cluster.v1.RemoveTenant
+	43, // 40: hawser.cluster.v1.Command.import_tenants:type_name -> hawser.cluster.v1.ImportTenants
+	40, // 41: hawser.cluster.v1.Command.set_regions:type_name -> hawser.cluster.v1.SetRegions
+	46, // 42: hawser.cluster.v1.Command.change_settings:type_name -> hawser.cluster.v1.ChangeSettings
+	10, // 43: hawser.cluster.v1.Bootstrap.config:type_name -> hawser.cluster.v1.RingConfig
+	11, // 44: hawser.cluster.v1.Bootstrap.health:type_name -> hawser.cluster.v1.HealthPolicy
+	12, // 45: hawser.cluster.v1.RegisterNode.node:type_name -> hawser.cluster.v1.Node
+	0,  // 46: hawser.cluster.v1.SetNodeState.state:type_name -> hawser.cluster.v1.NodeState
+	25, // 47: hawser.cluster.v1.SetHealth.nodes:type_name -> hawser.cluster.v1.NodeHealth
+	13, // 48: hawser.cluster.v1.StartDrain.drain:type_name -> hawser.cluster.v1.Drain
+	14, // 49: hawser.cluster.v1.SetPin.pin:type_name -> hawser.cluster.v1.Pin
+	10, // 50: hawser.cluster.v1.SetRingConfig.config:type_name -> hawser.cluster.v1.RingConfig
+	11, // 51: hawser.cluster.v1.SetHealthPolicy.health:type_name -> hawser.cluster.v1.HealthPolicy
+	17, // 52: hawser.cluster.v1.PutJoinToken.token:type_name -> hawser.cluster.v1.JoinToken
+	15, // 53: hawser.cluster.v1.StartRebalance.rebalance:type_name -> hawser.cluster.v1.Rebalance
+	1,  // 54: hawser.cluster.v1.SetRebalance.state:type_name -> hawser.cluster.v1.RebalanceState
+	16, // 55: hawser.cluster.v1.ReportRebalance.transfers:type_name -> hawser.cluster.v1.Transfer
+	8,  // 56: hawser.cluster.v1.SetTicketKeys.ticket_keys:type_name -> hawser.cluster.v1.TicketKeys
+	4,  // 57: hawser.cluster.v1.SetRegions.regions:type_name -> hawser.cluster.v1.Regions
+	7,  // 58: hawser.cluster.v1.ImportTenants.tenants:type_name -> hawser.cluster.v1.TenantRecord
+	2,  // 59: hawser.cluster.v1.Result.code:type_name -> hawser.cluster.v1.Code
+	7,  // 60: hawser.cluster.v1.ChangeSettings.put:type_name -> hawser.cluster.v1.TenantRecord
+	61, // [61:61] is the sub-list for method output_type
+	61, // [61:61] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_cluster_v1_ring_proto_init() }
@@ -4083,6 +4194,7 @@ func file_cluster_v1_ring_proto_init() {
 		(*Command_RemoveTenant)(nil),
 		(*Command_ImportTenants)(nil),
 		(*Command_SetRegions)(nil),
+		(*Command_ChangeSettings)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -4090,7 +4202,7 @@ func file_cluster_v1_ring_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_v1_ring_proto_rawDesc), len(file_cluster_v1_ring_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   43,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,5 +1,5 @@
-// Messages that copy the registered tenants to every node. They contain secrets, so they are sent
-// only over the peer port.
+// Messages that copy the registered tenants to every node. The stored settings are copied with the
+// same messages. They contain secrets, so they are sent only over the peer port.
 //
 // The editing rules in ring.proto also apply to this file.
 
@@ -349,6 +349,90 @@ func (x *Registration) GetIdentity() int64 {
 	return 0
 }
 
+// SettingsReport describes the settings of one node, or the effect that a proposed version would
+// have on it.
+type SettingsReport struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The newest version that the node has applied.
+	Version uint64 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	// The reason why the node may not have the cluster's settings, or cannot use the proposed ones.
+	Problem string `protobuf:"bytes,2,opt,name=problem,proto3" json:"problem,omitempty"`
+	// Configuration keys for which the node's files have another value than the stored settings.
+	Ignored []string `protobuf:"bytes,3,rep,name=ignored,proto3" json:"ignored,omitempty"`
+	// Warnings about the proposed settings.
+	Warnings []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// The shared settings from the node's files, as YAML with secrets. They are sent only if the
+	// proposed version switches between files and stored settings.
+	FromFiles     string `protobuf:"bytes,5,opt,name=from_files,json=fromFiles,proto3" json:"from_files,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SettingsReport) Reset() {
+	*x = SettingsReport{}
+	mi := &file_cluster_v1_tenant_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SettingsReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SettingsReport) ProtoMessage() {}
+
+func (x *SettingsReport) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_tenant_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SettingsReport.ProtoReflect.Descriptor instead.
+func (*SettingsReport) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_tenant_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *SettingsReport) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *SettingsReport) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *SettingsReport) GetIgnored() []string {
+	if x != nil {
+		return x.Ignored
+	}
+	return nil
+}
+
+func (x *SettingsReport) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *SettingsReport) GetFromFiles() string {
+	if x != nil {
+		return x.FromFiles
+	}
+	return ""
+}
+
 var File_cluster_v1_tenant_proto protoreflect.FileDescriptor
 
 const file_cluster_v1_tenant_proto_rawDesc = "" +
@@ -379,7 +463,14 @@ const file_cluster_v1_tenant_proto_rawDesc = "" +
 	"\n" +
 	"created_ms\x18\x02 \x01(\x03R\tcreatedMs\x12\x18\n" +
 	"\aremoved\x18\x03 \x01(\bR\aremoved\x12\x1a\n" +
-	"\bidentity\x18\x04 \x01(\x03R\bidentityB#Z!hawser/proto/cluster/v1;clusterv1b\x06proto3"
+	"\bidentity\x18\x04 \x01(\x03R\bidentity\"\x99\x01\n" +
+	"\x0eSettingsReport\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x18\n" +
+	"\aproblem\x18\x02 \x01(\tR\aproblem\x12\x18\n" +
+	"\aignored\x18\x03 \x03(\tR\aignored\x12\x1a\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\x12\x1d\n" +
+	"\n" +
+	"from_files\x18\x05 \x01(\tR\tfromFilesB#Z!hawser/proto/cluster/v1;clusterv1b\x06proto3"
 
 var (
 	file_cluster_v1_tenant_proto_rawDescOnce sync.Once
@@ -393,17 +484,18 @@ func file_cluster_v1_tenant_proto_rawDescGZIP() []byte {
 	return file_cluster_v1_tenant_proto_rawDescData
 }
 
-var file_cluster_v1_tenant_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_cluster_v1_tenant_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_cluster_v1_tenant_proto_goTypes = []any{
 	(*TenantsAsk)(nil),       // 0: hawser.cluster.v1.TenantsAsk
 	(*TenantsCopy)(nil),      // 1: hawser.cluster.v1.TenantsCopy
 	(*RegistrationsAsk)(nil), // 2: hawser.cluster.v1.RegistrationsAsk
 	(*Registrations)(nil),    // 3: hawser.cluster.v1.Registrations
 	(*Registration)(nil),     // 4: hawser.cluster.v1.Registration
-	(*TenantRecord)(nil),     // 5: hawser.cluster.v1.TenantRecord
+	(*SettingsReport)(nil),   // 5: hawser.cluster.v1.SettingsReport
+	(*TenantRecord)(nil),     // 6: hawser.cluster.v1.TenantRecord
 }
 var file_cluster_v1_tenant_proto_depIdxs = []int32{
-	5, // 0: hawser.cluster.v1.TenantsCopy.tenants:type_name -> hawser.cluster.v1.TenantRecord
+	6, // 0: hawser.cluster.v1.TenantsCopy.tenants:type_name -> hawser.cluster.v1.TenantRecord
 	3, // 1: hawser.cluster.v1.RegistrationsAsk.known:type_name -> hawser.cluster.v1.Registrations
 	4, // 2: hawser.cluster.v1.Registrations.entries:type_name -> hawser.cluster.v1.Registration
 	3, // [3:3] is the sub-list for method output_type
@@ -425,7 +517,7 @@ func file_cluster_v1_tenant_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_v1_tenant_proto_rawDesc), len(file_cluster_v1_tenant_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
