@@ -194,6 +194,8 @@ type Deps struct {
 	// Tenants provides this node's copy of the tenants. If it is nil, changes to tenants are
 	// committed without waiting for the nodes, and no usage is reported.
 	Tenants Tenants
+	// Settings manages the stored settings. If it is nil, those operations are unsupported.
+	Settings Settings
 	// Regions manages the links to other regions. It is nil if region.name is not set.
 	Regions Regions
 	// Backups writes and restores backups. If it is nil, those operations are unsupported.

@@ -29,11 +29,11 @@ var ErrRemoved = errors.New("this node was removed from its cluster; to add it a
 
 // StartupStatus describes a node's cluster membership at startup.
 type StartupStatus struct {
-	Last    *ring.View    // the last ring that the node saved; empty if there is none
-	Outside bool          // the node must join the cluster before it starts its NATS server
-	HasSettings bool // the last ring or another node shows that the cluster has stored settings
-	removed bool          // the node was a member but has been removed
-	earlier *earlierStart // the node's previous incarnation according to other nodes; nil if unknown
+	Last        *ring.View    // the last ring that the node saved; empty if there is none
+	Outside     bool          // the node must join the cluster before it starts its NATS server
+	HasSettings bool          // the last ring or another node shows that the cluster has stored settings
+	removed     bool          // the node was a member but has been removed
+	earlier     *earlierStart // the node's previous incarnation according to other nodes; nil if unknown
 }
 
 // membershipCheckTimeout limits how long CheckMembership waits for other nodes.

@@ -38,14 +38,14 @@ const maxRecordBytes = 16 << 20
 type kind byte
 
 const (
-	kindEnd    kind = 0
-	kindHeader kind = 1 // a SnapshotHeader message; always the first record
-	kindBase   kind = 2 // a State message, without the lists that are stored as separate records; always the second record
-	kindNode   kind = 3 // a Node message
-	kindPin    kind = 4 // a Pin message
-	kindToken  kind = 5 // a JoinToken message
-	kindAnswer kind = 6 // an Answered message (a cached command result)
-	kindTenant kind = 7 // a TenantRecord message; only with command set 3 or higher
+	kindEnd      kind = 0
+	kindHeader   kind = 1 // a SnapshotHeader message; always the first record
+	kindBase     kind = 2 // a State message, without the lists that are stored as separate records; always the second record
+	kindNode     kind = 3 // a Node message
+	kindPin      kind = 4 // a Pin message
+	kindToken    kind = 5 // a JoinToken message
+	kindAnswer   kind = 6 // an Answered message (a cached command result)
+	kindTenant   kind = 7 // a TenantRecord message; only with command set 3 or higher
 	kindSettings kind = 8 // a TenantRecord message of the stored settings; only with command set 4 or higher
 )
 

@@ -35,6 +35,7 @@ import (
 	"hawser/edge/node/placing"
 	"hawser/edge/node/readiness"
 	"hawser/edge/node/sessions"
+	"hawser/edge/node/settings"
 	"hawser/edge/node/tenancy"
 	"hawser/edge/node/upgrade"
 	"hawser/edge/node/webhooks"
@@ -142,6 +143,9 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 	if err != nil {
 		return nil, err
 	}
+	if inherited == nil && standing.HasSettings() {
+		n.settings.RequireCatchUp()
+	}
 	broker, err := messaging.Open(ctx, env, messaging.Deps{
 		Host:      n.host,
 		Web:       web,
@@ -186,6 +190,14 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 	list.AddClosing(component.WithActors, "tenant copy", tenantCopy)
 	later.tenantCopy.Store(tenantCopy)
 	later.tenantFeed.Store(tenantCopy.Feed())
+	stored := settings.Open(env, settings.Deps{
+		Store:      n.settings,
+		Member:     member,
+		Components: list,
+		Sources:    n.options.sources,
+		IsLeaving:  n.handover.IsLeaving,
+	})
+	list.AddClosing(component.WithActors, "stored settings", stored)
 
 	// These components serve the sessions.
 
@@ -376,6 +388,7 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 		DrainErr:       cluster.DrainErr,
 		DiskErr:        disks.Ready,
 		CertificateErr: certificateErr,
+		SettingsErr:    n.settings.Ready,
 		IsSettling:     n.handover.IsSettling,
 		PodRevision:    n.options.podRevision,
 	})
@@ -446,7 +459,7 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 		Endpoints:           protocols.Endpoints(),
 		Gateways:            app,
 		AcceptsClients:      balancers.AcceptsClients,
-		RejectsRelays:       func() bool { return evacuator.Active() || n.handover.IsLeaving() },
+		RejectsRelays:       func() bool { return evacuator.Active() || n.handover.IsLeaving() || env.IsCatchingUp() },
 		HasProbe:            probe.IsActive(),
 		InheritsCompression: n.handover.InheritsCompression(),
 	})

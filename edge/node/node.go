@@ -61,10 +61,11 @@ func New(cfg config.Config, log *slog.Logger) (*Node, error) { return NewOn(Host
 
 // NewOn is like New, but the node uses the network of the given host.
 func NewOn(host Host, cfg config.Config, log *slog.Logger) (*Node, error) {
-	if err := cfg.Validate(); err != nil {
+	store, err := settings.New(cfg, !host.IsReal(), log)
+	if err != nil {
 		return nil, err
 	}
-	store, collectors := settings.New(cfg, !host.IsReal(), log), prometheus.NewRegistry()
+	collectors := prometheus.NewRegistry()
 	env := component.Env{
 		Node:         store.Current().Node.ID,
 		Version:      Version(),

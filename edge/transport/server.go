@@ -28,6 +28,8 @@ type Deps struct {
 	Endpoints []protocols.Endpoint
 	// Tenant returns a tenant's own handshake settings; see admission.Config. It may be nil.
 	Tenant func(name string) *admission.Tenant
+	// IsCatchingUp implements admission.Config.IsCatchingUp.
+	IsCatchingUp func() bool
 	// Evacuating reports whether the node is moving its clients to other nodes. While it
 	// returns true, relay requests are rejected, and the entry nodes serve those clients
 	// themselves. If Evacuating is nil, the node is never evacuating.
@@ -52,7 +54,8 @@ func NewServer(c Config, d Deps) (*Server, error) {
 	}
 	s := &Server{guests: relay.NewGuests(relayRecorder{d.Recorder})}
 	s.admission = admission.New(admission.Config{Limits: c.Limits, Files: c.Files, ProxyFrom: c.ProxyFrom, Limiter: d.Limiter,
-		ForwardedFrom: c.ForwardedFrom, Paths: c.Paths, Endpoints: d.Endpoints, PassHeaders: c.PassHeaders, IsBackend: c.IsBackend, Tenant: d.Tenant}, d.Recorder, d.Logger)
+		ForwardedFrom: c.ForwardedFrom, Paths: c.Paths, Endpoints: d.Endpoints, PassHeaders: c.PassHeaders, IsBackend: c.IsBackend, Tenant: d.Tenant,
+		IsCatchingUp: d.IsCatchingUp}, d.Recorder, d.Logger)
 	var err error
 	if c.Engine == "goroutine" || !pollSupported {
 		s.engine = newGoroutineEngine(c, s.admission, d, s.guests)

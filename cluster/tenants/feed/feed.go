@@ -29,10 +29,10 @@ var ErrLoading = errors.New("have not been loaded from the cluster yet")
 
 // Deps holds the dependencies of a Feed. All fields are required.
 type Deps struct {
-	Self     string
+	Self  string
 	Table ring.Table
-	Dir string // the directory that stores the copy
-	Log      *conditions.Log
+	Dir   string // the directory that stores the copy
+	Log   *conditions.Log
 	// OnChange is called with the old and the new records, before the copy is replaced.
 	OnChange func(old, next []*clusterv1.TenantRecord)
 	// Founder is true if the node creates a new cluster by itself, which has no records.
@@ -60,7 +60,7 @@ type Feed struct {
 	dirty    chan struct{} // capacity 1; signals that the file is outdated
 	stopSave context.CancelFunc
 	saving   sync.WaitGroup
-	writing sync.Mutex // held while the file is written
+	writing  sync.Mutex // held while the file is written
 
 	mu       sync.Mutex                            // serializes install
 	copy     atomic.Pointer[clusterv1.TenantsCopy] // nil until the records are known; stored after OnChange has returned
@@ -71,10 +71,10 @@ type Feed struct {
 func Open(deps Deps) *Feed {
 	outdated := conditions.Kind{Began: "cannot fetch the current " + deps.Table.Name + " from other nodes", Grace: conditions.DefaultGrace}
 	f := &Feed{
-		deps: deps,
-		opened: time.Now(),
+		deps:     deps,
+		opened:   time.Now(),
 		fetching: make(chan struct{}, 1),
-		dirty: make(chan struct{}, 1),
+		dirty:    make(chan struct{}, 1),
 		outdated: deps.Log.New(outdated, "node", deps.Self),
 	}
 	f.load()
@@ -119,7 +119,9 @@ func (f *Feed) Ready() error {
 	return nil
 }
 
-func (f *Feed) loadingError() error { return fmt.Errorf("node: the %s %w", f.deps.Table.Name, ErrLoading) }
+func (f *Feed) loadingError() error {
+	return fmt.Errorf("node: the %s %w", f.deps.Table.Name, ErrLoading)
+}
 
 // HasCaughtUp reports whether the copy has matched a ring that contains this run of the node.
 func (f *Feed) HasCaughtUp() bool { return f.caughtUp.Load() }

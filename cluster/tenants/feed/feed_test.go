@@ -119,7 +119,7 @@ func (c *cluster) start(id string, cutOff bool) *node {
 	return n
 }
 
-func (c *cluster) path(id string) string { return filepath.Join(c.dir, id) }
+func (c *cluster) path(id string) string { return Path(filepath.Join(c.dir, id), ring.Tenants) }
 
 func (c *cluster) wantCurrent(n *node) {
 	c.t.Helper()

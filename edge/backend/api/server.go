@@ -52,7 +52,7 @@ type Config struct {
 	MaxPublications, MaxSends, MaxPendingBytes int
 }
 
-// Deps holds the dependencies of a Server. All fields except Evacuating, Tenants and IsLoading are required.
+// Deps holds the dependencies of a Server. All fields except Evacuating, Tenants, IsLoading and IsCatchingUp are required.
 type Deps struct {
 	Broker   Broker
 	Cluster  Cluster
@@ -63,6 +63,8 @@ type Deps struct {
 	// IsLoading reports whether the node is still loading the tenants' keys. An unknown key is then
 	// rejected with 503, because backends do not retry after 401.
 	IsLoading func() bool
+	// IsCatchingUp reports whether the keys and rules may be outdated. Every call then fails with status 503.
+	IsCatchingUp func() bool
 	// Ready returns nil if the node should receive calls. Its result determines the gRPC
 	// health status.
 	Ready func() error
@@ -110,6 +112,7 @@ type Server struct {
 	states        States
 	tenants       Tenants     // may be nil
 	isLoading     func() bool // may be nil
+	catchingUp    func() bool // may be nil
 	recorder      Recorder
 	ready         func() error
 	evacuating    func() bool                      // may be nil
@@ -142,7 +145,7 @@ func New(cfg Config, deps Deps, access Access) *Server {
 	maxCalls := cmp.Or(cfg.MaxCalls, DefaultMaxCalls)
 	s := &Server{broker: deps.Broker, cluster: deps.Cluster, recorder: deps.Recorder, ready: deps.Ready, evacuating: deps.Evacuating, admitMessages: deps.AdmitMessages, report: deps.Report,
 		routes: make(map[string]route), requests: make(map[string]protoreflect.MessageType), errors: connect.NewErrorWriter(),
-		states: deps.States, tenants: deps.Tenants, isLoading: deps.IsLoading,
+		states: deps.States, tenants: deps.Tenants, isLoading: deps.IsLoading, catchingUp: deps.IsCatchingUp,
 		slots: newCallSlots(maxCalls), appendSlots: newCallSlots(appendsPerCall * maxCalls),
 		pending: newPendingBudget(cmp.Or(cfg.MaxPendingBytes, 8<<20), cmp.Or(cfg.MaxPublications, 4096), cmp.Or(cfg.MaxSends, 2048))}
 	s.pending.admit = deps.AdmitMessage

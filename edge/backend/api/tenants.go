@@ -35,14 +35,19 @@ var errKeysLoading = tenantError{newError(503, "this node has not received the c
 // mayBeValid reports whether a bearer token that lookUpKey has not found may nevertheless be a
 // tenant's key. It repeats the lookup, because the keys may have arrived in the meantime.
 func (s *Server) mayBeValid(bearer string) bool {
-	return s.isLoading != nil && (s.isLoading() || s.lookUpKey(bearer) != nil)
+	return s.isCatchingUp() || s.isLoading != nil && (s.isLoading() || s.lookUpKey(bearer) != nil)
 }
+
+func (s *Server) isCatchingUp() bool { return s.catchingUp != nil && s.catchingUp() }
 
 var errRevoked = newError(401, "the API key was revoked while the request was in progress")
 
 // authorize checks that the caller may start an operation now, and returns the operation's tenant.
 // A request can outlive its key while its body arrives or its earlier operations run.
 func (s *Server) authorize(c *caller, scope Scope, requested string) (tenant string, err error) {
+	if s.isCatchingUp() {
+		return "", errKeysLoading
+	}
 	k := c.key
 	if c.currentKey != nil {
 		if k = c.currentKey(); k == nil || k.Tenant != c.key.Tenant {

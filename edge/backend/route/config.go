@@ -33,6 +33,8 @@ type Route struct {
 	// Descriptors is the path of a FileDescriptorSet file, as written by protoc. If it is
 	// empty, the schema is loaded by gRPC reflection.
 	Descriptors string
+	// DescriptorSet holds the contents of that file if it is not on this machine.
+	DescriptorSet string
 	// Token, if not empty, is sent as a bearer token in the Authorization header.
 	Token string
 	// Timeout is the timeout for a unary call.
@@ -120,7 +122,7 @@ func (r Route) Check() error {
 	if err != nil || r.Descriptors == "" {
 		return err
 	}
-	s, err := readSchema(r.Descriptors)
+	s, err := readSchema(r)
 	if err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ func readRoutes(routes []Route) (entries []*entry, files map[string]*schema, err
 			continue
 		}
 		if e.target, err = parseService(r.Service); err == nil && r.Descriptors != "" && files[r.Descriptors] == nil {
-			files[r.Descriptors], err = readSchema(r.Descriptors)
+			files[r.Descriptors], err = readSchema(r)
 		}
 		if err != nil {
 			return nil, nil, fmt.Errorf("route %s: %w", r.RPC, err)

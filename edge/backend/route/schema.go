@@ -27,10 +27,12 @@ type schema struct {
 }
 
 // readSchema reads a descriptor set file, as written by protoc.
-func readSchema(path string) (*schema, error) {
-	raw, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
+func readSchema(r Route) (_ *schema, err error) {
+	path, raw := r.Descriptors, []byte(r.DescriptorSet)
+	if len(raw) == 0 {
+		if raw, err = os.ReadFile(path); err != nil {
+			return nil, err
+		}
 	}
 	set := new(descriptorpb.FileDescriptorSet)
 	if err := proto.Unmarshal(raw, set); err != nil || len(set.File) == 0 {

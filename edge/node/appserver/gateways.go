@@ -11,6 +11,11 @@ func (sv *Server) WithGateways(next http.Handler) http.Handler {
 		case <-r.Context().Done():
 			return
 		}
+		if sv.env.IsCatchingUp() { // the node does not know yet which gateways exist
+			w.Header().Set("Retry-After", "1")
+			http.Error(w, "this node has not received the current settings yet", http.StatusServiceUnavailable)
+			return
+		}
 		if !sv.app.ServeGateway(w, r) {
 			next.ServeHTTP(w, r)
 		}

@@ -3,6 +3,7 @@ package appserver
 import (
 	"context"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"hawser/edge/observe/metrics"
 	"hawser/edge/sessions/credentials"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/ticks"
 )
 
 // Deps holds the dependencies of a Server.
@@ -89,6 +91,7 @@ func New(env component.Env, deps Deps) (*Server, error) {
 		States:        deps.States,
 		Tenants:       deps.Credentials,
 		IsLoading:     deps.IsLoading,
+		IsCatchingUp:  env.IsCatchingUp,
 		Recorder:      env.Metrics,
 		Logger:        env.Log,
 		Ready:         deps.Ready,
@@ -102,8 +105,8 @@ func New(env component.Env, deps Deps) (*Server, error) {
 
 // Start serves the API over NATS and, if there is a listener, over HTTP and gRPC. The stop function
 // waits for the calls in progress.
-func (sv *Server) Start(context.Context) (stop func(), err error) {
-	silence, err := sv.deps.Fabric.ServeTraced(appService, sv.app.ServeNATS)
+func (sv *Server) Start(ctx context.Context) (stop func(), err error) {
+	silence, err := sv.serveNATS(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -121,6 +124,32 @@ func (sv *Server) Start(context.Context) (stop func(), err error) {
 	return func() {
 		silence()
 		component.Close(sv.env.Log, "app", sv.finishCalls)
+	}, nil
+}
+
+// serveNATS subscribes to the API's subjects. A node that is catching up subscribes later, because NATS
+// would otherwise give it calls that other nodes can serve.
+func (sv *Server) serveNATS(ctx context.Context) (stop func(), err error) {
+	if !sv.env.IsCatchingUp() {
+		return sv.deps.Fabric.ServeTraced(appService, sv.app.ServeNATS)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		if ticks.Await(ctx, 10*time.Millisecond, func() bool { return !sv.env.IsCatchingUp() }) != nil {
+			return
+		}
+		silence, err := sv.deps.Fabric.ServeTraced(appService, sv.app.ServeNATS)
+		if err != nil {
+			sv.env.Life.Fail(err)
+			return
+		}
+		<-ctx.Done()
+		silence()
+	})
+	return func() {
+		cancel()
+		serving.Wait()
 	}, nil
 }
 

@@ -76,17 +76,18 @@ func New(env component.Env, deps Deps) (p *Port, err error) {
 	c.SocketCookies, c.InheritsCompression = deps.HasProbe, deps.InheritsCompression
 	c.TLS, c.HTTP3 = deps.TLS, deps.TLS != nil && cfg.Edge.HTTP3 == "on"
 	p.edge, err = transport.NewServer(c, transport.Deps{
-		Sessions:   transport.Actors(deps.System),
-		Recorder:   env.Metrics,
-		Ready:      deps.AcceptsClients,
-		Logger:     env.Conditions.Slog(),
-		Endpoints:  deps.Endpoints,
-		Limiter:    deps.Usage,
-		Tenant:     deps.Credentials.Handshake,
-		Placer:     deps.Placer,
-		Relay:      deps.Member.Port.Layer(peer.Relay),
-		Streams:    p.streams,
-		Evacuating: deps.RejectsRelays,
+		Sessions:     transport.Actors(deps.System),
+		Recorder:     env.Metrics,
+		Ready:        deps.AcceptsClients,
+		Logger:       env.Conditions.Slog(),
+		Endpoints:    deps.Endpoints,
+		Limiter:      deps.Usage,
+		Tenant:       deps.Credentials.Handshake,
+		IsCatchingUp: env.IsCatchingUp,
+		Placer:       deps.Placer,
+		Relay:        deps.Member.Port.Layer(peer.Relay),
+		Streams:      p.streams,
+		Evacuating:   deps.RejectsRelays,
 	})
 	if err != nil {
 		return nil, err

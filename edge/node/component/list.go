@@ -98,6 +98,30 @@ func (l *List) Run(running, serving context.Context, life *Lifetime) {
 	}
 }
 
+// Check returns the error of the first Stager that rejects a configuration. It changes nothing.
+func (l *List) Check(next config.Config) error {
+	for _, c := range All[Stager](l) {
+		change, err := c.Stage(next)
+		if err != nil {
+			return err
+		}
+		if change.Discard != nil {
+			defer change.Discard()
+		}
+	}
+	return nil
+}
+
+// AwaitSettled waits for all Settlers.
+func (l *List) AwaitSettled(ctx context.Context) error {
+	for _, c := range All[Settler](l) {
+		if err := c.AwaitSettled(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Reload applies a configuration. If a Stager rejects it, nothing changes. The staged changes are
 // committed in reverse order, so the channel rules of the actors are in place before the filters
 // and protocols that rely on them. All Reloaders follow, even if some of them fail.

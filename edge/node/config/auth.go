@@ -128,6 +128,7 @@ func (c Config) verifier(keysOptional bool) (auth.Config, error) {
 	v.Algorithms, v.MaxTokenBytes = a.Algorithms, int(a.MaxTokenBytes)
 	v.Leeway, v.AllowAnonymous = a.Leeway, a.AllowAnonymous
 	v.KeysOptional = keysOptional || c.Hooks.Connect // the connect hook can identify a client that has no token
+	v.KeysOptional = v.KeysOptional || c.Source == Awaited
 	v.PublicClaims, v.AppClaims = a.PublicClaims, a.AppClaims
 	for _, s := range sectionsOf[module.KeySource](&c) {
 		if err := s.ConfigureVerifier(&v); err != nil {

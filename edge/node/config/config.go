@@ -104,6 +104,12 @@ type Config struct {
 	// Version is the number of the newest version of the stored settings that the node has applied,
 	// or 0 if the cluster has never stored any. A rollback and a return to files increase it too.
 	Version uint64 `yaml:"-"`
+	// Source states where the values of the stored keys come from (see Key.IsStored).
+	Source Source `yaml:"-"`
+	// Files holds the binary files of stored settings, by the names that take the place of their paths.
+	Files map[string][]byte `yaml:"-"`
+	// Ignored lists the keys for which the node's own sources have another value than the stored settings.
+	Ignored []string `yaml:"-"`
 }
 
 // Node holds the keys of the node section.

@@ -14,6 +14,10 @@
 // Every key is either cluster-wide or per node (see [Key.IsClusterWide]). [Config.Digests]
 // summarizes the cluster-wide keys, so that nodes can be compared without revealing secrets.
 //
+// A cluster can store most cluster-wide keys (see [Key.IsStored]). [Config.Document] and
+// [Config.WithDocument] convert to and from the stored form, and Load prefers the node's saved copy
+// of the stored settings to all other sources.
+//
 // The package reads files, but it does not open sockets or start goroutines. Package node
 // passes the settings to the node's components.
 package config

@@ -1,13 +1,12 @@
 package config
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/pem"
 	"os"
 	"slices"
 	"strings"
 
+	"hawser/cluster/settings"
 	"hawser/proto/textfile"
 )
 
@@ -67,22 +66,20 @@ func hashFile(path string) string {
 	if path == "" {
 		return ""
 	}
-	data, _ := os.ReadFile(path)
-	return hashBytes(data)
+	data, err := os.ReadFile(path)
+	if err != nil && settings.IsFileName(path) {
+		return path
+	}
+	return settings.FileName(data)
 }
 
 // hashPEM is like hashFile, but hashes only the decoded contents of the first PEM block.
 func hashPEM(path string) string {
 	text, _ := textfile.Read(path)
 	if block, _ := pem.Decode([]byte(text)); block != nil {
-		return hashBytes(block.Bytes)
+		return settings.FileName(block.Bytes)
 	}
 	return hashFile(path)
-}
-
-func hashBytes(data []byte) string {
-	sum := sha256.Sum256(data)
-	return hex.EncodeToString(sum[:])
 }
 
 func mapItems[From, To any](items []From, convert func(From) To) (converted []To) {

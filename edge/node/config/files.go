@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"strings"
 
+	"hawser/cluster/settings"
 	"hawser/proto/textfile"
 )
 
@@ -24,7 +25,7 @@ func (k Key) readsFile() bool {
 // find resolves a relative path. It looks in the working directory first, and then in the
 // directory of the configuration file.
 func (l *loader) find(path string) (found string, err error) {
-	if textfile.IsPEM(path) {
+	if textfile.IsPEM(path) || l.isDocument && settings.IsFileName(path) && !l.isBesideFile(path) {
 		return path, nil
 	}
 	defer func() {
@@ -48,6 +49,11 @@ func (l *loader) find(path string) (found string, err error) {
 		return path, fmt.Errorf("%s: no such file in the working directory (%s) or the configuration directory (%s)", path, here, dir)
 	}
 	return path, fmt.Errorf("%s: no such file in the configuration directory (%s)", path, here)
+}
+
+func (l *loader) isBesideFile(name string) bool {
+	_, err := os.Stat(filepath.Join(filepath.Dir(l.file), name))
+	return err == nil
 }
 
 func absolutePath(path string) string {

@@ -98,7 +98,7 @@ func (c Config) FilterSpecs() (all []filter.Spec, err error) {
 		f = f.resolve()
 		s := filter.Spec{Name: f.Name, Settings: f.Settings, Limits: sandbox.Limits{Time: f.Timeout, Memory: int64(f.Memory)},
 			Connect: f.Connect, Subscribe: f.Subscribe, Publish: f.Publish, RPC: f.RPC}
-		if s.Module, err = filter.ReadModule(f.File); err != nil {
+		if s.Module, err = c.readBinary(f.File); err != nil {
 			return nil, fmt.Errorf("filters[%d].file: %w", i, err)
 		}
 		if f.SettingsFile != "" {

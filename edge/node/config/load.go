@@ -41,6 +41,8 @@ type Sources struct {
 	Flags   map[string]string // raw flag values by Key.Path
 	Warn    func(string)      // receives warnings; may be nil
 	Foreign bool              // if true, the configuration is for other machines, so Load only parses values and does not read secret files
+	// WithoutStored makes Load ignore the copy of the stored settings in node.data_dir.
+	WithoutStored bool
 }
 
 // Load merges the sources and validates the result. The error contains one line for each
@@ -51,8 +53,8 @@ func Load(s Sources) (Config, error) {
 	return c, err
 }
 
-// load implements Load. It also returns the loader, which knows the origin of each setting.
-func load(s Sources) (*loader, Config, error) {
+// collect reads the sources, but does not decode any value yet.
+func collect(s Sources) *loader {
 	l := newLoader(s.Base)
 	l.foreign = s.Foreign
 	if l.warn = s.Warn; l.warn == nil {
@@ -64,9 +66,21 @@ func load(s Sources) (*loader, Config, error) {
 	l.addEnvFile(s.EnvFile, s.Environ)
 	l.addEnviron(s.Environ)
 	l.addFlags(s.Flags)
-	c := l.apply(s.Base).withTLSDir()
+	return l
+}
+
+// load implements Load. It also returns the loader, which knows the origin of each setting.
+func load(s Sources) (*loader, Config, error) {
+	l := collect(s)
 	if s.Foreign {
+		c := l.apply(s.Base, l.keys).withTLSDir()
 		return l, c, l.err()
+	}
+	c := l.apply(s.Base, slices.DeleteFunc(slices.Clone(l.keys), Key.IsStored)).withTLSDir()
+	if s.WithoutStored {
+		c = l.apply(c, storedKeys())
+	} else {
+		c = l.applyShared(c)
 	}
 	var notes []string
 	c.Telemetry, notes = otlp.ReadEnviron(l.otel)
@@ -133,17 +147,18 @@ func (s setting) isEmpty() bool {
 
 // loader collects settings and keeps the one with the highest precedence for each slot.
 type loader struct {
-	keys     []Key
-	byPath   map[string]Key
-	byEnv    map[string]Key
-	file     string   // path of the configuration file, or ""
-	lines    []string // lines of the file, if it is valid YAML
-	settings map[string]setting
-	problems []problem
-	otel     []string  // OpenTelemetry variables; the last duplicate wins
-	foreign  bool      // see Sources.Foreign
-	missing  []problem // errors for missing files, kept separately so that validation still runs
-	warn     func(string)
+	keys       []Key
+	byPath     map[string]Key
+	byEnv      map[string]Key
+	file       string   // path of the configuration file, or ""
+	lines      []string // lines of the file, if it is valid YAML
+	settings   map[string]setting
+	problems   []problem
+	otel       []string  // OpenTelemetry variables; the last duplicate wins
+	foreign    bool      // see Sources.Foreign
+	isDocument bool      // whether paths may also be the names of stored files
+	missing    []problem // errors for missing files, kept separately so that validation still runs
+	warn       func(string)
 
 	applying string              // Key.Path of the setting that is being applied
 	found    map[string][]string // paths of the files that each setting refers to, by Key.Path
@@ -353,10 +368,10 @@ func scalarNode(text string) *yaml.Node {
 	return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: text}
 }
 
-// apply returns base with the collected settings applied.
-func (l *loader) apply(base Config) Config {
+// apply returns base with the collected settings of the given keys applied.
+func (l *loader) apply(base Config, keys []Key) Config {
 	target := reflect.ValueOf(&base).Elem()
-	for _, key := range l.keys {
+	for _, key := range keys {
 		s, ok := l.settings[key.Path] // a _file key is stored under its secret's path
 		if !ok || l.foreign && s.key.file {
 			continue

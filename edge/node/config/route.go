@@ -143,6 +143,7 @@ func (c Config) RouteTable() (all []route.Route, err error) {
 		}
 		one := route.Route{RPC: r.RPC, Subject: r.NATS, Service: r.GRPC, Descriptors: r.DescriptorFile, Token: token, Timeout: r.Timeout,
 			MaxInFlight: r.MaxInFlight, Authenticates: r.Authenticates}
+		one.DescriptorSet = string(c.Files[r.DescriptorFile])
 		if err := one.Check(); err != nil {
 			return nil, fmt.Errorf("route %s: %w", r.RPC, err)
 		}

@@ -90,6 +90,10 @@ func (k Key) scope() scope {
 // IsClusterWide reports whether the key must have the same value on all nodes of a cluster.
 func (k Key) IsClusterWide() bool { return k.scope() >= clusterWide }
 
+// IsStored reports whether "hawser config apply" stores the key in the cluster. The directory of the
+// ACME server stays with the other keys of its section, which describe a machine.
+func (k Key) IsStored() bool { return k.IsClusterWide() && k.Live && k.Section() != "acme" }
+
 // joinKeys are the keys that only help a node to enter its cluster.
 var joinKeys = []string{"cluster.bootstrap_expect", "cluster.join", "cluster.join_token", "cluster.weight", "nats.routes", "nats.accept_fresh_store"}
 

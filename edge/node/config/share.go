@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"go.yaml.in/yaml/v3"
+
 	"hawser/proto/textfile"
 )
 
@@ -50,7 +52,7 @@ func Share(s Sources) (*Shared, error) {
 		return nil, errors.New("the node was started without a configuration file")
 	}
 	s.Environ, s.Flags = []string{envFileMark}, nil // with the mark, an unreadable environment file is an error
-	l, _, err := load(s)
+	l, c, err := load(s)
 	if err != nil {
 		// The details can quote settings, and the node's operator can get them locally.
 		return nil, fmt.Errorf("the configuration files are invalid, or incomplete without the environment and the flags of the process; run hawser config check %s on that node", s.File)
@@ -58,6 +60,11 @@ func Share(s Sources) (*Shared, error) {
 	shared := &Shared{Settings: map[string]string{}, Files: map[string][]byte{}}
 	if shared.File, err = textfile.Read(s.File); err != nil {
 		return nil, err
+	}
+	if c.Source != FromFiles { // the files may contain revoked secrets, and the new node receives the stored settings
+		if shared.File, err = withoutStoredKeys(shared.File); err != nil {
+			return nil, err
+		}
 	}
 	for key, value := range l.settings {
 		if value.layer > layerFile && !IsMachineKey(key) {
@@ -72,6 +79,36 @@ func Share(s Sources) (*Shared, error) {
 		}
 	}
 	return shared, shared.addFiles(dir, paths)
+}
+
+// withoutStoredKeys removes the stored keys from the text of a valid configuration file.
+func withoutStoredKeys(text string) (string, error) {
+	root, _, err := parseYAML(text)
+	if err != nil || root == nil {
+		return text, err
+	}
+	return formatYAML(pruneStoredKeys(root, ""))
+}
+
+// pruneStoredKeys returns a copy of a node without the stored keys. It expands aliases, because
+// their anchors may be removed.
+func pruneStoredKeys(n *yaml.Node, prefix string) *yaml.Node {
+	kept := *deref(n)
+	content := kept.Content
+	if kept.Anchor, kept.Content = "", nil; kept.Kind != yaml.MappingNode {
+		kept.Content = mapItems(content, func(item *yaml.Node) *yaml.Node { return pruneStoredKeys(item, prefix) })
+		return &kept
+	}
+	for pair := range slices.Chunk(content, 2) {
+		path := prefix + pair[0].Value
+		if isStoredKey(path) || isStoredKey(strings.TrimSuffix(path, fileSuffix)) {
+			continue
+		}
+		if value := pruneStoredKeys(pair[1], path+"."); value.Kind != yaml.MappingNode || len(value.Content) > 0 {
+			kept.Content = append(kept.Content, pair[0], value)
+		}
+	}
+	return &kept
 }
 
 // addFiles adds the files that exist below dir.

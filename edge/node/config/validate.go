@@ -98,6 +98,9 @@ func (c Config) check() []*KeyError {
 	k.timeoutOrder(c)
 	k.checkListeners(c)
 	k.checkStreams(c)
+	if c.Source == Awaited {
+		return slices.DeleteFunc(k.problems, func(e *KeyError) bool { return isStoredKey(e.settingKey()) })
+	}
 	return k.problems
 }
 

@@ -186,5 +186,5 @@ func (pl *Placement) newEvacuator() *evacuate.Evacuator {
 // cluster. A node that has just been upgraded keeps its clients while it learns the subscriptions of
 // the other nodes, which takes longer in a large cluster than an evacuation waits.
 func (pl *Placement) servesClients() bool {
-	return (pl.deps.Broker.Err() == nil || pl.deps.Broker.Fabric().IsExchanging()) && !pl.deps.Member.IsEvicted()
+	return (pl.deps.Broker.Err() == nil || pl.deps.Broker.Fabric().IsExchanging()) && !pl.deps.Member.IsEvicted() && !pl.env.IsCatchingUp()
 }

@@ -27,6 +27,8 @@ type Deps struct {
 	System     *actors.System
 	DrainErr   func() error
 	DiskErr    func() error
+	// SettingsErr returns an error while the node may not have the stored settings.
+	SettingsErr func() error
 	// CertificateErr returns an error while the client port has no certificate.
 	CertificateErr func() error
 	// IsSettling reports whether a failed health check must be ignored after an in-place upgrade.
@@ -97,6 +99,9 @@ func (ck *Checker) DeliveryErr() error {
 		return err
 	}
 	if err := ck.deps.TenantFeed.Ready(); err != nil {
+		return err
+	}
+	if err := ck.deps.SettingsErr(); err != nil {
 		return err
 	}
 	if err := ck.deps.DiskErr(); err != nil {

@@ -2,6 +2,7 @@ package settings
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"reflect"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"hawser/cluster/membership"
+	"hawser/cluster/settings"
 	"hawser/edge/node/component"
 	"hawser/edge/node/config"
 	"hawser/edge/transport/admission"
@@ -27,7 +29,9 @@ type Store struct {
 	fixed     config.Config           // its streams, shared channels and homes apply until Config.Version changes; guarded by reloading
 	current   atomic.Pointer[version] // replaced while reloading is held
 
-	isCatchingUp atomic.Bool
+	given config.Config // the last configuration that was passed to New or Update; guarded by reloading
+
+	problem atomic.Pointer[error] // see Ready
 }
 
 var (
@@ -38,30 +42,66 @@ var (
 // version is a configuration that the node has applied.
 type version struct {
 	config  config.Config
+	asked   config.Config // as the sources define it, without derived values and with the keys that wait for a restart
 	summary *clusterv1.Settings
-	// askedMaxConns is edge.max_connections before it was lowered to fit the open file limit.
-	askedMaxConns int
+	// document has the shared settings as they were when they were applied, because files can change afterward.
+	document    settings.Document
+	documentErr error
 }
 
-// New returns a store with the given configuration, which must be valid.
-func New(cfg config.Config, isSimulated bool, log *slog.Logger) *Store {
-	s := &Store{log: log, isSimulated: isSimulated}
+func newVersion(c, asked config.Config, restart []string) *version {
+	v := &version{config: c, asked: asked, summary: summarize(c, restart)}
+	v.document, v.documentErr = asked.Document()
+	return v
+}
+
+// New returns a store with the given configuration, or with the stored settings in its data directory
+// if the configuration does not have them yet. The error is that of Config.Validate.
+func New(cfg config.Config, isSimulated bool, log *slog.Logger) (*Store, error) {
+	s := &Store{log: log, isSimulated: isSimulated, given: cfg}
+	if cfg.Version == 0 && cfg.Source == config.FromFiles {
+		if saved, err := cfg.WithSaved(); err == nil { // otherwise, the Service fetches the settings or reports the error
+			cfg = saved
+		}
+	}
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
 	s.fixed = s.applyFileLimit(cfg.Resolve())
-	s.current.Store(&version{s.fixed, summarize(s.fixed, nil), cfg.Edge.MaxConnections})
-	return s
+	s.current.Store(newVersion(s.fixed, cfg, nil))
+	if cfg.Source == config.Awaited {
+		s.setProblem(errUnconfirmed)
+	}
+	return s, nil
 }
 
 // Current returns the configuration that is in effect.
 func (s *Store) Current() config.Config { return s.current.Load().config }
 
 // IsCatchingUp implements component.Env.IsCatchingUp.
-func (s *Store) IsCatchingUp() bool { return s.isCatchingUp.Load() }
+func (s *Store) IsCatchingUp() bool { return s.Ready() != nil }
+
+// Ready returns an error if the node must not serve, because its cluster may have newer settings.
+func (s *Store) Ready() error {
+	if err := s.problem.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+func (s *Store) setProblem(err error) { s.problem.Store(&err) }
+
+var errUnconfirmed = errors.New("node: waiting for the stored settings, which requires a leader or another node that is serving")
+
+// RequireCatchUp keeps the node from serving until the Service has confirmed its settings. It must be
+// called before the Service is opened.
+func (s *Store) RequireCatchUp() { s.setProblem(errUnconfirmed) }
 
 // Configured is like Current, but edge.max_connections has the value that the operator has set.
 func (s *Store) Configured() config.Config {
 	v := s.current.Load()
 	c := v.config
-	c.Edge.MaxConnections = v.askedMaxConns
+	c.Edge.MaxConnections = v.asked.Edge.MaxConnections
 	return c
 }
 
@@ -69,15 +109,42 @@ func (s *Store) Configured() config.Config {
 func (s *Store) Summary() *clusterv1.Settings { return s.current.Load().summary }
 
 // Update takes the keys that can change at run time from next, and passes the resulting
-// configuration to apply. If apply succeeds, that configuration becomes the current one.
+// configuration to apply. If apply succeeds, that configuration becomes the current one. Stored
+// settings remain in effect.
 func (s *Store) Update(next config.Config, apply func(config.Config) error) error {
 	s.reloading.Lock()
 	defer s.reloading.Unlock()
-	asked, before := next.Edge.MaxConnections, s.Current()
-	next = s.applyFileLimit(next.Resolve())
+	given, before := next, s.current.Load().asked
+	switch {
+	case before.Source == config.FromCluster && next.Source == config.FromFiles:
+		next.Ignored, _ = next.Changed(next.WithSharedOf(before))
+		fallthrough
+	case before.Source == config.FromCluster, next.Source == config.FromCluster:
+		next = next.WithSharedOf(before)
+	case next.Source == config.Awaited && before.Source != config.Awaited:
+		return errNoSharedSettings
+	}
+	next.Version = max(next.Version, before.Version)
+	if err := next.Validate(); err != nil {
+		return err
+	}
+	if len(next.Ignored) > 0 {
+		s.log.Warn("the node uses the stored settings and ignores its own values of some keys; change them with hawser config apply",
+			"keys", next.Ignored, "settings_version", next.Version)
+	}
+	s.given = given
+	return s.install(next, apply)
+}
+
+var errNoSharedSettings = errors.New("the node's configuration has no shared settings, such as the auth section, and the cluster stores none; " +
+	"add them and restart the node, or run hawser config apply")
+
+// install applies a configuration. The caller must hold s.reloading.
+func (s *Store) install(asked config.Config, apply func(config.Config) error) error {
+	before, next := s.Current(), s.applyFileLimit(asked.Resolve())
 	live, restart := before.Changed(next)
-	c := before.WithLive(next)
-	if c.Version = next.Version; c.Version == before.Version {
+	c := before.WithLive(next).WithSharedOf(next)
+	if c.Version == before.Version {
 		restart = append(restart, s.findFixedRules(before, c)...)
 	}
 	if err := apply(c); err != nil {
@@ -86,8 +153,8 @@ func (s *Store) Update(next config.Config, apply func(config.Config) error) erro
 	if c.Version != before.Version {
 		s.fixed = c
 	}
-	s.current.Store(&version{c, summarize(c, restart), asked})
-	s.log.Info("configuration reloaded", "changed", live, "needs_restart", restart)
+	s.current.Store(newVersion(c, asked, restart))
+	s.log.Info("configuration reloaded", "changed", live, "needs_restart", restart, "settings_version", c.Version)
 	return nil
 }
 
@@ -114,7 +181,12 @@ func (s *Store) findFixedRules(before, c config.Config) []string {
 // parameter lists the changed keys that c does not apply yet.
 func summarize(c config.Config, restart []string) *clusterv1.Settings {
 	digests, keyedBy := c.Digests()
+	var stored uint64
+	if c.Source == config.FromCluster {
+		stored = c.Version
+	}
 	return &clusterv1.Settings{
+		StoredVersion:  stored,
 		Digests:        digests,
 		KeyedBy:        keyedBy,
 		PendingRestart: slices.DeleteFunc(slices.Clone(restart), config.IsJoinKey),
@@ -155,7 +227,7 @@ func (s *Store) applyFileLimit(c config.Config) config.Config {
 // the open file limit allows.
 func (s *Store) Troubles(time.Time) []*clusterv1.Trouble {
 	v := s.current.Load()
-	asked, most := v.askedMaxConns, v.config.Edge.MaxConnections
+	asked, most := v.asked.Edge.MaxConnections, v.config.Edge.MaxConnections
 	if asked <= most || asked == config.Default().Edge.MaxConnections {
 		return nil
 	}

@@ -26,10 +26,17 @@ func TestConnectionsWithinFiles(t *testing.T) {
 		log := slog.New(slog.NewTextHandler(&text, nil))
 		c := config.Dev()
 		c.Edge.MaxConnections = tt.set
-		if got := New(c, false, log).Current().Edge.MaxConnections; got != tt.want || strings.Contains(text.String(), "open_files=") != tt.warned {
+		limit := func(isSimulated bool) int {
+			s, err := New(c, isSimulated, log)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return s.Current().Edge.MaxConnections
+		}
+		if got := limit(false); got != tt.want || strings.Contains(text.String(), "open_files=") != tt.warned {
 			t.Errorf("max_connections %d of %d files: got %d and %q, want %d", tt.set, files, got, text.String(), tt.want)
 		}
-		if got := New(c, true, log).Current().Edge.MaxConnections; got != tt.set {
+		if got := limit(true); got != tt.set {
 			t.Errorf("on another machine: got %d, want %d", got, tt.set)
 		}
 	}

@@ -39,6 +39,9 @@ func Check(cfg config.Config, running handover.Request, version string) error {
 		return fmt.Errorf("%w: the running release writes its state in format %v, but version %s reads format %v",
 			handover.ErrUnsupported, running.Versions, version, stateVersions)
 	}
+	if cfg.Source == config.Awaited {
+		return errors.New("neither the configuration nor the data directory has the shared settings, such as the auth section")
+	}
 	if err := cfg.CheckFiles(); err != nil {
 		return err
 	}

@@ -32,6 +32,18 @@ func RegisterTenantCopy(r prometheus.Registerer, registered func() int, outdated
 	Register(r, func() tenantCopy { return tenantCopy{registered(), outdated()} })
 }
 
+type storedSettings struct {
+	// Version of the stored settings that this node uses, or 0 if it uses its own files.
+	Version uint64 `metric:"hawser_cluster_settings_version"`
+	// 1 if this node refuses clients because it may not have the cluster's current settings, and 0 otherwise.
+	Outdated bool `metric:"hawser_cluster_settings_outdated"`
+}
+
+// RegisterStoredSettings registers the metrics of the stored settings.
+func RegisterStoredSettings(r prometheus.Registerer, version func() uint64, outdated func() bool) {
+	Register(r, func() storedSettings { return storedSettings{version(), outdated()} })
+}
+
 type regionLinks struct {
 	Links []mesh.Stats `metric:"*"`
 	// Number of connections to region.listen that were rejected because of a failed handshake, an unknown link or an

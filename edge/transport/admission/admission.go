@@ -37,6 +37,7 @@ type Admission struct {
 	endpoints     []protocols.Endpoint
 	isBackend     func(*http.Request) bool
 	tenant        func(name string) *Tenant // may be nil
+	catchingUp    func() bool               // may be nil
 	limiter       Limiter                   // may be nil
 	recorder      Recorder
 	log           *slog.Logger
@@ -77,6 +78,9 @@ type Config struct {
 	// Tenant returns a tenant's own settings, or nil if it has none. The function must not
 	// block, and it may be nil.
 	Tenant func(name string) *Tenant
+	// IsCatchingUp reports whether the node's settings may be outdated. New clients then receive a temporary
+	// refusal before any setting is consulted. The field may be nil.
+	IsCatchingUp func() bool
 }
 
 // New returns an Admission with no connections.
@@ -85,6 +89,7 @@ func New(c Config, r Recorder, log *slog.Logger) *Admission {
 		created: time.Now(), origins: &originLog{log: log}, perIP: make(map[netip.Addr]int), limiter: c.Limiter, perTenant: make(map[string]int)}
 	a.heldFiles = a.files + (c.Files-a.files)/4 // refused sockets that are held open may use a quarter of the reserved descriptors
 	a.passHeaders, a.isBackend, a.tenant = c.PassHeaders, c.IsBackend, c.Tenant
+	a.catchingUp = c.IsCatchingUp
 	a.Set(c.Limits)
 	return a
 }

@@ -38,6 +38,9 @@ func (a *Admission) DialectHealth(path string) (body string, ok bool) {
 
 // checkDialect is like checkHandshake for the endpoint of a dialect.
 func (a *Admission) checkDialect(r *http.Request, m protocols.Match) (Request, *Refusal) {
+	if a.isCatchingUp() {
+		return Request{HTTP: r}, refuseCatchingUp
+	}
 	if m.Reject != nil {
 		return Request{HTTP: r}, RefuseDialect
 	}
@@ -54,7 +57,7 @@ func (a *Admission) checkDialect(r *http.Request, m protocols.Match) (Request, *
 // the client's dialect. The frames are nil if the client must receive an HTTP error instead.
 func (a *Admission) dialectRefusal(r *http.Request, refusal *Refusal) (upgrade Request, frames []byte) {
 	code := refusal.Close
-	if refusal == RefuseDraining { // after an HTTP error, pusher-js waits for its connect timeout, which exceeds the presence grace period
+	if refusal == RefuseDraining || refusal == refuseCatchingUp { // after an HTTP error, pusher-js waits for its connect timeout, which exceeds the presence grace period
 		code = cause.Overload
 	}
 	if code == 0 {

@@ -146,6 +146,10 @@ func (a *Admission) checkHandshake(r *http.Request) (Request, *Refusal) {
 	return Request{HTTP: r, Tenant: tenant, Path: path, Protocol: protocol, ViaProxy: ViaProxy(r), Early: isEarly(r), Token: Bearer(r.Header.Get("Authorization"))}, nil
 }
 
+var refuseCatchingUp = RefuseNotReady.withMessage("this node has not received the current settings yet; reconnect to reach another node")
+
+func (a *Admission) isCatchingUp() bool { return a.catchingUp != nil && a.catchingUp() }
+
 // isEarly reports whether a proxy received the request as TLS early data, which can be
 // replayed (RFC 8470). The Early-Data header is trusted from any client, because setting it
 // can only restrict the request.
@@ -159,6 +163,8 @@ func (a *Admission) ReadPath(r *http.Request) (tenant, path string, refusal *Ref
 	switch {
 	case names.CheckTenant(tenant) != nil:
 		return "", "", RefuseTenant
+	case a.isCatchingUp():
+		return "", "", refuseCatchingUp
 	case !longer:
 		return tenant, "", nil
 	}

@@ -7,14 +7,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"hawser/edge/cmd/hawser/internal/command"
+	"hawser/edge/cmd/hawser/internal/operate"
 	"hawser/edge/node/config"
 )
 
 func newConfig(p command.Process) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "config",
-		Short: "Create and validate configuration files, or print the reference",
-	}, newConfigStarter(), newConfigCheck(p), newConfigDefault(), newConfigDoc())
+		Short: "Change the cluster's settings, and create or validate configuration files",
+	}, append(operate.NewSettings(p), newConfigStarter(), newConfigCheck(p), newConfigDefault(), newConfigDoc())...)
 }
 
 func newConfigCheck(p command.Process) *cobra.Command {
@@ -25,7 +26,8 @@ func newConfigCheck(p command.Process) *cobra.Command {
 		Long: "Load the configuration in the same way as \"hawser serve\". Every error is reported with its\n" +
 			"location. The check also covers environment variables that start with HAWSER_ and all files that\n" +
 			"the configuration refers to. If there is a node.env file next to the configuration file, it is\n" +
-			"checked too.\n\n" +
+			"checked too. If the node has stored settings, they replace the shared keys of the file; to validate\n" +
+			"new shared settings, use \"hawser config apply --dry-run\".\n\n" +
 			"The exit code is 0 if the configuration is valid, and 2 otherwise.",
 		Example: "  hawser config check /etc/hawser/hawser.yml",
 		Args:    cobra.MaximumNArgs(1),

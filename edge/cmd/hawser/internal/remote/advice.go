@@ -21,7 +21,7 @@ var commandAdvice = map[api.Reason]string{
 	api.ReasonLeaderChanged:  "The leader changed during the request. " + checkResult,
 	api.ReasonUnknownOutcome: "Contact with the leader was lost or the request timed out, so the command may or may not have been applied. " + checkResult,
 	api.ReasonNoLeader: "The cluster has no leader. A majority of the voters must be running. " +
-		"Until a leader is elected, changes to nodes, placement and tenants are refused, but read-only commands still work.",
+		"Until a leader is elected, changes to nodes, placement, tenants and settings are refused, but read-only commands still work.",
 }
 
 // errorWithAdvice converts a node's error response to an error that suggests what to do next.

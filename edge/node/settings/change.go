@@ -1,0 +1,305 @@
+package settings
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"hawser/cluster/admin"
+	"hawser/cluster/admin/api"
+	"hawser/cluster/placement"
+	"hawser/cluster/ring"
+	"hawser/cluster/settings"
+	"hawser/edge/node/config"
+	clusterv1 "hawser/proto/cluster/v1"
+)
+
+// change holds the state of one request on the leader.
+type change struct {
+	*Service
+	request admin.SettingsChange
+	outcome *api.SettingsOutcome
+
+	state    *clusterv1.State // updated after each command
+	history  settings.History
+	document settings.Document // the current settings
+	current  config.Config     // the same, parsed
+}
+
+// Change implements admin.Settings.
+func (s *Service) Change(ctx context.Context, r admin.SettingsChange) (*api.SettingsOutcome, error) {
+	c := &change{Service: s, request: r, outcome: &api.SettingsOutcome{Outcome: "ok", DryRun: r.DryRun}}
+	if err := c.store(ctx); err != nil {
+		return nil, err
+	}
+	if !r.DryRun && c.outcome.Version > 0 {
+		all := s.callAll(ctx, c.state, awaitCall, s.feed.HeaderOf(c.state))
+		c.outcome.Nodes, c.outcome.Away, c.outcome.Pending = all.accepted, all.away, all.failed
+	}
+	return c.outcome, nil
+}
+
+// store validates and commits the change, while no other request does so.
+func (c *change) store(ctx context.Context) error {
+	select {
+	case c.changing <- struct{}{}:
+		defer func() { <-c.changing }()
+	case <-time.After(stepTimeout):
+		return api.Errorf(api.ReasonUnavailable, "another change to the settings is still in progress; nothing was changed")
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	if err := c.readCurrent(ctx); err != nil {
+		return err
+	}
+	if c.describeEarlierAttempt() {
+		return nil
+	}
+	now := c.history.Current()
+	if want := c.request.IfVersion; want != nil && *want != now.Number {
+		return api.Errorf(api.ReasonPreconditionFailed, "the settings have version %d, not %d; nothing was changed", now.Number, *want)
+	}
+	v, d, err := c.target()
+	if err != nil {
+		return err
+	}
+	if v.IsStored == now.IsStored && d.Text == now.Text {
+		c.outcome.Outcome = "unchanged"
+		return nil
+	}
+	if err := c.checkReleases(); err != nil {
+		return err
+	}
+	plan, err := c.plan(v, d)
+	if err == nil {
+		err = c.validate(ctx, plan)
+	}
+	if err != nil || c.request.DryRun {
+		return err
+	}
+	return c.commit(ctx, plan)
+}
+
+func (c *change) readState(ctx context.Context, consistency placement.Consistency) error {
+	if c.deps.Member.Group == nil {
+		return placement.ErrNoLeader
+	}
+	view, _, err := c.deps.Member.Group.Read(ctx, consistency)
+	if err == nil {
+		c.state = view.State
+	}
+	return err
+}
+
+func (c *change) readCurrent(ctx context.Context) (err error) {
+	if err = c.readState(ctx, placement.Linearizable); err != nil {
+		return err
+	}
+	if c.history, err = settings.Read(c.state.GetSettings()); err != nil {
+		return err
+	}
+	c.outcome.Version = c.history.Current().Number
+	if c.document, err = c.documentOf(c.history, c.history.Current()); err != nil {
+		return err
+	}
+	c.current, err = config.ParseShared(c.document.Text, nil)
+	return err
+}
+
+// describeEarlierAttempt reports whether the request has already been committed, for example by a
+// leader that failed before it could respond.
+func (c *change) describeEarlierAttempt() bool {
+	versions := c.history.Versions
+	i := slices.IndexFunc(versions, func(v settings.Version) bool { return v.Request != "" && v.Request == c.request.Request })
+	if i > 0 && versions[i].IsStored && versions[i-1].IsStored {
+		c.outcome.Differences = c.compare(versions[i-1].Text, versions[i].Text)
+	}
+	return i >= 0
+}
+
+// target returns the version that the request asks for.
+func (c *change) target() (v settings.Version, d settings.Document, err error) {
+	r := c.request
+	v = settings.Version{Author: r.Author, Time: time.Now().UTC(), Reason: r.Reason, Request: r.Request}
+	switch {
+	case r.UseFiles:
+		v.Reason = cmp.Or(v.Reason, "return to the nodes' files")
+	case r.Rollback && r.To == 0 && len(c.history.Versions) < 2:
+		err = api.Errorf(api.ReasonNotFound, "the cluster has no earlier version of the settings")
+	case r.Rollback:
+		var old settings.Version
+		if old, err = findVersion(c.history, cmp.Or(r.To, c.history.Current().Number-1)); err == nil {
+			v.IsStored, v.Reason = old.IsStored, cmp.Or(v.Reason, fmt.Sprint("rollback to version ", old.Number))
+			d, err = c.history.Open(old)
+		}
+	default:
+		v.IsStored = true
+		if d, err = c.parseRequest(); err != nil {
+			err = api.Errorf(api.ReasonInvalid, "%s", strings.ReplaceAll(err.Error(), "\n", "; "))
+		}
+	}
+	return v, d, err
+}
+
+// parseRequest completes the text of the request with the secrets and files that the cluster has.
+func (c *change) parseRequest() (settings.Document, error) {
+	next, err := config.ParseShared(c.request.Text, c.unredactorOf(c.current))
+	if err != nil {
+		return settings.Document{}, err
+	}
+	next.Auth.ResumeSecret = cmp.Or(next.Auth.ResumeSecret, c.current.Auth.ResumeSecret) // only the nodes need to know it
+	next, err = next.WithFiles(func(name string) ([]byte, bool) {
+		for _, files := range []map[string][]byte{c.request.Files, c.document.Files} {
+			if data, found := files[name]; found {
+				return data, true
+			}
+		}
+		data, err := c.history.ReadFile(name)
+		return data, err == nil
+	})
+	if err != nil {
+		return settings.Document{}, err
+	}
+	return next.Document()
+}
+
+// checkReleases also covers stopped nodes, because they could not start with command set 4.
+func (c *change) checkReleases() error {
+	for _, n := range c.state.GetNodes() {
+		if n.GetCommandSet() < ring.SettingsSet {
+			return api.Errorf(api.ReasonConflict,
+				"nothing was changed, because node %s runs an older release (%s) without stored settings; upgrade or remove that node first",
+				n.GetId(), n.GetProgram())
+		}
+	}
+	if c.state.GetCommandSet() < ring.SettingsSet {
+		c.warn("the first stored version enables Raft command set 4, so nodes cannot be downgraded to a release without stored settings")
+	}
+	return nil
+}
+
+func (c *change) warn(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(c.outcome.Warnings, text) {
+		c.outcome.Warnings = append(c.outcome.Warnings, text)
+	}
+}
+
+// plan adds the version to the history. If the cluster leaves its files, their settings become a
+// version too, so that a rollback can return to them.
+func (c *change) plan(v settings.Version, d settings.Document) (plan *settings.Plan, err error) {
+	if v.IsStored {
+		c.outcome.Differences = c.compare(c.document.Text, d.Text)
+		v.Changed = keysOf(c.outcome.Differences)
+	}
+	plan = settings.NewPlan(c.history)
+	if !c.history.Current().IsStored && len(v.Changed) > 0 {
+		err = plan.Add(settings.Version{Author: v.Author, Time: v.Time, Reason: "imported from the files of " + c.env.Node, IsStored: true}, c.document)
+	}
+	if err == nil {
+		err = plan.Add(v, d)
+	}
+	if err != nil {
+		return nil, api.Errorf(api.ReasonTooLarge, "%v", err)
+	}
+	return plan, nil
+}
+
+// compare returns the differences between the texts of two documents.
+func (c *change) compare(before, after string) (all []api.SettingsDifference) {
+	from, _ := config.ParseShared(before, nil) // the texts are results of Config.Document
+	to, _ := config.ParseShared(after, nil)
+	for _, d := range from.Differences(to, c.redactorOf(c.current)) {
+		all = append(all, api.SettingsDifference(d))
+	}
+	return all
+}
+
+func keysOf(differences []api.SettingsDifference) (keys []string) {
+	for _, d := range differences {
+		keys = append(keys, d.Key)
+	}
+	return keys
+}
+
+// validate has every running node check the planned version.
+func (c *change) validate(ctx context.Context, plan *settings.Plan) error {
+	proposal := c.feed.HeaderOf(c.state)
+	proposal.Tenants = plan.Added()
+	all := c.callAll(ctx, c.state, checkCall, proposal)
+	if len(all.failed) > 0 {
+		return refusalOf(all)
+	}
+	c.outcome.Nodes, c.outcome.Away = all.accepted, all.away
+	own, usesFiles := all.reports[c.env.Node].GetFromFiles(), !plan.Result().Current().IsStored
+	for _, id := range all.accepted {
+		for _, text := range all.reports[id].GetWarnings() {
+			c.warn("%s", text)
+		}
+		other := all.reports[id].GetFromFiles()
+		if other == own || other == "" {
+			continue
+		}
+		keys := strings.Join(keysOf(c.compare(own, other)), ", ")
+		if usesFiles {
+			return api.Errorf(api.ReasonConflict, "nothing was changed, because the files of %s and %s differ in %s", c.env.Node, id, keys)
+		}
+		c.warn("the differences are those for %s; the files of %s have other values of %s, which are also replaced", c.env.Node, id, keys)
+	}
+	if usesFiles {
+		c.outcome.Differences = c.compare(c.document.Text, own)
+	}
+	return nil
+}
+
+// refusalOf states each problem once, after the nodes that have it.
+func refusalOf(all responses) error {
+	reason, nodes := api.ReasonConflict, map[string][]string{}
+	var problems []string
+	for _, n := range all.failed {
+		if all.reports[n.Node] != nil {
+			reason = api.ReasonInvalid
+		}
+		if nodes[n.Problem] = append(nodes[n.Problem], n.Node); len(nodes[n.Problem]) == 1 {
+			problems = append(problems, n.Problem)
+		}
+	}
+	for i, problem := range problems {
+		problems[i] = strings.Join(nodes[problem], ", ") + ": " + problem
+	}
+	return api.Errorf(reason, "nothing was changed; %s", strings.Join(problems, "; "))
+}
+
+func (c *change) commit(ctx context.Context, plan *settings.Plan) error {
+	hash := c.state.GetSettingsHash()
+	if c.state.GetCommandSet() < ring.SettingsSet {
+		enable := &clusterv1.Command_SetCommandSet{SetCommandSet: &clusterv1.SetCommandSet{CommandSet: ring.SettingsSet}}
+		if err := c.propose(ctx, &clusterv1.Command{CommandSet: 1, Body: enable}); err != nil {
+			return err
+		}
+	}
+	for _, step := range plan.Commands() {
+		step.IfHash = hash
+		if err := c.propose(ctx, &clusterv1.Command{CommandSet: ring.SettingsSet, Body: &clusterv1.Command_ChangeSettings{ChangeSettings: step}}); err != nil {
+			return err
+		}
+		hash = c.state.GetSettingsHash()
+	}
+	c.outcome.Version = plan.Result().Current().Number
+	return nil
+}
+
+// propose commits a command, and reads the resulting state.
+func (c *change) propose(ctx context.Context, cmd *clusterv1.Command) error {
+	cmd.Actor = c.request.Author
+	result, err := c.deps.Member.Group.Propose(ctx, cmd)
+	if err != nil {
+		return err
+	}
+	if !ring.IsDone(result) {
+		return api.Errorf(api.ReasonConflict, "nothing was changed: %s", result.GetMessage())
+	}
+	return c.readState(ctx, placement.Stale)
+}
