@@ -19,7 +19,7 @@ type backlogLimiter struct {
 // outboxBounds returns the per-connection outbox limit, along with the node-wide counter of
 // bytes that are queued for full sockets.
 func (s *System) outboxBounds() outbox.Bounds {
-	return outbox.Bounds{Bytes: s.config.OutboxBytes, Meter: &s.stuck}
+	return outbox.Bounds{Bytes: s.config.limits().OutboxBytes, Meter: &s.stuck}
 }
 
 // recordDrops adds an outbox's dropped publications to the metrics.

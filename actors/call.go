@@ -72,7 +72,7 @@ func (c *Conn) failStreams(code cause.Code) {
 // Three quarters of the outbox are reserved for publications.
 func (c *Conn) hasRoom(bytes int) bool {
 	queued := c.out.Queued()
-	return queued == 0 || queued+bytes <= c.system.config.OutboxBytes/4
+	return queued == 0 || queued+bytes <= c.system.config.limits().OutboxBytes/4
 }
 
 // controlStream passes a client's flow control command to the router. The broker is not

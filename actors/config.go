@@ -3,6 +3,7 @@ package actors
 import (
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -143,19 +144,20 @@ func (c Config) Validate() error {
 // settings holds a Config together with the state that can change at run time, such as the
 // channel rules.
 type settings struct {
-	Config   // immutable; read the rules field instead of Config.Rules
-	sessions *session.Settings
-	scoped   atomic.Pointer[map[string]*session.Settings] // replaces sessions for the tenants in a rule's scope
-	rules    atomic.Pointer[[]Rule]
-	typed    atomic.Bool // true if any channel rule sets Rule.Data; if false, the encoder skips the rule lookup
+	Config  // as at startup; the fields "rules" and "current" hold the values that can change
+	current atomic.Pointer[limitSettings]
+	scoped  atomic.Pointer[map[string]*session.Settings] // replaces current.sessions for the tenants in a rule's scope
+	rules   atomic.Pointer[[]Rule]
+	typed   atomic.Bool // true if any channel rule sets Rule.Data; if false, the encoder skips the rule lookup
 	// degraded describes why the node cannot deliver messages. It is nil while the node is
 	// healthy.
 	degraded atomic.Pointer[degradation]
+	changing sync.Mutex // held while the rules or the limits are replaced
 }
 
 func newSettings(c Config) *settings {
 	s := &settings{Config: c}
-	s.sessions = session.NewSettings(c.Config, s.rule, s.degradedReason)
+	s.storeLimits(c)
 	s.setRules(c.Rules)
 	return s
 }
@@ -171,7 +173,7 @@ func (s *settings) setRules(rules []Rule) {
 		for tenant := range r.Scope.Tenants {
 			if scoped[tenant] == nil {
 				rule := func(channel string) (*Rule, bool) { return s.tenantRule(tenant, channel) }
-				c := s.Config.Config
+				c := s.limits().Config.Config
 				c.Tenant = tenant
 				scoped[tenant] = session.NewSettings(c, rule, s.degradedReason)
 			}
@@ -197,7 +199,7 @@ func (s *settings) sessionsFor(tenant string) *session.Settings {
 	if scoped := (*s.scoped.Load())[tenant]; scoped != nil {
 		return scoped
 	}
-	return s.sessions
+	return s.limits().sessions
 }
 
 // tenantRule returns the first channel rule that applies to a tenant's channel.

@@ -253,6 +253,11 @@ func (c *Conn) handle(e session.Event) {
 	case session.ServerRefresh:
 		c.step(c.filterClaims(e))
 		return
+	case repeatLogin:
+		if c.session.State() < session.Disconnecting {
+			c.authenticate(e.login)
+		}
+		return
 	case loggedIn:
 		c.beginLogin(e)
 		return

@@ -44,8 +44,12 @@ func (c *Conn) authenticate(e session.Authenticate) {
 		return
 	}
 	s := c.system
+	changes, ok := s.logins.gate.enter(c, e)
+	if !ok {
+		return
+	}
 	done := func(id ports.Identity, err error) {
-		c.send(session.Verified{ID: e.ID, Refresh: e.Refresh, Identity: id, Err: err, Now: s.clock.Now()})
+		c.finishLogin(e, changes, session.Verified{Identity: id, Err: err}, nil)
 	}
 	hook := s.connectHookOf(c.tenant)
 	if hook == ports.ConnectHookOff && !s.isFiltered(ports.FilterConnect, "") {
@@ -55,7 +59,7 @@ func (c *Conn) authenticate(e session.Authenticate) {
 	login := ports.LoginRequest{Tenant: c.tenant, Handshake: c.session.Handshake(), ClientName: e.ClientName, ClientVersion: e.ClientVersion, Trace: e.Trace, Refresh: e.Refresh}
 	identify := func() {
 		s.requestApproval(login, "", func(id ports.Identity, epoch uint64, err error) {
-			c.send(loggedIn{session.Verified{ID: e.ID, Identity: id, Epoch: epoch, Err: err, Now: s.clock.Now()}, login})
+			c.finishLogin(e, changes, session.Verified{Identity: id, Epoch: epoch, Err: err}, &login)
 		})
 	}
 	switch {
@@ -79,9 +83,24 @@ func (c *Conn) authenticate(e session.Authenticate) {
 		}
 		s.requestApproval(login, sessionID, func(id ports.Identity, epoch uint64, err error) {
 			id.SignIn = login.Identity.SignIn
-			c.send(session.Verified{ID: e.ID, Refresh: e.Refresh, Identity: id, Epoch: epoch, Err: err, Now: s.clock.Now()})
+			c.finishLogin(e, changes, session.Verified{Identity: id, Epoch: epoch, Err: err}, nil)
 		})
 	})
+}
+
+// finishLogin sends the result of authenticate to c's actor, unless the settings have changed since the
+// login began. The tokenless argument is the hook request for a client without a token, or nil.
+func (c *Conn) finishLogin(e session.Authenticate, changes uint64, v session.Verified, tokenless *ports.LoginRequest) {
+	s := c.system
+	v.ID, v.Refresh, v.Now, v.ByRPC = e.ID, e.Refresh, s.clock.Now(), s.AuthenticatesByRPC()
+	switch {
+	case s.logins.gate.changes.Load() != changes:
+		c.send(repeatLogin{login: e})
+	case tokenless != nil:
+		c.send(loggedIn{v, *tokenless})
+	default:
+		c.send(v)
+	}
 }
 
 // openSession assigns a session to the connection. If the resume token is valid for this
@@ -137,7 +156,7 @@ func (c *Conn) assignSession(e session.Open, state ports.ResumeState) {
 	if !resumed {
 		c.sessionID, c.generation, state.Node = s.newSessionID(c.tenant), 1, ""
 	}
-	if c.needsLogin() {
+	if c.needsLogin(e) {
 		e.Epoch = cmp.Or(e.Epoch, s.logins.invalidations.epoch())
 		c.send(session.Reserved{Open: e, Session: c.sessionID, ResumeToken: c.issueResumeToken(), Resumed: resumed, From: state.Node, ExpiresIn: c.expiresIn(e.Expires)})
 		return

@@ -76,7 +76,7 @@ func (f *fanout) canExtendBatch() bool {
 	for i := range f.batch {
 		bytes += f.batch[i].size()
 	}
-	return bytes <= f.shard.system.config.OutboxBytes/4
+	return bytes <= f.shard.system.config.limits().OutboxBytes/4
 }
 
 // extendBatch adds d to the current round, and delivers it to the subscribers that the round has
@@ -142,7 +142,7 @@ func (f *fanout) nextBatch() (batch, rest []tally) {
 		limit = min(limit, f.late[0].skip)
 	}
 	n, bytes := 0, 0
-	for n < limit && bytes <= f.shard.system.config.OutboxBytes/4 {
+	for n < limit && bytes <= f.shard.system.config.limits().OutboxBytes/4 {
 		bytes += f.waiting[n].size()
 		n++
 	}

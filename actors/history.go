@@ -62,7 +62,7 @@ func (c *Conn) putExtra(r ports.Reply, following []*outbox.Frame, anySize bool) 
 		reply = c.encodeReply(r)
 		bytes += reply.Len()
 	}
-	bounds, extra := c.system.outboxBounds(), c.system.config.RecoveryBytes
+	bounds, extra := c.system.outboxBounds(), c.system.config.limits().RecoveryBytes
 	if !c.out.FitsExtra(bytes, bounds, extra) {
 		c.flush() // flushing may free enough space in the outbox
 		if !c.out.FitsExtra(bytes, bounds, extra) && !(anySize && c.out.Queued() <= c.out.Paced()) && !c.out.Sealed() {

@@ -32,6 +32,7 @@ type logins struct {
 	byConn map[*Conn]*login // guarded by mu
 
 	invalidations invalidations // applies to all logins in progress, including logins by token or RPC
+	gate          loginGate
 }
 
 // login holds the state that the node needs to renew a client's authentication. It is owned

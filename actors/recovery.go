@@ -169,7 +169,7 @@ func (s *shard) encodeFetched(r *recovery, pubs []*clientv1.Publication) bool {
 		}
 		f := s.fetchedFrame(r, p)
 		r.frames, r.bytes = append(r.frames, f), r.bytes+f.Len()
-		if r.bytes > max(s.system.config.OutboxBytes, s.system.config.RecoveryBytes) {
+		if r.bytes > max(s.system.config.limits().OutboxBytes, s.system.config.limits().RecoveryBytes) {
 			return false
 		}
 	}

@@ -9,8 +9,8 @@ import (
 // An unauthenticated connection does not appear in the journal, the directory or presence
 // lists. Nor does it replace an older connection of its session. Config.ConnectTimeout
 // continues to apply.
-func (c *Conn) needsLogin() bool {
-	return c.user == "" && c.system.router != nil && c.system.router.Authenticates()
+func (c *Conn) needsLogin(e session.Open) bool {
+	return c.user == "" && (e.ByRPC || c.system.AuthenticatesByRPC())
 }
 
 // sendChallenge sends the "connected" message without marking the connection as established.

@@ -312,7 +312,7 @@ func (s *shard) put(c *Conn, f *outbox.Frame) error {
 func (s *shard) countBurst(bytes int) {
 	s.burst++
 	s.burstBytes += bytes
-	if s.burst >= outbox.MaxBatch || s.burstBytes > s.system.config.OutboxBytes/4 {
+	if s.burst >= outbox.MaxBatch || s.burstBytes > s.system.config.limits().OutboxBytes/4 {
 		s.flushSlice()
 	}
 }

@@ -53,7 +53,7 @@ type stateReader struct {
 }
 
 // stateAllowance returns the number of bytes of state frames at which a client counts as slow.
-func (s *System) stateAllowance() int { return s.config.OutboxBytes / 8 }
+func (s *System) stateAllowance() int { return s.config.limits().OutboxBytes / 8 }
 
 // joinState adds a subscriber to a state channel. The subscriber starts out behind.
 func (s *shard) joinState(m join) {

@@ -332,7 +332,7 @@ func (s *System) Tick() {
 	now := s.advanceClock(t.Sub(s.start))
 	s.millis.Store(now)
 	s.backlogLimiter.backoff.Store(false)
-	s.directory.expire(t.Add(-s.config.ResumeWindow))
+	s.directory.expire(t.Add(-s.config.limits().ResumeWindow))
 	s.resendTakeovers(t)
 	s.hot.Expire(now - uint32(s.config.HotAge.Milliseconds()))
 	s.topics.expire(now)
@@ -528,7 +528,9 @@ func (s *System) SetRules(rules []Rule) error {
 	if c.Rules = rules; c.Validate() != nil {
 		return c.Validate()
 	}
+	s.config.changing.Lock()
 	s.config.setRules(rules)
+	s.config.changing.Unlock()
 	s.topics.applyRules()
 	return nil
 }

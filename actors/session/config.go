@@ -67,6 +67,17 @@ type Config struct {
 	// Tenant identifies settings whose rules are specific to one tenant. It is empty in the
 	// settings that the other tenants share. See Session.UseSettings.
 	Tenant string
+	// Version increases whenever the limits or the paths are replaced.
+	Version uint64
+	// Variants lets the sessions that keep the limits of an earlier Version share their settings. It is
+	// required unless Version is 0.
+	Variants Cache
+}
+
+// Cache is a map that is safe for concurrent use, such as a sync.Map.
+type Cache interface {
+	Load(key any) (value any, ok bool)
+	Store(key, value any)
 }
 
 // DefaultConfig returns the default settings. The caller must set Node.
@@ -147,14 +158,41 @@ func NewSettings(c Config, rule func(channel string) (r *Rule, known bool), degr
 	return s.withPaths()
 }
 
-// UseSettings replaces the session's settings if the given ones are for another Config.Tenant.
-// This happens when a reload adds the tenant's first scoped rule or removes its last one.
+// variant identifies settings in which the advertised limits have been replaced.
+type variant struct {
+	base                                *Settings
+	messageBytes, channels, rate, burst int
+}
+
+func (s *Settings) variantOf(base *Settings) variant {
+	return variant{base, s.MaxMessageBytes, s.MaxChannels, s.RateMessages, s.RateBurst}
+}
+
+// keepAdvertised returns s with the advertised limits of old. A client relies on the limits that it was
+// told, and could be disconnected if they were lowered.
+func (s *Settings) keepAdvertised(old *Settings) *Settings {
+	v := old.variantOf(s)
+	if v == s.variantOf(s) {
+		return s
+	}
+	if known, ok := s.Variants.Load(v); ok {
+		return known.(*Settings)
+	}
+	c := s.Config
+	c.Paths, c.MaxMessageBytes, c.MaxChannels, c.RateMessages, c.RateBurst = nil, v.messageBytes, v.channels, v.rate, v.burst
+	kept := NewSettings(c, s.rule, s.degraded)
+	s.Variants.Store(v, kept)
+	return kept
+}
+
+// UseSettings replaces the session's settings if the given ones have another Config.Version or
+// Config.Tenant. The latter changes when a reload adds the tenant's first scoped rule or removes its last one.
 func (s *Session) UseSettings(config *Settings) {
-	if config.Tenant == s.config.Tenant {
+	if config.Version == s.config.Version && config.Tenant == s.config.Tenant {
 		return
 	}
 	isDialect := s.config.isDialect
-	if s.config = config.forPath(s.path()); isDialect {
+	if s.config = config.forPath(s.path()).keepAdvertised(s.config); isDialect {
 		s.UseDialect()
 	}
 }

@@ -85,7 +85,7 @@ func (s *Session) handleVerified(e Verified, out []Effect) []Effect {
 	s.setIdentity(e.Identity)
 	s.transient.opening, s.transient.channels, s.byLogin = true, e.Identity.Channels, e.Identity.ByApp
 	c := s.transient.connect
-	return append(out, Open{ID: e.ID, User: s.user, ResumeToken: c.ResumeToken,
+	return append(out, Open{ID: e.ID, ByRPC: e.ByRPC, User: s.user, ResumeToken: c.ResumeToken,
 		Remote: s.transient.handshake.Remote, ClientName: c.ClientName, ClientVersion: c.ClientVersion, Trace: s.transient.trace, Expires: e.Identity.Expires, Epoch: e.Epoch})
 }
 

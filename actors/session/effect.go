@@ -41,6 +41,7 @@ type (
 	// Opened event.
 	Open struct {
 		ID            uint32
+		ByRPC         bool // copied from Verified.ByRPC
 		User          string
 		ResumeToken   string
 		Remote        string // the client's address, from the handshake

@@ -36,6 +36,7 @@ type (
 	Verified struct {
 		ID       uint32 // id of the client's command
 		Refresh  bool
+		ByRPC    bool // whether anonymous clients had to log in by RPC when the client was verified
 		Identity Identity
 		Epoch    uint64 // used to detect permission changes since the hook request; 0 if no hook was called
 		Err      error

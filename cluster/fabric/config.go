@@ -143,6 +143,8 @@ type Config struct {
 	// missed more than that does not receive the missed messages, because reloading its
 	// state from the backend is cheaper.
 	RecoveryMessages, RecoveryBytes int
+	// RecoveryLimits, if it is not nil, replaces these two limits with values that can change. It must not block.
+	RecoveryLimits func() (messages, bytes int)
 	// FetchRate is the maximum number of stream reads that this node starts per second. The
 	// default is 2000. It protects NATS when many clients reconnect at once. Excess reads
 	// are queued in order.
@@ -250,7 +252,7 @@ func (c Config) leaderFunc() func() bool {
 // historyConfig returns the configuration for package history.
 func (c Config) historyConfig() history.Config {
 	return history.Config{Prefix: c.Prefix, JetStreamDomain: c.JetStreamDomain, Classes: c.Classes, RecoveryMessages: c.RecoveryMessages,
-		RecoveryBytes: c.RecoveryBytes, FetchRate: c.FetchRate, PendingFetches: c.PendingFetches,
+		RecoveryBytes: c.RecoveryBytes, RecoveryLimits: c.RecoveryLimits, FetchRate: c.FetchRate, PendingFetches: c.PendingFetches,
 		IsLeader: c.leaderFunc(), Now: c.nowFunc(), Tenants: c.Tenants, Removable: c.removable}
 }
 

@@ -9,6 +9,28 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
+// limits holds the settings that can change at run time. It is immutable.
+type limits struct {
+	grace      time.Duration
+	sessions   int
+	hasCounted bool // whether there has ever been a session limit, so that sessions may have to leave their users' lists
+}
+
+// SetLimits changes Config.Grace and Config.MaxSessionsPerUser. A lower session limit is enforced when a
+// user's sessions next change. Connections that were opened without a limit are not counted.
+func (s *Service) SetLimits(grace time.Duration, sessionsPerUser int) {
+	s.updateLocal(func() {
+		s.limits.Store(&limits{grace, sessionsPerUser, sessionsPerUser > 0 || s.limits.Load().hasCounted})
+		s.mirror.config.Grace = grace
+	})
+}
+
+// applyLimits passes the limits to the registry, which the loop owns.
+func (s *Service) applyLimits() {
+	l := s.limits.Load()
+	s.registry.config.Grace, s.registry.config.MaxSessionsPerUser = l.grace, l.sessions
+}
+
 // A session holds the details that are needed to enforce the per-user session limit.
 type session struct {
 	id    string

@@ -52,6 +52,7 @@ func (s *Service) loop(ctx context.Context) {
 			s.setSuspended(suspended)
 			arm()
 		case <-s.kick:
+			s.applyLimits()
 			s.applyEndedTenants()
 			arm()
 		case <-batch.C:

@@ -63,7 +63,7 @@ type Deps struct {
 // concurrent use. Only Close blocks.
 type Service struct {
 	// Immutable after Open.
-	config  Config
+	config  Config // read Grace and MaxSessionsPerUser from the limits field
 	deps    Deps
 	log     *slog.Logger
 	in      chan inbound  // messages from other nodes; never closed
@@ -82,7 +82,8 @@ type Service struct {
 	watchTimeouts      atomic.Uint64 // counter for Stats.WatchTimeouts
 	waiting            atomic.Int64  // number of pending Members requests, including those in newRequests
 
-	recheck atomic.Bool // see RecheckTenants
+	limits  atomic.Pointer[limits] // replaced by SetLimits
+	recheck atomic.Bool            // see RecheckTenants
 
 	// Owned by loop.
 	registry  *registry
@@ -145,6 +146,7 @@ func Open(c Config, d Deps) (*Service, error) {
 		registry: newRegistry(c, ch, d.Now()), view: view, connected: true, requests: map[uint64]*membersRequest{}, mirror: newMirror(c, ch),
 		openedAt: d.Now(), fromRegions: make(chan regionMessage), regions: map[string]*region{}, newWatch: make(chan struct{}, 1)}
 	s.local = newLocal(c, ch, s.mirror.checksumOf)
+	s.limits.Store(&limits{c.Grace, c.MaxSessionsPerUser, c.MaxSessionsPerUser > 0})
 	if d.Inherited != nil {
 		s.inherit(d.Inherited)
 	}
@@ -207,7 +209,7 @@ func (s *Service) EnterUnsigned(tenant, channel, session, user string, claims, d
 }
 
 func (s *Service) enter(tenant, channel, session, user string, claims, data []byte, unsigned bool, generation uint64) {
-	k, counts := s.keyOf(tenant, channel, user)
+	k, counts := keyOf(tenant, channel, user, s.limits.Load().sessions > 0)
 	if !counts {
 		return
 	}
@@ -228,7 +230,7 @@ func (s *Service) enter(tenant, channel, session, user string, claims, data []by
 // parameter is true if the session left deliberately. Otherwise the session remains a
 // member for Config.Grace, during which it may reconnect to any node.
 func (s *Service) Leave(tenant, channel, session, user string, generation uint64, forGood bool) {
-	k, counts := s.keyOf(tenant, channel, user)
+	k, counts := keyOf(tenant, channel, user, s.limits.Load().hasCounted)
 	if !counts {
 		return
 	}
@@ -241,11 +243,11 @@ func (s *Service) Leave(tenant, channel, session, user string, generation uint64
 
 // keyOf returns the key of a channel's member list or a user's session list. For a user's
 // list, the second result is false if there is no session limit or the client is anonymous.
-func (s *Service) keyOf(tenant, channel, user string) (k key, counts bool) {
+func keyOf(tenant, channel, user string, isLimited bool) (k key, counts bool) {
 	if channel != "" {
 		return key{tenant: tenant, channel: channel}, true
 	}
-	return key{tenant: tenant, user: user}, user != "" && s.config.MaxSessionsPerUser > 0
+	return key{tenant: tenant, user: user}, user != "" && isLimited
 }
 
 // updateLocal runs f with the mutex held and then wakes the loop to send the resulting

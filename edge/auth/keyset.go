@@ -50,21 +50,19 @@ type KeySetStats struct {
 // during a fetch, and because their rate limiter reads the system clock.
 type remoteKeys struct {
 	// Immutable after newRemoteKeys.
-	url         string
-	refresh     time.Duration
-	minInterval time.Duration
-	timeout     time.Duration
-	client      *http.Client
-	ownClient   bool // true if newRemoteKeys created the HTTP client and must therefore clean up its idle connections on close
-	clock       ports.Clock
-	log         *slog.Logger
-	wake        chan struct{} // awaitKey sends on this channel to request a fetch; capacity 1, never closed
+	url       string
+	client    *http.Client
+	ownClient bool // true if newRemoteKeys created the HTTP client and must therefore clean up its idle connections on close
+	clock     ports.Clock
+	log       *slog.Logger
+	wake      chan struct{} // awaitKey sends on this channel to request a fetch; capacity 1, never closed
 	// onDemand is set for a tenant's key set. refreshLoop then runs with this context from the
 	// first verification until the set has been unused for a whole refresh interval.
 	onDemand context.Context
 
-	used    atomic.Bool             // a verification has read the keys since expireIfUnused last checked
-	current atomic.Pointer[keyring] // keys from the last successful fetch, or nil if no fetch has succeeded
+	timing  atomic.Pointer[fetchTiming] // replaced by setTiming
+	used    atomic.Bool                 // a verification has read the keys since expireIfUnused last checked
+	current atomic.Pointer[keyring]     // keys from the last successful fetch, or nil if no fetch has succeeded
 
 	mu sync.Mutex
 	// Guarded by mu.
@@ -104,15 +102,29 @@ type waiter struct {
 
 func newRemoteKeys(cfg Config, opts Options) *remoteKeys {
 	r := &remoteKeys{
-		url:     cfg.JWKSURL,
-		refresh: cfg.JWKSRefresh, minInterval: cfg.JWKSMinInterval, timeout: cfg.JWKSTimeout,
+		url:    cfg.JWKSURL,
 		client: opts.HTTPClient, clock: opts.Clock, log: opts.Log,
 		wake: make(chan struct{}, 1),
 	}
+	r.setTiming(cfg)
 	if r.client == nil {
 		r.client, r.ownClient = newHTTPClient(), true
 	}
 	return r
+}
+
+type fetchTiming struct{ refresh, minInterval, timeout time.Duration }
+
+// setTiming applies the intervals and the timeout of cfg. If they have changed, it requests a fetch,
+// from which the new refresh interval is counted.
+func (r *remoteKeys) setTiming(cfg Config) {
+	next := fetchTiming{cfg.JWKSRefresh, cfg.JWKSMinInterval, cfg.JWKSTimeout}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if old := r.timing.Swap(&next); r.doneCh != nil && *old != next && !r.due {
+		r.due = true
+		r.wake <- struct{}{} // cannot block, because no fetch request was pending
+	}
 }
 
 func newHTTPClient() *http.Client {
@@ -158,7 +170,7 @@ func (r *remoteKeys) expireIfUnused() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := r.clock.Now()
-	if r.onDemand == nil || r.due || now.Sub(r.checkedAt) < r.refresh {
+	if r.onDemand == nil || r.due || now.Sub(r.checkedAt) < r.timing.Load().refresh {
 		return false
 	}
 	if r.checkedAt = now; r.used.Swap(false) {
@@ -233,7 +245,7 @@ func (r *remoteKeys) enqueue(request keyRequest, then func(settled bool, err err
 	loaded := r.current.Load() != nil
 	_, missing := r.missing[request.keyID]
 	now := r.clock.Now()
-	open := r.triggeredAt.IsZero() || now.Sub(r.triggeredAt) >= r.minInterval
+	open := r.triggeredAt.IsZero() || now.Sub(r.triggeredAt) >= r.timing.Load().minInterval
 	switch {
 	case r.closed:
 		return false, keysUnavailableError()
@@ -248,7 +260,7 @@ func (r *remoteKeys) enqueue(request keyRequest, then func(settled bool, err err
 	case r.due || r.running:
 		// A fetch is already pending, so this verification waits for the same fetch.
 	case !open:
-		return false, tooSoon(loaded, r.minInterval-now.Sub(r.triggeredAt))
+		return false, tooSoon(loaded, r.timing.Load().minInterval-now.Sub(r.triggeredAt))
 	default:
 		r.triggeredAt, r.due = now, true
 		r.wake <- struct{}{} // cannot block, because no fetch request was pending
@@ -314,10 +326,10 @@ func (r *remoteKeys) rejectWaiters() {
 // sooner.
 func (r *remoteKeys) nextDelay(failures int) time.Duration {
 	if failures == 0 {
-		return r.refresh
+		return r.timing.Load().refresh
 	}
 	const doublings = 10 // enough for the backoff to exceed any reasonable minInterval
-	return min(firstRetry<<min(failures-1, doublings), r.minInterval, r.refresh)
+	return min(firstRetry<<min(failures-1, doublings), r.timing.Load().minInterval, r.timing.Load().refresh)
 }
 
 func (r *remoteKeys) fetchOnce(ctx context.Context) error {
@@ -427,7 +439,8 @@ func withoutQuery(raw string) string {
 }
 
 func (r *remoteKeys) fetch(ctx context.Context) (keyring, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, r.timeout, fmt.Errorf("no response within %v", r.timeout))
+	timeout := r.timing.Load().timeout
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response within %v", timeout))
 	defer cancel()
 	body, err := r.downloadKeySet(ctx)
 	if err != nil {

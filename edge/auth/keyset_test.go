@@ -91,7 +91,7 @@ func TestForgedKeyIDs(t *testing.T) {
 		}
 		clock.Advance(DefaultJWKSMinInterval)
 	}
-	if got := len(v.remote.missing); got != 1 {
+	if got := len(v.rules.Load().remote.missing); got != 1 {
 		t.Errorf("negative cache: got %d ids, want 1", got)
 	}
 }
@@ -486,4 +486,36 @@ func TestLogHasNoSecrets(t *testing.T) {
 	if text := log.String(); strings.Contains(text, "hush") || !strings.Contains(text, "/keys") {
 		t.Errorf("log: got %q, want the URL without its query", text)
 	}
+}
+
+func TestReloadKeySet(t *testing.T) {
+	one, two := newPair(t, ES256), newPair(t, ES256)
+	first, second := newKeyServer(t, one), newKeyServer(t, two)
+	v := newVerifier(t, secretConfig(), Options{})
+	v.Open(t.Context())
+	reload := func(cfg Config) {
+		t.Helper()
+		if err := v.Reload(cfg); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cfg := first.config()
+	reload(cfg)
+	wantReason(t, verifySoon(t, v, signPair(t, one)), ReasonOK, false)
+
+	// A new interval causes a fetch, during which the known keys stay valid.
+	first.serve(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	cfg.JWKSRefresh, cfg.JWKSTimeout = time.Hour, time.Minute
+	reload(cfg)
+	testkit.Eventually(t, "the second fetch", func() bool { return first.fetches.Load() == 2 })
+	wantReason(t, verifySoon(t, v, signPair(t, one)), ReasonOK, false)
+
+	waiting := verify(t, v, "demo", signPair(t, two))
+	reload(second.config())
+	wantReason(t, (<-waiting).err, ReasonOK, false)
+	if verifySoon(t, v, signPair(t, one)) == nil {
+		t.Error("a key from the old URL is still accepted")
+	}
+	reload(secretConfig())
+	wantReason(t, verifySoon(t, v, signPair(t, two)), ReasonBadSignature, false)
 }

@@ -85,17 +85,18 @@ func (v *Verifier) buildForTenant(settings *Tenant, base *rules) *Verifier {
 	var unused *remoteKeys
 	ts.mu.Lock()
 	if known := ts.find(settings.Name); known != nil {
-		unused = known.remote
+		unused = known.rules.Load().remote
 	}
 	switch {
 	case r.JWKSURL == "":
 	case unused != nil && unused.url == r.JWKSURL:
-		own.remote, unused = unused, nil
+		r.remote, unused = unused, nil
+		r.remote.setTiming(r.Config)
 	default:
 		opts := ts.opts
 		opts.Log = own.log
-		own.remote = newRemoteKeys(r.Config, opts)
-		own.remote.onDemand, own.remote.closed = ts.ctx, ts.closed
+		r.remote = newRemoteKeys(r.Config, opts)
+		r.remote.onDemand, r.remote.closed = ts.ctx, ts.closed
 	}
 	ts.byName.Store(settings.Name, &tenantVerifier{own, settings, base})
 	ts.mu.Unlock()

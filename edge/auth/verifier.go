@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -49,11 +50,15 @@ type Verifier struct {
 	log       *slog.Logger
 	observe   func(Reason)
 	omitted   func(claims int)
-	isLoading func() bool      // may be nil
-	remote    *remoteKeys      // nil if Config.JWKSURL is empty
+	isLoading func() bool // may be nil
+	opts      Options
 	tenants   *tenantVerifiers // nil if Options.Tenant is nil
 
-	rules atomic.Pointer[rules] // replaced by Reload
+	rules atomic.Pointer[rules] // replaced by Reload while mu is held
+
+	mu     sync.Mutex
+	ctx    context.Context // guarded by mu; the argument of Open, or nil
+	closed bool            // guarded by mu
 }
 
 var _ ports.Authenticator = (*Verifier)(nil)
@@ -62,9 +67,10 @@ var _ ports.Authenticator = (*Verifier)(nil)
 type rules struct {
 	Config
 	keys       keyring
-	centrifugo []key    // the keys of Config.Centrifugo
-	algorithms []string // algorithms that a configured or fetched key could support
-	isTenants  bool     // the keys come from a Tenant
+	remote     *remoteKeys // nil if JWKSURL is empty
+	centrifugo []key       // the keys of Config.Centrifugo
+	algorithms []string    // algorithms that a configured or fetched key could support
+	isTenants  bool        // the keys come from a Tenant
 }
 
 // New returns a Verifier, or an error if cfg is invalid. If Config.JWKSURL is set, call
@@ -86,10 +92,10 @@ func New(cfg Config, opts Options) (*Verifier, error) {
 	if opts.Omitted == nil {
 		opts.Omitted = func(int) {}
 	}
-	v := &Verifier{clock: opts.Clock, log: opts.Log, observe: opts.Observe, omitted: opts.Omitted, isLoading: opts.IsLoading}
+	v := &Verifier{clock: opts.Clock, log: opts.Log, observe: opts.Observe, omitted: opts.Omitted, isLoading: opts.IsLoading, opts: opts}
 	v.rules.Store(r)
 	if cfg.JWKSURL != "" {
-		v.remote = newRemoteKeys(cfg, opts)
+		r.remote = newRemoteKeys(cfg, opts)
 	}
 	if opts.Tenant != nil {
 		v.tenants = &tenantVerifiers{opts: opts}
@@ -137,8 +143,11 @@ func isSymmetric(alg string) bool { return strings.HasPrefix(alg, "HS") }
 // called or ctx is canceled. Open does not wait for the first fetch, but verifications that
 // need the key set will wait. Open panics if it is called twice or after Close.
 func (v *Verifier) Open(ctx context.Context) {
-	if v.remote != nil {
-		v.remote.open(ctx)
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.ctx = ctx
+	if remote := v.rules.Load().remote; remote != nil {
+		remote.open(ctx)
 	}
 	if v.tenants != nil {
 		v.tenants.open(ctx)
@@ -149,28 +158,43 @@ func (v *Verifier) Open(ctx context.Context) {
 // Verifications that are waiting for a key fail with 503. Keys that were already fetched
 // remain usable.
 func (v *Verifier) Close() {
-	if v.remote != nil {
-		v.remote.close()
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.closed = true
+	if remote := v.rules.Load().remote; remote != nil {
+		remote.close()
 	}
 	if v.tenants != nil {
 		v.tenants.close()
 	}
 }
 
-// Reload applies the secrets, public keys and rules of cfg to future verifications. It does
-// not affect open connections. It returns an error if cfg is invalid. Changing JWKSURL or
-// the key set's intervals or timeouts is also an error.
+// Reload applies cfg to future verifications, and to those that are waiting for a key. It does not
+// affect open connections. If JWKSURL changes, the keys from the old URL are discarded at once.
+// Reload returns an error only if cfg is invalid.
 func (v *Verifier) Reload(cfg Config) error {
 	r, err := newRules(cfg)
 	if err != nil {
 		return err
 	}
-	old := v.rules.Load()
-	if cfg.JWKSURL != old.JWKSURL || cfg.JWKSRefresh != old.JWKSRefresh ||
-		cfg.JWKSMinInterval != old.JWKSMinInterval || cfg.JWKSTimeout != old.JWKSTimeout {
-		return fmt.Errorf("auth.jwks_url, auth.jwks_refresh and auth.jwks_timeout cannot be reloaded; restart the node")
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	old := v.rules.Load().remote
+	switch {
+	case cfg.JWKSURL == "":
+	case old != nil && old.url == cfg.JWKSURL:
+		r.remote = old
+		old.setTiming(cfg)
+	default:
+		r.remote = newRemoteKeys(cfg, v.opts)
+		if r.remote.closed = v.closed; v.ctx != nil && !v.closed {
+			r.remote.open(v.ctx)
+		}
 	}
 	v.rules.Store(r)
+	if old != nil && old != r.remote {
+		old.close()
+	}
 	return nil
 }
 
@@ -180,10 +204,11 @@ func (v *Verifier) Config() Config { return v.rules.Load().Config }
 // Stats returns the state of the key set. It returns the zero value if Config.JWKSURL is
 // empty.
 func (v *Verifier) Stats() KeySetStats {
-	if v.remote == nil {
+	r := v.rules.Load()
+	if r.remote == nil {
 		return KeySetStats{}
 	}
-	return v.remote.snapshot()
+	return r.remote.snapshot()
 }
 
 // Verify implements ports.Authenticator. It calls done exactly once, passing an *Error if
@@ -207,12 +232,16 @@ func (v *Verifier) verify(want scope, text string, done func(ports.Identity, err
 		v.finishVerification(done, ports.Identity{}, err)
 		return
 	}
-	keys, guess, err := v.findKeys(r, t.header)
+	v.verifyParsed(r, t, want, done)
+}
+
+func (v *Verifier) verifyParsed(r *rules, t token, want scope, done func(ports.Identity, error)) {
+	keys, guess, err := r.findKeys(t.header)
 	if err != nil {
 		v.finishVerification(done, ports.Identity{}, err)
 		return
 	}
-	if len(keys) == 0 && v.remote != nil {
+	if len(keys) == 0 && r.remote != nil {
 		v.verifyLater(r, t, want, guess, done)
 		return
 	}
@@ -228,11 +257,15 @@ func (v *Verifier) verify(want scope, text string, done func(ports.Identity, err
 // verifyLater verifies a token after the key set has been fetched. It is a separate
 // function so that the common path through Verify does not allocate a closure.
 func (v *Verifier) verifyLater(r *rules, t token, want scope, guess bool, done func(ports.Identity, error)) {
-	v.remote.awaitKey(keyRequest{t.header.keyID, guess}, func(settled bool, err error) {
+	r.remote.awaitKey(keyRequest{t.header.keyID, guess}, func(settled bool, err error) {
+		if now := v.rules.Load(); now != r {
+			v.verifyParsed(now, t, want, done)
+			return
+		}
 		var id ports.Identity
 		var keys []key
 		if err == nil {
-			keys, _, err = v.findKeys(r, t.header)
+			keys, _, err = r.findKeys(t.header)
 		}
 		if err == nil {
 			id, err = v.checkToken(r, t, keys, want, v.clock.Now())
@@ -271,13 +304,13 @@ func (r *rules) checkAnonymous() error {
 // findKeys returns the candidate keys for a token. An empty result with a nil error
 // indicates that the key is not known yet. The "guess" result is true if the token does not
 // identify a specific key. A newer key set might then contain the right key.
-func (v *Verifier) findKeys(r *rules, h header) (keys []key, guess bool, err error) {
+func (r *rules) findKeys(h header) (keys []key, guess bool, err error) {
 	if !slices.Contains(r.algorithms, h.alg) {
 		return nil, false, r.algorithmError(h.alg)
 	}
 	var published keyring
-	if v.remote != nil {
-		published = v.remote.useRing()
+	if r.remote != nil {
+		published = r.remote.useRing()
 	}
 	for _, ring := range [2]keyring{r.keys, published} {
 		if all := ring[h.keyID]; h.keyID != "" && len(all) > 0 {
@@ -288,7 +321,7 @@ func (v *Verifier) findKeys(r *rules, h header) (keys []key, guess bool, err err
 		}
 	}
 	keys = concat(ofAlgorithm(r.keys[""], h.alg), ofAlgorithm(published[""], h.alg))
-	guess = v.remote != nil && !isSymmetric(h.alg) && (h.keyID == "" || len(keys) > 0)
+	guess = r.remote != nil && !isSymmetric(h.alg) && (h.keyID == "" || len(keys) > 0)
 	if h.keyID != "" {
 		return keys, guess, nil
 	}

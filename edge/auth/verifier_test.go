@@ -340,7 +340,7 @@ func TestReloadRefuses(t *testing.T) {
 	bad := secretConfig()
 	bad.Leeway = -1
 	moved := secretConfig()
-	moved.JWKSURL = "https://id.example/keys"
+	moved.JWKSURL = "ftp://id.example/keys"
 	for _, cfg := range []Config{bad, moved} {
 		if err := v.Reload(cfg); err == nil {
 			t.Errorf("reload of %+v: got nil, want an error", cfg)

@@ -164,6 +164,9 @@ func (g *Guard) Scan(p []byte) (ok int, v *Violation) {
 // pending.
 func (g *Guard) AtBoundary() bool { return g.stage == stageFirst && g.open == 0 }
 
+// MaxMessageBytes returns the limit on the size of a message.
+func (g *Guard) MaxMessageBytes() int { return int(g.maxMessage) }
+
 // CloseSeen returns the code from the peer's close frame, once Scan has processed the whole
 // frame. The code is cause.NoStatus if the frame did not include a code.
 func (g *Guard) CloseSeen() (code cause.Code, ok bool) {

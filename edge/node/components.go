@@ -250,7 +250,7 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 	}
 	list.AddClosing(component.BeforeActors, "hooks", hooks)
 
-	routes, err := backends.OpenRoutes(env, backends.RoutesDeps{Shares: sharedBroker, Fabric: nats, Verifier: verifier, Credentials: credentials})
+	routes, err := backends.OpenRoutes(env, backends.RoutesDeps{Shares: sharedBroker, Fabric: nats, Credentials: credentials})
 	if err != nil {
 		return nil, err
 	}
@@ -274,7 +274,7 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 			Tenants:       credentials,
 			Limiter:       meter.Usage(),
 			Resumer:       placement.Resumer(),
-			Grants:        placement.GrantsPort(),
+			Grants:        placement.Grants(),
 			RejectsResume: evacuator.RejectsResume,
 			IsHome:        placement.Placer().IsHome,
 			Fence:         regions.WrapFence(placement.Fence()),

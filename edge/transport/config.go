@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"hawser/edge/frame"
 	"hawser/edge/transport/admission"
+	"hawser/edge/transport/sse"
 )
 
 // Default values for Config.
@@ -112,6 +114,9 @@ type Config struct {
 	// default is 1m. It must exceed the ping interval plus the pong timeout, so that the
 	// ping detects a dead client first.
 	RelayStall time.Duration
+
+	// reloaded is shared by all copies of a Server's Config. It holds the values that Server.Reload can change.
+	reloaded *atomic.Pointer[Config]
 }
 
 // DefaultConfig returns a Config with all default values.
@@ -178,6 +183,13 @@ func (c Config) validatePlacement() error {
 	return nil
 }
 
-func (c Config) frameLimits(deflate bool) frame.Limits {
-	return frame.Limits{Role: frame.Server, MaxMessageBytes: c.MaxMessageBytes, MaxFrameBytes: c.MaxFrameBytes, AllowCompressed: deflate}
+func (c *Config) headerLimit() int { return c.reloaded.Load().MaxHeaderBytes }
+
+func (c *Config) frameLimits(deflate bool) frame.Limits {
+	now := c.reloaded.Load()
+	return frame.Limits{Role: frame.Server, MaxMessageBytes: now.MaxMessageBytes, MaxFrameBytes: now.MaxFrameBytes, AllowCompressed: deflate}
+}
+
+func (c *Config) streamConfig() sse.Config {
+	return sse.Config{Node: c.NodeID, MaxMessageBytes: c.MaxMessageBytes, RequireSecret: c.RequireStreamSecret}
 }

@@ -19,6 +19,7 @@ import (
 	"hawser/actors/mailbox"
 	"hawser/edge/frame"
 	"hawser/edge/transport/admission"
+	"hawser/edge/transport/internal/h2"
 	"hawser/edge/transport/internal/relay"
 	"hawser/edge/transport/message"
 	"hawser/edge/transport/sse"
@@ -104,7 +105,7 @@ type core struct {
 	recorder   Recorder
 	log        *slog.Logger
 	ready      func() error
-	web        *webServer
+	web        *h2.HTTPServers
 	events     *sse.Server // set before Serve
 	assemblers *message.Assemblers
 	placer     Placer // nil if all sessions are local
@@ -125,8 +126,8 @@ func (e *core) init(c Config, a *admission.Admission, d Deps, g *relay.Guests) {
 	e.placer, e.guests = d.Placer, g
 	e.acceptErrorLog.Interval, e.panicLog.Interval = 10*time.Second, time.Second
 	e.relays = relay.NewEntry(c.relayConfig(), relay.EntryDeps{Dialer: d.Relay, Recorder: relayRecorder{d.Recorder}, Logger: d.Logger, Release: e.releaseSlot})
-	e.web = newWebServer(e.handler(), a, c.MaxHeaderBytes, d.Logger)
-	e.assemblers = message.NewAssemblers(c.MaxMessageBytes, c.Compression || c.InheritsCompression)
+	e.web = newWebServer(e.handler(), a, c.headerLimit, d.Logger)
+	e.assemblers = message.NewAssemblers(c.Compression || c.InheritsCompression)
 }
 
 // acquireSlot applies the admission limits to a new socket. If ok is false, the caller must

@@ -18,7 +18,7 @@ import (
 // without epoll, and for the connections that the epoll loops cannot serve.
 type goroutineEngine struct {
 	*core
-	headBuffers sync.Pool  // pool of *[]byte buffers, each MaxHeaderBytes long
+	headBuffers sync.Pool  // pool of *[]byte buffers; see takeHeadBuffer
 	http2       *h2.Server // nil if HTTP/2 is disabled
 	http3       *h3.Server // nil if HTTP/3 is disabled
 
@@ -41,15 +41,23 @@ func newGoroutineEngine(c Config, a *admission.Admission, d Deps, g *relay.Guest
 // newGoroutineEngineOn returns a goroutine engine that uses an existing core.
 func newGoroutineEngineOn(common *core) *goroutineEngine {
 	e, c := &goroutineEngine{core: common, pending: make(map[net.Conn]struct{})}, common.config
-	e.headBuffers.New = func() any { b := make([]byte, c.MaxHeaderBytes); return &b }
 	if h2.Offered(c.TLS) {
-		e.http2 = h2.New(h2.Config{MaxHeaderBytes: c.MaxHeaderBytes, HeaderTimeout: c.HeaderTimeout}, multiplexEngine{e}, e.handler(), e.log)
+		e.http2 = h2.New(h2.Config{MaxHeaderBytes: c.headerLimit, HeaderTimeout: c.HeaderTimeout}, multiplexEngine{e}, e.handler(), e.log)
 	}
 	if c.HTTP3 {
-		e.http3 = h3.New(h3.Config{TLS: c.TLS, HeaderTimeout: c.HeaderTimeout, MaxSilence: c.RelayStall, MaxHeaderBytes: c.MaxHeaderBytes},
-			multiplexEngine{e}, h2.NewHandler(multiplexEngine{e}, e.handler(), c.MaxHeaderBytes), e.log)
+		e.http3 = h3.New(h3.Config{TLS: c.TLS, HeaderTimeout: c.HeaderTimeout, MaxSilence: c.RelayStall, MaxHeaderBytes: c.headerLimit},
+			multiplexEngine{e}, h2.NewHandler(multiplexEngine{e}, e.handler(), c.headerLimit), e.log)
 	}
 	return e
+}
+
+// takeHeadBuffer returns a buffer whose length is the current limit for a request head.
+func (e *goroutineEngine) takeHeadBuffer() *[]byte {
+	limit := e.config.headerLimit()
+	if b, ok := e.headBuffers.Get().(*[]byte); ok && len(*b) == limit {
+		return b
+	}
+	return new(make([]byte, limit))
 }
 
 // Name implements Engine.
@@ -204,7 +212,7 @@ func (e *goroutineEngine) Close(ctx context.Context) error {
 // closeSockets closes the listener and all sockets. It does not wait for their goroutines.
 func (e *goroutineEngine) closeSockets() {
 	e.Stop()
-	e.web.close()
+	e.web.Close()
 	e.relays.Close()
 	e.mu.Lock()
 	e.closed = true

@@ -90,7 +90,7 @@ func (e *goroutineEngine) handshake(raw net.Conn, in admission.Entry) {
 			}
 		}
 	}
-	buf := e.headBuffers.Get().(*[]byte) // taken late, so that waiting TLS handshakes do not hold one
+	buf := e.takeHeadBuffer() // taken late, so that waiting TLS handshakes do not hold one
 	defer e.headBuffers.Put(buf)
 	var head, early []byte
 	if refusal == nil {
@@ -108,7 +108,7 @@ func (e *goroutineEngine) handshake(raw net.Conn, in admission.Entry) {
 	case req.Fallback:
 		taken = true
 		tapOf(nc).stop()
-		e.web.serve(&webConn{Conn: nc, client: client, early: bytes.Clone((*buf)[:len(head)+len(early)]), onClose: func() { e.releaseSlot(in.Remote) }})
+		e.web.Serve(&webConn{Conn: nc, client: client, early: bytes.Clone((*buf)[:len(head)+len(early)]), onClose: func() { e.releaseSlot(in.Remote) }})
 	case req.Health:
 		e.serveHealth(nc, &in, req.HTTP)
 	default:

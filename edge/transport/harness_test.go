@@ -198,6 +198,9 @@ func (r *rig) sockets() int { return max(r.server.Sockets()-r.links, 0) }
 
 // rigOptions overrides the default settings of a rig.
 type rigOptions struct {
+	// reload changes the settings of the running server before any connection is opened.
+	reload func(*Config)
+
 	edge   func(*Config)
 	actors func(*actors.Config)
 	echo   bool // echo data frames instead of passing them to actors
@@ -292,6 +295,9 @@ func newRig(t *testing.T, engine string, o rigOptions) *rig {
 		r.until("goroutines are back", func() bool { return runtime.NumGoroutine() <= before })
 		r.until("descriptors are back", func() bool { return openDescriptors() <= descriptors })
 	})
+	if o.reload != nil {
+		r.reload(t, o.reload)
+	}
 	if engine == overHTTP2 {
 		r.addr, r.links = startBridge(t, r.addr), 1
 	}

@@ -101,7 +101,7 @@ func (e multiplexEngine) Serve(nc net.Conn, r admission.Request, remote, client 
 	e.conns.Add(1)
 	e.recorder.Handshake(0, r.Early)
 	e.handover.countPath(TLSMultiplexed)
-	buf := e.headBuffers.Get().(*[]byte)
+	buf := e.takeHeadBuffer()
 	defer e.headBuffers.Put(buf)
 	taken := false
 	defer func() {

@@ -33,9 +33,9 @@ func (e *tlsPollEngine) Handshakes() int {
 // PauseAccepting implements Carrier.
 func (e *pollEngine) PauseAccepting() (resume func()) {
 	e.acceptPaused.Store(true)
-	e.web.server.SetKeepAlivesEnabled(false)
+	e.web.SetKeepAlivesEnabled(false)
 	return func() {
-		e.web.server.SetKeepAlivesEnabled(true)
+		e.web.SetKeepAlivesEnabled(true)
 		e.acceptPaused.Store(false)
 	}
 }

@@ -29,7 +29,7 @@ func (s *pollSocket) handleHead(b []byte) {
 		}
 		return
 	}
-	limit := s.loop.engine.config.MaxHeaderBytes
+	limit := s.loop.engine.config.headerLimit()
 	i := bytes.Index(head[from:], []byte("\r\n\r\n"))
 	if i < 0 && len(head) < limit {
 		if len(s.state.head) == 0 {
@@ -169,7 +169,7 @@ func (s *pollSocket) handOffToHTTP(head []byte, client netip.Addr) {
 		return
 	}
 	web := &webConn{Conn: nc, client: client, early: bytes.Clone(head), onClose: func() { e.releaseSlot(remote) }}
-	go e.web.serve(web) // tracked by e.conns; returns early if e.web is closed
+	go e.web.Serve(web) // tracked by e.conns; returns early if e.web is closed
 }
 
 // startPeek starts waiting for the client's first message, which determines where the

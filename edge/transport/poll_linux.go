@@ -62,7 +62,7 @@ func newPollEngine(c Config, a *admission.Admission, d Deps, g *relay.Guests) (*
 	for range runtime.GOMAXPROCS(0) {
 		l, err := newPollLoop(e)
 		if err != nil {
-			e.web.close()
+			e.web.Close()
 			for _, l := range e.loops {
 				l.file.Close()
 			}
@@ -225,7 +225,7 @@ func (e *pollEngine) Stop() {
 // Close implements Engine.
 func (e *pollEngine) Close(ctx context.Context) error {
 	e.Stop()
-	e.web.close()
+	e.web.Close()
 	e.relays.Close()
 	e.closeLoops()
 	return e.awaitShutdown(ctx, e.running.Wait)

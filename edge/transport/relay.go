@@ -63,7 +63,7 @@ func (s *Server) GuestsFrom() map[string]int { return s.guests.CountByEntry() }
 
 func (c Config) relayConfig() relay.Config {
 	return relay.Config{ClusterID: c.ClusterID, NodeID: c.NodeID, OpenTimeout: c.RelayTimeout, RequestTimeout: c.HeaderTimeout,
-		StallTimeout: c.RelayStall, CloseTimeout: c.CloseTimeout, Compression: c.Compression, FrameLimits: c.frameLimits(false)}
+		StallTimeout: c.RelayStall, CloseTimeout: c.CloseTimeout, Compression: c.Compression, FrameLimits: c.frameLimits}
 }
 
 // relayRequest builds the request that asks the home node to accept a client.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"hawser/edge/protocols"
@@ -52,6 +53,8 @@ func NewServer(c Config, d Deps) (*Server, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
+	c.reloaded = new(atomic.Pointer[Config])
+	c.reloaded.Store(&c)
 	s := &Server{guests: relay.NewGuests(relayRecorder{d.Recorder})}
 	s.admission = admission.New(admission.Config{Limits: c.Limits, Files: c.Files, ProxyFrom: c.ProxyFrom, Limiter: d.Limiter,
 		ForwardedFrom: c.ForwardedFrom, Paths: c.Paths, Endpoints: d.Endpoints, PassHeaders: c.PassHeaders, IsBackend: c.IsBackend, Tenant: d.Tenant,
@@ -64,7 +67,7 @@ func NewServer(c Config, d Deps) (*Server, error) {
 		return nil, err
 	}
 	common := s.engine.sharedCore()
-	common.events = sse.New(sse.Config{Node: c.NodeID, MaxMessageBytes: c.MaxMessageBytes, RequireSecret: c.RequireStreamSecret},
+	common.events = sse.New(c.streamConfig(),
 		sse.Deps{Admission: s.admission, Engine: sseEngine{s.blockingEngine}, Forwarder: d.Streams, Recorder: d.Recorder, Logger: d.Logger})
 	s.relayHome = relay.NewHome(c.relayConfig(), relay.HomeDeps{Engine: relayEngine{s.engine}, BlockingEngine: relayEngine{s.blockingEngine},
 		Evacuating: d.Evacuating, LogPanic: common.logPanic, Assemblers: common.assemblers, Recorder: relayRecorder{d.Recorder}, Logger: d.Logger})
@@ -82,6 +85,16 @@ func (s *Server) Command(tenant, id string, commands []byte) error {
 
 // Engine returns the name of the socket engine in use.
 func (s *Server) Engine() string { return s.engine.Name() }
+
+// Reload applies these fields of c, which must be valid: Limits, Paths, PassHeaders, RequireStreamSecret,
+// MaxHeaderBytes, MaxMessageBytes and MaxFrameBytes. Open connections keep their size limits.
+func (s *Server) Reload(c Config) error {
+	common := s.engine.sharedCore()
+	common.config.reloaded.Store(&c)
+	common.events.Reload(c.streamConfig())
+	s.admission.SetRequests(c.Paths, c.PassHeaders)
+	return s.SetLimits(c.Limits)
+}
 
 // SetLimits validates and applies new admission limits. Existing connections are not
 // affected.

@@ -65,6 +65,7 @@ func (q *FetchRequest) finish(a FetchResult) {
 // owned by readLoop.
 type fetch struct {
 	reader           *Reader
+	limit            readLimit
 	stream           *Stream
 	subject, channel string
 	waiting          []*FetchRequest // requests for the next round; bounded by Config.PendingFetches
@@ -94,7 +95,7 @@ func (r *Reader) Fetch(q *FetchRequest) {
 	key := fetchKey{q.Stream, q.Subject}
 	f := r.fetches[key]
 	if f == nil {
-		f = &fetch{reader: r, stream: q.Stream, subject: q.Subject, channel: q.Channel}
+		f = &fetch{reader: r, limit: r.limit(), stream: q.Stream, subject: q.Subject, channel: q.Channel}
 		r.fetches[key] = f
 		r.waiting.addFetch(f)
 	}
@@ -207,7 +208,7 @@ func (f *fetch) handleResponse(a streams.Response) {
 // isFull reports whether reading the given number of pending messages, in addition to those
 // read so far, would exceed the recovery limits.
 func (f *fetch) isFull(pending int) bool {
-	limit := f.reader.limit
+	limit := f.limit
 	return len(f.messages)+pending > limit.messages+1 || f.bytes > limit.bytes+f.anchorBytes()
 }
 
@@ -317,7 +318,7 @@ func (f *fetch) completeRequest(q *FetchRequest, pubs []*clientv1.Publication, s
 	}
 	a.Pubs, a.Messages = pubs[i:], f.messages[i:]
 	point := max(q.Since, q.Through)
-	if len(a.Pubs) > 0 && a.Pubs[0].Seq <= point || len(a.Pubs) > f.reader.limit.messages {
+	if len(a.Pubs) > 0 && a.Pubs[0].Seq <= point || len(a.Pubs) > f.limit.messages {
 		q.finish(a)
 		return
 	}

@@ -48,6 +48,7 @@ type Config struct {
 	Prefix, JetStreamDomain         string
 	Classes                         Classes
 	RecoveryMessages, RecoveryBytes int
+	RecoveryLimits                  func() (messages, bytes int)
 	FetchRate                       int
 	PendingFetches                  int
 	IsLeader                        func() bool // reports whether this node creates and updates streams

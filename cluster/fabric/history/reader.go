@@ -39,7 +39,7 @@ type Reader struct {
 	limiter *rate.Limiter  // limits the rate of direct get requests
 	Now     func() time.Time
 	request func(*get) error // sends a direct get request to NATS
-	limit   readLimit
+	limit   func() readLimit
 	index   indexNames
 
 	Gets, Failures atomic.Uint64
@@ -68,6 +68,13 @@ type Reader struct {
 // readLimit limits the messages and bytes that a resuming client can recover.
 type readLimit struct{ messages, bytes int }
 
+func (c Config) currentLimit() readLimit {
+	if c.RecoveryLimits != nil {
+		c.RecoveryMessages, c.RecoveryBytes = c.RecoveryLimits()
+	}
+	return readLimit{c.RecoveryMessages, c.RecoveryBytes}
+}
+
 // A get holds one JetStream direct get request and the response received so far.
 type get struct {
 	id      uint64
@@ -91,7 +98,7 @@ func newReader(cfg Config, l *bus.Link) *Reader {
 		replies:        make(chan *nats.Msg, replyBacklog),
 		kick:           make(chan struct{}, 1),
 		limiter:        rate.NewLimiter(rate.Limit(cfg.FetchRate), max(1, cfg.FetchRate/10)), // allow a burst of 100ms worth of requests
-		limit:          readLimit{cfg.RecoveryMessages, cfg.RecoveryBytes},
+		limit:          cfg.currentLimit,
 		SweepThreshold: defaultSweepThreshold,
 		inFlight:       make(map[uint64]*get),
 		fetches:        make(map[fetchKey]*fetch),

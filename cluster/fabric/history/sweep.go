@@ -196,6 +196,6 @@ func (w *sweep) end() {
 // that happens only to a channel that has reached the limit. If the sweep read fewer
 // messages than the limit, none are missing.
 func (f *fetch) isCompleteAfterSweep() bool {
-	n, limit := len(f.messages), f.reader.limit
+	n, limit := len(f.messages), f.limit
 	return int64(n) < f.stream.messageLimit() && n <= limit.messages && f.bytes <= limit.bytes && f.nextPageSeq() >= f.target
 }

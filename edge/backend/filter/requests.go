@@ -58,14 +58,14 @@ func (r *Runner) Connect(l ports.LoginRequest, done func(ports.Identity, error))
 	} else if l.Identity.User == "" {
 		requester = "address " + l.Remote
 	}
-	r.submit(l.Tenant, requester, job{0, &login{l, &r.cfg, done}})
+	r.submit(l.Tenant, requester, job{0, &login{l, r, done}})
 }
 
 // A login is a connect or refresh request.
 type login struct {
 	ports.LoginRequest
-	cfg  *Config
-	done func(ports.Identity, error)
+	runner *Runner
+	done   func(ports.Identity, error)
 }
 
 func (l *login) target() (ports.FilterPoint, string, bool) {
@@ -75,11 +75,13 @@ func (l *login) target() (ports.FilterPoint, string, bool) {
 	return ports.FilterConnect, "", true
 }
 
-func (l *login) message() proto.Message { return hooks.LoginMessage(l.LoginRequest, l.cfg.Headers) }
+func (l *login) message() proto.Message {
+	return hooks.LoginMessage(l.LoginRequest, *l.runner.headers.Load())
+}
 
 func (l *login) apply(d Decision) (err error) {
 	decision, byApp := d.(*appv1.ConnectDecision), l.Identity.ByApp
-	l.Identity, err = hooks.ApplyConnect(decision, l.Identity, l.cfg.ClaimFilter)
+	l.Identity, err = hooks.ApplyConnect(decision, l.Identity, l.runner.cfg.ClaimFilter)
 	l.Identity.ByApp = byApp || len(decision.Channels) > 0
 	return err
 }

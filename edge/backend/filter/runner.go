@@ -16,8 +16,7 @@ import (
 
 // Config connects a Runner to its node.
 type Config struct {
-	// Headers and ClaimFilter have the same meaning as in hooks.Config.
-	Headers     []string
+	// ClaimFilter has the same meaning as in hooks.Config.
 	ClaimFilter actors.ClaimFilter
 	// Claims returns a session's private claims.
 	Claims func(session string) []byte
@@ -32,6 +31,7 @@ type Runner struct {
 	cfg     Config
 	queue   *queue
 	current atomic.Pointer[[]*active] // never nil
+	headers atomic.Pointer[[]string]  // never nil
 
 	// running is held for reading while a request uses the current filters, and for writing while
 	// they are replaced.
@@ -39,6 +39,7 @@ type Runner struct {
 
 	changing   sync.Mutex // serializes Prepare, Commit and Close
 	hasWorkers bool       // guarded by changing
+	spare      []*active  // guarded by changing; loaded by the last Change if it was discarded, because the real change follows a dry run
 	goroutines sync.WaitGroup
 }
 
@@ -52,8 +53,12 @@ type active struct {
 func New(cfg Config) *Runner {
 	r := &Runner{cfg: cfg, queue: newQueue()}
 	r.current.Store(new([]*active))
+	r.SetHeaders(nil)
 	return r
 }
+
+// SetHeaders sets the handshake headers that the filters receive; see hooks.Config.Headers.
+func (r *Runner) SetHeaders(names []string) { r.headers.Store(&names) }
 
 // workerCount leaves half of the processors to deliveries, but does not let one session occupy all workers.
 func workerCount() int { return max(2, runtime.GOMAXPROCS(0)/2) }
@@ -77,12 +82,17 @@ func (r *Runner) Prepare(specs []Spec) *Change {
 				f.program = current[j].program
 			}
 		}
+		if j := slices.IndexFunc(r.spare, func(old *active) bool { return old.hasSameCode(f.Spec) }); j >= 0 {
+			f.program = r.spare[j].program
+		}
 		if f.program == nil {
 			f.program = newProgram(f.Spec, counts)
 			r.goroutines.Go(func() { r.load(f) })
 		}
 		c.filters = append(c.filters, f)
 	}
+	closeUnused(r.spare, c.filters)
+	r.spare = nil
 	return c
 }
 
@@ -130,13 +140,22 @@ func (c *Change) Discard() {
 		return
 	}
 	c.ended = true
-	defer c.runner.changing.Unlock()
-	closeUnused(c.filters, *c.runner.current.Load())
+	r := c.runner
+	defer r.changing.Unlock()
+	for _, f := range c.filters {
+		if <-f.ready; f.err == nil && !f.isIn(*r.current.Load()) {
+			r.spare = append(r.spare, f)
+		}
+	}
+}
+
+func (p *program) isIn(filters []*active) bool {
+	return slices.ContainsFunc(filters, func(f *active) bool { return f.program == p })
 }
 
 func closeUnused(filters, used []*active) {
 	for _, f := range filters {
-		if !slices.ContainsFunc(used, func(u *active) bool { return u.program == f.program }) {
+		if !f.isIn(used) {
 			f.close()
 		}
 	}
@@ -148,7 +167,7 @@ func (r *Runner) Close() {
 	defer r.changing.Unlock()
 	r.queue.close()
 	r.goroutines.Wait()
-	closeUnused(*r.current.Load(), nil)
+	closeUnused(slices.Concat(*r.current.Load(), r.spare), nil)
 }
 
 // Stats describes the work of a Runner.

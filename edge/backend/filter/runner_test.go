@@ -183,3 +183,19 @@ func BenchmarkPublish(b *testing.B) {
 		})
 	}
 }
+
+func TestDryRunIsNotCompiledAgain(t *testing.T) {
+	r, specs := newRunner(t), []Spec{spec("a", wasmtest.Respond(&appv1.PublishDecision{Data: []byte("2")}))}
+	dry := r.Prepare(specs)
+	if dry.Discard(); r.Covers(ports.FilterPublish, chat.Channel) {
+		t.Error("a discarded filter is in use")
+	}
+	change := r.Prepare(specs)
+	if change.Commit(); change.filters[0].program != dry.filters[0].program {
+		t.Error("the module was compiled again")
+	}
+	r.Prepare(nil).Discard()
+	if got := publish(r, chat); got != "2" {
+		t.Errorf("got %q, want 2", got)
+	}
+}

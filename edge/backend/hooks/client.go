@@ -95,6 +95,9 @@ func (c *Client) Close() {
 	}
 }
 
+// Timeout returns Config.Timeout.
+func (c *Client) Timeout() time.Duration { return c.cfg.Timeout }
+
 // RecentFailure returns a recent failure if any hook is currently failing, and nil otherwise.
 func (c *Client) RecentFailure(now time.Time) error { return c.health.recentFailure(now) }
 

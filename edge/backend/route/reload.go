@@ -11,10 +11,24 @@ import (
 // and they count toward the limit of the new route with the same pattern. If Reload returns
 // an error, the routes are unchanged.
 func (t *Table) Reload(routes []Route) error {
-	entries, files, err := readRoutes(routes)
+	commit, err := t.Prepare(routes)
 	if err != nil {
 		return err
 	}
+	return commit()
+}
+
+// Prepare is like Reload, but the routes change only when commit is called. It checks everything that
+// can make commit fail.
+func (t *Table) Prepare(routes []Route) (commit func() error, err error) {
+	entries, files, err := readRoutes(routes)
+	if err != nil {
+		return nil, err
+	}
+	return func() error { return t.replaceRoutes(entries, files) }, nil
+}
+
+func (t *Table) replaceRoutes(entries []*entry, files map[string]*schema) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.ctx.Err() != nil {
@@ -43,7 +57,7 @@ func (t *Table) Reload(routes []Route) error {
 		}
 	}
 	t.routes, t.backends = entries, backends
-	t.authenticates.Store(slices.ContainsFunc(routes, func(r Route) bool { return r.Authenticates }))
+	t.authenticates.Store(slices.ContainsFunc(entries, func(e *entry) bool { return e.Authenticates }))
 	return nil
 }
 

@@ -45,11 +45,12 @@ type Server struct {
 	deps     Deps
 	app      *appapi.Server
 	failures appFailures
-	keys     int           // the number of API keys at startup
+	keys     []appapi.Key  // changes only during a reload
 	arrivals atomic.Uint64 // connections from other machines
 }
 
 var (
+	_ component.Stager          = (*Server)(nil)
 	_ component.Reloader        = (*Server)(nil)
 	_ component.TroubleReporter = (*Server)(nil)
 	_ component.LinkDescriber   = (*Server)(nil)
@@ -65,8 +66,8 @@ const callsTimeout = 250 * time.Millisecond
 // New reads the API keys and the certificate. The server accepts no calls until it is started.
 func New(env component.Env, deps Deps) (*Server, error) {
 	sv, cfg := &Server{env: env, deps: deps, failures: newAppFailures(env.Conditions, env.Node)}, env.Config()
-	access, err := sv.appAccess(cfg)
-	if err != nil {
+	var err error
+	if sv.keys, err = cfg.Applications.ReadKeys(); err != nil {
 		return nil, err
 	}
 	// The API may use up to half of each NATS queue. The other half is reserved for
@@ -97,10 +98,9 @@ func New(env component.Env, deps Deps) (*Server, error) {
 		Ready:         deps.Ready,
 		Evacuating:    deps.IsEvacuating,
 		Report:        func(kind appapi.Failure, cause error) { sv.RecordFailure(time.Now(), kind, cause) },
-	}, access)
+	}, appapi.Access{})
 	metrics.RegisterAppends(env.Registry, sv.app.Appends)
-	sv.keys = len(access.Keys)
-	return sv, sv.applyAccess(cfg, access)
+	return sv, sv.Reload(cfg)
 }
 
 // Start serves the API over NATS and, if there is a listener, over HTTP and gRPC. The stop function
@@ -111,7 +111,7 @@ func (sv *Server) Start(ctx context.Context) (stop func(), err error) {
 		return nil, err
 	}
 	if l := sv.deps.Listener; l != nil {
-		sv.env.Log.Info("application API listening", "node", sv.env.Node, "app", l.Addr().String(), "keys", sv.keys)
+		sv.env.Log.Info("application API listening", "node", sv.env.Node, "app", l.Addr().String(), "keys", len(sv.keys))
 		if !sv.env.IsSimulated {
 			l = countingListener{l, &sv.arrivals}
 		}
@@ -165,30 +165,23 @@ func (sv *Server) finishCalls(ctx context.Context) error {
 // Arrivals returns the number of connections that other machines have opened to the listener.
 func (sv *Server) Arrivals() uint64 { return sv.arrivals.Load() }
 
-// Reload applies the API keys and the channel rules of c to the application API.
-func (sv *Server) Reload(c config.Config) error {
-
-	access, err := sv.appAccess(c)
-	if err != nil {
-		return err
-	}
-	return sv.applyAccess(c, access)
+// Stage implements component.Stager. It reads the API keys.
+func (sv *Server) Stage(next config.Config) (component.Change, error) {
+	keys, err := next.Applications.ReadKeys()
+	return component.Change{Commit: func() error {
+		sv.keys = keys
+		return nil
+	}}, err
 }
 
-// applyAccess applies the result of appAccess together with the channel rules of c.
-func (sv *Server) applyAccess(c config.Config, access appapi.Access) error {
+// Reload applies the staged API keys and the channel rules of c, after the protocols have changed.
+func (sv *Server) Reload(c config.Config) error {
+	access := appapi.Access{Keys: sv.keys, Gateways: sv.deps.Gateways(c)}
 	return sv.deps.Rules(c, func(rules []config.ChannelRule) error {
 		access.Rules = rules
 		sv.app.Reload(access)
 		return nil
 	})
-}
-
-// appAccess returns the API keys and the gateways that are configured in c.
-func (sv *Server) appAccess(c config.Config) (a appapi.Access, err error) {
-	a.Gateways = sv.deps.Gateways(c)
-	a.Keys, err = c.Applications.ReadKeys()
-	return a, err
 }
 
 // DescribeLinks implements component.LinkDescriber.

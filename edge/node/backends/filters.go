@@ -43,13 +43,13 @@ func OpenFilters(env component.Env, deps FiltersDeps) (*Filters, error) {
 	kind := host.FailureKind{Message: "requests are rejected because a filter fails", Runbook: "a-filter-fails"}
 	f := &Filters{failures: host.NewFailures(kind, env.Conditions, "node", env.Node)}
 	f.runner = filter.New(filter.Config{
-		Headers:     cfg.Hooks.Headers,
 		ClaimFilter: deps.Verifier,
 		Cache:       filterCache(cfg),
 		Log:         env.Log,
 		Claims:      deps.Claims,
 		Failed:      func(err error) { f.failures.Record(time.Now(), err) },
 	})
+	f.runner.SetHeaders(cfg.Hooks.Headers)
 	env.Registry.MustRegister(metrics.Filters(f.runner.Stats))
 	change, err := f.prepareFilters(cfg, !deps.IsHandover)
 	if err != nil {
@@ -70,6 +70,7 @@ func (f *Filters) Stage(next config.Config) (component.Change, error) {
 		return component.Change{}, err
 	}
 	commit := func() error {
+		f.runner.SetHeaders(next.Hooks.Headers)
 		change.Commit()
 		return nil
 	}

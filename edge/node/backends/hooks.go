@@ -3,6 +3,8 @@ package backends
 import (
 	"context"
 	"errors"
+	"reflect"
+	"sync/atomic"
 	"time"
 
 	"hawser/cluster/fabric"
@@ -28,12 +30,19 @@ type HooksDeps struct {
 
 // Hooks sends the requests to the node-wide hooks and to the hooks of the registered tenants.
 type Hooks struct {
-	env   component.Env
-	deps  HooksDeps
-	hooks *hooks.Client // nil if hooks.url is not set
+	env     component.Env
+	deps    HooksDeps
+	current atomic.Pointer[nodeWideHooks]
+}
+
+// nodeWideHooks is immutable.
+type nodeWideHooks struct {
+	settings config.Hooks
+	client   *hooks.Client // nil if hooks.url is not set
 }
 
 var (
+	_ component.Stager          = (*Hooks)(nil)
 	_ component.Closer          = (*Hooks)(nil)
 	_ component.TroubleReporter = (*Hooks)(nil)
 	_ component.LinkDescriber   = (*Hooks)(nil)
@@ -41,9 +50,25 @@ var (
 
 // OpenHooks creates the client for the node-wide hooks if hooks.url is set, and prepares the hooks
 // of the tenants.
-func OpenHooks(env component.Env, deps HooksDeps) (hk *Hooks, err error) {
-	hk = &Hooks{env: env, deps: deps}
-	h, m := env.Config().Hooks, env.Metrics
+func OpenHooks(env component.Env, deps HooksDeps) (*Hooks, error) {
+	hk := &Hooks{env: env, deps: deps}
+	change, err := hk.prepareHooks(env.Config().Hooks)
+	if err != nil {
+		return nil, err
+	}
+	return hk, change.Commit()
+}
+
+// Stage implements component.Stager. Unchanged hooks keep their connections and their cached decisions.
+func (hk *Hooks) Stage(next config.Config) (component.Change, error) {
+	if reflect.DeepEqual(hk.current.Load().settings, next.Hooks) {
+		return component.Change{}, nil
+	}
+	return hk.prepareHooks(next.Hooks)
+}
+
+func (hk *Hooks) prepareHooks(h config.Hooks) (change component.Change, err error) {
+	env, deps, next := hk.env, hk.deps, &nodeWideHooks{settings: h}
 	c := hooks.Config{
 		URL:         h.URL,
 		Token:       h.Token.Reveal(),
@@ -60,12 +85,28 @@ func OpenHooks(env component.Env, deps HooksDeps) (hk *Hooks, err error) {
 	if h.URL != "" {
 		failing := env.Conditions.New(conditions.Kind{Began: "hook requests are failing", Over: "hook requests are no longer failing", Quiet: time.Minute},
 			"url", names.RedactURLs(h.URL), "outage", h.Outage)
-		if hk.hooks, err = hooks.New(c, m, func(err error) { failing.Report(err) }); err != nil {
-			return nil, err
+		if next.client, err = hooks.New(c, env.Metrics, func(err error) { failing.Report(err) }); err != nil {
+			return change, err
+		}
+		change.Discard = func() {
+			if hk.current.Load() != next {
+				next.client.Close()
+			}
 		}
 	}
-	deps.Credentials.OpenHooks(credentials.Hooks{Shared: hk.hooks, Connect: h.Connect, Base: c, Recorder: m, Log: c.Log, NewReporter: hk.newTenantHookReporter})
-	return hk, nil
+	change.Commit = func() error {
+		hk.current.Store(next)
+		deps.Credentials.SetHooks(credentials.Hooks{
+			Shared:      next.client,
+			Connect:     h.Connect,
+			Base:        c,
+			Recorder:    env.Metrics,
+			Log:         c.Log,
+			NewReporter: hk.newTenantHookReporter,
+		})
+		return nil
+	}
+	return change, nil
 }
 
 // Troubles implements component.TroubleReporter.
@@ -78,9 +119,7 @@ func (hk *Hooks) Troubles(now time.Time) []*clusterv1.Trouble {
 
 // DescribeLinks implements component.LinkDescriber.
 func (hk *Hooks) DescribeLinks(a *clusterv1.LinksAnswer) {
-	if hk.hooks != nil {
-		a.Hooks = names.RedactURLs(hk.env.Config().Hooks.URL)
-	}
+	a.Hooks = names.RedactURLs(hk.current.Load().settings.URL)
 	if err := hk.hookTrouble(time.Now()); err != nil {
 		a.HooksTrouble = err.Error()
 	}
@@ -89,9 +128,6 @@ func (hk *Hooks) DescribeLinks(a *clusterv1.LinksAnswer) {
 // Close cancels the hook requests in progress. It must be called while the actors can
 // still receive the results.
 func (hk *Hooks) Close(context.Context) error {
-	if hk.hooks != nil {
-		hk.hooks.Close()
-	}
 	hk.deps.Credentials.CloseHooks()
 	return nil
 }
@@ -137,8 +173,9 @@ func classifyNATSError(err error) error {
 
 // hookTrouble returns a recent error if hook requests are failing, and nil otherwise.
 func (hk *Hooks) hookTrouble(now time.Time) error {
-	if hk.hooks == nil {
+	client := hk.current.Load().client
+	if client == nil {
 		return nil
 	}
-	return hk.hooks.RecentFailure(now)
+	return client.RecentFailure(now)
 }

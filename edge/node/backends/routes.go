@@ -2,13 +2,11 @@ package backends
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"time"
 
 	"hawser/actors/ports"
 	"hawser/cluster/fabric"
-	"hawser/edge/auth"
 	"hawser/edge/backend/route"
 	"hawser/edge/node/component"
 	"hawser/edge/node/config"
@@ -23,7 +21,6 @@ import (
 type RoutesDeps struct {
 	Shares      *tenancy.SharedBroker // routes to NATS subjects count toward its shares of nats.max_requests
 	Fabric      *fabric.Fabric
-	Verifier    *auth.Verifier
 	Credentials *credentials.Store // receives the calls for the rpc hook
 }
 
@@ -36,7 +33,7 @@ type Routes struct {
 }
 
 var (
-	_ component.Reloader        = (*Routes)(nil)
+	_ component.Stager          = (*Routes)(nil)
 	_ component.Closer          = (*Routes)(nil)
 	_ component.TroubleReporter = (*Routes)(nil)
 )
@@ -50,15 +47,12 @@ func OpenRoutes(env component.Env, deps RoutesDeps) (rt *Routes, err error) {
 	return rt, err
 }
 
-// Router returns the router for the actor system. It may be nil on a simulated machine.
+// Router returns the router for the actor system.
 func (rt *Routes) Router() ports.Router { return rt.router }
 
 func (rt *Routes) openRoutes(cfg config.Config, m *metrics.Metrics) (ports.Router, error) {
 	deps := route.Deps{Fallback: rt.deps.Credentials.Call}
 	if rt.env.IsSimulated {
-		if cfg.Hooks.URL == "" {
-			return nil, nil
-		}
 		return route.New(nil, deps) // a table without routes does not start any goroutines, so it does not need to be closed
 	}
 	routes, err := cfg.RouteTable()
@@ -119,32 +113,14 @@ func (rt *Routes) Close(context.Context) error {
 	return nil
 }
 
-// Reload reloads the token verifier and the routes. Anonymous clients must
-// never be admitted unless the route that authenticates them is in place. The order of the
-// two reloads guarantees this, even if the first reload fails.
-func (rt *Routes) Reload(c config.Config) error {
-	verifier, err := c.Verifier()
-	if err != nil {
-		return err
-	}
-	first, second := func() error { return rt.deps.Verifier.Reload(verifier) }, func() error { return rt.reloadRoutes(c) }
-	if slices.ContainsFunc(c.Routes, func(r config.Route) bool { return r.Authenticates }) {
-		first, second = second, first
-	}
-	if err := first(); err != nil {
-		return err
-	}
-	return second()
-}
-
-// reloadRoutes applies the routes in c and rereads their descriptor sets.
-func (rt *Routes) reloadRoutes(c config.Config) error {
+// Stage implements component.Stager. It rereads the descriptor sets of the routes.
+func (rt *Routes) Stage(next config.Config) (change component.Change, err error) {
 	if rt.routes == nil {
-		return nil
+		return change, nil
 	}
-	routes, err := c.RouteTable()
-	if err != nil {
-		return err
+	routes, err := next.RouteTable()
+	if err == nil {
+		change.Commit, err = rt.routes.Prepare(routes)
 	}
-	return rt.routes.Reload(routes)
+	return change, err
 }

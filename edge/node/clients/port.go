@@ -57,7 +57,7 @@ type Port struct {
 
 var (
 	_ component.PeerListener      = (*Port)(nil)
-	_ component.Reloader          = (*Port)(nil)
+	_ component.Stager            = (*Port)(nil)
 	_ component.HeartbeatReporter = (*Port)(nil)
 	_ component.LinkDescriber     = (*Port)(nil)
 )
@@ -117,8 +117,11 @@ func (p *Port) Start(context.Context) (stop func(), err error) {
 // ListenToPeers implements component.PeerListener.
 func (p *Port) ListenToPeers() (stop func(), err error) { return p.streams.Listen(p.edge.Command) }
 
-// Reload implements component.Reloader.
-func (p *Port) Reload(next config.Config) error { return p.edge.SetLimits(limitsOf(next)) }
+// Stage implements component.Stager.
+func (p *Port) Stage(next config.Config) (component.Change, error) {
+	c := edgeConfig(next)
+	return component.Change{Commit: func() error { return p.edge.Reload(c) }}, c.Validate()
+}
 
 // ReportHeartbeat implements component.HeartbeatReporter.
 func (p *Port) ReportHeartbeat(h *membership.HeartbeatStats) {

@@ -28,15 +28,15 @@ type Auth struct {
 	// JWKSURL is the URL of an identity provider's signing keys (RFC 7517). The URL must
 	// use HTTPS unless its host is a loopback address. You can find the URL in the jwks_uri
 	// field of the provider's /.well-known/openid-configuration document.
-	JWKSURL string `yaml:"jwks_url"`
+	JWKSURL string `yaml:"jwks_url" reload:"live"`
 	// JWKSRefresh is how often the node fetches the signing keys from jwks_url. Default
 	// 15m. A token with an unknown key ID causes the node to fetch the keys early, but not
 	// more than once every 30s.
-	JWKSRefresh time.Duration `yaml:"jwks_refresh" range:"30s..24h"`
+	JWKSRefresh time.Duration `yaml:"jwks_refresh" range:"30s..24h" reload:"live"`
 	// JWKSTimeout is the timeout for each request to jwks_url. Default 5s. If a client's
 	// token has an unknown key ID, the client waits while the node fetches the keys. The
 	// wait never exceeds edge.connect_timeout.
-	JWKSTimeout time.Duration `yaml:"jwks_timeout" range:"100ms..1m"`
+	JWKSTimeout time.Duration `yaml:"jwks_timeout" range:"100ms..1m" reload:"live"`
 	// Audience is the list of accepted values for a token's "aud" claim. Use the name of
 	// your API, or the ID that the identity provider assigned to your application. If a
 	// token has no "aud" claim, its "client_id" or "azp" claim is checked instead. Amazon
@@ -98,11 +98,13 @@ type Auth struct {
 	ResumeSecret Secret `yaml:"resume_secret" reload:"live"`
 	// ResumeWindow is how long a session can be resumed after a disconnect. Default 2m. A
 	// value of 0s disables session resumption.
-	ResumeWindow time.Duration `yaml:"resume_window" range:"0s..24h"`
+	ResumeWindow time.Duration `yaml:"resume_window" range:"0s..24h" reload:"live"`
 	// MaxSessionsPerUser is the maximum number of concurrent sessions per user across the
 	// cluster. Default 0. A value of 0 means no limit. When a user exceeds the limit, the
 	// user's oldest session is closed with code 4430. Use the same value on all nodes.
-	MaxSessionsPerUser int `yaml:"max_sessions_per_user" range:"0..1000000"`
+	// A lower limit is enforced when the user next connects or disconnects. Connections that were
+	// opened while there was no limit are not counted.
+	MaxSessionsPerUser int `yaml:"max_sessions_per_user" range:"0..1000000" reload:"live"`
 }
 
 // Verifier returns the token verification settings for package auth. It reads the files

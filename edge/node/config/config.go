@@ -49,7 +49,9 @@ type Config struct {
 	// for clients. The first matching entry applies. If a path does not match any entry,
 	// the request is rejected with status 404. The node passes each client's URL path to the
 	// backend. In HAWSER_PATHS or --paths, write the list on one line.
-	Paths []PathRule `yaml:"paths"`
+	// After a reload, open connections keep their subscriptions and their values of max_channels,
+	// rate_messages and rate_burst. A client whose path was removed can use no further channels.
+	Paths []PathRule `yaml:"paths" reload:"live"`
 	// NATS configures the message broker, which is either embedded in the node or an
 	// external NATS cluster.
 	NATS NATS `yaml:"nats"`

@@ -38,7 +38,7 @@ type Edge struct {
 	// SDKs (release 1f2dc874) need this, because they identify a stream only by its URL. Anyone
 	// who can read a proxy's access log can impersonate the users of those SDKs. Switch to
 	// "required" once the metric hawser_edge_stream_commands_total{kind="name"} stops increasing.
-	StreamSecret string `yaml:"stream_secret" enum:"optional,required"`
+	StreamSecret string `yaml:"stream_secret" enum:"optional,required" reload:"live"`
 	// HeaderTimeout is the time limit for a client to send its HTTP request. Default 5s. If
 	// a client takes longer, the node responds with status 408. The limit protects against
 	// slowloris attacks.
@@ -46,7 +46,8 @@ type Edge struct {
 	// MaxHeaderBytes is the maximum size of an HTTP request line and its headers. Default
 	// 24KiB. Larger requests are rejected with status 431. Cookies and tokens that are sent
 	// in headers count toward the limit.
-	MaxHeaderBytes Size `yaml:"max_header_bytes" range:"1KiB..1MiB"`
+	// After a reload, open HTTP connections may keep their old limit.
+	MaxHeaderBytes Size `yaml:"max_header_bytes" range:"1KiB..1MiB" reload:"live"`
 	// ConnectTimeout is the time limit for a client to complete the connect command after
 	// the WebSocket upgrade. Default 10s. If the client takes longer, its connection is
 	// closed with code 4440.
@@ -68,10 +69,12 @@ type Edge struct {
 	// fragments. Default 64KiB. If a client sends a larger message, its connection is
 	// closed with code 1009. Publications are also limited by the max_payload setting of
 	// NATS, which is fixed at 1MiB in the embedded server.
-	MaxMessageBytes Size `yaml:"max_message_bytes" range:"128B..64MiB"`
+	// After a reload, open connections keep their old limit.
+	MaxMessageBytes Size `yaml:"max_message_bytes" range:"128B..64MiB" reload:"live"`
 	// MaxFrameBytes is the maximum size of a single WebSocket frame from a client. It
 	// cannot exceed max_message_bytes. If the value is 0, max_message_bytes is used.
-	MaxFrameBytes Size `yaml:"max_frame_bytes" range:"0B..64MiB"`
+	// After a reload, open connections keep their old limit.
+	MaxFrameBytes Size `yaml:"max_frame_bytes" range:"0B..64MiB" reload:"live"`
 	// Compression enables permessage-deflate (RFC 7692) for clients that support it.
 	// Default off. Compression greatly reduces the size of long JSON messages. Each
 	// publication is compressed only once for all subscribers that use the same protocol.
@@ -125,21 +128,23 @@ type Edge struct {
 	// RateMessages is the maximum number of commands per second on one connection. Default
 	// 100. A value of 0 means no limit. Excess commands fail with error 429. If a client
 	// keeps exceeding the limit, its connection is closed with code 4429.
-	RateMessages int `yaml:"rate_messages" range:"0..1000000"`
+	// After a reload, open connections keep their old limit.
+	RateMessages int `yaml:"rate_messages" range:"0..1000000" reload:"live"`
 	// RateBurst is the number of commands allowed in a burst before rate_messages applies.
 	// Default 200. Set it high enough for a reconnecting client to resubscribe to all of its
 	// channels at once.
-	RateBurst int `yaml:"rate_burst" range:"1..1000000"`
+	// After a reload, open connections keep their old limit.
+	RateBurst int `yaml:"rate_burst" range:"1..1000000" reload:"live"`
 	// RateBytes is the maximum number of bytes per second that one connection may send.
 	// Default 1MiB. A value of 0 means no limit. A single burst may contain up to 2 ×
 	// rate_bytes. As with rate_messages, excess commands fail with error 429.
-	RateBytes Size `yaml:"rate_bytes" range:"0B..1GiB"`
+	RateBytes Size `yaml:"rate_bytes" range:"0B..1GiB" reload:"live"`
 	// OutboxBytes is the maximum size of the send queue of one connection. Default 256KiB.
 	// When the queue is full, the node applies the slow-client policy, which is set by the "slow"
 	// key of the channel rule. The default policy closes the connection with code 4413. A larger
 	// queue tolerates slower clients and uses memory only while a client is lagging. The value
 	// must be at least max_message_bytes.
-	OutboxBytes Size `yaml:"outbox_bytes" range:"4KiB..1GiB"`
+	OutboxBytes Size `yaml:"outbox_bytes" range:"4KiB..1GiB" reload:"live"`
 	// OutboxTotalBytes is the maximum total size of all send queues on this node. Default
 	// 256MiB. When the limit is reached, the node applies the slow-client policy to the
 	// clients with the longest queues. The policy either drops publications or closes the
@@ -149,12 +154,12 @@ type Edge struct {
 	// RecoveryBytes is the extra send queue space for a client that is recovering missed
 	// publications. Default 1MiB. This space is added to outbox_bytes. If the missed
 	// publications do not fit, the subscribe reply contains "recovered": false.
-	RecoveryBytes Size `yaml:"recovery_bytes" range:"0B..1GiB"`
+	RecoveryBytes Size `yaml:"recovery_bytes" range:"0B..1GiB" reload:"live"`
 	// RecoveryMessages is the maximum number of missed publications that the node reads
 	// from JetStream to recover one subscription. Default 1000. If recovery would require
 	// reading more publications, the subscribe reply contains "recovered": false. The limit does
 	// not apply to recovery from the node's in-memory history cache.
-	RecoveryMessages int `yaml:"recovery_messages" range:"1..1000000"`
+	RecoveryMessages int `yaml:"recovery_messages" range:"1..1000000" reload:"live"`
 	// HotBytes is the size of the in-memory history cache of one channel. Default 1MiB. The
 	// cache holds up to one minute of recent publications for reconnecting clients.
 	// Publications that are not in the cache are read from NATS.
@@ -165,17 +170,18 @@ type Edge struct {
 	HotTotalBytes Size `yaml:"hot_total_bytes" range:"0B..1TiB"`
 	// MaxChannels is the maximum number of subscriptions on one connection. Default 128.
 	// Additional subscribe commands fail with error 429.
-	MaxChannels int `yaml:"max_channels" range:"1..10000"`
+	// After a reload, open connections keep their old limit.
+	MaxChannels int `yaml:"max_channels" range:"1..10000" reload:"live"`
 	// MaxRPCInFlight is the maximum combined number of pending RPCs and history requests on
 	// one connection. Default 16. Additional requests fail with error 429.
-	MaxRPCInFlight int `yaml:"max_rpc_in_flight" range:"1..10000"`
+	MaxRPCInFlight int `yaml:"max_rpc_in_flight" range:"1..10000" reload:"live"`
 	// Shards is the number of shards, which are groups of connections that receive publications in
 	// parallel. A value of 0 means one shard per CPU (GOMAXPROCS).
 	Shards int `yaml:"shards" range:"0..1024"`
 	// PresenceGrace is how long a client remains in presence lists after its connection is
 	// lost. Default 5s. If the client reconnects during this grace period, no leave event
 	// is sent.
-	PresenceGrace time.Duration `yaml:"presence_grace" range:"0s..1h"`
+	PresenceGrace time.Duration `yaml:"presence_grace" range:"0s..1h" reload:"live"`
 	// Demo enables the demo page at /. Default false. The "hawser dev" command enables this
 	// setting. Even if the demo page is disabled, the node serves the JavaScript SDK at /hawser.js
 	// and as an npm package at /hawser.tgz.

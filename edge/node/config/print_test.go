@@ -20,7 +20,7 @@ func TestMarkdownItemRows(t *testing.T) {
 		"| `channels[].presence` ↻ | `false` | true or false |",
 		"| `channels[].class` | `fire` | fire, history or state |",
 		"| `channels[].history_messages` | `256` | 1 to 100000 |",
-		"| `paths[].channels` |  | list |",
+		"| `paths[].channels` ↻ |  | list |",
 		"| `webhooks[].secrets` ↻ |  | list |",
 		"| `webhooks[].secrets_file` ↻ |  | path |",
 		"| `webhooks[].timeout` ↻ | `15s` | 1s to 1m |",

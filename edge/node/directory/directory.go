@@ -27,7 +27,7 @@ type Deps struct {
 	Presence    *presence.Service
 	System      *actors.System
 	Credentials *credentials.Store
-	Grants      *access.Grants // nil if session resumption is disabled
+	Grants      *access.Grants
 	// IsUpgraded is true if this process continues an earlier one.
 	IsUpgraded bool
 	// IsSettled reports whether the linked regions have had time to fetch the blocked users. It may be nil.

@@ -87,6 +87,7 @@ func Open(ctx context.Context, env component.Env, deps Deps) (br *Broker, err er
 func (br *Broker) configure(cfg config.Config) (f fabric.Config, err error) {
 	d := br.deps
 	f = FabricConfig(cfg, br.env.Log, br.env.Metrics)
+	f.RecoveryLimits = func() (int, int) { return recoveryLimits(br.env.Config().Edge) }
 	f.Embedded.Held, f.Embedded.Alone = d.Standing.HoldsNATS(), d.Standing.IsAlone()
 	f.Embedded.Cluster.Routes = clustering.NATSRoutes(cfg, d.Standing.LastRing())
 	f.Embedded.Cluster.Listen = cmp.Or(d.Host.RouteListen, f.Embedded.Cluster.Listen)

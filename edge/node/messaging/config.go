@@ -23,7 +23,7 @@ func FabricConfig(c config.Config, log *slog.Logger, m *metrics.Metrics) fabric.
 	f.PendingRequests, f.MaxInterests = c.NATS.MaxRequests, c.NATS.MaxSubscriptions
 	f.PendingPublishes, f.PendingPublishBytes = c.NATS.PublishQueue, int(c.NATS.PublishQueueBytes)
 	f.FetchRate, f.PendingFetches = c.NATS.HistoryRate, c.NATS.HistoryQueue
-	f.RecoveryMessages, f.RecoveryBytes = c.Edge.RecoveryMessages, max(int(c.Edge.RecoveryBytes), 1)
+	f.RecoveryMessages, f.RecoveryBytes = recoveryLimits(c.Edge)
 	f.Embedded = embedded.Config{
 		Listen:           c.NATS.Listen,
 		Advertise:        c.NATSHost(),
@@ -45,4 +45,8 @@ func FabricConfig(c config.Config, log *slog.Logger, m *metrics.Metrics) fabric.
 	f.Classes = c.Classes()
 	f.Logger, f.OnCanary = log, m.Canary
 	return f
+}
+
+func recoveryLimits(e config.Edge) (messages, bytes int) {
+	return e.RecoveryMessages, max(int(e.RecoveryBytes), 1)
 }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"hawser/actors"
@@ -48,8 +49,8 @@ type Deps struct {
 type Placement struct {
 	env       component.Env
 	deps      Deps
-	tokens    place.Tokens
-	grants    *access.Grants // nil if session resumption is disabled
+	tokens    liveTokens
+	grants    *access.Grants
 	loads     *place.Loads
 	placer    *place.Placer
 	fence     *place.Fence
@@ -62,6 +63,15 @@ var (
 	_ component.PeerListener    = (*Placement)(nil)
 	_ component.TroubleReporter = (*Placement)(nil)
 )
+
+// liveTokens issues and verifies resume tokens with the current settings.
+type liveTokens struct{ atomic.Pointer[place.Tokens] }
+
+// Issue implements ports.Resumer.
+func (t *liveTokens) Issue(s ports.ResumeState) string { return t.Load().Issue(s) }
+
+// Open implements ports.Resumer.
+func (t *liveTokens) Open(token string) (ports.ResumeState, error) { return t.Load().Open(token) }
 
 // Open must be called before the actor system is created, because the actors use the placer to
 // choose session IDs.
@@ -76,10 +86,8 @@ func Open(env component.Env, deps Deps) (*Placement, error) {
 		return nil, err
 	}
 	pl := &Placement{env: env, deps: deps}
-	pl.tokens = place.Tokens{Resumer: resumer, Window: cfg.Auth.ResumeWindow, Self: env.Node, View: member.View, Started: deps.Started}
-	if cfg.Auth.ResumeWindow > 0 {
-		pl.grants = access.NewGrants(resumer, cfg.Auth.ResumeWindow, cfg.Node.DataDir)
-	}
+	pl.tokens.Store(&place.Tokens{Resumer: resumer, Window: cfg.Auth.ResumeWindow, Self: env.Node, View: member.View, Started: deps.Started})
+	pl.grants = access.NewGrants(resumer, cfg.Auth.ResumeWindow, cfg.Node.DataDir)
 	pl.loads = place.NewLoads(env.Node, func() int { return 0 })
 	pl.loads.Pools = place.Pools{Tenants: deps.Tenants.Current}
 	pl.placer = &place.Placer{
@@ -111,18 +119,10 @@ func (pl *Placement) Fence() *place.Fence { return pl.fence }
 func (pl *Placement) Evacuator() *evacuate.Evacuator { return pl.evacuator }
 
 // Resumer returns the issuer of resume tokens.
-func (pl *Placement) Resumer() ports.Resumer { return pl.grants.Guard(pl.tokens) }
+func (pl *Placement) Resumer() ports.Resumer { return pl.grants.Guard(&pl.tokens) }
 
-// Grants returns the store of the grants in resume tokens, or nil if session resumption is disabled.
+// Grants returns the store of the grants in resume tokens.
 func (pl *Placement) Grants() *access.Grants { return pl.grants }
-
-// GrantsPort is like Grants, but for the actor system.
-func (pl *Placement) GrantsPort() ports.Grants {
-	if pl.grants == nil {
-		return nil
-	}
-	return pl.grants
-}
 
 // StoreLoads stores the leader's load report.
 func (pl *Placement) StoreLoads(loads *clusterv1.Loads) { pl.loads.Update(loads) }
@@ -132,7 +132,11 @@ func (pl *Placement) Run(ctx context.Context) { pl.evacuator.Run(ctx) }
 
 // Reload implements component.Reloader.
 func (pl *Placement) Reload(next config.Config) error {
-	pl.tokens.Resumer.Rotate(cmp.Or(next.Auth.ResumeSecret.Reveal(), pl.deps.ResumeSecret))
+	t := *pl.tokens.Load()
+	t.Window, t.Longest = next.Auth.ResumeWindow, max(t.Longest, t.Window)
+	pl.tokens.Store(&t)
+	pl.grants.SetWindow(t.Window)
+	t.Resumer.Rotate(cmp.Or(next.Auth.ResumeSecret.Reveal(), pl.deps.ResumeSecret))
 	return nil
 }
 

@@ -91,9 +91,16 @@ func (a *Actors) Run(ctx context.Context) {
 	}
 }
 
-// Stage implements component.Stager.
+// Stage implements component.Stager. The components that decide logins are opened before the actors, so
+// their changes are committed after this one, while the logins are held.
 func (a *Actors) Stage(next config.Config) (component.Change, error) {
-	return component.Change{Commit: func() error { return a.deps.Rules(next, a.system.SetRules) }}, nil
+	c, release := ActorsConfig(next), func() {}
+	commit := func() error {
+		release = a.system.HoldLogins()
+		a.system.SetLimits(c)
+		return a.deps.Rules(next, a.system.SetRules)
+	}
+	return component.Change{Commit: commit, Discard: func() { release() }}, c.Validate()
 }
 
 // ReportHeartbeat implements component.HeartbeatReporter.

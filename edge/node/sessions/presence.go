@@ -26,7 +26,10 @@ type PresenceDeps struct {
 // Presence owns the node's presence service.
 type Presence struct{ service *presence.Service }
 
-var _ component.Closer = (*Presence)(nil)
+var (
+	_ component.Reloader = (*Presence)(nil)
+	_ component.Closer   = (*Presence)(nil)
+)
 
 // OpenPresence starts the presence service, which the actor system depends on.
 func OpenPresence(env component.Env, deps PresenceDeps) (*Presence, error) {
@@ -49,6 +52,12 @@ func OpenPresence(env component.Env, deps PresenceDeps) (*Presence, error) {
 
 // Service returns the presence service.
 func (p *Presence) Service() *presence.Service { return p.service }
+
+// Reload implements component.Reloader.
+func (p *Presence) Reload(next config.Config) error {
+	p.service.SetLimits(next.Edge.PresenceGrace, next.Auth.MaxSessionsPerUser)
+	return nil
+}
 
 // Close implements component.Closer.
 func (p *Presence) Close(ctx context.Context) error { return p.service.Close(ctx) }

@@ -2,6 +2,7 @@ package tenancy
 
 import (
 	"context"
+	"sync/atomic"
 
 	"hawser/cluster/tenants"
 	"hawser/edge/auth"
@@ -12,8 +13,11 @@ import (
 
 // Auth verifies client tokens and holds the credentials of the registered tenants.
 type Auth struct {
+	env         component.Env
+	registered  *tenants.Registry
 	credentials *credentials.Store
 	verifier    *auth.Verifier
+	nodeWide    atomic.Pointer[credentials.NodeWide]
 }
 
 var (
@@ -23,12 +27,13 @@ var (
 
 // OpenAuth creates the verifier, and starts fetching its key set if it has one.
 func OpenAuth(ctx context.Context, env component.Env, registered *tenants.Registry, isLoading func() bool, webhooks credentials.WebhookSource) (*Auth, error) {
-	c, err := readVerifier(env, env.Config())
+	keys, err := readKeys(env, env.Config())
 	if err != nil {
 		return nil, err
 	}
-	a := &Auth{credentials: credentials.New(registered, webhooks)}
-	a.verifier, err = auth.New(c, auth.Options{
+	a := &Auth{env: env, registered: registered, credentials: credentials.New(registered, webhooks)}
+	a.nodeWide.Store(&keys)
+	a.verifier, err = auth.New(keys.Auth, auth.Options{
 		Log:       env.Conditions.Slog(),
 		Observe:   env.Metrics.Verified,
 		Omitted:   env.Metrics.ClaimsOmitted,
@@ -42,11 +47,15 @@ func OpenAuth(ctx context.Context, env component.Env, registered *tenants.Regist
 	return a, nil
 }
 
-func readVerifier(env component.Env, c config.Config) (auth.Config, error) {
+func readKeys(env component.Env, c config.Config) (keys credentials.NodeWide, err error) {
+	read := c.Verifier
 	if env.IsCatchingUp() {
-		return c.ProvisionalVerifier()
+		read = c.ProvisionalVerifier
 	}
-	return c.Verifier()
+	if keys.Auth, err = read(); err == nil {
+		keys.APIKeys, err = c.Applications.ReadKeys()
+	}
+	return keys, err
 }
 
 // Verifier returns the verifier for client tokens.
@@ -55,11 +64,17 @@ func (a *Auth) Verifier() *auth.Verifier { return a.verifier }
 // Credentials returns the store of the tenants' credentials.
 func (a *Auth) Credentials() *credentials.Store { return a.credentials }
 
-// Stage implements component.Stager. It only checks that the keys can be read. Package backends
-// applies them, because the order of that change and the change of the routes matters.
+// Stage implements component.Stager. A node that is catching up does not compare the keys with those of
+// the tenants, because the cluster has already accepted them.
 func (a *Auth) Stage(next config.Config) (component.Change, error) {
-	_, err := next.Verifier()
-	return component.Change{}, err
+	keys, err := readKeys(a.env, next)
+	if err == nil && !a.env.IsCatchingUp() {
+		err = credentials.CheckNodeWide(*a.nodeWide.Load(), keys, a.registered.Current())
+	}
+	return component.Change{Commit: func() error {
+		a.nodeWide.Store(&keys)
+		return a.verifier.Reload(keys.Auth)
+	}}, err
 }
 
 // Close implements component.Closer.

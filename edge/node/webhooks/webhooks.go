@@ -46,7 +46,7 @@ type Webhooks struct {
 
 var (
 	_ component.Runner        = (*Webhooks)(nil)
-	_ component.Reloader      = (*Webhooks)(nil)
+	_ component.Stager        = (*Webhooks)(nil)
 	_ component.Closer        = (*Webhooks)(nil)
 	_ component.AdminExtender = (*Webhooks)(nil)
 )
@@ -116,15 +116,19 @@ func (wh *Webhooks) Run(ctx context.Context) {
 	}
 }
 
-// Reload applies the webhook receivers in c and rereads their secrets.
-func (wh *Webhooks) Reload(c config.Config) error {
+// Stage implements component.Stager. It rereads the secrets of the receivers.
+func (wh *Webhooks) Stage(next config.Config) (component.Change, error) {
 	if wh.service == nil {
+		return component.Change{}, nil
+	}
+	receivers, err := next.Receivers()
+	return component.Change{Commit: func() error {
+		wh.applyReceivers(next, receivers)
 		return nil
-	}
-	receivers, err := c.Receivers()
-	if err != nil {
-		return err
-	}
+	}}, err
+}
+
+func (wh *Webhooks) applyReceivers(c config.Config, receivers []webhook.Receiver) {
 	if len(receivers) > 0 {
 		wh.marks.EnsureStream()
 	}
@@ -140,7 +144,6 @@ func (wh *Webhooks) Reload(c config.Config) error {
 			return slices.ContainsFunc(*now, func(r webhook.Receiver) bool { return r.Watches(tenant, channel) })
 		})
 	}
-	return nil
 }
 
 // Close implements component.Closer.

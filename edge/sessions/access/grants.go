@@ -27,7 +27,7 @@ type Sealer interface {
 // kicked sessions, even if the client was offline at the time of the revocation.
 type Grants struct {
 	sealer  Sealer
-	window  time.Duration // how long a disconnected session can be resumed (auth.resume_window)
+	window  atomic.Int64 // how long a disconnected session can be resumed (auth.resume_window)
 	revoked *revocationList
 	kicked  *revocationList
 	// trustedMs records when this node last accepted an expired resume token without
@@ -48,15 +48,25 @@ const (
 // NewGrants returns a Grants whose lists are initially empty and are stored in dir. The
 // window argument is the resume window.
 func NewGrants(sealer Sealer, window time.Duration, dir string) *Grants {
-	return &Grants{sealer: sealer, window: window,
+	g := &Grants{sealer: sealer,
 		revoked: newRevocationList("revoked subscriptions", dir, revocationsFile), kicked: newRevocationList("kicked sessions", dir, kicksFile)}
+	g.SetWindow(window)
+	return g
 }
+
+// SetWindow changes the resume window. While it is 0, grants are neither issued nor accepted.
+func (g *Grants) SetWindow(window time.Duration) { g.window.Store(int64(window)) }
+
+func (g *Grants) currentWindow() time.Duration { return time.Duration(g.window.Load()) }
 
 // Grant implements ports.Grants. The timestamp in the result is derived from earlier
 // revocations rather than from the clock, so clock skew cannot make a later revocation
 // ineffective. If the subscription comes from an RPC login, the bitwise complement of the
 // timestamp is stored instead.
 func (g *Grants) Grant(s ports.GrantScope) string {
+	if g.currentWindow() == 0 {
+		return ""
+	}
 	_, since := g.revocationTimes(s)
 	if s.ByLogin {
 		since = ^since
@@ -71,7 +81,7 @@ func (g *Grants) IsGranted(s ports.GrantScope, grant string) bool {
 		since, ok = ^since, ok && !s.ByLogin
 	}
 	revoked, _ := g.revocationTimes(s)
-	return ok && since >= revoked
+	return ok && since >= revoked && g.currentWindow() > 0
 }
 
 // revocationTimes returns two timestamps for a subscription. The first is the time of the
@@ -98,7 +108,7 @@ func (g *Grants) revocationTimes(s ports.GrantScope) (revoked, issued int64) {
 }
 
 // activeFor returns how long a revocation stays active if it is not extended.
-func (g *Grants) activeFor() time.Duration { return g.window + revocationMargin }
+func (g *Grants) activeFor() time.Duration { return g.currentWindow() + revocationMargin }
 
 // newRevocations returns a revocation entry for each subscription that the request ends.
 func (g *Grants) newRevocations(ask *clusterv1.ChangeAsk, now time.Time) (all []*clusterv1.Block) {
@@ -145,7 +155,7 @@ func (g *Grants) extendRevocations(sessions sessionFinder, now time.Time) {
 }
 
 // NewRevocations returns a revocation entry for each subscription that the change ends. It
-// returns nil if session resumption is disabled.
+// returns nil if Deps.Grants is nil.
 func (a *Lists) NewRevocations(ask *clusterv1.ChangeAsk) []*clusterv1.Block {
 	if a.Grants == nil {
 		return nil
@@ -213,7 +223,7 @@ func (r guardedResumer) Open(token string) (ports.ResumeState, error) {
 		// drain, for example.
 		s.Stale, s.CheckIssuer, s.MustConfirm = true, s.CheckIssuer || !s.Stale, true
 	}
-	if now := time.Now(); !s.Stale && now.Sub(s.Issued) > g.window {
+	if now := time.Now(); !s.Stale && now.Sub(s.Issued) > g.currentWindow() {
 		g.trustedMs.Store(now.UnixMilli())
 	}
 	return s, nil

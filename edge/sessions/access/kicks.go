@@ -85,7 +85,7 @@ func (a *Lists) snapshotPath() string { return filepath.Join(a.DataDir, snapshot
 func (a *Lists) KickSnapshot() []byte {
 	records := []kickedRecord{}
 	if g := a.Grants; g != nil {
-		from := time.Now().Add(-g.window).UnixMilli()
+		from := time.Now().Add(-g.currentWindow()).UnixMilli()
 		for _, b := range g.kicked.findIf(func(e entry) bool { return e.since >= from }) {
 			records = append(records, kickedRecord{b.GetTenant(), b.GetSession(), b.GetSinceMs()})
 		}

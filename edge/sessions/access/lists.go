@@ -47,7 +47,7 @@ type Deps struct {
 	Node    string // ID of this node
 	DataDir string // directory for the list files
 	System  *actors.System
-	Grants  *Grants // nil if session resumption is disabled
+	Grants  *Grants // if it is nil, only blocks are kept
 	Logger  *slog.Logger
 	// ClearDecisions discards the backend's cached authorization decisions for a user or an
 	// anonymous session.

@@ -1,8 +1,10 @@
 package credentials
 
 import (
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -98,16 +100,54 @@ func checkSharing(t *tenants.Tenant, set *tenants.Set, nodeWide auth.Config) err
 	if len(added) == 0 {
 		return nil
 	}
-	if nodeWide.Tenant != t.Name {
-		shared := listSigningKeys(&auth.Tenant{HMACSecret: nodeWide.HMACSecret, HMACPrevious: nodeWide.HMACPrevious, PublicKeys: nodeWide.PublicKeys,
-			JWKSURL: nodeWide.JWKSURL, Issuers: nodeWide.Issuers, Audiences: nodeWide.Audiences})
-		if kind := findCommon(added, shared); kind != "" {
-			return fmt.Errorf("the node-wide auth settings have the same %s, so it would be valid for other tenants; give the tenant its own", kind)
-		}
+	if kind := findCommon(added, NodeWide{Auth: nodeWide}.listBeyond(t.Name)); kind != "" {
+		return fmt.Errorf("the node-wide auth settings have the same %s, so it would be valid for other tenants; give the tenant its own", kind)
 	}
 	for other := range set.All() {
 		if kind := findCommon(added, listCredentials(other)); kind != "" && other.Name != t.Name {
 			return fmt.Errorf("tenant %s has the same %s; give each tenant its own", other.Name, kind)
+		}
+	}
+	return nil
+}
+
+// NodeWide holds the keys in a node's configuration.
+type NodeWide struct {
+	Auth    auth.Config
+	APIKeys []api.Key
+}
+
+// listBeyond returns the keys that are valid for a tenant other than the given one.
+func (n NodeWide) listBeyond(tenant string) (all []credential) {
+	if a := n.Auth; a.Tenant != tenant {
+		all = listSigningKeys(&auth.Tenant{
+			HMACSecret:   a.HMACSecret,
+			HMACPrevious: a.HMACPrevious,
+			PublicKeys:   a.PublicKeys,
+			JWKSURL:      a.JWKSURL,
+			Issuers:      a.Issuers,
+			Audiences:    a.Audiences,
+		})
+	}
+	for _, k := range n.APIKeys {
+		if k.Tenant != tenant {
+			all = append(all, credential{kind: "API key", value: hex.EncodeToString(k.Hash[:])})
+		}
+	}
+	return all
+}
+
+// CheckNodeWide rejects a change that makes the key of a registered tenant valid for other tenants.
+// It ignores an existing conflict, which must not prevent unrelated changes.
+func CheckNodeWide(before, next NodeWide, set *tenants.Set) error {
+	if reflect.DeepEqual(before, next) {
+		return nil
+	}
+	for t := range set.All() {
+		had := before.listBeyond(t.Name)
+		own := slices.DeleteFunc(listCredentials(t), func(c credential) bool { return slices.ContainsFunc(had, c.overlaps) })
+		if kind := findCommon(own, next.listBeyond(t.Name)); kind != "" {
+			return fmt.Errorf("tenant %s has the same %s as the node-wide settings, so it would be valid for other tenants; use a different one", t.Name, kind)
 		}
 	}
 	return nil

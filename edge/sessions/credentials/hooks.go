@@ -32,7 +32,7 @@ type Hooks struct {
 	Shared *hooks.Client
 	// Connect is true if Shared approves logins.
 	Connect bool
-	// Base supplies Timeout, Claims and ClaimFilter to the client of each tenant.
+	// Base is the configuration of Shared. It also supplies Timeout, Claims and ClaimFilter to the client of each tenant.
 	Base     hooks.Config
 	Recorder hooks.Recorder
 	// Log must suppress repeated lines.
@@ -41,8 +41,13 @@ type Hooks struct {
 	NewReporter func(tenant, url string) func(error)
 }
 
-// OpenHooks must be called before the first client connects.
-func (s *Store) OpenHooks(h Hooks) { s.hooks = h }
+// SetHooks replaces the node-wide hooks, and takes ownership of h.Shared. Requests in progress
+// continue with the old settings. SetHooks must first be called before any client connects.
+func (s *Store) SetHooks(h Hooks) {
+	if old := s.hooks.Swap(&h); old.Shared != h.Shared {
+		s.retire(old.Shared)
+	}
+}
 
 // hookEndpoint creates the client for a tenant's hooks when it is first needed.
 type hookEndpoint struct {
@@ -54,24 +59,26 @@ type hookEndpoint struct {
 	closed bool          // guarded by mu
 }
 
-// open returns the client, or nil if the endpoint cannot be used.
-func (e *hookEndpoint) open(h *Hooks) *hooks.Client {
+// open returns the client, or nil if the endpoint cannot be used. If the timeout has changed, it also
+// returns the previous client, which the caller must retire.
+func (e *hookEndpoint) open(h *Hooks) (client, replaced *hooks.Client) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.client != nil || e.closed {
-		return e.client
+	if e.closed || e.client != nil && e.client.Timeout() == h.Base.Timeout {
+		return e.client, nil
 	}
 	own, log := e.settings, h.Log.With("tenant", e.tenant)
 	if _, overNATS := hooks.Subject(own.URL); overNATS { // Tenant.Validate rejects such a URL
-		return nil
+		return nil, nil
 	}
+	replaced = e.client
 	var err error
 	e.client, err = hooks.New(hooks.Config{URL: own.URL, Token: own.Token.Reveal(), Headers: own.Headers, Methods: own.RPC, MaxInFlight: maxHookRequests, CacheBytes: maxHookCacheBytes,
 		Timeout: h.Base.Timeout, Claims: h.Base.Claims, ClaimFilter: h.Base.ClaimFilter, Log: log}, h.Recorder, h.NewReporter(e.tenant, own.URL))
 	if err != nil {
 		log.Error("the hook settings of a tenant are invalid; its hook requests fail", "err", err)
 	}
-	return e.client
+	return e.client, replaced
 }
 
 // existingClient returns the client, or nil if none has been created.
@@ -89,10 +96,9 @@ func (e *hookEndpoint) seal() *hooks.Client {
 	return e.client
 }
 
-// retire closes the client of an endpoint that is no longer configured, after its requests have
+// retire closes a client that is no longer configured, after its requests have
 // had time to complete.
-func (s *Store) retire(e *hookEndpoint) {
-	client := e.seal()
+func (s *Store) retire(client *hooks.Client) {
 	if client == nil {
 		return
 	}
@@ -104,7 +110,7 @@ func (s *Store) retire(e *hookEndpoint) {
 	}
 	s.retiring.Go(func() {
 		defer client.Close()
-		timer := time.NewTimer(3 * s.hooks.Base.Timeout) // a request may spend two timeouts in the queue
+		timer := time.NewTimer(3 * client.Timeout()) // a request may spend two timeouts in the queue
 		defer timer.Stop()
 		select {
 		case <-timer.C:
@@ -113,7 +119,7 @@ func (s *Store) retire(e *hookEndpoint) {
 	})
 }
 
-// CloseHooks fails the requests to the tenants' hooks that are in progress, and waits for them.
+// CloseHooks fails the hook requests that are in progress, and waits for them.
 func (s *Store) CloseHooks() {
 	s.mu.Lock()
 	if !s.closed {
@@ -129,30 +135,37 @@ func (s *Store) CloseHooks() {
 			client.Close()
 		}
 	}
+	if shared := s.hooks.Load().Shared; shared != nil {
+		shared.Close()
+	}
 	s.retiring.Wait()
 }
 
 // clientOf returns the hook client for a tenant, or nil if there is none.
-func (s *Store) clientOf(e *entry) *hooks.Client {
+func (s *Store) clientOf(e *entry, h *Hooks) *hooks.Client {
 	if e.hooks == nil {
-		return s.hooks.Shared
+		return h.Shared
 	}
-	return e.hooks.open(&s.hooks)
+	client, replaced := e.hooks.open(h)
+	s.retire(replaced)
+	return client
 }
 
 // HasHooks reports whether any hook may have approved a request of the tenant.
 func (s *Store) HasHooks(tenant string) bool {
-	return s.hooks.Shared != nil || s.find(tenant).hooks != nil
+	return s.hooks.Load().Shared != nil || s.find(tenant).hooks != nil
 }
 
 // ConnectHook implements ports.Tenants.
-func (s *Store) ConnectHook(tenant string) ports.ConnectHook { return s.connectHookOf(s.find(tenant)) }
+func (s *Store) ConnectHook(tenant string) ports.ConnectHook {
+	return s.hooks.Load().connectHookOf(s.find(tenant))
+}
 
-func (s *Store) connectHookOf(e *entry) ports.ConnectHook {
+func (h *Hooks) connectHookOf(e *entry) ports.ConnectHook {
 	switch {
 	case e.hooks != nil && e.hooks.settings.Connect:
 		return ports.ConnectHookIdentifies
-	case e.hooks != nil, !s.hooks.Connect:
+	case e.hooks != nil, !h.Connect:
 		return ports.ConnectHookOff
 	case e.keys != nil: // a cookie for the operator's backend must not replace the tenant's token
 		return ports.ConnectHookApproves
@@ -160,24 +173,26 @@ func (s *Store) connectHookOf(e *entry) ports.ConnectHook {
 	return ports.ConnectHookIdentifies
 }
 
-// Connect implements ports.Decider. The tenant's settings may have changed since the handshake.
+// Connect implements ports.Decider. The settings may have changed since the handshake.
 func (s *Store) Connect(l ports.LoginRequest, done func(ports.Identity, error)) {
-	e := s.find(l.Tenant)
-	client := s.clientOf(e)
-	if client == nil || s.connectHookOf(e) == ports.ConnectHookOff {
+	e, h := s.find(l.Tenant), s.hooks.Load()
+	client := s.clientOf(e, h)
+	if client == nil || h.connectHookOf(e) == ports.ConnectHookOff {
 		done(ports.Identity{}, errNoHook)
 		return
 	}
+	headers := h.Base.Headers
 	if e.hooks != nil {
-		l.Header = maps.Clone(l.Header)
-		maps.DeleteFunc(l.Header, func(name, _ string) bool { return !slices.Contains(e.hooks.settings.Headers, name) })
+		headers = e.hooks.settings.Headers
 	}
+	l.Header = maps.Clone(l.Header)
+	maps.DeleteFunc(l.Header, func(name, _ string) bool { return !slices.Contains(headers, name) })
 	client.Connect(l, done)
 }
 
 // Decide implements ports.Decider.
 func (s *Store) Decide(q ports.DecisionRequest, done func([]byte, error)) {
-	if client := s.clientOf(s.find(q.Tenant)); client != nil {
+	if client := s.clientOf(s.find(q.Tenant), s.hooks.Load()); client != nil {
 		client.Decide(q, done)
 	} else {
 		done(nil, errNoHook)
@@ -186,14 +201,14 @@ func (s *Store) Decide(q ports.DecisionRequest, done func([]byte, error)) {
 
 // Call sends a client's RPC to its tenant's rpc hook, as described for hooks.Client.Call.
 func (s *Store) Call(call ports.Call) bool {
-	client := s.clientOf(s.find(call.Tenant))
+	client := s.clientOf(s.find(call.Tenant), s.hooks.Load())
 	return client != nil && client.Call(call)
 }
 
 // Invalidate removes cached decisions, as described for hooks.Client.Invalidate.
 func (s *Store) Invalidate(tenant, user, session string) {
-	if s.hooks.Shared != nil {
-		s.hooks.Shared.Invalidate(tenant, user, session)
+	if shared := s.hooks.Load().Shared; shared != nil {
+		shared.Invalidate(tenant, user, session)
 	}
 	if own := s.find(tenant).hooks; own != nil {
 		if client := own.existingClient(); client != nil {

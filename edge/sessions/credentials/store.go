@@ -25,7 +25,7 @@ import (
 // for concurrent use.
 type Store struct {
 	current atomic.Pointer[snapshot]
-	hooks   Hooks // set by OpenHooks
+	hooks   atomic.Pointer[Hooks] // replaced by SetHooks
 	sources []WebhookSource
 
 	mu       sync.Mutex
@@ -62,6 +62,7 @@ type WebhookSource func(*tenants.Tenant) []webhook.Receiver
 func New(r *tenants.Registry, sources ...WebhookSource) *Store {
 	s := &Store{sources: sources, closing: make(chan struct{})}
 	s.current.Store(&snapshot{byName: make(map[string]*entry)})
+	s.hooks.Store(new(Hooks))
 	r.Watch(s.apply)
 	return s
 }
@@ -98,7 +99,7 @@ func (s *Store) apply(old, set *tenants.Set) {
 	}
 	s.current.Store(next)
 	for _, h := range unused {
-		s.retire(h)
+		s.retire(h.seal())
 	}
 }
 

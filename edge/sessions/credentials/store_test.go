@@ -129,3 +129,27 @@ func TestBlockCutoff(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckNodeWide(t *testing.T) {
+	const secret = "the signing secret of the tenant a"
+	record, key := tenants.NewAPIKey("a", "backend")
+	set := tenants.NewSet(newTenant("a", 1, tenants.Settings{Auth: tenants.Auth{HMACSecret: secret}, APIKeys: []tenants.APIKey{record}}))
+	signing := NodeWide{Auth: auth.Config{HMACSecret: secret}}
+	keyFor := func(tenant string) NodeWide {
+		return NodeWide{APIKeys: []api.Key{{Tenant: tenant, Hash: sha256.Sum256([]byte(key))}}}
+	}
+	for name, tt := range map[string]struct {
+		before, next NodeWide
+		ok           bool
+	}{
+		"signing key":                  {NodeWide{}, signing, false},
+		"signing key for more tenants": {NodeWide{Auth: auth.Config{HMACSecret: secret, Tenant: "a"}}, signing, false},
+		"existing conflict":            {signing, NodeWide{Auth: auth.Config{HMACSecret: "new", HMACPrevious: secret}}, true},
+		"API key":                      {signing, keyFor(api.AnyTenant), false},
+		"API key for the same tenant":  {NodeWide{}, keyFor("a"), true},
+	} {
+		if err := CheckNodeWide(tt.before, tt.next, set); (err == nil) != tt.ok {
+			t.Errorf("%s: got %v, want accepted: %t", name, err, tt.ok)
+		}
+	}
+}

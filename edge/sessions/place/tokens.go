@@ -19,6 +19,7 @@ import (
 type Tokens struct {
 	Resumer *auth.Resumer
 	Window  time.Duration
+	Longest time.Duration // the longest Window that this process has used before
 	Self    string
 	View    func() *ring.View
 	Started time.Time // start time of this process
@@ -35,17 +36,22 @@ func (r Tokens) Issue(s ports.ResumeState) string {
 
 // Open implements ports.Resumer.
 func (r Tokens) Open(token string) (ports.ResumeState, error) {
+	if r.Window == 0 {
+		return ports.ResumeState{}, errors.New("node: session resumption is disabled")
+	}
 	c, err := r.Resumer.Open(token)
 	s := ports.ResumeState{Session: c.Session, Tenant: c.Tenant, User: c.User, Generation: c.Generation, Node: c.Node,
 		Issued: c.Expires.Add(-r.Window)}
+	// A token contains only its expiry, so one from before the window was shortened seems to come from the future.
+	outlasts := err == nil && r.Longest > r.Window && s.Issued.After(time.Now())
+	if outlasts {
+		s.Issued = c.Expires.Add(-r.Longest)
+	}
 	var failed *auth.Error
-	if errors.As(err, &failed) && failed.Reason == auth.ReasonExpired {
+	if outlasts || errors.As(err, &failed) && failed.Reason == auth.ReasonExpired {
 		word := home.ClassifyOldToken(r.View(), c.Node, r.Self, r.Started, time.Now(), r.Window)
 		s.Stale, s.CheckIssuer = word != home.TokenValid, word == home.TokenAskIssuer
 		return s, nil
-	}
-	if r.Window == 0 && err == nil {
-		return s, errors.New("node: session resumption is disabled")
 	}
 	return s, err
 }

@@ -51,3 +51,17 @@ func TestStaleTokens(t *testing.T) {
 		}
 	}
 }
+
+func TestTokenOfLongerWindow(t *testing.T) {
+	resumer, err := auth.NewResumer(auth.ResumeConfig{}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	issued := time.Now().Add(-10 * time.Minute).Truncate(time.Millisecond)
+	r := Tokens{Resumer: resumer, Window: time.Hour, Self: "a", View: func() *ring.View { return ring.NewView(nil) }, Started: issued}
+	token := r.Issue(ports.ResumeState{Session: "s", Tenant: "demo", Node: "a", Issued: issued})
+	r.Window, r.Longest = time.Minute, time.Hour
+	if s, err := r.Open(token); err != nil || !s.Stale || !s.Issued.Equal(issued) {
+		t.Errorf("got %+v, %v, want a stale token that was issued at %v", s, err, issued)
+	}
+}

@@ -30,10 +30,8 @@ type Admission struct {
 	// Immutable after New.
 	files         int      // sockets with a descriptor number at or above this value are refused; 0 means no limit
 	heldFiles     int      // the same kind of descriptor limit, but for refused sockets that are held open
-	passHeaders   []string // Config.PassHeaders
 	proxyFrom     networks // load balancers that send a PROXY header
 	forwardedFrom networks // proxies whose X-Forwarded-For header is trusted
-	paths         []string // Config.Paths
 	endpoints     []protocols.Endpoint
 	isBackend     func(*http.Request) bool
 	tenant        func(name string) *Tenant // may be nil
@@ -50,6 +48,7 @@ type Admission struct {
 	responses atomic.Uint64
 	draining  atomic.Bool
 	policy    atomic.Pointer[originPolicy]
+	requests  atomic.Pointer[requestRules]
 
 	mu           sync.Mutex
 	limits       Limits             // guarded by mu
@@ -85,13 +84,21 @@ type Config struct {
 
 // New returns an Admission with no connections.
 func New(c Config, r Recorder, log *slog.Logger) *Admission {
-	a := &Admission{files: ConnsWithin(c.Files), proxyFrom: c.ProxyFrom, forwardedFrom: c.ForwardedFrom, paths: c.Paths, endpoints: c.Endpoints, recorder: r, log: log,
+	a := &Admission{files: ConnsWithin(c.Files), proxyFrom: c.ProxyFrom, forwardedFrom: c.ForwardedFrom, endpoints: c.Endpoints, recorder: r, log: log,
 		created: time.Now(), origins: &originLog{log: log}, perIP: make(map[netip.Addr]int), limiter: c.Limiter, perTenant: make(map[string]int)}
 	a.heldFiles = a.files + (c.Files-a.files)/4 // refused sockets that are held open may use a quarter of the reserved descriptors
-	a.passHeaders, a.isBackend, a.tenant = c.PassHeaders, c.IsBackend, c.Tenant
 	a.catchingUp = c.IsCatchingUp
+	a.isBackend, a.tenant = c.IsBackend, c.Tenant
+	a.SetRequests(c.Paths, c.PassHeaders)
 	a.Set(c.Limits)
 	return a
+}
+
+type requestRules struct{ paths, passHeaders []string }
+
+// SetRequests replaces Config.Paths and Config.PassHeaders.
+func (a *Admission) SetRequests(paths, passHeaders []string) {
+	a.requests.Store(&requestRules{paths, passHeaders})
 }
 
 // Drain causes all new sockets to be refused.

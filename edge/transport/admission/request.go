@@ -169,7 +169,7 @@ func (a *Admission) ReadPath(r *http.Request) (tenant, path string, refusal *Ref
 		return tenant, "", nil
 	}
 	path = r.URL.EscapedPath()
-	if len(path) > names.MaxPathBytes || !slices.ContainsFunc(a.paths, func(pattern string) bool { return names.MatchPath(pattern, more) }) {
+	if len(path) > names.MaxPathBytes || !slices.ContainsFunc(a.requests.Load().paths, func(pattern string) bool { return names.MatchPath(pattern, more) }) {
 		return "", "", RefusePath
 	}
 	return tenant, path, nil

@@ -73,7 +73,7 @@ func (a *Admission) PassHeaders(tenant string) []string {
 	if t := a.findTenant(tenant); t != nil && t.headers != nil {
 		return t.headers
 	}
-	return a.passHeaders
+	return a.requests.Load().passHeaders
 }
 
 // tenantOf returns the tenant that the URL of a plain HTTP request names, without validating it.

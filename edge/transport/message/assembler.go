@@ -23,22 +23,25 @@ import (
 // loop as a coroutine (iter.Pull). The coroutine yields to the caller after reading all
 // bytes of the message.
 type assembler struct {
-	net   capture
-	next  func() (struct{}, bool)
-	stop  func()
-	yield func(struct{}) bool
-	input []byte
-	sink  func(text bool, payload []byte)
-	ended bool  // the gws read loop has exited
-	err   error // the error that ended the read loop
+	net      capture
+	limit    int // the largest message that gws accepts
+	next     func() (struct{}, bool)
+	stop     func()
+	yield    func(struct{}) bool
+	input    []byte
+	sink     func(text bool, payload []byte)
+	maxBytes int   // the limit for the current message
+	tooBig   bool  // the message has exceeded maxBytes
+	ended    bool  // the gws read loop has exited
+	err      error // the error that ended the read loop
 }
 
 // assemblerBufferBytes is the size of the gws read buffer. It can be small, because the
 // message is already in memory.
 const assemblerBufferBytes = 4096
 
-func newAssembler(u *gws.Upgrader, header http.Header) (*assembler, error) {
-	f := new(assembler)
+func newAssembler(u *gws.Upgrader, limit int, header http.Header) (*assembler, error) {
+	f := &assembler{limit: limit}
 	conn := assemblerConn{&f.net, f}
 	ws, err := u.UpgradeFromConn(conn, bufio.NewReaderSize(conn, assemblerBufferBytes),
 		&http.Request{Method: http.MethodGet, Header: header})
@@ -56,14 +59,23 @@ func newAssembler(u *gws.Upgrader, header http.Header) (*assembler, error) {
 
 // run assembles the raw frames of one message and passes the result to the sink callback.
 // It returns a WebSocket close code if the message is invalid, and 0 otherwise.
-func (f *assembler) run(message []byte, sink func(text bool, payload []byte)) cause.Code {
-	f.input, f.sink = message, sink
+func (f *assembler) run(message []byte, maxBytes int, sink func(text bool, payload []byte)) cause.Code {
+	f.input, f.maxBytes, f.sink = message, maxBytes, sink
 	f.next()
 	f.input, f.sink = nil, nil
 	if f.ended {
 		return inflateCause(f.err)
 	}
+	if f.tooBig {
+		return cause.TooBig
+	}
 	return 0
+}
+
+func (f *assembler) deliver(text bool, payload []byte) {
+	if f.tooBig = len(payload) > f.maxBytes; !f.tooBig {
+		f.sink(text, payload)
+	}
 }
 
 // capture is a net.Conn that absorbs the 101 response written by gws when an assembler is
@@ -117,7 +129,7 @@ type assemblerEvents struct{ gws.BuiltinEventHandler }
 // OnMessage implements gws.Event.
 func (assemblerEvents) OnMessage(ws *gws.Conn, m *gws.Message) {
 	defer m.Close()
-	ws.NetConn().(assemblerConn).assembler.sink(m.Opcode == gws.OpcodeText, m.Bytes())
+	ws.NetConn().(assemblerConn).assembler.deliver(m.Opcode == gws.OpcodeText, m.Bytes())
 }
 
 // OnClose implements gws.Event.
@@ -136,31 +148,29 @@ func assemblerHeader() http.Header {
 // Assemblers is a pool of assemblers that the connections of an engine share. A connection
 // borrows an assembler for one message at a time. The pool is safe for concurrent use.
 type Assemblers struct {
-	upgrader *gws.Upgrader
+	compression bool
 
-	mu   sync.Mutex
-	free []*assembler // guarded by mu; idle assemblers, at most maxFreeAssemblers
+	mu       sync.Mutex
+	limit    int           // guarded by mu; the highest size limit of any connection so far
+	upgrader *gws.Upgrader // guarded by mu; enforces that limit
+	free     []*assembler  // guarded by mu; idle assemblers, at most maxFreeAssemblers
 }
 
 // maxFreeAssemblers limits the number of idle assemblers in the pool. An assembler that is
 // returned to a full pool is stopped.
 const maxFreeAssemblers = 64
 
-// NewAssemblers returns an empty pool. maxMessageBytes limits a message both before and
-// after decompression. If compression is false, compressed messages are rejected.
-func NewAssemblers(maxMessageBytes int, compression bool) *Assemblers {
-	return &Assemblers{upgrader: gws.NewUpgrader(assemblerEvents{}, &gws.ServerOption{ReadMaxPayloadSize: maxMessageBytes,
-		ParallelGolimit: 1, NewSession: func() gws.SessionStorage { return nil }, PermessageDeflate: deflateOption(compression, runtime.GOMAXPROCS(0))})}
-}
+// NewAssemblers returns an empty pool. If compression is false, compressed messages are rejected.
+func NewAssemblers(compression bool) *Assemblers { return &Assemblers{compression: compression} }
 
-// Assemble reassembles and decompresses the raw frames of one message, and passes the
-// result to the sink callback. It returns a close code on failure, and 0 otherwise.
-func (p *Assemblers) Assemble(message []byte, sink func(text bool, payload []byte)) cause.Code {
-	f, err := p.get()
+// Assemble reassembles and decompresses the raw frames of one message, and passes the result to the
+// sink callback unless it exceeds maxBytes. It returns a close code on failure, and 0 otherwise.
+func (p *Assemblers) Assemble(message []byte, maxBytes int, sink func(text bool, payload []byte)) cause.Code {
+	f, err := p.get(maxBytes)
 	if err != nil {
 		return cause.Internal
 	}
-	if bad := f.run(message, sink); bad != 0 {
+	if bad := f.run(message, maxBytes, sink); bad != 0 {
 		f.stop() // a gws.Conn cannot be reused after an error
 		return bad
 	}
@@ -168,15 +178,26 @@ func (p *Assemblers) Assemble(message []byte, sink func(text bool, payload []byt
 	return 0
 }
 
-func (p *Assemblers) get() (*assembler, error) {
+// get returns an assembler whose limit is at least maxBytes.
+func (p *Assemblers) get(maxBytes int) (*assembler, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if n := len(p.free); n > 0 {
+	for n := len(p.free); n > 0; n-- {
 		f := p.free[n-1]
-		p.free = p.free[:n-1]
-		return f, nil
+		if p.free = p.free[:n-1]; f.limit >= maxBytes {
+			return f, nil
+		}
+		f.stop()
 	}
-	return newAssembler(p.upgrader, assemblerHeader())
+	if p.limit < maxBytes {
+		p.limit, p.upgrader = maxBytes, gws.NewUpgrader(assemblerEvents{}, &gws.ServerOption{
+			ReadMaxPayloadSize: maxBytes,
+			ParallelGolimit:    1,
+			NewSession:         func() gws.SessionStorage { return nil },
+			PermessageDeflate:  deflateOption(p.compression, runtime.GOMAXPROCS(0)),
+		})
+	}
+	return newAssembler(p.upgrader, p.limit, assemblerHeader())
 }
 
 func (p *Assemblers) put(f *assembler) {

@@ -44,7 +44,7 @@ func NewPeek(l frame.Limits) *Peek { return &Peek{guard: frame.NewGuard(l)} }
 
 // Feed appends b to p.Seen and classifies the first message. For FirstConnect, it also
 // returns the resume token. A compressed message is decompressed by the given Assemblers,
-// subject to their size limit.
+// subject to the connection's size limit.
 func (p *Peek) Feed(b []byte, protocol codec.Protocol, assemblers *Assemblers) (resumeToken string, first First) {
 	_, violation := p.guard.Scan(b)
 	p.Seen = append(p.Seen, b...)
@@ -81,7 +81,7 @@ func (p *Peek) decode(head frame.Header, raw []byte, protocol codec.Protocol, as
 		}
 	}
 	if head.RSV1 {
-		assemblers.Assemble(raw, decode)
+		assemblers.Assemble(raw, p.guard.MaxMessageBytes(), decode)
 		return commands
 	}
 	payload := bytes.Clone(raw[head.Offset:])

@@ -17,7 +17,7 @@ func FuzzPeek(f *testing.F) {
 	f.Add(frame.AppendCompressed(nil, frame.Text, []byte("x")), 2, true)
 	f.Add([]byte{0x81, 0xff, 0, 0, 0, 0, 0, 1, 0, 0, 1, 2, 3, 4}, 5, true)
 	limits := frame.Limits{AllowCompressed: true}
-	assemblers := NewAssemblers(frame.DefaultMaxMessageBytes, true)
+	assemblers := NewAssemblers(true)
 	f.Cleanup(assemblers.Close)
 	f.Fuzz(func(t *testing.T, b []byte, cut int, text bool) {
 		protocol := codec.Proto

@@ -165,7 +165,7 @@ func (in *Reader) collectFragment(head frame.Header, raw []byte, h Host, conn Co
 	in.rest.message = nil
 	first, _ := frame.Next(message)
 	notUTF8 := false
-	bad := h.Assemblers().Assemble(message, func(text bool, payload []byte) {
+	bad := h.Assemblers().Assemble(message, in.guard.MaxMessageBytes(), func(text bool, payload []byte) {
 		if notUTF8 = text && first.RSV1 && !utf8.Valid(payload); notUTF8 { // frame.Guard cannot check that compressed text is valid UTF-8
 			return
 		}

@@ -60,7 +60,7 @@ func (s *Server) authorize(c *streamConn, body []byte) ([]byte, error) {
 		s.recorder.StreamCommand(ProofSecret)
 		return commands, nil
 	case found, c.usesSecret.Load():
-	case s.config.RequireSecret:
+	case s.config.Load().RequireSecret:
 		s.secretWarning.Do(func() {
 			s.log.Warn("rejected an event stream command that did not include the stream's secret; update the client's SDK, or set edge.stream_secret to \"optional\"", "tenant", c.tenant)
 		})

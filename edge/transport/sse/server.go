@@ -12,6 +12,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -67,12 +68,14 @@ type Deps struct {
 // Server serves the event streams of a node.
 type Server struct {
 	// Immutable after New.
-	config    Config
 	admission *admission.Admission
 	engine    Engine
 	others    Forwarder
 	recorder  Recorder
 	log       *slog.Logger
+
+	config  atomic.Pointer[Config] // replaced by Reload
+	largest atomic.Int64           // the highest MaxMessageBytes so far
 
 	secretWarning rate.Sometimes // rate limiter for warnings about commands without a secret
 
@@ -82,8 +85,16 @@ type Server struct {
 
 // New returns a Server with no open event streams.
 func New(c Config, d Deps) *Server {
-	return &Server{config: c, admission: d.Admission, engine: d.Engine, others: d.Forwarder, recorder: d.Recorder, log: d.Logger,
+	s := &Server{admission: d.Admission, engine: d.Engine, others: d.Forwarder, recorder: d.Recorder, log: d.Logger,
 		secretWarning: rate.Sometimes{Interval: time.Hour}, all: make(map[string]*streamConn)}
+	s.Reload(c)
+	return s
+}
+
+// Reload replaces the settings. It must not be called concurrently with itself.
+func (s *Server) Reload(c Config) {
+	s.largest.Store(max(s.largest.Load(), int64(c.MaxMessageBytes)))
+	s.config.Store(&c)
 }
 
 // ServeHTTP serves the following requests to /ws/{tenant}:
@@ -121,11 +132,14 @@ var (
 )
 
 func (s *Server) servePost(w http.ResponseWriter, r *http.Request, tenant string) {
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, int64(s.config.MaxMessageBytes+maxSecretLine)))
+	name, limit := r.URL.Query().Get(admission.StreamQuery), s.config.Load().MaxMessageBytes
+	if name != "" { // an open stream keeps the limit that its client was told, which the engine enforces
+		limit = int(s.largest.Load())
+	}
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, int64(limit+maxSecretLine)))
 	_, commands, hasSecret := cutSecret(body)
-	name := r.URL.Query().Get(admission.StreamQuery)
 	switch {
-	case errors.As(err, new(*http.MaxBytesError)), len(commands) > s.config.MaxMessageBytes:
+	case errors.As(err, new(*http.MaxBytesError)), len(commands) > limit:
 		refuseCommands.Respond(w)
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		refuseSlowBody.Respond(w)
@@ -144,7 +158,7 @@ func (s *Server) servePost(w http.ResponseWriter, r *http.Request, tenant string
 func (s *Server) serveCommands(w http.ResponseWriter, r *http.Request, tenant, name string, body []byte) {
 	node, _, _ := strings.Cut(name, ".")
 	err := s.Command(tenant, name, body)
-	if errors.Is(err, ErrNoStream) && node != "" && node != s.config.Node && s.others != nil {
+	if errors.Is(err, ErrNoStream) && node != "" && node != s.config.Load().Node && s.others != nil {
 		err = s.others.Command(r.Context(), node, tenant, name, body)
 	}
 	_, _, hasSecret := cutSecret(body)
@@ -153,7 +167,7 @@ func (s *Server) serveCommands(w http.ResponseWriter, r *http.Request, tenant, n
 		w.WriteHeader(http.StatusNoContent)
 	case !errors.Is(err, ErrNoStream):
 		refuseBusy.Respond(w)
-	case s.config.RequireSecret && !hasSecret: // infer why the commands were rejected, because the node serving the stream does not report a reason
+	case s.config.Load().RequireSecret && !hasSecret: // infer why the commands were rejected, because the node serving the stream does not report a reason
 		refuseNoSecret.Respond(w)
 	default:
 		refuseNoStream.Respond(w)
@@ -209,7 +223,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, tenant string, co
 	if f == nil {
 		c.secret = rand.Text()
 	}
-	name := newName(s.config.Node, r)
+	name := newName(s.config.Load().Node, r)
 	defer s.register(name, c)() // register the stream before the client receives its name
 	c.open(name)
 	_, path, _ := s.admission.ReadPath(r) // ServeHTTP has already validated the path

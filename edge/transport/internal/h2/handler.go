@@ -54,7 +54,7 @@ type Handler struct {
 	// Immutable.
 	engine         Engine
 	pages          http.Handler
-	maxHeaderBytes int
+	maxHeaderBytes func() int
 
 	requests sync.WaitGroup
 	inFlight atomic.Int64 // number of requests in progress
@@ -63,7 +63,7 @@ type Handler struct {
 // NewHandler returns a Handler that passes WebSockets to e and all other requests to the
 // given http.Handler. A request is rejected with status 431 if its headers, formatted as
 // HTTP/1.1, would exceed maxHeaderBytes.
-func NewHandler(e Engine, pages http.Handler, maxHeaderBytes int) *Handler {
+func NewHandler(e Engine, pages http.Handler, maxHeaderBytes func() int) *Handler {
 	return &Handler{engine: e, pages: pages, maxHeaderBytes: maxHeaderBytes}
 }
 
@@ -90,7 +90,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	var request admission.Request
 	refusal := l.Counted.Check(resp, r)
-	if refusal == nil && headerBytes(r) > h.maxHeaderBytes {
+	if refusal == nil && headerBytes(r) > h.maxHeaderBytes() {
 		refusal = admission.RefuseHeaderTooBig
 	}
 	if refusal == nil {

@@ -43,7 +43,7 @@ const (
 
 // Config holds the limits that HTTP/2 shares with HTTP/1.1.
 type Config struct {
-	MaxHeaderBytes int           // maximum size of a request's headers
+	MaxHeaderBytes func() int    // returns the maximum size of a request's headers
 	HeaderTimeout  time.Duration // time allowed between the TLS handshake and the first request
 }
 
@@ -53,13 +53,9 @@ func Offered(c *tls.Config) bool { return c != nil && slices.Contains(c.NextProt
 // Server serves connections that have negotiated HTTP/2.
 type Server struct {
 	// Immutable after New.
-	config   Config
-	server   *http.Server
-	handler  *Handler
-	accepted chan *tls.Conn // unbuffered
-	done     chan struct{}  // closed by Close
-	finished chan struct{}  // closed when http.Server.Serve has returned
-	once     sync.Once
+	config  Config
+	servers *HTTPServers
+	handler *Handler
 
 	mu    sync.Mutex
 	links map[net.Conn]*link // guarded by mu; open connections
@@ -74,9 +70,14 @@ type link struct {
 // New returns a Server that passes WebSockets to e and all other requests to the given
 // http.Handler.
 func New(c Config, e Engine, pages http.Handler, log *slog.Logger) *Server {
-	s := &Server{config: c, handler: NewHandler(e, pages, c.MaxHeaderBytes), accepted: make(chan *tls.Conn), done: make(chan struct{}), finished: make(chan struct{}), links: make(map[net.Conn]*link)}
-	s.server = &http.Server{Handler: s.handler, ReadTimeout: ReadTimeout, WriteTimeout: WriteTimeout, IdleTimeout: idleTimeout,
-		MaxHeaderBytes: decodeFactor * c.MaxHeaderBytes,
+	s := &Server{config: c, handler: NewHandler(e, pages, c.MaxHeaderBytes), links: make(map[net.Conn]*link)}
+	s.servers = NewHTTPServers(c.MaxHeaderBytes, func(limit int) *http.Server { return s.newHTTPServer(limit, log) })
+	return s
+}
+
+func (s *Server) newHTTPServer(headerLimit int, log *slog.Logger) *http.Server {
+	return &http.Server{Handler: s.handler, ReadTimeout: ReadTimeout, WriteTimeout: WriteTimeout, IdleTimeout: idleTimeout,
+		MaxHeaderBytes: decodeFactor * headerLimit,
 		ErrorLog:       slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 		HTTP2:          &http.HTTP2Config{MaxConcurrentStreams: MaxStreams, MaxReceiveBufferPerStream: receiveBytes, MaxReceiveBufferPerConnection: linkBytes},
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
@@ -84,11 +85,6 @@ func New(c Config, e Engine, pages http.Handler, log *slog.Logger) *Server {
 		},
 		ConnState: s.stateChanged,
 	}
-	go func() {
-		defer close(s.finished)
-		s.server.Serve(listener{s})
-	}()
-	return s
 }
 
 // Serve takes ownership of a connection that has completed its TLS handshake. It does not
@@ -98,10 +94,7 @@ func (s *Server) Serve(c *tls.Conn, counted *admission.Link, onClose func()) {
 	s.mu.Lock()
 	s.links[c] = &link{Link{c, counted, firstRequest}, onClose}
 	s.mu.Unlock()
-	select {
-	case s.accepted <- c:
-	case <-s.done:
-		c.Close()
+	if !s.servers.Serve(c) {
 		s.stateChanged(c, http.StateClosed)
 	}
 }
@@ -138,30 +131,6 @@ func (s *Server) Goroutines() int {
 
 // Close closes all connections and waits for their requests to finish.
 func (s *Server) Close() {
-	s.once.Do(func() { close(s.done) })
-	s.server.Close()
-	<-s.finished
+	s.servers.Close()
 	s.handler.Wait()
 }
-
-// listener passes the connections from Server.Serve to net/http.
-type listener struct{ *Server }
-
-// Accept implements net.Listener.
-func (l listener) Accept() (net.Conn, error) {
-	select {
-	case c := <-l.accepted:
-		return c, nil
-	case <-l.done:
-		return nil, net.ErrClosed
-	}
-}
-
-// Close implements net.Listener.
-func (l listener) Close() error {
-	l.once.Do(func() { close(l.done) })
-	return nil
-}
-
-// Addr implements net.Listener.
-func (listener) Addr() net.Addr { return &net.TCPAddr{} }

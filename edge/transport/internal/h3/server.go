@@ -45,7 +45,7 @@ type Config struct {
 	TLS            *tls.Config   // shares its session tickets with TLS over TCP
 	HeaderTimeout  time.Duration // idle timeout for the handshake, and timeout for request headers
 	MaxSilence     time.Duration // idle timeout after the handshake
-	MaxHeaderBytes int           // maximum size of a request's headers
+	MaxHeaderBytes func() int    // returns the maximum size of a request's headers
 }
 
 // Server serves HTTP/3. Create it with New.
@@ -54,17 +54,22 @@ type Server struct {
 	config  Config
 	gate    Gate
 	handler *h2.Handler
-	http    *http3.Server
+	log     *slog.Logger
+	closed  context.Context // canceled by Close
+	close   context.CancelFunc
 
 	handshakes sync.WaitGroup
+	serving    sync.WaitGroup // one goroutine for each connection; incremented while mu is held
 	links      atomic.Int64
+
+	mu      sync.Mutex
+	byLimit map[int]*http3.Server // guarded by mu; nil after Close; a running server's header limit cannot change
 }
 
 // New returns a Server. Call Serve to start accepting connections.
 func New(c Config, g Gate, h *h2.Handler, log *slog.Logger) *Server {
-	s := &Server{config: c, gate: g, handler: h}
-	s.http = &http3.Server{Handler: s, IdleTimeout: idleTimeout, ReadHeaderTimeout: c.HeaderTimeout, MaxHeaderBytes: c.MaxHeaderBytes + fieldOverhead,
-		Logger: slog.New(debugOnly{log.Handler()}), ConnContext: s.connContext}
+	s := &Server{config: c, gate: g, handler: h, log: slog.New(debugOnly{log.Handler()}), byLimit: map[int]*http3.Server{}}
+	s.closed, s.close = context.WithCancel(context.Background())
 	return s
 }
 
@@ -88,10 +93,44 @@ func (s *Server) Serve(pc net.PacketConn) error {
 		return err
 	}
 	defer listener.Close()
-	if err := s.http.ServeListener(listener); !errors.Is(err, http.ErrServerClosed) {
-		return err
+	for {
+		c, err := listener.Accept(s.closed)
+		if s.closed.Err() != nil || errors.Is(err, quic.ErrServerClosed) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		s.startConn(c)
 	}
-	return nil
+}
+
+// startConn serves a connection with the current header limit. After Close, it leaves the connection
+// to be closed with the transport.
+func (s *Server) startConn(c *quic.Conn) {
+	limit := s.config.MaxHeaderBytes()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.byLimit == nil {
+		return
+	}
+	server := s.byLimit[limit]
+	if server == nil {
+		server = &http3.Server{
+			Handler:           s,
+			IdleTimeout:       idleTimeout,
+			ReadHeaderTimeout: s.config.HeaderTimeout,
+			MaxHeaderBytes:    limit + fieldOverhead,
+			Logger:            s.log,
+			ConnContext:       s.connContext,
+		}
+		s.byLimit[limit] = server
+	}
+	s.serving.Go(func() {
+		if err := server.ServeQUICConn(c); err != nil {
+			s.log.Debug("HTTP/3 connection failed", "err", err)
+		}
+	})
 }
 
 // tlsConfig returns the original TLS configuration. A copy would not see rotated session
@@ -167,7 +206,15 @@ func (s *Server) Goroutines() int { return linkGoroutines*int(s.links.Load()) + 
 
 // Close closes all connections and waits for their requests and handshakes to finish.
 func (s *Server) Close() {
-	s.http.Close()
+	s.mu.Lock()
+	all := s.byLimit
+	s.byLimit = nil
+	s.mu.Unlock()
+	for _, server := range all {
+		server.Close()
+	}
+	s.close()
+	s.serving.Wait()
 	s.handler.Wait()
 	s.handshakes.Wait()
 }

@@ -21,9 +21,8 @@ type Config struct {
 	CloseTimeout time.Duration
 	// Compression allows clients that negotiated permessage-deflate to be relayed.
 	Compression bool
-	// FrameLimits applies to the frames of relayed clients. AllowCompressed is set for each
-	// client from its handshake.
-	FrameLimits frame.Limits
+	// FrameLimits returns the limits for the frames of a newly relayed client.
+	FrameLimits func(deflate bool) frame.Limits
 }
 
 // Recorder collects relay metrics. Its methods must be safe for concurrent use and must not

@@ -66,9 +66,7 @@ func (k *lineSocket) open(client Client) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	defer k.recoverPanic()
-	limits := k.home.config.FrameLimits
-	limits.AllowCompressed = client.Deflate
-	k.in.Init(limits)
+	k.in.Init(k.home.config.FrameLimits(client.Deflate))
 	k.home.deps.Engine.Attach(k, client, func(c message.Conn) { k.conn = c })
 }
 
