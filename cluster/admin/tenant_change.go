@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -261,7 +262,7 @@ func (c *call) changeTenant(name string, build func(old *clusterv1.TenantRecord)
 		if err != nil {
 			return err
 		}
-		note, err := c.enableTenants()
+		note, err := c.enableTenants(hasProtocols(&clusterv1.TenantRecord{Document: cmd.GetPutTenant().GetDocument()}))
 		if err != nil {
 			return err
 		}
@@ -325,14 +326,25 @@ func (c *call) refreshView(consistency placement.Consistency) error {
 	return err
 }
 
+func hasProtocols(r *clusterv1.TenantRecord) bool {
+	return tenants.FromRecord(r).EncodeProtocols() != nil
+}
+
 // enableTenants raises the command set if it does not include tenants yet, and returns a note
 // for the operator. In a dry run, it changes only the request's view.
-func (c *call) enableTenants() (note string, err error) {
-	if c.view.State.GetCommandSet() >= ring.TenantSet {
+//
+// Settings for client protocols need no new command. They still require a later set, which keeps out
+// the releases that would ignore the implied channel rules or discard the settings in an edit.
+func (c *call) enableTenants(withProtocols bool) (note string, err error) {
+	set, first, feature := uint32(ring.TenantSet), "tenant", "tenants"
+	if withProtocols {
+		set, first, feature = ring.SettingsSet, "Pusher app of a tenant", "Pusher apps of tenants"
+	}
+	if c.view.State.GetCommandSet() >= set {
 		return "", nil
 	}
 	cmd := &clusterv1.Command{CommandSet: 1, Actor: c.actor.Name, ClusterId: c.r.Header.Get(headerCluster),
-		Body: &clusterv1.Command_SetCommandSet{SetCommandSet: &clusterv1.SetCommandSet{CommandSet: ring.TenantSet}}}
+		Body: &clusterv1.Command_SetCommandSet{SetCommandSet: &clusterv1.SetCommandSet{CommandSet: set}}}
 	state, result, err := c.applyToState(c.view.State, cmd)
 	if err == nil && !c.dryRun() {
 		result, err = c.propose(c.r.Context(), cmd)
@@ -343,13 +355,13 @@ func (c *call) enableTenants() (note string, err error) {
 	}
 	var refusal *api.Error
 	if errors.As(err, &refusal) && refusal.Reason == api.ReasonUnsupported {
-		return "", api.Errorf(api.ReasonUnsupported, "tenants require the current release on every node: %s", refusal.Message)
+		return "", api.Errorf(api.ReasonUnsupported, "%s require the current release on every node: %s", feature, refusal.Message)
 	}
 	if err != nil {
 		return "", err
 	}
 	c.view = c.view.Next(state)
-	return "the first tenant enables Raft command set 3, so nodes cannot be downgraded to a release without tenants", nil
+	return fmt.Sprintf("the first %s enables Raft command set %d, so nodes cannot be downgraded to a release without %s", first, set, feature), nil
 }
 
 // distributeTenants returns the nodes on which the committed changes are not in effect yet.

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"io"
+	"slices"
 	"strconv"
 
 	"google.golang.org/protobuf/proto"
@@ -54,7 +55,7 @@ func (s *Server) importTenants(c *call) (any, error) {
 		return result, nil
 	}
 	err = c.withTenantLock(func() (err error) {
-		if result.Message, err = c.enableTenants(); err != nil {
+		if result.Message, err = c.enableTenants(slices.ContainsFunc(records, hasProtocols)); err != nil {
 			return err
 		}
 		// Check the whole import first, so that a conflict does not leave it partly applied.

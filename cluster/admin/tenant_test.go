@@ -142,3 +142,22 @@ func TestTenantsNeedCurrentNodes(t *testing.T) {
 		t.Errorf("got %q, want the name of the old node", got.Message)
 	}
 }
+
+func TestTenantAppsNeedCurrentNodes(t *testing.T) {
+	const app = `{"pusher":{"id":"1","key":"k","secret":"hidden","previous_secret":"hidden2","webhook_url":"https://app.example/?hidden"}}`
+	g := newRig(t, nil, "n1")
+	register := func(set uint32) {
+		node := &clusterv1.Node{Id: "old", Incarnation: uint64(set), CommandSet: set}
+		g.cluster.Apply(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: node}}})
+	}
+	register(3)
+	into[api.TenantOutcome](t, g.ask("n1", "POST", "/v1/tenants", acme))
+	if got := wantReason(t, g.ask("n1", "PATCH", "/v1/tenants/acme", app), api.ReasonUnsupported); !strings.Contains(got.Message, "node old") {
+		t.Errorf("got %q, want the name of the old node", got.Message)
+	}
+	register(4)
+	got := into[api.TenantOutcome](t, g.ask("n1", "PATCH", "/v1/tenants/acme", app)).Tenant.Settings["pusher"]
+	if set := g.cluster.View().State.GetCommandSet(); set != 4 || got == nil || strings.Contains(fmt.Sprint(got), "hidden") {
+		t.Errorf("got command set %d and the app %v, want 4 and no secrets", set, got)
+	}
+}

@@ -100,8 +100,9 @@ func restoreTenants(s, backup *clusterv1.State) error {
 		return nil
 	}
 	ch := &change{index: s.GetModifyIndex() + 1, state: s}
-	if s.GetCommandSet() < TenantSet {
-		if o := ch.setCommandSet(TenantSet); !o.ok() {
+	// From SettingsSet on, the documents may contain Pusher apps, which older nodes must not ignore.
+	if set := min(max(backup.GetCommandSet(), TenantSet), SettingsSet); s.GetCommandSet() < set {
+		if o := ch.setCommandSet(set); !o.ok() {
 			return fmt.Errorf("the backup contains tenants, but %s", o.message)
 		}
 	}

@@ -216,3 +216,36 @@ func TestTenantDirectBudget(t *testing.T) {
 		t.Errorf("got %d bytes and %d events of the last tenant, want at most the limit and several events", td.budget.bytes, last)
 	}
 }
+
+// channelFormat reports the events of a channel as those of a session with the channel's name.
+type channelFormat struct{ plainFormat }
+
+func (channelFormat) Accepts(c Change) bool { return c.Channel != "0" }
+
+func (channelFormat) Encode(c Change) []byte {
+	return fmt.Appendf(nil, `{"id":"%s%s","type":%[1]q,"data":{"session":%[2]q}}`, c.Type, c.Channel)
+}
+
+// TestTenantFormat verifies that a receiver with a Format also gets the events that overflow its queue.
+func TestTenantFormat(t *testing.T) {
+	const channels = 100
+	w, x := newWorld(), newTarget(t)
+	w.capacity, x.Format, x.Channels = 20, channelFormat{}, []string{">"}
+	w.start(t).SetTenantReceivers("demo", 1, []Receiver{x.Receiver})
+	await(t, "the checkpoint", func() bool { _, number, _ := w.Load(t.Context(), formattedName); return number > 0 })
+	w.mu.Lock()
+	for step := range 3 { // the channels are occupied, are left, and reach the end of their delay
+		b := &clusterv1.JournalBatch{Node: "node-1", TimeMs: time.Now().Add(time.Duration(step) * FormatVacateDelay).UnixMilli()}
+		for i := range channels {
+			b.Holds = append(b.Holds, &clusterv1.JournalHold{Tenant: "demo", Channel: fmt.Sprint(i), Ended: step > 0})
+		}
+		w.batches = append(w.batches, b)
+	}
+	w.mu.Unlock()
+	x.await(t, 2*(channels-1))
+	for i := 1; i < channels; i++ {
+		if got := x.of(fmt.Sprint(i)); !slices.Equal(got, []string{ChannelOccupied, ChannelVacated}) {
+			t.Fatalf("channel %d: got %v", i, got)
+		}
+	}
+}
