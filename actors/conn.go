@@ -270,6 +270,9 @@ func (c *Conn) handle(e session.Event) {
 	case retryRejoins:
 		c.retryRejoins()
 		return
+	case topicsEnded:
+		c.leaveEndedTopics(e)
+		return
 	case expired:
 		c.handleExpiry()
 		return

@@ -28,7 +28,7 @@ func (c *Conn) readHistory(e session.ReadHistory) {
 // cachedPage serves a history query from the channel's hot buffer. It returns nil if the
 // buffer does not contain the requested range.
 func (ts *topics) cachedPage(key channelKey, q *clientv1.GetHistory) *clientv1.History {
-	t := ts.find(key)
+	t := ts.findFed(key)
 	if t == nil || q.Since == nil {
 		return nil
 	}

@@ -9,7 +9,7 @@ func (s *System) Purged(tenant, channel string, seq uint64, notify bool) {
 	if !s.gate.enter() {
 		return
 	}
-	t := s.topics.find(channelKey{tenant, channel})
+	t := s.topics.findFed(channelKey{tenant, channel})
 	if t == nil {
 		return
 	}

@@ -251,8 +251,8 @@ type progress struct {
 // inFlight reports whether the shard may still receive history items up to the given serial
 // number.
 func (t *topic) inFlight(shard int, serial uint64) bool {
-	p := t.progress.at(shard)
-	return !t.tail.Load().IsSent(serial) || p.sent.Load() > p.done
+	p, tail := t.progress.at(shard), t.tail.Load()
+	return tail == nil || !tail.IsSent(serial) || p.sent.Load() > p.done
 }
 
 // listWithMark adds the client to the topic's subscribers. The mark m identifies the
@@ -265,6 +265,9 @@ func (s *shard) listWithMark(r *recovery, m recent.Mark) {
 			p.marks = make(map[*Conn]recent.Mark)
 		}
 		p.marks[r.conn] = m
+	}
+	if r.topic.tail.Load() == nil { // the channel has lost its history during the recovery
+		_ = s.put(r.conn, s.gapFrame(r, nil))
 	}
 	s.addSubscriber(r.conn, r.topic)
 	s.finishJoin(r.join)

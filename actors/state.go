@@ -54,7 +54,7 @@ func (s *System) StateChanged(tenant string, change *clientv1.State) {
 	if !s.gate.enter() {
 		return
 	}
-	t := s.topics.find(channelKey{tenant, change.Channel})
+	t := s.topics.findFed(channelKey{tenant, change.Channel})
 	if t == nil || t.state == nil {
 		return // the last subscriber left while the change was in transit
 	}

@@ -338,6 +338,7 @@ func (s *System) Tick() {
 	s.topics.expire(now)
 	s.stateCaches.expire(now)
 	s.rejoins.retry()
+	s.reattachTopics()
 	s.releasePresence(false)
 	for _, sh := range s.shards {
 		if !sh.sweeping.Swap(true) { // skip the shard if its previous timeout sweep is still queued
@@ -395,7 +396,7 @@ func (s *System) DeliverLate(tenant string, p *clientv1.Publication, delay time.
 			return
 		}
 	}
-	t := s.topics.find(channelKey{tenant, p.Channel})
+	t := s.topics.findFed(channelKey{tenant, p.Channel})
 	if t == nil || t.state != nil {
 		return // the last subscriber left while the publication was in transit
 	}
@@ -422,7 +423,7 @@ func (s *System) Lost(tenant, channel string, p *clientv1.Position) {
 	if !s.gate.enter() {
 		return
 	}
-	t := s.topics.find(channelKey{tenant, channel})
+	t := s.topics.findFed(channelKey{tenant, channel})
 	if t == nil {
 		return
 	}
@@ -431,9 +432,13 @@ func (s *System) Lost(tenant, channel string, p *clientv1.Position) {
 		return
 	}
 	if it := tail.RecordLoss(p, s.millis.Load()); it != nil {
-		s.fanOut(&delivery{topic: t, item: it, notice: true}, &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Subscribed{
-			Subscribed: &clientv1.Subscribed{Channel: channel, Recoverable: true, Position: p}}}, outbox.SlowDisconnect)
+		s.fanOut(&delivery{topic: t, item: it, notice: true}, gapMessage(channel, p), outbox.SlowDisconnect)
 	}
+}
+
+// gapMessage reports a gap that ends at p. The position is nil if the channel has lost its history.
+func gapMessage(channel string, p *clientv1.Position) *clientv1.ServerMessage {
+	return &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Subscribed{Subscribed: &clientv1.Subscribed{Channel: channel, Recoverable: p != nil, Position: p}}}
 }
 
 // fanOut encodes m once for each wire format in use and sends the frames to the shards that
@@ -522,7 +527,7 @@ func (s *System) sendDirect(c *Conn, m *clientv1.ServerMessage) bool {
 }
 
 // SetRules replaces the channel rules for future commands and publications. Existing
-// subscriptions are kept.
+// subscriptions are kept; see ReviewSubscriptions and SuspendChannels.
 func (s *System) SetRules(rules []Rule) error {
 	c := s.config.Config
 	if c.Rules = rules; c.Validate() != nil {

@@ -28,7 +28,7 @@ type topic struct {
 	// tail holds the channel's position and recent publications. It is nil if the channel
 	// does not have history. Except on a state channel, it starts out non-nil. If the broker
 	// reports that the channel does not have history, finishSubscribe clears this field before
-	// the first subscriber joins.
+	// the first subscriber joins. A change of the channel's class also sets or clears it.
 	tail atomic.Pointer[recent.Tail]
 	// progress records how far each shard has processed the channel's publications. For a
 	// channel with history, it is allocated before the first subscriber joins.
@@ -50,6 +50,7 @@ type topic struct {
 	idleSince uint32 // value of System.millis when the last subscriber left
 	ready     bool   // the NATS server has registered the subscription
 	queued    bool   // the topic is in the linger queue
+	source    sourceState
 }
 
 // subscriberList holds a topic's subscribers in one shard. The "live" field is len(conns)
@@ -150,6 +151,7 @@ type topics struct {
 	byKey     map[channelKey]*topic // guarded by mu
 	waiters   map[*topic][]waiter   // guarded by mu; has entries only for topics that are not ready; nil if empty
 	lingering lingerQueue           // guarded by mu
+	moves     topicMoves            // guarded by mu
 }
 
 func newTopics(broker ports.Broker, hot *recent.Cache, config *settings) *topics {
@@ -158,13 +160,14 @@ func newTopics(broker ports.Broker, hot *recent.Cache, config *settings) *topics
 }
 
 // acquire takes a reference to a channel's topic on behalf of c. The connection receives a
-// session.Acquired event, possibly before this method returns. If the topic is new, the
+// session.Acquired event, possibly before this method returns. If the topic is new and not suspended, the
 // second result is true. The caller must then record its reference and call ts.subscribe.
 func (ts *topics) acquire(key channelKey, c *Conn, e session.Acquire) (t *topic, fresh bool) {
 	ts.mu.Lock()
 	t = ts.byKey[key]
 	if fresh = t == nil; fresh {
 		t = ts.create(key)
+		fresh = !ts.moves.postpone(t)
 	}
 	t.refs++
 	ready := t.ready
@@ -297,8 +300,10 @@ func (ts *topics) close() {
 // removeAndUnlock removes unused topics from the table, releases ts.mu, and then ends their
 // broker subscriptions. The caller must hold ts.mu.
 func (ts *topics) removeAndUnlock(gone []*topic) {
+	gone = slices.DeleteFunc(gone, func(t *topic) bool { return t.source == sourceEnded }) // it has stayed in the linger queue
 	for _, t := range gone {
 		delete(ts.byKey, t.key)
+		delete(ts.moves.dormant, t)
 	}
 	ts.mu.Unlock()
 	for _, t := range gone {
@@ -328,6 +333,16 @@ func (ts *topics) find(key channelKey) *topic {
 	ts.mu.RLock()
 	defer ts.mu.RUnlock()
 	return ts.byKey[key]
+}
+
+// findFed is like find, but returns nil while the topic is moving to another broker subscription.
+func (ts *topics) findFed(key channelKey) *topic {
+	ts.mu.RLock()
+	defer ts.mu.RUnlock()
+	if t := ts.byKey[key]; t != nil && t.source == sourceCurrent {
+		return t
+	}
+	return nil
 }
 
 // count returns the number of topics, including those that are being retained without

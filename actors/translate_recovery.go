@@ -36,7 +36,7 @@ func (c *Conn) announceData(e session.Join) {
 // reportsGap reports whether d tells its subscribers that they have lost publications.
 // Subscribers that want only the newest publication receive that publication instead.
 func (d *delivery) reportsGap() bool {
-	return d.notice && d.item != nil && d.item.Position != nil && !d.topic.isLatest()
+	return d.notice && (d.item == nil || d.item.Position != nil && !d.topic.isLatest())
 }
 
 // encodeGap returns the frame that reports the gap d to a client that speaks a dialect. The
@@ -44,9 +44,13 @@ func (d *delivery) reportsGap() bool {
 func (c *Conn) encodeGap(d *delivery) (f *outbox.Frame) {
 	f = outbox.NewFrame(nil) // the result if the translator panics
 	defer c.closeOnPanic()
+	var p *clientv1.Position // nil if the channel has lost its history
+	if d.item != nil {
+		p = d.item.Position
+	}
 	out := c.translate(func(t ports.Translator, out *ports.Translation) {
 		if r, ok := t.(ports.Recoverer); ok {
-			r.Lost(d.topic.key.channel, d.item.Position, out)
+			r.Lost(d.topic.key.channel, p, out)
 		}
 	})
 	f = c.outputOf(out)

@@ -46,8 +46,7 @@ type view struct {
 // mode, and takes a reference to that topic. If the selection includes every publication,
 // the result is t itself. Calling adjustCount with -1 releases the reference.
 func (ts *topics) acquireView(t *topic, selection session.Selection, now uint32) (*topic, error) {
-	tail := t.tail.Load()
-	selection.Latest = selection.Latest && tail != nil
+	selection.Latest = selection.Latest && t.tail.Load() != nil
 	if selection == (session.Selection{}) {
 		return t, nil
 	}
@@ -64,7 +63,7 @@ func (ts *topics) acquireView(t *topic, selection session.Selection, now uint32)
 		return nil, errTooManyViews
 	}
 	v := &topic{key: t.key, refs: 1, shards: perShard[subscriberList]{count: t.shards.count}, view: &view{main: t, selection: selection, lastSent: now}}
-	if tail != nil {
+	if tail := t.tail.Load(); tail != nil {
 		v.tail.Store(tail)
 		v.progress = &perShard[progress]{count: t.shards.count}
 	}
@@ -140,7 +139,7 @@ func (s *System) viewsFor(d *delivery, m *clientv1.ServerMessage) (views []*topi
 		return s.matchingViews(d.topic, d.item, m.GetPublication().GetTags())
 	}
 	for _, v := range d.topic.viewList() {
-		if v.isLatest() {
+		if v.isLatest() && d.item != nil {
 			s.resyncLatest(v, d.item)
 		} else {
 			views = append(views, v)
@@ -194,7 +193,7 @@ func (s *System) positionFrames(v *topic, p *clientv1.Position, recovered bool) 
 
 func (s *System) positionFrame(t *topic, w ports.Wire, p *clientv1.Position, recovered bool) *outbox.Frame {
 	return s.encoder.Message(w, &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Subscribed{
-		Subscribed: &clientv1.Subscribed{Channel: t.key.channel, Recoverable: true, Position: p, Recovered: recovered}}})
+		Subscribed: &clientv1.Subscribed{Channel: t.key.channel, Recoverable: p != nil, Position: p, Recovered: recovered}}})
 }
 
 // newestResult carries the broker's response to a request for a channel's newest

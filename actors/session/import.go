@@ -170,5 +170,8 @@ func (s *Session) terminate(e Terminate, out []Effect) []Effect {
 	}
 	sub := s.subs[i]
 	s.removeSubscription(i)
+	if !sub.joined {
+		return append(out, sub.fail(e.Err), Release{sub.channel})
+	}
 	return sub.leavePresence(append(out, Leave{Channel: sub.channel, Error: ErrorMessageFor(0, e.Err).GetError()}, Release{sub.channel}))
 }

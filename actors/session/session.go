@@ -98,6 +98,8 @@ func (s *Session) Step(e Event, out []Effect) []Effect {
 		return s.receive(e, out)
 	case Terminate:
 		return s.terminate(e, out)
+	case RulesChanged:
+		return s.reviewSubscriptions(e, out)
 	case Issued:
 		return s.runIssued(e, out)
 	case PingFrame:

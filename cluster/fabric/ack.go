@@ -47,6 +47,19 @@ func (h *historyClient) store(s *history.Stream, o bus.Outgoing, done func(*clie
 	h.storeAfter(0, s, o, done)
 }
 
+// withChannelEpoch returns a callback that converts a position in s to a position of the channel, and passes it to done.
+func withChannelEpoch(s *history.Stream, channel string, done func(*clientv1.Position, error)) func(*clientv1.Position, error) {
+	if !s.MayHaveOwnEpoch(channel) {
+		return done
+	}
+	return func(p *clientv1.Position, err error) {
+		if p != nil {
+			p.Incarnation = s.ChannelEpoch(p.Incarnation, channel)
+		}
+		done(p, err)
+	}
+}
+
 // checkWrite returns an error if a stream cannot accept a publication, whose subject is on hw.pub.
 // Purge markers are accepted by a paused stream, because they free space.
 func (f *Fabric) checkWrite(s *history.Stream, o bus.Outgoing) *status.Error {

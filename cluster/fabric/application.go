@@ -30,6 +30,14 @@ import (
 // For a channel without history, done is called after the data has been written to the
 // control link, which gives the caller backpressure.
 func (f *Fabric) Publish(tenant, key string, p *clientv1.Publication, done func(*clientv1.Position, error)) {
+	if f.held.selects(p.Channel) {
+		f.holdPublication(tenant, p, done, func(p *clientv1.Publication) { f.publishForBackend(tenant, key, p, done) })
+		return
+	}
+	f.publishForBackend(tenant, key, p, done)
+}
+
+func (f *Fabric) publishForBackend(tenant, key string, p *clientv1.Publication, done func(*clientv1.Position, error)) {
 	channel := p.Channel
 	o, bad := f.buildPublication(tenant, p)
 	if bad == nil {
@@ -56,7 +64,7 @@ func (f *Fabric) Publish(tenant, key string, p *clientv1.Publication, done func(
 		o.AddHeader(jetstream.MsgIDHeader, keyID(tenant, channel, key))
 		o.Data = bytes.Clone(o.Data) // copied because the message may be resent later
 	}
-	f.historyClient.store(stream, o, done)
+	f.historyClient.store(stream, o, withChannelEpoch(stream, channel, done))
 }
 
 var errPublishToState = &status.Error{Code: status.CodeBadName, Message: "cannot publish to a state channel; use the update method to change its keys"}

@@ -25,7 +25,7 @@ func (f *Fabric) OpenSnapshots(j *journal.Journal) (*snapshots.Store, error) {
 		return nil, streams.ErrNotConnected
 	}
 	configured, replicas := make(map[string]int64), make(map[string]int)
-	for _, c := range f.cfg.Classes {
+	for _, c := range f.classes() {
 		if c.HasStream() {
 			name := c.StreamName(f.cfg.Prefix)
 			configured[name], replicas[name] = c.MaxBytes(), c.Replicas
@@ -67,7 +67,7 @@ func (f *Fabric) RecheckStreams() {
 }
 
 // HasStreams reports whether any class stores its channels in JetStream.
-func (f *Fabric) HasStreams() bool { return f.history != nil }
+func (f *Fabric) HasStreams() bool { return len(f.history.All()) > 0 }
 
 // StreamsVerified returns nil if every history and state stream has been found usable since the
 // last call to RecheckStreams.

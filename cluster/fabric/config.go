@@ -116,8 +116,14 @@ type Config struct {
 	MaxInterests int
 
 	// Classes determines which channels have history. If it is empty, history is disabled
-	// for all channels. See history.Class.
+	// for all channels. See history.Class and Fabric.SetRules.
 	Classes history.Classes
+	// Version is the version of the stored settings that Classes comes from, or 0 if there are none.
+	Version uint64
+	// Subscribers must be set if SetRules may be called.
+	Subscribers Subscribers
+	// IsCatchingUp, if set, reports whether the cluster may have newer rules than this node. It must not block.
+	IsCatchingUp func() bool
 	// Reconcile reports whether this node should create and update the streams. If
 	// Reconcile is nil, the node always does so. Normally only one node per cluster has
 	// this role, but two nodes with the same configuration do not conflict. Reconcile is
@@ -250,10 +256,15 @@ func (c Config) leaderFunc() func() bool {
 }
 
 // historyConfig returns the configuration for package history.
-func (c Config) historyConfig() history.Config {
-	return history.Config{Prefix: c.Prefix, JetStreamDomain: c.JetStreamDomain, Classes: c.Classes, RecoveryMessages: c.RecoveryMessages,
+func (f *Fabric) historyConfig() history.Config {
+	c := f.cfg
+	h := history.Config{Prefix: c.Prefix, JetStreamDomain: c.JetStreamDomain, Classes: c.Classes, RecoveryMessages: c.RecoveryMessages,
 		RecoveryBytes: c.RecoveryBytes, RecoveryLimits: c.RecoveryLimits, FetchRate: c.FetchRate, PendingFetches: c.PendingFetches,
-		IsLeader: c.leaderFunc(), Now: c.nowFunc(), Tenants: c.Tenants, Removable: c.removable}
+		IsLeader: f.maintainsStreams, Now: c.nowFunc(), Tenants: c.Tenants, Removable: c.removable}
+	if c.Subscribers != nil && (c.Embedded.JetStream || c.URL != "") {
+		h.IsVersioned = func() bool { return f.changes.target.Load().Version > 0 }
+	}
+	return h
 }
 
 // nowFunc returns the clock function, which is simulated if the fabric was created by

@@ -22,7 +22,7 @@ func (f *Fabric) divert(m *nats.Msg, tenant, channel string) bool {
 	if f.cfg.Divert == nil {
 		return false
 	}
-	if i := f.cfg.Classes.Index(channel); i < 0 || !f.cfg.Classes[i].IsDiverted() {
+	if !f.classOf(channel).IsDiverted() {
 		return false
 	}
 	reply := m.Reply

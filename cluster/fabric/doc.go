@@ -91,6 +91,7 @@
 //   - expiryLoop expires pending requests and direct messages.
 //   - strayLoop decides whether this node forwards strays, and owns the subscriptions for
 //     them and forwards them.
+//   - changeLoop applies new channel rules. strayLoop then resumes the held writes.
 //   - canaryLoop sends the canary.
 //   - heartbeatLoop sends the node's heartbeats. The table of peers has its own mutex.
 //   - history.Retirer.Loop removes the subjects from streams that no channel class uses any
@@ -131,6 +132,8 @@
 //	acknowledgements    Config.PendingPublishes  error 503
 //	outbox of a tenant  PendingPublishBytes,     error 503, or 429 for a backend on NATS; Stats.PublishQueueFull
 //	                    maxOutboxWait
+//	held writes         half of the publish      error 503; Stats.HeldWritesRefused
+//	                    queue, maxHoldTime
 //	direct messages     maxPendingDirects        no "gone" is sent and the requester times out; Stats.VerdictsDropped
 //
 // # Guarantees and non-goals

@@ -11,7 +11,6 @@ import (
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
-	"hawser/proto/support/channelrule"
 	"hawser/proto/trace"
 )
 
@@ -22,9 +21,8 @@ const headerExported = "Hw-Exported"
 // the cluster exports each publication. It is the node that accepted the publication or, if a
 // backend sent the publication through NATS, the node that Config.Forward selects.
 type Export struct {
-	// Patterns must match all selected channels, and may match others.
-	Patterns []string
-	// Selects reports whether a channel is exported. It must always return the same result for a channel.
+	// Selects reports whether a channel is exported, which requires a class with Broadcast.
+	// Its results may change only in Rules.Activate.
 	Selects func(channel string) bool
 	// Send is called in the order of each publisher's publications. It must not block or retain p.
 	Send func(tenant string, p *clientv1.Publication)
@@ -37,13 +35,14 @@ func (e *Export) selects(channel string) bool { return e != nil && e.Selects(cha
 
 // exportSubjects returns the subjects on which the forwarding node finds the publications of
 // backends. Publications on hw.pub arrive there after they have been forwarded.
-func (f *Fabric) exportSubjects() (subjects []string) {
+func (f *Fabric) exportSubjects(classes history.Classes) (subjects []string) {
 	if f.cfg.Export == nil {
 		return nil
 	}
-	for _, pattern := range f.cfg.Export.Patterns {
-		filter, _ := history.Class{Rule: channelrule.Rule{Pattern: pattern}}.SubjectFilter()
-		subjects = append(subjects, f.subjects.Fire+"*."+filter)
+	for _, class := range classes {
+		if filter, _ := class.SubjectFilter(); class.Broadcast {
+			subjects = append(subjects, f.subjects.Fire+"*."+filter)
+		}
 	}
 	return subjects
 }

@@ -30,8 +30,8 @@ func (r publicationRecorder) Deliver(_ string, p *clientv1.Publication) {
 func TestExport(t *testing.T) {
 	exported, got := make(chan *clientv1.Publication, 64), publicationRecorder{newRecorder(), make(chan *clientv1.Publication, 64)}
 	cfg := testConfig()
-	cfg.Classes = history.Classes{{Rule: channelrule.Rule{Pattern: "room.local"}}, {Rule: channelrule.Rule{Pattern: "room.*"}}}
-	cfg.Export = &Export{Patterns: []string{"room.*"}, Send: func(_ string, p *clientv1.Publication) { exported <- proto.CloneOf(p) },
+	cfg.Classes = history.Classes{{Rule: channelrule.Rule{Pattern: "room.local"}}, {Rule: channelrule.Rule{Pattern: "room.*"}, Broadcast: true}}
+	cfg.Export = &Export{Send: func(_ string, p *clientv1.Publication) { exported <- proto.CloneOf(p) },
 		Selects: func(channel string) bool { return strings.HasPrefix(channel, "room.") && channel != "room.local" }}
 	var losses atomic.Int64
 	cfg.Export.Lost = func() { losses.Add(1) }

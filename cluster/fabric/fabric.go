@@ -81,9 +81,9 @@ type Fabric struct {
 	directs       *bus.PendingDirects
 	nodes         *bus.Nodes
 	peers         *peerWatch       // nil in a Manual
-	history       *history.History // nil if history is disabled for all channels
-	historyClient *historyClient   // nil if history is disabled for all channels
-	states        *state.Store     // nil if there are no state channels
+	history       *history.History // nil if no channel can have a stream
+	historyClient *historyClient   // nil if no channel can have a stream
+	states        *state.Store     // nil if there can be no state channels
 	expiryKick    chan struct{}    // wakes expiryLoop; capacity 1, never closed
 
 	// Close cancels ctx, which stops the loops. PublishLoop sends the remaining messages
@@ -100,6 +100,8 @@ type Fabric struct {
 	exportOnClose atomic.Bool
 	exported      atomic.Pointer[pausev1.Server] // set by shutdown if exportOnClose is true
 
+	changes   changes
+	held      heldWrites
 	conflicts conflicts
 	strays    strays
 	repeats   repeatFilter
@@ -162,7 +164,8 @@ func newFabric(cfg Config, receiver Receiver) *Fabric {
 		l := &bus.Link{Name: "data " + strconv.Itoa(i), Log: f.limitedLog, Outage: f.outage}
 		f.lanes = append(f.lanes, bus.NewLane(f.ctx, tuning, l, f.count))
 	}
-	f.history = history.New(cfg.historyConfig(), history.Node{Log: f.limitedLog, Outage: f.outage, Replicas: f.replicaPolicy, OnChange: f.handleEpochChange,
+	f.initChanges()
+	f.history = history.New(f.historyConfig(), history.Node{Log: f.limitedLog, Outage: f.outage, Replicas: f.replicaPolicy, OnChange: f.handleEpochChange,
 		OnRouting: f.handleRouting})
 	f.states = f.newStates()
 	f.historyClient = newHistoryClient(f)
@@ -251,9 +254,12 @@ func (f *Fabric) run() {
 	f.loops.Go(func() { f.expiryLoop(f.ctx) })
 	f.loops.Go(func() { f.canaryLoop(f.ctx) })
 	f.loops.Go(func() { f.peers.heartbeatLoop(f.ctx) })
-	retirer := history.NewRetirer(f.cfg.historyConfig(), f.limitedLog)
+	retirer := history.NewRetirer(f.historyConfig(), f.classes, f.limitedLog)
 	f.loops.Go(func() { retirer.Loop(f.ctx, f.control.Connection) })
 	f.loops.Go(func() { f.strayLoop(f.ctx) })
+	if f.cfg.Subscribers != nil {
+		f.loops.Go(f.changeLoop)
+	}
 	if f.cfg.Tenants != nil {
 		f.cfg.Tenants.Watch(f.handleTenants)
 	}
@@ -283,6 +289,7 @@ func (f *Fabric) shutdown(ctx context.Context) {
 	defer close(f.closed)
 	f.closeLog()
 	f.loops.Wait()
+	f.held.close()
 	f.states.Close()
 	f.history.Stop()
 	if f.historyClient != nil {
@@ -396,8 +403,8 @@ func (f *Fabric) Unsubscribe(tenant, channel string) {
 // sender and the trace context are included if they are set. PublishChannel copies the
 // data. The done callback is called once, with nil or a *status.Error, and must not block.
 //
-// For a channel without history, done is called before PublishChannel returns. A nil error
-// indicates only that the publication has been queued. It fails with code 503 unless this
+// For a channel without history, done is called before PublishChannel returns, unless the channel's
+// rule is changing. A nil error indicates only that the publication has been queued. It fails with code 503 unless this
 // node is in contact with all nodes that serve clients.
 //
 // For a channel with history, done may be called on any goroutine. A nil error guarantees
@@ -405,6 +412,14 @@ func (f *Fabric) Unsubscribe(tenant, channel string) {
 // errors with code 503, the publication may have been stored anyway. In that case, the error
 // message mentions the possibility.
 func (f *Fabric) PublishChannel(tenant string, p *clientv1.Publication, done func(*clientv1.Position, error)) {
+	if f.held.selects(p.Channel) {
+		f.holdPublication(tenant, p, done, func(p *clientv1.Publication) { f.publishForClient(tenant, p, done) })
+		return
+	}
+	f.publishForClient(tenant, p, done)
+}
+
+func (f *Fabric) publishForClient(tenant string, p *clientv1.Publication, done func(*clientv1.Position, error)) {
 	o, bad := f.buildPublication(tenant, p)
 	if bad == nil {
 		bad = f.checkRoute(p.Channel)
@@ -419,7 +434,7 @@ func (f *Fabric) PublishChannel(tenant string, p *clientv1.Publication, done fun
 		return
 	}
 	o.Subject = f.subjects.Pub + tenant + "." + names.Subject(p.Channel)
-	f.historyClient.publish(s, o, done)
+	f.historyClient.publish(s, o, withChannelEpoch(s, p.Channel, done))
 }
 
 // buildPublication converts p to a NATS message on the channel's hw.fire subject. It
@@ -486,7 +501,10 @@ func (f *Fabric) dispatchLoop(n *bus.Lane) {
 			n.EndPosts()
 			return
 		}
-		if m != bus.WakeMessage {
+		if m == flushMessage {
+			f.changes.unflushed.Add(-1)
+			signal(f.changes.kick)
+		} else if m != bus.WakeMessage {
 			f.dispatch(n, m)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // historyClient is the part of a Fabric that publishes and subscribes to channels with
-// history. A Fabric without such channels has a nil historyClient. The open and expire
+// history. A Fabric that cannot have such channels has a nil historyClient. The open and expire
 // methods accept a nil receiver.
 type historyClient struct {
 	// Immutable after newHistoryClient.
@@ -30,8 +30,7 @@ type historyClient struct {
 	channelsRefused   atomic.Uint64
 }
 
-// newHistoryClient returns the history client for f, or nil if history is disabled for all
-// channels.
+// newHistoryClient returns the history client for f, or nil if f has no History.
 func newHistoryClient(f *Fabric) *historyClient {
 	if f.history == nil {
 		return nil
@@ -113,15 +112,16 @@ func (h *historyClient) fetch(s *history.Stream, tenant, name string, since *cli
 	}
 	c := h.newChannel(s, tenant, name)
 	h.fetches.Add(1)
+	epoch := history.StreamEpoch(since.GetIncarnation())
 	q := &history.FetchRequest{
 		Stream: c.stream, Subject: c.storedSubject, Channel: c.name,
-		Epoch: since.GetIncarnation(), Since: since.GetSeq(),
+		Epoch: epoch, Since: since.GetSeq(),
 		Done: func(a history.FetchResult) {
 			defer h.history.ReleaseSlot()
 			switch {
 			case a.Err != nil:
 				done(nil, false, a.Err)
-			case !a.Recovered || a.CrossesPurge():
+			case !a.Recovered || a.CrossesPurge() || s.ChannelEpoch(epoch, name) != since.GetIncarnation():
 				h.unproven.Add(1)
 				done(nil, false, nil)
 			case a.Short:

@@ -15,8 +15,24 @@ import (
 // regular traffic too. Strays for such patterns therefore arrive on a separate subject. See
 // mapStrays.
 func (f *Fabric) straySubjects() (subjects []string) {
-	subjects = f.relaySubjects()
-	classes, embedded := f.cfg.Classes, f.cfg.URL == ""
+	subjects = append(f.relaySubjects(), f.straySubjectsOf(f.classes())...)
+	if f.changes.isRunning() { // another node may install its new mappings first
+		subjects = append(subjects, f.straySubjectsOf(f.changes.target.Load().Classes)...)
+	}
+	mayLackMapping := f.history.HasTenants() || f.rulesDiffer() || f.held.tables.Load() != nil // on the server of any node
+	for _, s := range f.history.All() {
+		// A direct stream would store a forwarded publication a second time.
+		if filter, _ := s.Class().SubjectFilter(); s.Class().IsHistory() && s.IsIndirect() && (mayLackMapping || s.StaysIndirect()) {
+			subjects = append(subjects, f.subjects.Pub+"*."+filter)
+		}
+	}
+	slices.Sort(subjects)
+	return slices.Compact(subjects)
+}
+
+// straySubjectsOf returns the part of straySubjects that the classes determine.
+func (f *Fabric) straySubjectsOf(classes history.Classes) (subjects []string) {
+	embedded := f.cfg.URL == ""
 	for i, class := range classes {
 		filter, exact := class.SubjectFilter()
 		if class.IsState() && !exact {
@@ -34,28 +50,28 @@ func (f *Fabric) straySubjects() (subjects []string) {
 			subjects = append(subjects, pub, fire)
 		case mixed && !exact && embedded: // no mapping can separate the strays from regular traffic
 			subjects = append(subjects, pub, fire)
-		case mixed || embedded && f.shadowsHistory(i):
+		case mixed || embedded && shadowsHistory(classes, i):
 			subjects = append(subjects, f.subjects.Stray+">")
 		case class.IsHistory():
 			subjects = append(subjects, fire)
 		default:
 			subjects = append(subjects, pub)
 		}
-		if classes.IsIndirect(i) && !(exact && embedded) {
+		if s := f.streamOf(class); classes.IsIndirect(i) && !(exact && embedded) && (s == nil || s.IsIndirect() || !f.changes.isRunning()) {
 			subjects = append(subjects, pub)
 		}
 	}
-	if f.history.HasTenants() || f.history != nil && f.rulesDiffer() { // the servers of nodes with other rules may lack a mapping
-		for _, s := range f.history.All() {
-			// A direct stream would store a forwarded publication a second time.
-			if filter, _ := s.Class.SubjectFilter(); s.Class.IsHistory() && s.IsIndirect() {
-				subjects = append(subjects, f.subjects.Pub+"*."+filter)
-			}
+	return append(subjects, f.exportSubjects(classes)...)
+}
+
+// streamOf returns the shared stream of a class with history, or nil if this node has none.
+func (f *Fabric) streamOf(class history.Class) *history.Stream {
+	for _, s := range f.history.All() {
+		if class.IsHistory() && s.Class().Pattern == class.Pattern && s.Name == class.StreamName(f.cfg.Prefix) {
+			return s
 		}
 	}
-	subjects = append(subjects, f.exportSubjects()...)
-	slices.Sort(subjects)
-	return slices.Compact(subjects)
+	return nil
 }
 
 // isPlainCatchAll reports whether a class matches all channels and has no stream.
@@ -64,8 +80,7 @@ func isPlainCatchAll(c history.Class) bool { return c.Pattern == ">" && !c.HasSt
 // shadowsHistory reports whether class i is a state class that overlaps a later class with
 // history. Without a mapping, the stream of the later class would acknowledge publications on
 // the state channels.
-func (f *Fabric) shadowsHistory(i int) bool {
-	classes := f.cfg.Classes
+func shadowsHistory(classes history.Classes, i int) bool {
 	return classes[i].IsState() && slices.ContainsFunc(classes[i+1:], func(later history.Class) bool {
 		return later.IsHistory() && names.Overlap(classes[i].Pattern, later.Pattern)
 	})
@@ -92,20 +107,24 @@ func (f *Fabric) strayMappings() (needed []mapping) {
 // classMappings returns the destination of each class's hw.pub and hw.fire subjects, in
 // class order. The destinations contain wildcards instead of placeholders.
 func (f *Fabric) classMappings() (all []mapping) {
-	classes := f.cfg.Classes
+	classes := f.classes()
 	for i, class := range classes {
 		filter, exact := class.SubjectFilter()
 		if class.IsState() && !exact || class.PubOnly {
 			continue
 		}
+		if old := f.changes.mapped.Load(); !exact && !slices.ContainsFunc(old.Classes, func(c history.Class) bool { return c.Pattern == class.Pattern }) {
+			continue // the forwarding node is not ready for the other channels that the filter matches
+		}
+		s := f.streamOf(class)
 		for _, prefix := range []string{f.subjects.Pub, f.subjects.Fire} {
 			to, wrong := prefix, class.IsHistory() != (prefix == f.subjects.Pub)
 			switch {
 			case !exact: // the filter matches other classes too, so the forwarding node must decide
 			case class.IsDiverted():
-			case wrong && (classes.Mixed(i) || f.shadowsHistory(i)):
+			case wrong && (classes.Mixed(i) || shadowsHistory(classes, i)):
 				to = f.subjects.Stray + strings.TrimPrefix(prefix, f.cfg.Prefix+".")
-			case !wrong && classes.IsIndirect(i):
+			case !wrong && (classes.IsIndirect(i) || s != nil && s.StaysIndirect()):
 				to = class.IndirectPrefix(f.cfg.Prefix)
 			}
 			// NATS would replace an earlier mapping that has the same source.
@@ -141,13 +160,22 @@ func (f *Fabric) mapStrays() error {
 	}
 	f.strays.mapping.Lock()
 	defer f.strays.mapping.Unlock()
-	for _, m := range f.strayMappings() {
+	account, old, next := f.server.NATS().GlobalAccount(), f.strays.mappings, f.strayMappings()
+	kept := 0
+	for kept < min(len(old), len(next)) && old[kept].from == next[kept].from {
+		kept++
+	}
+	for _, m := range slices.Backward(old[kept:]) { // NATS keeps the order only if the last mapping is removed
+		account.RemoveMapping(m.from)
+	}
+	f.strays.mappings = next
+	for _, m := range next {
 		// With tenants, the forwarding node must choose the stream. The mapping is replaced, because
 		// removing it would change the order of the others.
 		if history.IsIndirectSubject(f.cfg.Prefix, m.to) && (f.mayHaveTenants() || f.history.IsDirectNow(m.to)) {
 			m.to = mappingDestination(m.from)
 		}
-		if err := f.server.NATS().GlobalAccount().AddMapping(m.from, m.to); err != nil {
+		if err := account.AddMapping(m.from, m.to); err != nil {
 			return err
 		}
 	}
@@ -157,8 +185,8 @@ func (f *Fabric) mapStrays() error {
 // Forwards reports whether publications sent to the wrong subject for a channel still reach
 // its subscribers.
 func (f *Fabric) Forwards(channel string) bool {
-	if i := f.cfg.Classes.Index(channel); i >= 0 && f.cfg.Classes[i].PubOnly {
+	if f.classOf(channel).PubOnly {
 		return false
 	}
-	return f.server != nil || f.cfg.Classes.Forwards(channel)
+	return f.server != nil || f.classes().Forwards(channel)
 }

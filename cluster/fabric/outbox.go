@@ -106,6 +106,18 @@ func (o *outboxes) isOverflowing(tenant string) bool {
 	return o.overflowing.Held(tenant) > 0
 }
 
+// hasOlder reports whether a parcel has been waiting since before the given time.
+func (o *outboxes) hasOlder(t time.Time) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, b := range o.all {
+		if len(b.queue) > 0 && b.queue[0].queued.Before(t) {
+			return true
+		}
+	}
+	return false
+}
+
 // pump sends what the window and the stream allow. The caller must hold mu, which pump releases.
 func (o *outboxes) pump(b *outbox) {
 	defer o.mu.Unlock()

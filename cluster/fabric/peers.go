@@ -153,7 +153,7 @@ func (w *peerWatch) update(change func(*peers.Table)) {
 	if before := w.state.Swap(&s); before.Losses != s.Losses && s.Err == nil {
 		w.f.checkChannels() // their live messages took the same path
 	}
-	w.f.server.SetAccepting(s.Err == nil)
+	w.f.server.SetAccepting(s.Err == nil && !w.f.isCatchingUp()) // the subject mappings may be outdated
 	if w.table.HasNews() {
 		w.wake()
 	}
@@ -194,7 +194,7 @@ func (w *peerWatch) sendHeartbeat(isDue bool) {
 }
 
 func (w *peerWatch) encode(h peers.Heartbeat) *nats.Msg {
-	h.Announcement = w.f.conflicts.announcement
+	h.Announcement = *w.f.conflicts.announcement.Load()
 	text, _ := json.Marshal(h) // the type contains nothing that can fail
 	m := &nats.Msg{Subject: w.subject(subjectPeer, h.Node), Header: nats.Header{headerHeartbeat: {string(text)}}}
 	if servers := w.f.server.Servers(); servers != nil {

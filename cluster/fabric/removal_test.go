@@ -21,9 +21,10 @@ import (
 
 // inside is a cluster of embedded servers, each with its own route address.
 type inside struct {
-	t      *testing.T
-	name   string // name of the NATS cluster; set by open
-	routes []string
+	t        *testing.T
+	name     string // name of the NATS cluster; set by open
+	routes   []string
+	receiver Receiver // for the next node; if nil, it gets a recorder
 }
 
 // clusterName returns a unique NATS cluster name. Servers keep dialing their stopped peers,
@@ -44,7 +45,7 @@ func (c *inside) open(id string, change func(*Config)) *Fabric {
 		if change != nil {
 			change(&cfg)
 		}
-		f, err := Open(c.t.Context(), cfg, newRecorder())
+		f, err := Open(c.t.Context(), cfg, cmp.Or[Receiver](c.receiver, newRecorder()))
 		if err != nil && strings.Contains(err.Error(), "cannot listen on "+listen) {
 			continue // another server took the port first
 		}

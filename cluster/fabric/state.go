@@ -6,7 +6,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// States returns the store of state channels. It is nil if no class has state, and its
+// States returns the store of state channels. It is nil if no class can have state, and its
 // methods then report that a channel is not a state channel.
 func (f *Fabric) States() *state.Store { return f.states }
 
@@ -15,14 +15,18 @@ func (f *Fabric) newStates() *state.Store {
 	if onChange == nil {
 		onChange = func(string, *clientv1.State) {}
 	}
-	return state.New(state.Config{History: f.history, JetStreamDomain: f.cfg.JetStreamDomain, Embedded: f.cfg.URL == "", Limits: f.cfg.StateLimits,
-		IsLeader: f.cfg.leaderFunc(), OnChange: onChange, OnTenantLimit: f.cfg.OnStateLimit, CheckRoute: f.CheckRoute,
-		IsPaused: f.disk.isPaused, OnPaused: f.countDiskRefusal, Log: f.limitedLog, Outage: f.outage})
+	cfg := state.Config{History: f.history, JetStreamDomain: f.cfg.JetStreamDomain, Embedded: f.cfg.URL == "", Limits: f.cfg.StateLimits,
+		IsLeader: f.maintainsStreams, OnChange: onChange, OnTenantLimit: f.cfg.OnStateLimit, CheckRoute: f.CheckRoute,
+		IsPaused: f.disk.isPaused, OnPaused: f.countDiskRefusal, Log: f.limitedLog, Outage: f.outage}
+	if f.cfg.Subscribers != nil {
+		cfg.Hold, cfg.IsChanging = f.held.add, f.held.selects
+	}
+	return state.New(cfg)
 }
 
 // handleEpochChange notifies the readers of a stream that it has a new epoch.
 func (f *Fabric) handleEpochChange(s *history.Stream) {
-	if s.Class.IsState() {
+	if s.Class().IsState() {
 		f.states.RecheckStream(s)
 	} else {
 		f.historyClient.handleEpochChange(s)

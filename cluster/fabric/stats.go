@@ -54,6 +54,11 @@ type Stats struct {
 	Links int `metric:"hawser_fabric_connections"`
 	// Number of this node's NATS connections that are up.
 	LinksUp int `metric:"hawser_fabric_connections_up"`
+	// Number of publications and updates that had to wait because the rule of their channel was changing.
+	WritesHeld uint64 `metric:"hawser_fabric_rule_change_held_total"`
+	// Number of publications and updates that were refused because the rule of their channel took too long to change, or
+	// because too many were waiting.
+	HeldWritesRefused uint64 `metric:"hawser_fabric_rule_change_refused_total"`
 	// Number of times that this node reconnected to NATS, summed over all of its NATS connections.
 	Reconnects uint64        `metric:"hawser_fabric_reconnects_total"`
 	CanaryRTT  time.Duration // round-trip time of the latest test message, or 0 if none has arrived
@@ -183,6 +188,7 @@ func (f *Fabric) Stats() Stats {
 		f.historyClient.addStats(&s)
 	}
 	f.disk.addStats(&s)
+	s.WritesHeld, s.HeldWritesRefused = f.held.total.Load(), f.held.refused.Load()
 	for _, l := range f.allLinks() {
 		s.Links++
 		if l.IsConfirmed() {

@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"golang.org/x/time/rate"
 
+	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
 	"hawser/proto/names"
@@ -61,10 +62,13 @@ type strays struct {
 	queued, queuedBytes int       // publications queued since the last wait for the control link
 	exporting           exporterState
 
-	mapping sync.Mutex // serializes mapStrays
+	mapping  sync.Mutex // serializes mapStrays
+	mappings []mapping  // as installed; guarded by mapping
 
 	replaced   atomic.Bool            // true if another node has started forwarding
 	heardAt    atomic.Int64           // when another node last announced that it is forwarding, in Unix nanoseconds
+	obsolete   atomic.Bool            // true if the subjects of earlier classes can be dropped
+	rounds     atomic.Uint64          // number of calls to updateForwarding that strayLoop has completed
 	outdated   atomic.Bool            // true if subjects must be computed again
 	warnFrom   atomic.Int64           // when refuse may log again, in nanoseconds since Fabric.start
 	droppedFor atomic.Pointer[string] // the tenant that refuse last logged
@@ -91,6 +95,8 @@ func (f *Fabric) strayLoop(ctx context.Context) {
 		if err := f.updateForwarding(time.Now()); err != nil {
 			f.limitedLog.Warn("cannot subscribe to misdirected publications; any that are sent to the wrong NATS subject for their channel will be lost", "err", err)
 		}
+		f.strays.rounds.Add(1)
+		f.held.resumeDue(time.Now())
 		f.checkExport(time.Now())
 		f.followLeader()
 	}
@@ -100,10 +106,16 @@ func (f *Fabric) strayLoop(ctx context.Context) {
 // forwarding role, and unsubscribes after it loses the role.
 func (f *Fabric) updateForwarding(now time.Time) error {
 	s := &f.strays
-	mine := f.cfg.Forward == nil || f.cfg.Forward()
+	mine := (f.cfg.Forward == nil || f.cfg.Forward()) && !f.isCatchingUp()
 	if mine {
 		s.since = now
 		s.replaced.Store(false)
+	}
+	if f.held.tables.Load() == nil && !f.rulesDiffer() && s.obsolete.Swap(false) {
+		s.subjects = f.straySubjects()
+		s.subs = slices.DeleteFunc(s.subs, func(sub *nats.Subscription) bool {
+			return !slices.Contains(s.subjects, sub.Subject) && sub.Drain() == nil
+		})
 	}
 	if s.outdated.Swap(false) {
 		s.subjects = slices.Compact(slices.Sorted(slices.Values(append(f.straySubjects(), s.subjects...))))
@@ -149,10 +161,7 @@ func (f *Fabric) listenForForwarder() error {
 		}
 		f.strays.replaced.Store(true)
 		f.strays.heardAt.Store(time.Now().UnixNano())
-		select {
-		case f.strays.kick <- struct{}{}:
-		default:
-		}
+		signal(f.strays.kick)
 	})
 	return err
 }
@@ -184,7 +193,43 @@ func (f *Fabric) forwardStray(m *nats.Msg) {
 		f.foreign.Add(1)
 		return
 	}
-	if i := f.cfg.Classes.Index(channel); i >= 0 && f.cfg.Classes[i].IsState() {
+	p := stray{Msg: m, tenant: tenant, channel: channel, isPub: k == bus.KindPub, isMapped: mapped}
+	if !f.held.selects(channel) {
+		f.routeStray(p)
+	} else if class := f.classOf(channel); mapped || class.IsState() || class.IsDiverted() || !p.isRegular(f.findStream(tenant, channel)) {
+		f.holdStray(p)
+	}
+}
+
+// A stray is a publication that the forwarding node has received.
+type stray struct {
+	*nats.Msg
+	tenant, channel string
+	isPub           bool // it was sent to hw.pub instead of hw.fire
+	isMapped        bool // a subject mapping has diverted it
+	wasHeld         bool // it has waited for the new rule of its channel
+}
+
+// isRegular reports whether the publication has reached its subscribers or its stream without help.
+func (p stray) isRegular(s *history.Stream) bool {
+	return !p.wasHeld && (s != nil) == p.isPub && (s == nil || !s.IsIndirect())
+}
+
+func (f *Fabric) holdStray(p stray) {
+	p.wasHeld = true
+	f.held.add(p.tenant, p.Size(), func(err *status.Error) {
+		if err != nil {
+			f.refuse(p.tenant, p.Reply, err)
+			return
+		}
+		f.routeStray(p) // held writes are resumed on strayLoop
+	})
+}
+
+// routeStray implements forwardStray for the current class of the channel.
+func (f *Fabric) routeStray(p stray) {
+	m, tenant, channel := p.Msg, p.tenant, p.channel
+	if f.classOf(channel).IsState() {
 		f.limitedLog.Warn("publication dropped because its channel is a state channel; use the API method update", "tenant", tenant, "channel", channel)
 		f.respondToStray(m, noPublications)
 		return
@@ -193,11 +238,11 @@ func (f *Fabric) forwardStray(m *nats.Msg) {
 		return
 	}
 	stream := f.findStream(tenant, channel)
-	misdirected := (stream != nil) != (k == bus.KindPub)
-	if !misdirected && (stream == nil || !stream.IsIndirect()) {
+	misdirected := (stream != nil) != p.isPub
+	if p.isRegular(stream) {
 		return // regular traffic, which the subscription could not exclude
 	}
-	if bus.IsInbox(m.Reply) { // without a response, delivery to some subscribers is better than none
+	if bus.IsInbox(m.Reply) || f.isOutdated() { // without a response, delivery to some subscribers is better than none
 		if err := f.checkRoute(channel); err != nil {
 			f.refuse(tenant, m.Reply, err)
 			return
@@ -231,13 +276,13 @@ func (f *Fabric) forwardStray(m *nats.Msg) {
 		if bus.IsInbox(m.Reply) {
 			o.Reply = m.Reply
 		}
-	case f.cfg.Classes.Index(channel) < 0:
+	case f.classes().Index(channel) < 0:
 		f.respondToStray(m, noRule)
 		return
 	case expectsStream(m.Header):
 		f.respondToStray(m, noStream)
 		return
-	case !mapped && f.history.HasDirectStream(channel): // the stream of a later channel class has already acknowledged the publication
+	case !p.isMapped && !p.wasHeld && f.history.HasDirectStream(channel): // the stream of a later channel class has already acknowledged the publication
 		answer = ""
 	}
 	if stream == nil && f.history.HasTenants() {

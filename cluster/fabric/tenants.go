@@ -69,7 +69,7 @@ func (f *Fabric) handleTenants(old, next *tenants.Set) {
 	if !moved || !f.history.HasTenants() {
 		return
 	}
-	f.states.UpdateTenants()
+	f.states.MoveChannels()
 	for _, l := range f.historyClient.trackers {
 		if !l.moving.Swap(true) { // one pass serves any number of changes
 			l.lane.Post(l.moveChannels)
@@ -104,11 +104,7 @@ func (f *Fabric) handleRouting() {
 		f.limitedLog.Error("cannot update the subject mappings", "err", err)
 	}
 	f.updateConflicts(func(*disagreement) {})
-	f.strays.outdated.Store(true)
-	select {
-	case f.strays.kick <- struct{}{}:
-	default:
-	}
+	signal(f.strays.kick)
 }
 
 // enqueue passes a publication to the outbox of its tenant.

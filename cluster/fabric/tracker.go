@@ -156,7 +156,7 @@ func (c *channel) position() *clientv1.Position {
 	if seq == 0 {
 		seq = c.chain.through
 	}
-	return &clientv1.Position{Incarnation: c.epoch, Seq: seq}
+	return &clientv1.Position{Incarnation: c.stream.ChannelEpoch(c.epoch, c.name), Seq: seq}
 }
 
 // Receive implements bus.HistoryHandler.
@@ -212,7 +212,7 @@ func (l *tracker) applyMessage(c *channel, p *streams.Message) {
 // messages cannot have expired yet.
 func (c *channel) isFresh(now time.Time) bool {
 	limit := freshFor
-	if age := c.stream.Class.MaxAge(); age > 0 {
+	if age := c.stream.Class().MaxAge(); age > 0 {
 		limit = min(limit, age/2)
 	}
 	return now.Sub(c.verifiedAt) < limit

@@ -43,7 +43,7 @@ type Config struct {
 	// disables the limit. All nodes must use the same value.
 	MaxSessionsPerUser int
 	// Shared reports whether a channel's members include those of linked regions. It requires
-	// Deps.Links, and must always return the same result for a channel. If it is nil, no channel is
+	// Deps.Links, and RecheckTenants must be called when its results change. If it is nil, no channel is
 	// shared.
 	Shared func(channel string) bool
 	// Withholds reports whether a tenant's members must not be exchanged with a linked region. It must

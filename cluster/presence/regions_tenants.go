@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// RecheckTenants applies the current results of Config.Withholds to the existing members. It does
+// RecheckTenants applies the current results of Config.Withholds and Config.Shared to the existing members. It does
 // not block.
 func (s *Service) RecheckTenants() { s.recheck.Store(true) }
 
@@ -14,12 +14,29 @@ func (s *Service) applyWithholding() {
 	s.registry.applyWithholding()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	hasChanged := s.local.updateShared()
 	for name, region := range s.local.regions {
-		if withheld, owners := s.local.findWithheld(name), region.owners; !maps.Equal(withheld, region.withheld) {
+		if withheld, owners := s.local.findWithheld(name), region.owners; hasChanged || !maps.Equal(withheld, region.withheld) {
 			region.withheld, region.owners = withheld, nil // setOwnership then rebuilds the feeds
 			region.setOwnership(owners)
 		}
 	}
+}
+
+// updateShared applies Config.Shared to the existing memberships, and reports whether any has changed.
+func (l *local) updateShared() (hasChanged bool) {
+	for e, h := range l.held {
+		switch isShared := l.config.isShared(e.channel); {
+		case isShared == (l.shared[e] != nil):
+			continue
+		case isShared:
+			l.addShared(e, h)
+		default:
+			l.removeShared(e)
+		}
+		hasChanged = true
+	}
+	return hasChanged
 }
 
 // findWithheld returns the memberships of shared channels that must not be sent to a region.
@@ -60,10 +77,8 @@ func (r *registry) isWithheld(source, tenant string) bool {
 // sends them again.
 func (r *registry) applyWithholding() {
 	for k, ro := range r.rolls {
-		if !r.config.isShared(k.channel) {
-			continue
-		}
-		isWithheld := func(c claim) bool { return r.isWithheld(c.node, k.tenant) }
+		isShared := r.config.isShared(k.channel)
+		isWithheld := func(c claim) bool { return !isShared && isRemote(c.node) || r.isWithheld(c.node, k.tenant) }
 		for session, m := range ro.members {
 			if slices.ContainsFunc(m.claims, isWithheld) {
 				r.removeMatching(entry{k, session}, isWithheld)

@@ -158,6 +158,7 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 		Telemetry: telemetry.Exporter(),
 		Hold:      &streamHold,
 		Share:     regions.Share,
+		Reshare:   regions.SwitchSharing,
 		Member:    later.member.Load,
 		System:    later.system.Load,
 	})

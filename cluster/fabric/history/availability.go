@@ -18,9 +18,11 @@ type Fault struct {
 	NoQuorum bool
 	// IsNew is true if this node has never used the stream, and waits for the leader node to set it up.
 	IsNew bool
+	// IsAdded is true if the class was added at run time, and its stream has not been usable yet.
+	IsAdded bool
 }
 
-func (s *Stream) key() string { return s.Name + " " + s.Class.Pattern }
+func (s *Stream) key() string { return s.Name + " " + s.Class().Pattern }
 
 // Faults returns the streams that this node cannot use. The isUp function is used as in
 // States.
@@ -51,7 +53,7 @@ func (s *Stream) currentFault(isUp func(server string) (up, known bool)) Fault {
 	if up, all := copies.Up(), len(copies.Replicas); all > 0 && 2*up <= all {
 		return Fault{Key: s.key(), NoQuorum: true, Err: fmt.Errorf("stream %s has no quorum: %d of %d replicas are available", s.Name, up, all)}
 	}
-	return Fault{Key: s.key(), Err: state.Err, IsNew: state.Epoch == "" && errors.Is(state.Err, streams.ErrAwaitsLeader)}
+	return Fault{Key: s.key(), Err: state.Err, IsNew: state.Epoch == "" && errors.Is(state.Err, streams.ErrAwaitsLeader), IsAdded: s.applied.Load() == nil}
 }
 
 // evidenceAge is how long a stream is assumed to work after a successful check.

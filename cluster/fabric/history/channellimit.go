@@ -19,7 +19,7 @@ const MaxChannelLookups = 1024
 func (s *Stream) BeginChannelLookup() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	full := s.Class.HistoryChannels > 0 && s.info.NumSubjects >= uint64(s.Class.HistoryChannels)
+	full := s.Class().HistoryChannels > 0 && s.info.NumSubjects >= uint64(s.Class().HistoryChannels)
 	if full || s.lookups > 0 {
 		s.lookups++
 		return true
@@ -37,7 +37,7 @@ const recountPause = 100 * time.Millisecond
 // caller must hold mu.
 func (s *Stream) recountIfFilling() {
 	s.uncounted++
-	if s.Class.HistoryChannels == 0 || s.info.NumSubjects+s.uncounted < uint64(s.Class.HistoryChannels) {
+	if s.Class().HistoryChannels == 0 || s.info.NumSubjects+s.uncounted < uint64(s.Class().HistoryChannels) {
 		return
 	}
 	if now := s.now(); s.problem == nil && now.Sub(s.recountedAt) >= recountPause {

@@ -12,6 +12,8 @@
 //   - An epoch is one lifetime of a stream. It ends when the stream is deleted, loses its
 //     latest messages, or has missed publications because of a change of classes. Every
 //     position includes the epoch, which the client protocol calls the incarnation.
+//   - An absence is a period in which an earlier class took a channel from a stream. It changes
+//     the epoch in the positions of only that channel.
 //   - A stream check reads a stream's state from its leader. On hawser's leader node, it also
 //     creates or updates the stream.
 //   - A fetch reads all publications after a position. It is used to resume a client's

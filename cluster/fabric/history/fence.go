@@ -64,7 +64,7 @@ func (f *fence) find(tenant string) (since time.Time, fenced bool) {
 // applyFence adds the registered tenants to the fenced names of a shared stream, and deletes the
 // removed tenants. It keeps unknown names, because this node's registry may be outdated.
 func (s *Stream) applyFence(want jetstream.StreamConfig) jetstream.StreamConfig {
-	if s.registry == nil || !s.keeper.IsLeader() || s.Class.IsHistory() && want.Metadata[metadataTenants] == "" {
+	if s.registry == nil || !s.keeper.IsLeader() || s.Class().IsHistory() && want.Metadata[metadataTenants] == "" {
 		return want
 	}
 	set, keys := s.registry.Current(), splitFenceKeys(want.Metadata[metadataFenced])

@@ -21,12 +21,10 @@ import (
 )
 
 // History maintains the history streams and reads them over a dedicated NATS connection. If
-// history is disabled for all channels, the node uses a nil *History. The methods that are
+// no channel can ever have a stream, the node uses a nil *History. The methods that are
 // called in that case accept a nil receiver.
 type History struct {
 	// Immutable after Open.
-	classes Classes
-	streams []*Stream // indexed like classes; nil for a class without a stream
 	Link    *bus.Link
 	Reader  *Reader
 	cfg     Config
@@ -36,6 +34,7 @@ type History struct {
 	max     int64 // maximum number of pending reads (Config.PendingFetches)
 	api     jetstream.JetStream
 
+	table   atomic.Pointer[classTable] // replaced by SetClasses
 	tenants tenantStreams
 
 	Pending        atomic.Int64   // number of pending reads
@@ -54,7 +53,10 @@ type Config struct {
 	IsLeader                        func() bool // reports whether this node creates and updates streams
 	Now                             func() time.Time
 	Tenants                         *tenants.Registry // nil if there are never any tenants
-	Removable                       bool              // lets tests delete messages to simulate expiry
+	// IsVersioned is nil unless SetClasses may be called. It reports whether the cluster has ever
+	// stored its settings, which requires that all nodes can change their classes at run time.
+	IsVersioned func() bool
+	Removable   bool // lets tests delete messages to simulate expiry
 }
 
 // Node holds the dependencies that the server provides to a History.
@@ -68,37 +70,58 @@ type Node struct {
 	OnRouting func()
 }
 
-// New returns a History for cfg, or nil if history is disabled for all classes.
+// New returns a History for cfg, or nil if history is disabled for all classes and cannot be enabled.
 func New(cfg Config, f Node) *History {
-	h := &History{classes: cfg.Classes, max: int64(cfg.PendingFetches), cfg: cfg, node: f}
+	h := &History{max: int64(cfg.PendingFetches), cfg: cfg, node: f}
 	h.tenants.registry, h.tenants.open, h.tenants.kick = cmp.Or(cfg.Tenants, tenants.NewRegistry()), map[tenantKey]*Stream{}, make(chan struct{}, 1)
 	h.tenants.seen.Store(hasAny(h.tenants.registry.Current()))
-	h.streams = make([]*Stream, len(h.classes))
-	for i, class := range h.classes {
-		if class.HasStream() {
-			h.streams[i] = newStream(h.classes, i, cfg.Prefix, f.Log)
-		}
-	}
-	if len(h.All()) == 0 {
+	if cfg.IsVersioned == nil && !slices.ContainsFunc(cfg.Classes, Class.HasStream) {
 		return nil
 	}
 	h.Link = &bus.Link{Name: "history", Log: f.Log, Outage: f.Outage, InOrder: true, OnConnect: h.handleConnect}
 	h.Link.OnSlow = h.handleSlow
 	h.Reader = newReader(cfg, h.Link)
-	h.retirer, h.indexer = NewRetirer(cfg, f.Log), newIndexer(h)
-	for _, s := range h.All() {
-		h.attach(s)
-		s.registry = cfg.Tenants
-		s.hasTenants, s.onSeparated = h.HasTenants, func() { h.noticeTenants(); f.OnRouting() }
-		s.onRouting = f.OnRouting
-		s.forRemoved, s.forUnknown = newRefusingStream(s, status.ErrTenantRemoved), newRefusingStream(s, status.ErrUnusable)
+	h.retirer, h.indexer = NewRetirer(cfg, func() Classes { return h.table.Load().classes }, f.Log), newIndexer(h)
+	t := &classTable{cfg.Classes, make([]*Stream, len(cfg.Classes))}
+	for i, class := range t.classes {
+		if class.HasStream() {
+			t.streams[i] = h.newSharedStream(t.classes, i)
+		}
 	}
+	h.table.Store(t)
 	return h
+}
+
+func (h *History) newSharedStream(classes Classes, i int) *Stream {
+	s := newStream(classes, i, h.cfg.Prefix, h.node.Log)
+	h.attach(s)
+	s.registry = h.cfg.Tenants
+	s.hasTenants, s.onSeparated = h.HasTenants, func() { h.noticeTenants(); h.node.OnRouting() }
+	s.onRouting = h.node.OnRouting
+	s.forRemoved, s.forUnknown = newRefusingStream(s, status.ErrTenantRemoved), newRefusingStream(s, status.ErrUnusable)
+	return s
+}
+
+func (h *History) startStream(ctx context.Context, s *Stream) {
+	ctx, s.stop = context.WithCancel(ctx)
+	h.loops.Go(func() { s.streamLoop(ctx) })
+}
+
+// stopStream ends the maintenance of a stream, and makes all further operations on it fail.
+func (h *History) stopStream(s *Stream, why *status.Error) {
+	s.mu.Lock()
+	s.refusal, s.closed = why, true
+	s.mu.Unlock()
+	s.stop()
+	h.Reader.Do(func() { h.Reader.forget(s) })
 }
 
 // attach gives a new stream its dependencies.
 func (h *History) attach(s *Stream) {
 	s.onChange, s.beforeCheck, s.now = h.node.OnChange, h.indexer.follow, h.Reader.Now
+	if h.cfg.IsVersioned != nil {
+		s.isVersioned = h.cfg.IsVersioned
+	}
 	k := &s.keeper
 	k.IsLeader, k.Replicas = h.cfg.IsLeader, h.node.Replicas(h.Link)
 	k.API = func() jetstream.JetStream { return h.api }
@@ -118,8 +141,11 @@ func (h *History) allWithTenants() []*Stream { return append(h.All(), h.TenantSt
 
 // All returns the shared streams of all classes with history or state.
 func (h *History) All() []*Stream {
+	if h == nil {
+		return nil
+	}
 	var all []*Stream
-	for _, s := range h.streams {
+	for _, s := range h.table.Load().streams {
 		if s != nil {
 			all = append(all, s)
 		}
@@ -133,14 +159,15 @@ func (h *History) Find(channel string) *Stream {
 	if h == nil {
 		return nil
 	}
-	for i, class := range h.classes {
+	t := h.table.Load()
+	for i, class := range t.classes {
 		if !names.Match(class.Pattern, channel) {
 			continue
 		}
 		if class.IsState() {
 			return nil
 		}
-		return h.streams[i]
+		return t.streams[i]
 	}
 	return nil
 }
@@ -168,7 +195,7 @@ func (h *History) Run(ctx context.Context) {
 	h.loops.Go(func() { h.Reader.readLoop(ctx) })
 	h.loops.Go(func() { h.indexer.indexLoop(ctx) })
 	for _, s := range h.All() {
-		h.loops.Go(func() { s.streamLoop(ctx) })
+		h.startStream(ctx, s)
 	}
 }
 

@@ -161,13 +161,13 @@ func (x *indexer) requestReview() {
 // called before each check of the stream, so that the first message of a new stream is not missed.
 func (x *indexer) follow(s *Stream) {
 	h := x.history
-	if !s.Class.IsHistory() || !h.cfg.IsLeader() {
+	if !s.Class().IsHistory() || !h.cfg.IsLeader() {
 		return
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if known := x.streams[s.Name]; known == nil || known.stream != s {
-		x.streams[s.Name] = &indexedStream{stream: s, tally: index.NewTally(s.Class.HistoryMessages), since: time.Now()}
+		x.streams[s.Name] = &indexedStream{stream: s, tally: index.NewTally(s.Class().HistoryMessages), since: time.Now()}
 	}
 	if x.subscriptions != nil {
 		return
@@ -231,7 +231,7 @@ func (x *indexer) indexLoop(ctx context.Context) {
 		case <-x.kick:
 		case <-timer.C:
 		}
-		if !x.history.cfg.IsLeader() {
+		if !x.history.cfg.IsLeader() || len(x.history.All()) == 0 {
 			if time.Since(ledAt) > indexOverlap {
 				work.Wait()
 				x.resign(ctx)
@@ -271,7 +271,7 @@ func (x *indexer) startUpdates(ctx context.Context, work *sync.WaitGroup) time.D
 	return wait
 }
 
-// trimTallies drops the streams of removed tenants and enforces maxTallies. It returns the size
+// trimTallies drops the streams of removed tenants and classes, and enforces maxTallies. It returns the size
 // from which a tally must be added to the index to free memory. The caller must hold mu.
 func (x *indexer) trimTallies() (large int) {
 	total := 0
@@ -288,7 +288,7 @@ func (x *indexer) trimTallies() (large int) {
 	large = total / len(x.streams)
 	for _, e := range x.streams {
 		if total >= maxTallies && e.tally.Size() >= large {
-			e.tally = index.NewTally(e.stream.Class.HistoryMessages)
+			e.tally = index.NewTally(e.stream.Class().HistoryMessages)
 			x.dropped.Add(1)
 		}
 	}
@@ -323,8 +323,8 @@ func (e *indexedStream) isDue(now time.Time, large int) bool {
 		e.behindSince = now
 	}
 	every := indexEvery
-	if s.Class.MaxAge() > 0 {
-		every = min(every, s.Class.MaxAge()/4)
+	if s.Class().MaxAge() > 0 {
+		every = min(every, s.Class().MaxAge()/4)
 	}
 	if !current && info.LastSeq > 0 && (len(e.tally.Runs) == 0 || e.tally.Runs[0].First > 1) && now.Sub(e.since) >= takeoverDelay {
 		// The stream has messages that this node has not seen, and that may not be in the index.
@@ -344,7 +344,7 @@ func (e *indexedStream) isDue(now time.Time, large int) bool {
 // must hold mu.
 func (x *indexer) beginUpdate(ctx context.Context, e *indexedStream) func() {
 	u, requests := &indexUpdate{store: x.store, stream: e.stream, tally: e.tally}, e.requests
-	e.tally, e.requests, e.updating = index.NewTally(e.stream.Class.HistoryMessages), nil, true
+	e.tally, e.requests, e.updating = index.NewTally(e.stream.Class().HistoryMessages), nil, true
 	x.running++
 	return func() {
 		err := u.run(ctx)

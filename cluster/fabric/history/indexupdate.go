@@ -52,7 +52,7 @@ func (u *indexUpdate) run(ctx context.Context) (err error) {
 		return fmt.Errorf("stream %s is being copied", u.stream.Name)
 	}
 	if u.epoch = Epoch(u.info); u.tally.IsOutdated(u.epoch, streams.Created(u.info)) {
-		u.tally = index.NewTally(u.stream.Class.HistoryMessages)
+		u.tally = index.NewTally(u.stream.Class().HistoryMessages)
 	}
 	revision, err := u.openHead(ctx)
 	if err != nil {

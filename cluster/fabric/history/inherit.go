@@ -44,7 +44,7 @@ type inheritance struct {
 
 // sharedSubjects returns the filter for a tenant's subjects in the shared stream s.
 func (s *Stream) sharedSubjects(tenant string) string {
-	if s.Class.IsState() {
+	if s.Class().IsState() {
 		stored, _ := s.StateSubjects()
 		return stored + tenant + ".>"
 	}
@@ -54,7 +54,7 @@ func (s *Stream) sharedSubjects(tenant string) string {
 // applyInheritance completes the configuration of a tenant's stream.
 func (s *Stream) applyInheritance(have, want jetstream.StreamConfig) jetstream.StreamConfig {
 	o := s.own
-	if recorded, _ := strconv.ParseInt(have.Metadata[metadataShared], 10, 64); o.newest > recorded && !o.mirroring && s.Class.IsHistory() {
+	if recorded, _ := strconv.ParseInt(have.Metadata[metadataShared], 10, 64); o.newest > recorded && !o.mirroring && s.Class().IsHistory() {
 		want = withNewEpoch(withMetadata(want, metadataShared, strconv.FormatInt(o.newest, 10)))
 	}
 	switch {
@@ -64,7 +64,7 @@ func (s *Stream) applyInheritance(have, want jetstream.StreamConfig) jetstream.S
 			from := s.shared.sharedSubjects(o.tenant)
 			want.MaxBytes, want.Mirror = o.bytes, &jetstream.StreamSource{Name: s.shared.Name, FilterSubject: from,
 				External: &jetstream.ExternalStream{APIPrefix: o.history.mirrorAPI()}}
-			if s.Class.IsState() {
+			if s.Class().IsState() {
 				want.Mirror.FilterSubject = ""
 				want.Mirror.SubjectTransforms = []jetstream.SubjectTransformConfig{{Source: from, Destination: s.intake + o.tenant + ".>"}}
 			}
@@ -93,16 +93,16 @@ func (s *Stream) reconcileInheriting(ctx context.Context, suspect bool) (*jetstr
 	if !o.settled {
 		var err error
 		if promoting, err = s.awaitMirror(ctx); err != nil {
-			return nil, fmt.Errorf("stream %s: copying the tenant's earlier %s: %w", s.Name, s.Class.contents(), streams.ExplainError(err))
+			return nil, fmt.Errorf("stream %s: copying the tenant's earlier %s: %w", s.Name, s.Class().contents(), streams.ExplainError(err))
 		}
-	} else if s.Class.IsHistory() && (suspect || s.now().Sub(o.lookedAt) >= lateCheckEvery) {
+	} else if s.Class().IsHistory() && (suspect || s.now().Sub(o.lookedAt) >= lateCheckEvery) {
 		brief, cancel := context.WithTimeout(ctx, lateCheckTimeout)
 		_, _ = s.lookAtShared(brief) // a failure of the shared stream must not affect the tenant, and a later check looks again
 		cancel()
 	}
 	info, err := s.keeper.Reconcile(ctx, s.now())
 	if o.settled = o.settled || err == nil; err == nil && promoting {
-		s.log.Info("copied the earlier "+s.Class.contents()+" of a newly registered tenant to its own stream", "tenant", o.tenant, "stream", s.Name, "bytes", info.State.Bytes)
+		s.log.Info("copied the earlier "+s.Class().contents()+" of a newly registered tenant to its own stream", "tenant", o.tenant, "stream", s.Name, "bytes", info.State.Bytes)
 		_ = o.history.purgeSharedState(ctx, s.shared, o.tenant) // after a failure, the records remain until they expire
 	}
 	return info, err
@@ -153,8 +153,8 @@ func (s *Stream) createMirror(ctx context.Context) error {
 		return err
 	}
 	o, limit := s.own, s.limit.Load()
-	if s.Class.IsState() {
-		limit = s.Class.MaxBytes() // a full state stream would refuse the remaining records
+	if s.Class().IsState() {
+		limit = s.Class().MaxBytes() // a full state stream would refuse the remaining records
 	}
 	o.mirroring, o.bytes = true, min(limit, firstReservation+2*int64(shared.CachedInfo().State.Bytes))
 	defer func() { o.mirroring = false }()
@@ -211,7 +211,7 @@ func (s *Stream) SuspectLateWrite() {
 // purgeSharedState deletes a tenant's records from a shared state stream. It does nothing for a
 // history stream, which permits no purge.
 func (h *History) purgeSharedState(ctx context.Context, shared *Stream, tenant string) error {
-	if !shared.Class.IsState() {
+	if !shared.Class().IsState() {
 		return nil
 	}
 	stream, err := h.api.Stream(ctx, shared.Name)

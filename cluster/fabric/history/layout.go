@@ -1,6 +1,7 @@
 package history
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 
@@ -13,49 +14,69 @@ import (
 // leader node's classes determine it. While those differ from this node's, the node follows the
 // layout that it finds, so that the channels on which both agree keep working.
 type layout struct {
-	indirect bool
-	excluded []string // see metadataExcluded
+	indirect, direct bool     // both are true while a direct stream is becoming indirect at run time
+	excluded         []string // see metadataExcluded
 }
 
 // recordLayout stores the layout that a check has found.
 func (s *Stream) recordLayout(c jetstream.StreamConfig) {
-	if s.shared != nil || !s.Class.IsHistory() {
+	if s.shared != nil || !s.Class().IsHistory() {
 		return
 	}
-	found := &layout{indirect: s.indirect, excluded: strings.FieldsFunc(c.Metadata[metadataExcluded], func(r rune) bool { return r == '\n' })}
+	found := &layout{indirect: s.rule.Load().indirect, excluded: splitLines(c.Metadata[metadataExcluded])}
 	if c.Metadata[metadataTenants] == "" {
-		found.indirect = c.SubjectTransform != nil
+		found.indirect, found.direct = c.SubjectTransform != nil, s.isDirectIn(c)
 	}
-	if found.indirect == s.indirect && slices.Equal(found.excluded, s.excluded) {
-		found = nil
-	}
-	before := s.foreign.Swap(found)
-	if (before == nil) != (found == nil) || before != nil && before.indirect != found.indirect {
+	if before := s.layout.Swap(found); !reflect.DeepEqual(before, found) {
 		s.onRouting()
 	}
 }
 
+func splitLines(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == '\n' })
+}
+
+func (s *Stream) directSubject() string {
+	filter, _ := s.Class().SubjectFilter()
+	return s.prefix + ".pub.*." + filter
+}
+
+func (s *Stream) isDirectIn(c jetstream.StreamConfig) bool {
+	return slices.Contains(c.Subjects, s.directSubject())
+}
+
+func (s *Stream) hasForeignLayout() bool {
+	found, r := s.layout.Load(), s.rule.Load()
+	return found != nil && (found.indirect != r.indirect && !s.StaysIndirect() || found.direct && found.indirect || !slices.Equal(found.excluded, r.excluded))
+}
+
+// StaysIndirect reports whether the stream is indirect only because of classes that have been removed.
+func (s *Stream) StaysIndirect() bool {
+	return s.isVersioned() && s.listensOnIntake() && !s.rule.Load().indirect
+}
+
 // wantsIndirect reports whether the stream, which has the given configuration, is expected to be
-// indirect in a cluster without tenants.
+// indirect in a cluster without tenants. With stored settings, it never becomes direct again, because
+// the forwarding node could not stop at the same moment, and publications would be stored twice.
 func (s *Stream) wantsIndirect(have jetstream.StreamConfig) bool {
 	if s.keeper.IsLeader() {
-		return s.indirect
+		return s.rule.Load().indirect || s.isVersioned() && have.SubjectTransform != nil
 	}
 	return have.SubjectTransform != nil
 }
 
 // listensOnIntake reports whether the stream is indirect in a cluster without tenants.
 func (s *Stream) listensOnIntake() bool {
-	if found := s.foreign.Load(); found != nil {
+	if found := s.layout.Load(); found != nil {
 		return found.indirect
 	}
-	return s.indirect
+	return s.shared != nil || s.rule.Load().indirect
 }
 
 // HasForeignLayout reports whether a shared stream was last configured by a leader node whose
 // classes differ from this node's.
 func (h *History) HasForeignLayout() bool {
-	return h != nil && slices.ContainsFunc(h.All(), func(s *Stream) bool { return s.foreign.Load() != nil })
+	return h != nil && slices.ContainsFunc(h.All(), (*Stream).hasForeignLayout)
 }
 
 // IsExcluded reports whether this node would store a channel in a stream from which the leader
@@ -65,12 +86,12 @@ func (h *History) IsExcluded(channel string) bool {
 	if s == nil {
 		return false
 	}
-	found := s.foreign.Load()
+	found := s.layout.Load()
 	return found != nil && slices.ContainsFunc(found.excluded, func(pattern string) bool { return names.Match(pattern, channel) })
 }
 
 // IsDirectNow reports whether a subject is the intake of a stream that this node's classes make
 // indirect, but that is currently direct.
 func (h *History) IsDirectNow(subject string) bool {
-	return h != nil && slices.ContainsFunc(h.All(), func(s *Stream) bool { return !s.IsIndirect() && strings.HasPrefix(subject, s.intake) })
+	return h != nil && slices.ContainsFunc(h.All(), func(s *Stream) bool { return !s.listensOnIntake() && strings.HasPrefix(subject, s.intake) })
 }

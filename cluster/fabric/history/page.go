@@ -144,7 +144,7 @@ func (p *page) start() {
 // startInEpoch starts reading once the stream's epoch is known.
 func (p *page) startInEpoch(epoch string, err *status.Error) {
 	q := p.query
-	p.epoch = epoch
+	p.epoch, epoch = epoch, p.stream.ChannelEpoch(epoch, q.channel)
 	switch {
 	case err != nil:
 		p.complete(nil, err)
@@ -347,9 +347,9 @@ func (p *page) respondAt(seq uint64) {
 		return
 	}
 	h := &clientv1.History{Channel: p.query.channel, More: p.more, Gap: p.gap,
-		Position: &clientv1.Position{Incarnation: p.epoch, Seq: seq}}
+		Position: &clientv1.Position{Incarnation: p.stream.ChannelEpoch(p.epoch, p.query.channel), Seq: seq}}
 	if p.hasEarlier() {
-		h.Earlier = &clientv1.Position{Incarnation: p.epoch, Seq: p.messages[0].Seq}
+		h.Earlier = &clientv1.Position{Incarnation: p.stream.ChannelEpoch(p.epoch, p.query.channel), Seq: p.messages[0].Seq}
 	}
 	for _, m := range p.messages {
 		h.Publications = append(h.Publications, m.Publication(p.query.channel))

@@ -28,13 +28,13 @@ func (e *RetainedError) Error() string {
 // must be called on the leader node. The error is a *RetainedError if a shared history stream
 // still has publications of the tenant, because such a stream permits no deletion.
 func (h *History) ReleaseName(ctx context.Context, tenant string) error {
-	if h == nil {
+	if len(h.All()) == 0 && (h == nil || !h.cfg.IsVersioned()) {
 		return nil
 	}
 	if !h.cfg.IsLeader() || !h.tenants.registry.Current().Removed(tenant) {
 		return fmt.Errorf("this node cannot delete the data of tenant %s yet", tenant)
 	}
-	if err := h.reviewStreams(ctx); err != nil {
+	if err := h.reviewStreams(ctx); err != nil && !streams.IsDisabled(err) {
 		return streams.ExplainError(err)
 	}
 	for _, shared := range h.All() {
@@ -54,16 +54,16 @@ func (h *History) releaseShared(ctx context.Context, shared *Stream, tenant stri
 	if _, fenced := shared.fence.Load().find(tenant); fenced {
 		return fmt.Errorf("stream %s has not been updated yet", shared.Name)
 	}
-	if shared.Class.IsState() {
+	if shared.Class().IsState() {
 		return streams.ExplainError(h.purgeSharedState(ctx, shared, tenant))
 	}
 	seq, stored, err := h.findNewestShared(ctx, shared, tenant)
 	if err != nil || seq == 0 {
 		return streams.ExplainError(err)
 	}
-	retained := &RetainedError{Tenant: tenant, Pattern: shared.Class.Pattern}
-	if shared.Class.MaxAge() > 0 {
-		retained.Expires = stored.Add(shared.Class.MaxAge())
+	retained := &RetainedError{Tenant: tenant, Pattern: shared.Class().Pattern}
+	if shared.Class().MaxAge() > 0 {
+		retained.Expires = stored.Add(shared.Class().MaxAge())
 	}
 	return retained
 }

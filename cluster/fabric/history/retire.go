@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,17 +26,17 @@ const descriptionPrefix = "hawser: channels "
 // configured.
 type Retirer struct {
 	prefix, domain string
-	classes        Classes
+	classes        func() Classes
 	isLeader       func() bool
 	log            *conditions.Log
 }
 
-// NewRetirer returns a Retirer for the classes in cfg.
-func NewRetirer(cfg Config, log *conditions.Log) *Retirer {
-	return &Retirer{prefix: cfg.Prefix, domain: cfg.JetStreamDomain, classes: cfg.Classes, isLeader: cfg.IsLeader, log: log}
+// NewRetirer returns a Retirer that keeps the streams of the current classes.
+func NewRetirer(cfg Config, classes func() Classes, log *conditions.Log) *Retirer {
+	return &Retirer{prefix: cfg.Prefix, domain: cfg.JetStreamDomain, classes: classes, isLeader: cfg.IsLeader, log: log}
 }
 
-// Loop retires obsolete streams each time this node becomes the leader. It runs until ctx
+// Loop retires obsolete streams each time this node becomes the leader or has new classes. It runs until ctx
 // is canceled.
 func (r *Retirer) Loop(ctx context.Context, connection *nats.Conn) {
 	api, err := streams.NewJetStream(connection, r.domain)
@@ -45,9 +46,10 @@ func (r *Retirer) Loop(ctx context.Context, connection *nats.Conn) {
 	}
 	ticker := time.NewTicker(streams.CheckEvery)
 	defer ticker.Stop()
+	var kept Classes
 	for done := false; ; {
-		if leads := r.isLeader(); !leads || !done {
-			done = leads && r.retireStreams(ctx, api) == nil // retried on failure, for example if JetStream is disabled
+		if leads, classes := r.isLeader(), r.classes(); !leads || !done || !slices.Equal(kept, classes) {
+			kept, done = classes, leads && r.retireStreams(ctx, api) == nil // retried on failure, for example if JetStream is disabled
 		}
 		select {
 		case <-ctx.Done():
@@ -67,17 +69,12 @@ func (r *Retirer) Loop(ctx context.Context, connection *nats.Conn) {
 func (r *Retirer) retireStreams(ctx context.Context, api jetstream.JetStream) error {
 	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
 	defer cancel()
-	wanted := make(map[string]bool)
-	for _, c := range r.classes {
-		if c.HasStream() {
-			wanted[c.StreamName(r.prefix)] = true
-		}
-	}
 	var errs []error
 	for _, subject := range []string{r.prefix + ".pub.>", indirectRoot(r.prefix) + ">", stateRoot(r.prefix) + ">"} {
 		names := api.StreamNames(ctx, jetstream.WithStreamListSubject(subject))
 		for name := range names.Name() {
-			if !wanted[name] && strings.HasPrefix(name, streams.Prefix(r.prefix)) {
+			isWanted := func(c Class) bool { return c.HasStream() && c.StreamName(r.prefix) == name }
+			if !slices.ContainsFunc(r.classes(), isWanted) && strings.HasPrefix(name, streams.Prefix(r.prefix)) {
 				errs = append(errs, r.retireOne(ctx, api, name))
 			}
 		}
@@ -95,17 +92,23 @@ func (r *Retirer) retireOne(ctx context.Context, api jetstream.JetStream, name s
 	if !strings.HasPrefix(config.Description, descriptionPrefix) {
 		return nil // not created by hawser
 	}
+	if !r.isLeader() {
+		return fmt.Errorf("stream %s is still in use; %w to retire it", name, streams.ErrAwaitsLeader)
+	}
 	var class Class
 	if len(config.Subjects) > 0 && strings.HasPrefix(config.Subjects[0], stateRoot(r.prefix)) {
 		class.Class = channelrule.State
 	}
-	config.Subjects, config.RePublish, config.SubjectTransform = []string{"_" + r.prefix + ".retired." + name}, nil, nil
+	config.Subjects, config.RePublish, config.SubjectTransform = []string{RetiredSubject(r.prefix, name)}, nil, nil
 	if _, err := api.UpdateStream(ctx, withNewEpoch(config)); err != nil {
 		return fmt.Errorf("stream %s: %w", name, err)
 	}
 	r.log.Warn(class.contents()+" stream retired because it is no longer used by any channel rule; the stream can be deleted", "stream", name)
 	return nil
 }
+
+// RetiredSubject returns the only subject of a retired stream. Nothing is published on it.
+func RetiredSubject(prefix, stream string) string { return "_" + prefix + ".retired." + stream }
 
 // withNewEpoch returns a copy of c that starts a new epoch when it is applied.
 func withNewEpoch(c jetstream.StreamConfig) jetstream.StreamConfig {

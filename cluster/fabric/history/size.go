@@ -26,7 +26,7 @@ func (s *Stream) CheckSize(n int) *status.Error {
 	size, limit := int64(n)+storageOverhead, s.limit.Load()
 	if size > limit {
 		owner := "channel rule's"
-		if limit < s.Class.MaxBytes() {
+		if limit < s.Class().MaxBytes() {
 			owner = "tenant's"
 		}
 		return &status.Error{Code: status.CodeTooLarge,

@@ -50,7 +50,7 @@ func stateRoot(prefix string) string { return "_" + prefix + ".state." }
 // StateSubjects returns the prefixes of the subjects on which a state stream stores and
 // republishes records. The tenant and the channel follow.
 func (s *Stream) StateSubjects() (stored, live string) {
-	token := s.Class.streamToken()
+	token := s.Class().streamToken()
 	if s.own != nil {
 		token = s.own.id
 	} else if s.shared != nil {
@@ -75,7 +75,7 @@ func (s *Stream) applyState(have jetstream.StreamConfig) jetstream.StreamConfig 
 		want.MaxBytes = limit // NATS would enforce a lower limit by removing the oldest messages
 	}
 	want.Storage = jetstream.FileStorage
-	if s.Class.IsInMemory() {
+	if s.Class().IsInMemory() {
 		want.Storage = jetstream.MemoryStorage
 	}
 	want.AllowDirect, want.AllowRollup, want.AllowMsgTTL = true, true, true
@@ -88,7 +88,7 @@ func (h *History) StateStreams() []*Stream {
 	if h == nil {
 		return nil
 	}
-	return slices.DeleteFunc(h.All(), func(s *Stream) bool { return !s.Class.IsState() })
+	return slices.DeleteFunc(h.All(), func(s *Stream) bool { return !s.Class().IsState() })
 }
 
 // FindState returns the shared stream of a state channel's class, or nil for any other channel.
@@ -96,8 +96,9 @@ func (h *History) FindState(channel string) *Stream {
 	if h == nil {
 		return nil
 	}
-	if i := h.classes.Index(channel); i >= 0 && h.classes[i].IsState() {
-		return h.streams[i]
+	t := h.table.Load()
+	if i := t.classes.Index(channel); i >= 0 && t.classes[i].IsState() {
+		return t.streams[i]
 	}
 	return nil
 }
@@ -146,7 +147,7 @@ func (s *Stream) EndWrite(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	w := &s.writes
-	if w.ended += int64(n); s.Class.IsState() && w.ended-w.triggered >= s.limit.Load()/64 && s.problem == nil {
+	if w.ended += int64(n); s.Class().IsState() && w.ended-w.triggered >= s.limit.Load()/64 && s.problem == nil {
 		w.triggered = w.ended
 		s.wake()
 	}

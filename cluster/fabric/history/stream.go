@@ -21,25 +21,23 @@ import (
 
 // metadataEpoch is the stream metadata key whose value is changed to start a new epoch.
 // This happens when a stream has reused sequence numbers, is retired, or regains channels
-// from an earlier class.
+// from an earlier class in a cluster that has never stored its settings.
 const metadataEpoch = "hawser.epoch"
 
 // A Stream is this node's view of the JetStream stream for one channel class, which is either
 // shared or belongs to one tenant. It runs one goroutine, streamLoop, which History.Stop waits for.
 type Stream struct {
 	// Immutable after newStream.
-	Class Class
-	Name  string
-	// indirect is true if this node's classes make the stream listen on the subjects that start
-	// with intake. See IsIndirect.
-	indirect bool
-	intake   string
-	excluded []string // see metadataExcluded
-	prefix   string
-	log      *conditions.Log
-	broken   *conditions.Condition
-	now      func() time.Time
-	kick     chan struct{} // wakes streamLoop; capacity 1, never closed
+	Name        string
+	rule        *atomic.Pointer[rule] // common to all streams of the class
+	intake      string                // prefix of the stream's subjects if it is indirect
+	isVersioned func() bool           // see Config.IsVersioned
+	stop        context.CancelFunc    // ends streamLoop; set by startStream
+	prefix      string
+	log         *conditions.Log
+	broken      *conditions.Condition
+	now         func() time.Time
+	kick        chan struct{} // wakes streamLoop; capacity 1, never closed
 	// onChange is called on streamLoop when the epoch changes, before any waiters are
 	// notified. It must not block.
 	onChange func(*Stream)
@@ -59,7 +57,10 @@ type Stream struct {
 	// fence is nil until a shared stream has been checked. renewing is the fence for which
 	// ConfirmWrite has requested the next check.
 	fence, renewing atomic.Pointer[fence]
-	foreign         atomic.Pointer[layout] // nil unless the last check found a layout that this node's classes do not imply
+	layout          atomic.Pointer[layout]    // nil until a shared history stream has been checked
+	absences        atomic.Pointer[[]absence] // nil until the stream has been checked
+	applied         atomic.Pointer[rule]      // differs from rule until a check has found a change of the class in effect
+	removed         atomic.Bool               // no class uses the shared stream any longer
 
 	// Owned by streamLoop.
 	retry  time.Duration // backoff after a failed check
@@ -99,13 +100,16 @@ type CheckResult struct {
 	endedWrites int64 // stateWrites.ended when the check started
 	maxMessages int64 // maximum number of messages retained per channel
 	raised      raisedLimit
+	applied     *rule // nil unless the stream has the configuration of its class
 }
 
 // newStream returns the shared stream of class i.
 func newStream(classes Classes, i int, prefix string, log *conditions.Log) *Stream {
 	class := classes[i]
-	s := newNamedStream(class, class.StreamName(prefix), prefix, log)
-	s.indirect, s.intake, s.excluded = classes.IsIndirect(i), class.IndirectPrefix(prefix), classes.excludedFrom(i)
+	r := new(atomic.Pointer[rule])
+	r.Store(classes.ruleOf(i))
+	s := newNamedStream(r, class.StreamName(prefix), prefix, log)
+	s.intake = class.IndirectPrefix(prefix)
 	apply := s.applyShared
 	if class.IsState() {
 		s.intake, apply = stateRoot(prefix)+class.streamToken()+".", s.applyState
@@ -114,9 +118,11 @@ func newStream(classes Classes, i int, prefix string, log *conditions.Log) *Stre
 	return s
 }
 
-func newNamedStream(class Class, name, prefix string, log *conditions.Log) *Stream {
-	s := &Stream{Class: class, Name: name, prefix: prefix, log: log, kick: make(chan struct{}, 1), retry: streams.RetryFirst,
-		hasTenants: func() bool { return false }, beforeCheck: func(*Stream) {}}
+func newNamedStream(r *atomic.Pointer[rule], name, prefix string, log *conditions.Log) *Stream {
+	class := r.Load().Class
+	s := &Stream{rule: r, Name: name, prefix: prefix, log: log, kick: make(chan struct{}, 1), retry: streams.RetryFirst,
+		hasTenants: func() bool { return false }, isVersioned: func() bool { return false }, beforeCheck: func(*Stream) {}, onRouting: func() {}}
+	s.applied.Store(r.Load())
 	s.limit.Store(class.MaxBytes())
 	s.keeper = streams.Keeper{Name: s.Name, Description: descriptionPrefix + class.Pattern, ReplicaCount: class.Replicas, IsUsable: isUsable, Log: log}
 	s.broken = log.New(conditions.Kind{Began: class.contents() + " stream unavailable", Over: class.contents() + " stream available again",
@@ -390,11 +396,14 @@ func (s *Stream) recordSuccess(v CheckResult) {
 	if s.separated.Swap(v.separated) != v.separated {
 		s.onSeparated()
 	}
+	if v.applied != nil {
+		s.applied.Store(v.applied)
+	}
 	if late {
 		s.wake()
 	}
 	if before != "" && before != v.epoch {
-		s.log.Warn(s.Class.contents()+" lost because the stream was recreated or reset; notifying clients", "stream", s.Name)
+		s.log.Warn(s.Class().contents()+" lost because the stream was recreated or reset; notifying clients", "stream", s.Name)
 		s.onChange(s)
 	}
 }
@@ -452,6 +461,8 @@ func (s *Stream) fetchState(ctx context.Context) (CheckResult, error) {
 	defer cancel()
 	s.beforeCheck(s)
 	ended, asked := s.endedWrites(), time.Now()
+	r := s.rule.Load()
+	s.keeper.ReplicaCount = r.Replicas
 	info, err := s.reconcile(ctx)
 	if err == nil {
 		info, err = s.renewEpoch(ctx, info)
@@ -460,6 +471,10 @@ func (s *Stream) fetchState(ctx context.Context) (CheckResult, error) {
 		return CheckResult{}, err
 	}
 	s.recordLayout(info.Config)
+	s.recordAbsences(info.Config)
+	if !s.isInEffect(r, info.Config) {
+		r = nil
+	}
 	if s.registry != nil {
 		s.recordFence(asked, info.Config.Metadata[metadataFenced])
 	}
@@ -467,6 +482,7 @@ func (s *Stream) fetchState(ctx context.Context) (CheckResult, error) {
 		epoch: Epoch(info), created: streams.Created(info), State: info.State, replicas: s.keeper.ReplicaSetAt(info, s.now()),
 		maxAge: info.Config.MaxAge, maxMessages: info.Config.MaxMsgsPerSubject, endedWrites: ended,
 		maxBytes: info.Config.MaxBytes, separated: s.own == nil && info.Config.Metadata[metadataTenants] != "", raised: raisedLimitOf(info.Config),
+		applied: r,
 	}, nil
 }
 
@@ -492,7 +508,7 @@ func (s *Stream) renewEpoch(ctx context.Context, info *jetstream.StreamInfo) (*j
 			return nil, err
 		}
 		info = changed
-		s.log.Error(s.Class.contents()+" stream lost its latest messages and reused sequence numbers; a NATS server may have lost power", "stream", s.Name)
+		s.log.Error(s.Class().contents()+" stream lost its latest messages and reused sequence numbers; a NATS server may have lost power", "stream", s.Name)
 	}
 	s.mu.Lock()
 	s.rewound = false
@@ -513,7 +529,7 @@ func (s *Stream) Report() StreamState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := StreamState{
-		Pattern: s.Class.Pattern, State: s.Class.IsState(), Stream: s.Name, Epoch: s.epoch,
+		Pattern: s.Class().Pattern, State: s.Class().IsState(), Stream: s.Name, Epoch: s.epoch,
 		Messages: s.info.Msgs, Bytes: s.info.Bytes, FirstSeq: s.info.FirstSeq, LastSeq: s.info.LastSeq, Replicas: s.replicas,
 	}
 	if s.own != nil {

@@ -50,7 +50,7 @@ func newLookedAt(look func(context.Context, *jetstream.StreamInfo) (*jetstream.S
 	s.onChange, s.now = func(*Stream) {}, time.Now
 	s.keeper.API = func() jetstream.JetStream {
 		return lookedAt{look: func(ctx context.Context) (*jetstream.StreamInfo, error) {
-			config := s.Class.applyTo(jetstream.StreamConfig{Name: s.Name, Replicas: 3}, s.prefix, "")
+			config := s.Class().applyTo(jetstream.StreamConfig{Name: s.Name, Replicas: 3}, s.prefix, "")
 			return look(ctx, &jetstream.StreamInfo{Config: config,
 				Cluster: &jetstream.ClusterInfo{Leader: "a", Replicas: []*jetstream.PeerInfo{{Name: "b", Current: true}, {Name: "c", Current: true}}}})
 		}}

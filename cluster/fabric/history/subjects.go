@@ -51,9 +51,12 @@ func IsIndirectSubject(prefix, subject string) bool {
 
 func indirectRoot(prefix string) string { return "_" + prefix + ".store." }
 
-// IsIndirect reports whether the stream listens on an internal subject. All history streams do
+// IsIndirect reports whether the stream listens only on an internal subject. All history streams do
 // so after a tenant has been registered.
-func (s *Stream) IsIndirect() bool { return s.listensOnIntake() || s.separated.Load() }
+func (s *Stream) IsIndirect() bool {
+	found := s.layout.Load()
+	return s.listensOnIntake() && (found == nil || !found.direct) || s.separated.Load()
+}
 
 // PublishSubject converts the hw.pub subject of a channel to the subject on which the
 // stream receives that channel's publications in a cluster without tenants.
@@ -83,8 +86,8 @@ func (s *Stream) separatedIntake() string {
 // HasDirectStream reports whether a direct stream listens on the channel's hw.pub subject,
 // even if the channel belongs to an earlier class without history.
 func (h *History) HasDirectStream(channel string) bool {
-	return h != nil && slices.ContainsFunc(h.streams, func(s *Stream) bool {
-		return s != nil && s.Class.IsHistory() && !s.IsIndirect() && names.Match(s.Class.Pattern, channel)
+	return h != nil && slices.ContainsFunc(h.table.Load().streams, func(s *Stream) bool {
+		return s != nil && s.Class().IsHistory() && !s.IsIndirect() && names.Match(s.Class().Pattern, channel)
 	})
 }
 

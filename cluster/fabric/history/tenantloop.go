@@ -83,7 +83,7 @@ func (h *History) handleRequest(m *nats.Msg) {
 func (h *History) findByName(tenant, name string) *Stream {
 	t := h.tenants.registry.Current().Get(tenant)
 	for _, shared := range h.All() {
-		if t != nil && shared.Class.TenantStreamName(h.cfg.Prefix, t) == name {
+		if t != nil && shared.Class().TenantStreamName(h.cfg.Prefix, t) == name {
 			if s := h.Of(shared, tenant); s.Name == name {
 				return s
 			}
@@ -180,7 +180,7 @@ func (h *History) reviewUnused(ctx context.Context, name string) error {
 		h.indexer.requestReview()
 		h.node.Log.Info("deleted a stream of a removed tenant", "tenant", tenant, "stream", name)
 	case t != nil && t.Created == created && config.RePublish != nil &&
-		!slices.ContainsFunc(h.All(), func(s *Stream) bool { return tenantStreamID(s.Class, tenant, created) == id }):
+		!slices.ContainsFunc(h.All(), func(s *Stream) bool { return tenantStreamID(*s.Class(), tenant, created) == id }):
 		return h.retirer.retireOne(ctx, h.api, name)
 	}
 	return nil
@@ -223,7 +223,7 @@ func (h *History) announceUsage(always bool) bool {
 	all := map[string]Usage{}
 	for _, s := range h.TenantStreams() {
 		u, bytes := all[s.own.tenant], int64(s.Report().Bytes)
-		if s.Class.IsState() {
+		if s.Class().IsState() {
 			u.State += bytes
 		} else {
 			u.History += bytes

@@ -93,16 +93,15 @@ func (h *History) openTenantStream(shared *Stream, t *tenants.Tenant, set *tenan
 	switch s := all.open[key]; {
 	case s != nil:
 		return s
-	case all.ctx == nil || all.ctx.Err() != nil:
+	case all.ctx == nil || all.ctx.Err() != nil || shared.removed.Load():
 		return shared.forUnknown
 	case all.registry.Current() != set:
 		return nil
 	}
 	s := newTenantStream(h, shared, t)
 	h.attach(s)
-	ctx, stop := context.WithCancel(all.ctx)
-	s.own.stop, all.open[key] = stop, s
-	h.loops.Go(func() { s.streamLoop(ctx) })
+	all.open[key] = s
+	h.startStream(all.ctx, s)
 	return s
 }
 
@@ -117,7 +116,7 @@ func (h *History) UpdateTenants() {
 	set := all.registry.Current()
 	for key, s := range all.open {
 		if t := set.Get(key.tenant); t != nil && t.Created == key.created {
-			s.setLimit(limitOf(s.Class, t))
+			s.setLimit(limitOf(s.Class(), t))
 		} else {
 			delete(all.open, key)
 			removed = append(removed, s)
@@ -125,11 +124,7 @@ func (h *History) UpdateTenants() {
 	}
 	all.mu.Unlock()
 	for _, s := range removed {
-		s.mu.Lock()
-		s.refusal, s.closed = status.ErrTenantRemoved, true
-		s.mu.Unlock()
-		s.own.stop()
-		h.Reader.Do(func() { h.Reader.forget(s) })
+		h.stopStream(s, status.ErrTenantRemoved)
 	}
 	if hasAny(set) {
 		h.noticeTenants()
@@ -176,7 +171,7 @@ func (h *History) TenantStreams() []*Stream {
 }
 
 // limitOf returns the number of bytes that a tenant may store in a class.
-func limitOf(c Class, t *tenants.Tenant) int64 {
+func limitOf(c *Class, t *tenants.Tenant) int64 {
 	limit, least := t.Limits.HistoryBytes, int64(minHistoryBytes)
 	if c.IsState() {
 		limit, least = t.Limits.StateBytes, minStateBytes
@@ -216,16 +211,16 @@ func TenantOfStream(name string) string {
 
 // newRefusingStream returns a stream that does not exist in NATS and fails every operation.
 func newRefusingStream(shared *Stream, why *status.Error) *Stream {
-	s := &Stream{Class: shared.Class, Name: shared.Name + tenantSeparator, prefix: shared.prefix, log: shared.log, now: shared.now,
-		shared: shared, refusal: why, closed: true, indirect: true, intake: "_" + shared.prefix + ".refused."}
-	s.limit.Store(shared.Class.MaxBytes())
+	s := &Stream{rule: shared.rule, Name: shared.Name + tenantSeparator, prefix: shared.prefix, log: shared.log, now: shared.now,
+		shared: shared, refusal: why, closed: true, intake: "_" + shared.prefix + ".refused."}
+	s.limit.Store(shared.Class().MaxBytes())
 	return s
 }
 
-// Refusal returns the error of all operations on the stream of a removed or unknown tenant. It
-// returns nil for other streams.
+// Refusal returns the error of all operations on the stream of a removed or unknown tenant, or of
+// a removed class. It returns nil for other streams.
 func (s *Stream) Refusal() *status.Error {
-	if s.shared == nil {
+	if s.shared == nil && !s.removed.Load() {
 		return nil
 	}
 	s.mu.Lock()

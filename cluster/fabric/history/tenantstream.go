@@ -47,7 +47,6 @@ type ownership struct {
 	tenant  string
 	created int64 // tenants.Tenant.Created
 	id      string
-	stop    context.CancelFunc // ends streamLoop
 
 	suspect atomic.Bool // the shared stream may have stored a publication of the tenant
 
@@ -60,10 +59,9 @@ type ownership struct {
 }
 
 func newTenantStream(h *History, shared *Stream, t *tenants.Tenant) *Stream {
-	class, id := shared.Class, tenantStreamID(shared.Class, t.Name, t.Created)
-	s := newNamedStream(class, class.TenantStreamName(shared.prefix, t), shared.prefix, shared.log)
-	s.shared, s.excluded = shared, shared.excluded
-	s.indirect, s.intake = true, "_"+s.prefix+".tenant."+t.Name+"."+id+"."
+	class, id := shared.Class(), tenantStreamID(*shared.Class(), t.Name, t.Created)
+	s := newNamedStream(shared.rule, class.TenantStreamName(shared.prefix, t), shared.prefix, shared.log)
+	s.shared, s.intake = shared, "_"+s.prefix+".tenant."+t.Name+"."+id+"."
 	s.own = &ownership{history: h, tenant: t.Name, created: t.Created, id: id, inheritance: inheritance{inherits: !t.Successor}}
 	s.limit.Store(limitOf(class, t))
 	s.keeper.Description += " of tenant " + t.Name
@@ -75,11 +73,11 @@ func newTenantStream(h *History, shared *Stream, t *tenants.Tenant) *Stream {
 func (s *Stream) applyTenant(have jetstream.StreamConfig) jetstream.StreamConfig {
 	var want jetstream.StreamConfig
 	limit := s.limit.Load()
-	if s.Class.IsState() {
+	if s.Class().IsState() {
 		want = s.applyState(have)
 		limit = want.MaxBytes
 	} else {
-		want = withRaisedLimit(have, withExcluded(s.Class.applyTo(have, s.prefix, s.intake), s.excluded))
+		want = withRaisedLimit(have, s.applyExcluded(s.Class().applyTo(have, s.prefix, s.intake)))
 	}
 	if want.MaxBytes = min(limit, firstReservation); have.MaxBytes > 0 {
 		want.MaxBytes = min(limit, have.MaxBytes)
@@ -98,9 +96,11 @@ func (s *Stream) applyShared(have jetstream.StreamConfig) jetstream.StreamConfig
 	} else if s.wantsIndirect(have) {
 		intake = s.intake
 	}
-	want := withRaisedLimit(have, withSizeLimit(have, withExcluded(s.Class.applyTo(have, s.prefix, intake), s.excluded)))
+	want := withRaisedLimit(have, withSizeLimit(have, s.applyExcluded(s.Class().applyTo(have, s.prefix, intake))))
 	if separate {
 		want = withMetadata(want, metadataTenants, "1")
+	} else if intake != "" && s.isDirectIn(have) && (s.rule.Load().keepsDirect || !s.keeper.IsLeader()) {
+		want.Subjects = append(want.Subjects, s.directSubject())
 	}
 	return want
 }
@@ -117,7 +117,7 @@ func withMetadata(c jetstream.StreamConfig, key, value string) jetstream.StreamC
 // isSwitching reports whether s is a shared history stream that must get metadataTenants, but
 // did not have it at the last check.
 func (s *Stream) isSwitching() bool {
-	return s.Class.IsHistory() && !s.separated.Load() && s.hasTenants()
+	return s.Class().IsHistory() && !s.separated.Load() && s.hasTenants()
 }
 
 // reconcileTenant is like Keeper.Reconcile, but for a tenant's stream. A node that is not the
@@ -175,7 +175,7 @@ func (s *Stream) MaxBytes() int64 { return s.limit.Load() }
 // TenantLimit returns the tenant's limit if that is lower than the limit of the class, and
 // otherwise 0.
 func (s *Stream) TenantLimit() int64 {
-	if limit := s.limit.Load(); limit < s.Class.MaxBytes() {
+	if limit := s.limit.Load(); limit < s.Class().MaxBytes() {
 		return limit
 	}
 	return 0

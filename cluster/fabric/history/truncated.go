@@ -95,7 +95,7 @@ func (p *page) checkRetention(done func(truncated bool)) {
 
 // seemsExpired estimates whether the age limit has removed the beginning of the channel.
 func (p *page) seemsExpired() bool {
-	maxAge := p.stream.Class.MaxAge()
+	maxAge := p.stream.Class().MaxAge()
 	if maxAge == 0 || p.beginning.count == 0 {
 		return false
 	}

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -34,7 +35,8 @@ func TestSeemsExpired(t *testing.T) {
 		{"a single older message", 30 * day, []time.Duration{12 * time.Hour}, false},
 		{"a stream that is younger than the limit", day - time.Minute, every(day-2*time.Minute, 0, time.Hour), false},
 	} {
-		p := &page{reader: &Reader{Now: func() time.Time { return now }}, stream: &Stream{Class: Class{Rule: channelrule.Rule{HistoryAge: day}}, created: now.Add(-c.streamAge)}}
+		p := &page{reader: &Reader{Now: func() time.Time { return now }}, stream: &Stream{rule: new(atomic.Pointer[rule]), created: now.Add(-c.streamAge)}}
+		p.stream.rule.Store(&rule{Class: Class{Rule: channelrule.Rule{HistoryAge: day}}})
 		for _, age := range c.ages {
 			p.end.Time = now.Add(-age).Format(time.RFC3339Nano)
 			p.messages = append(p.messages, streams.Message{Time: p.end.Time})

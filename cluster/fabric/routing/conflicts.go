@@ -13,6 +13,8 @@ type Conflicts struct {
 	// HasSilent is true if some node's routes are unknown, because it runs an older release. Such a
 	// node is assumed to agree.
 	HasSilent bool
+	// Progress holds the progress of the other nodes, by node ID.
+	Progress map[string]Progress
 }
 
 // A group is the nodes that have the same table.
@@ -23,13 +25,17 @@ type group struct {
 
 // Compare compares a node's table with the announcements of the other nodes, by node ID.
 func Compare(own Table, announcements map[string][]byte) Conflicts {
-	c := Conflicts{own: own}
+	c := Conflicts{own: own, Progress: map[string]Progress{}}
 	for _, node := range slices.Sorted(maps.Keys(announcements)) {
 		var a announcement
 		if json.Unmarshal(announcements[node], &a) != nil {
 			c.HasSilent = true
 			continue
 		}
+		if a.IsCatchingUp {
+			continue
+		}
+		c.Progress[node] = a.Progress
 		if slices.Equal(a.Routes, own) {
 			continue
 		}
@@ -47,9 +53,9 @@ func (c Conflicts) IsEmpty() bool { return len(c.others) == 0 }
 
 // Opponents returns the nodes that route a channel differently from this node.
 func (c Conflicts) Opponents(channel string) (nodes []string) {
-	route := c.own.routeOf(channel)
+	route := c.own.RouteOf(channel)
 	for _, g := range c.others {
-		if g.table.routeOf(channel) != route {
+		if g.table.RouteOf(channel) != route {
 			nodes = append(nodes, g.nodes...)
 		}
 	}

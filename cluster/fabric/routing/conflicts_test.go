@@ -34,7 +34,7 @@ func TestOpponents(t *testing.T) {
 	} {
 		ours, theirs := NewTable(c.ours, "hw"), NewTable(c.theirs, "hw")
 		for _, side := range [][2]Table{{ours, theirs}, {theirs, ours}} {
-			own, other := side[0].Announcement(), side[1].Announcement()
+			own, other := side[0].Announcement(Progress{}), side[1].Announcement(Progress{})
 			conflicts := Compare(side[0], map[string][]byte{"same": own, "a": other, "b": other, "older": nil})
 			var want []string
 			if c.differs {
@@ -51,7 +51,7 @@ func TestOpponents(t *testing.T) {
 func TestAnnouncementIsStable(t *testing.T) {
 	classes := history.Classes{{Rule: channelrule.Rule{Pattern: "a"}}, {Rule: channelrule.Rule{Pattern: "b", Class: channelrule.History, Home: "eu", HomeGeneration: 2}}, {Rule: channelrule.Rule{Pattern: "c"}, Broadcast: true}, {Rule: channelrule.Rule{Pattern: "d"}}}
 	const want = `{"routes":[{"pattern":"a"},{"pattern":"b","route":"HW_hw_b-g2@eu/2"},{"pattern":"c","route":"@*"}]}`
-	if got := NewTable(classes, "hw").Announcement(); string(got) != want {
+	if got := NewTable(classes, "hw").Announcement(Progress{}); string(got) != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -1,12 +1,16 @@
 package routing
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"hawser/cluster/fabric/history"
 	"hawser/proto/names"
 )
+
+const broadcast = "@*" // the route of a shared channel without a home
 
 // A Table lists a node's routes. The first rule that matches a channel applies.
 type Table []Rule
@@ -22,6 +26,21 @@ type Rule struct {
 // announcement is the encoding of a Table. It is an object, so that later releases can add to it.
 type announcement struct {
 	Routes Table `json:"routes"`
+	Progress
+}
+
+// Progress states how far a node has applied the cluster's stored settings.
+type Progress struct {
+	Version uint64 `json:"version,omitempty"`
+	// Step is the number of the step that the node is performing for Version, or 0 after the last.
+	Step int `json:"step,omitempty"`
+	// IsCatchingUp is true if the node was away and has no subscribers yet. Other nodes disregard it.
+	IsCatchingUp bool `json:"catching_up,omitempty"`
+}
+
+// IsBefore reports whether a node at p has yet to reach q.
+func (p Progress) IsBefore(q Progress) bool {
+	return p.Version < q.Version || p.Version == q.Version && p.Step != 0 && (q.Step == 0 || p.Step < q.Step)
 }
 
 // NewTable returns the routes of a node that has the given classes and subject prefix.
@@ -35,7 +54,7 @@ func NewTable(classes history.Classes, prefix string) (t Table) {
 		case c.Home != "":
 			route += fmt.Sprintf("@%s/%d", c.Home, c.HomeGeneration)
 		case c.Broadcast:
-			route += "@*"
+			route += broadcast
 		}
 		t = append(t, Rule{Pattern: c.Pattern, Route: route})
 	}
@@ -46,16 +65,23 @@ func NewTable(classes history.Classes, prefix string) (t Table) {
 }
 
 // Announcement returns the table in the form that Compare reads.
-func (t Table) Announcement() []byte {
-	text, _ := json.Marshal(announcement{Routes: t}) // strings cannot fail
+func (t Table) Announcement(p Progress) []byte {
+	text, _ := json.Marshal(announcement{t, p}) // strings cannot fail
 	return text
 }
 
-func (t Table) routeOf(channel string) string {
+// RouteOf returns the route of a channel.
+func (t Table) RouteOf(channel string) string {
 	for _, r := range t {
 		if names.Match(r.Pattern, channel) {
 			return r.Route
 		}
 	}
 	return ""
+}
+
+// SourceOf returns the part of a channel's route that its subscriptions depend on: its stream, or else its home.
+func (t Table) SourceOf(channel string) string {
+	stream, home, _ := strings.Cut(strings.TrimSuffix(t.RouteOf(channel), broadcast), "@")
+	return cmp.Or(stream, home)
 }

@@ -70,6 +70,9 @@ func (s *Store) enqueue(tenant, name string, r *request) error {
 		}
 	}
 	if r.stream = s.cfg.History.Of(s.cfg.History.FindState(name), tenant); r.stream == nil {
+		if s.isChanging(name) {
+			return status.ErrRuleChanging
+		}
 		return errNotState
 	}
 	if err := r.stream.Refusal(); err != nil {
@@ -170,8 +173,23 @@ func (s *Store) Update(tenant string, u *clientv1.Update, session, user string, 
 		done(nil, err)
 		return
 	}
-	s.submit(tenant, u.Channel, &request{kind: kindUpdate, update: u, writer: statemap.Writer{Session: session, User: user, CancelOnly: cancelOnly},
-		done: func(_ *channel, p *clientv1.Position, err error) { done(p, err) }})
+	r := &request{kind: kindUpdate, update: u, writer: statemap.Writer{Session: session, User: user, CancelOnly: cancelOnly},
+		done: func(_ *channel, p *clientv1.Position, err error) { done(p, err) }}
+	if !s.isChanging(u.Channel) {
+		s.submit(tenant, u.Channel, r)
+		return
+	}
+	s.cfg.Hold(tenant, statemap.UpdateBytes(u), func(err *status.Error) {
+		if err != nil {
+			done(nil, err)
+			return
+		}
+		s.submit(tenant, u.Channel, r)
+	})
+}
+
+func (s *Store) isChanging(name string) bool {
+	return s != nil && s.cfg.Hold != nil && s.cfg.IsChanging(name)
 }
 
 // Enter implements ports.States.

@@ -166,7 +166,7 @@ func (c *channel) recordOutcome(err error) {
 	c.backoff = min(max(2*c.backoff, retryFirst), retryMax)
 	c.stale, c.retryAt = true, now.Add(c.backoff)
 	if c.log != nil { // the owners of leases could probably not renew them either
-		c.leasesFrom = c.retryAt.Add(c.group.stream.Class.StateLease / 2)
+		c.leasesFrom = c.retryAt.Add(c.group.stream.Class().StateLease / 2)
 	}
 	if errors.Is(err, errDamaged) {
 		s.cfg.Log.Error("state channel cannot be loaded because its records were removed or modified outside hawser; purge the channel",

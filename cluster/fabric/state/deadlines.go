@@ -66,5 +66,5 @@ func (c *channel) ownersToRenew(now time.Time) []string {
 }
 
 func (c *channel) postponeRenewal(now time.Time) {
-	c.renewAt = now.Add(c.group.stream.Class.StateLease / renewalsPerLease)
+	c.renewAt = now.Add(c.group.stream.Class().StateLease / renewalsPerLease)
 }

@@ -31,9 +31,8 @@
 //   - workLoop (at most maxWorkers per stream, and none while idle) does one step for one
 //     channel at a time. The worker of a channel owns its copy and does all of its I/O, and it
 //     calls the callbacks and Config.OnChange without holding a lock.
-//   - sweepLoop (one per shared stream) reclaims abandoned channels and relocates quiet ones if this
+//   - sweepLoop (one for the shared streams and one for the tenants') reclaims abandoned channels and relocates quiet ones if this
 //     node is the leader. It also logs the largest tenants and channels of a stream that is nearly full.
-//   - sweepTenantsLoop (only if the cluster has tenants) reclaims the channels in their streams.
 //
 // # Limits
 //

@@ -31,7 +31,7 @@ const (
 func (s *Store) relocateQuiet(g *group, least uint64) error {
 	r := g.stream.Report()
 	allowed := least + r.Bytes/2/tombstoneBytes
-	if g.stream.Class.IsInMemory() || r.Messages == 0 || r.LastSeq-r.FirstSeq+1 <= r.Messages+allowed {
+	if g.stream.Class().IsInMemory() || r.Messages == 0 || r.LastSeq-r.FirstSeq+1 <= r.Messages+allowed {
 		return nil
 	}
 	done := map[string]bool{}

@@ -39,6 +39,10 @@ type Config struct {
 	OnTenantLimit func(tenant string)
 	// CheckRoute, if set, returns an error if the updates of a channel must be refused. It must not block.
 	CheckRoute func(channel string) error
+	// Hold is nil unless the classes can change. While IsChanging is true for a channel, its updates
+	// are passed to Hold, which calls resume once. Neither function may block.
+	Hold       func(tenant string, bytes int, resume func(*status.Error))
+	IsChanging func(channel string) bool
 	// IsPaused reports whether a stream uses too much disk space to accept data, and OnPaused is
 	// called for each update that is refused as a result. Neither may block.
 	IsPaused func(stream string) bool
@@ -48,7 +52,7 @@ type Config struct {
 }
 
 // A Store holds the state channels of a node. Its methods are safe for concurrent use. A
-// node without state channels has a nil *Store, which reports every channel as unknown.
+// node that cannot have state channels has a nil *Store, which reports every channel as unknown.
 type Store struct {
 	// Immutable after New.
 	cfg      Config
@@ -64,17 +68,16 @@ type Store struct {
 	count   counters
 	drop    atomic.Pointer[func(*nats.Msg) bool] // lets tests lose live messages and responses
 
-	mu            sync.Mutex
-	closed        bool
-	groups        map[*history.Stream]*group
-	sweepsTenants bool // sweepTenantsLoop has been started
-	channels      map[channelID]*channel
-	bySubject     map[string]*channel // by live subject
-	inboxBytes    int
-	memory        quota
-	waiting       quota
-	bySession     fair.Counter[string] // waiting bytes
-	checkEvery    time.Duration        // differs from the constant only in tests
+	mu         sync.Mutex
+	closed     bool
+	groups     map[*history.Stream]*group
+	channels   map[channelID]*channel
+	bySubject  map[string]*channel // by live subject
+	inboxBytes int
+	memory     quota
+	waiting    quota
+	bySession  fair.Counter[string] // waiting bytes
+	checkEvery time.Duration        // differs from the constant only in tests
 }
 
 type channelID struct{ tenant, name string }
@@ -90,11 +93,11 @@ type group struct {
 	workers  int
 }
 
-// New returns a Store, or nil if no class has state channels. Open Store.Link and then call
+// New returns a Store, or nil if no class can have state channels. Open Store.Link and then call
 // Run.
 func New(cfg Config) *Store {
 	all := cfg.History.StateStreams()
-	if len(all) == 0 {
+	if len(all) == 0 && (cfg.Hold == nil || cfg.History == nil) {
 		return nil
 	}
 	s := &Store{cfg: cfg, api: streams.APIPrefix(cfg.JetStreamDomain), writer: rand.Uint64() | 1, groups: map[*history.Stream]*group{},
@@ -114,9 +117,8 @@ func (s *Store) Run() {
 		return
 	}
 	s.loops.Go(s.receiveLoop)
-	for _, stream := range s.cfg.History.StateStreams() {
-		s.loops.Go(func() { s.sweepLoop(newGroup(stream)) })
-	}
+	s.loops.Go(func() { s.sweepLoop(s.cfg.History.StateStreams) })
+	s.loops.Go(func() { s.sweepLoop(s.cfg.History.TenantStreams) })
 }
 
 // Close fails the waiting requests with code 503 and waits for the goroutines.

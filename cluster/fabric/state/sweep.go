@@ -1,12 +1,15 @@
 package state
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
 	"time"
 
+	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/streams"
+	"hawser/proto/support/ticks"
 )
 
 // sweepEvery is the interval at which the leader node looks for abandoned channels.
@@ -15,35 +18,35 @@ const sweepEvery = time.Minute
 // A sweeper reads each record of a stream once, when the record has reached the end of the
 // retention. If it is still the last record of its channel, the channel is abandoned.
 type sweeper struct {
-	epoch  string
-	after  uint64    // sequence number of the last record that has been examined
-	scanAt time.Time // when sweepRelocated is due
+	epoch    string
+	after    uint64    // sequence number of the last record that has been examined
+	scanAt   time.Time // when sweepRelocated is due
+	surveyAt time.Time // when logSurvey may run again
 }
 
-func (s *Store) sweepLoop(g *group) {
-	ticker := time.NewTicker(sweepEvery)
-	defer ticker.Stop()
-	var w sweeper
-	var surveyFrom time.Time
-	for {
-		select {
-		case <-s.ctx.Done():
-			return
-		case <-ticker.C:
-		}
-		if !s.cfg.IsLeader() {
-			continue
-		}
-		s.sweepNow(g, &w)
-		if began := time.Now(); g.stream.StateUsage() > surveyUsage && !began.Before(surveyFrom) {
-			s.logSurvey(g)
-			surveyFrom = began.Add(max(surveyEvery, surveyPause*time.Since(began)))
+// sweepLoop sweeps the state streams among those that "list" returns, while this node is the leader.
+func (s *Store) sweepLoop(list func() []*history.Stream) {
+	sweepers := map[*history.Stream]*sweeper{}
+	for range ticks.Each(s.ctx, sweepEvery) {
+		last := sweepers
+		sweepers = map[*history.Stream]*sweeper{}
+		for _, stream := range list() {
+			if !stream.Class().IsState() || !s.cfg.IsLeader() || s.ctx.Err() != nil {
+				continue
+			}
+			g, w := newGroup(stream), cmp.Or(last[stream], new(sweeper))
+			sweepers[stream] = w
+			s.sweepNow(g, w)
+			if began := time.Now(); stream.Name == stream.SharedName() && stream.StateUsage() > surveyUsage && !began.Before(w.surveyAt) {
+				s.logSurvey(g)
+				w.surveyAt = began.Add(max(surveyEvery, surveyPause*time.Since(began)))
+			}
 		}
 	}
 }
 
 func (s *Store) sweepNow(g *group, w *sweeper) {
-	now, age := time.Now(), g.stream.Class.MaxAge()
+	now, age := time.Now(), g.stream.Class().MaxAge()
 	err := s.sweep(g, w, now.Add(-age))
 	if err == nil && g.stream.End() > minTombstones && !now.Before(w.scanAt) { // a shorter stream has never been relocated
 		if err = s.sweepRelocated(g, now.Add(-age)); err == nil {

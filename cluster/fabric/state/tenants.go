@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"time"
@@ -12,17 +13,16 @@ import (
 // removedEpoch is the epoch of the empty copy that replaces the keys of a removed tenant.
 const removedEpoch = "removed"
 
-// UpdateTenants moves the channels of new and removed tenants to their streams. It does not
+// MoveChannels moves the channels to their streams after the tenants or the classes have changed. It does not
 // block.
-func (s *Store) UpdateTenants() {
+func (s *Store) MoveChannels() {
 	if s == nil {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.sweepsTenants && !s.closed {
-		s.sweepsTenants = true
-		s.loops.Go(s.sweepTenantsLoop)
+	for _, stream := range s.cfg.History.StateStreams() {
+		s.groupOf(stream) // Stats reports the usage of each group
 	}
 	maps.DeleteFunc(s.groups, func(stream *history.Stream, _ *group) bool { return stream.Refusal() != nil })
 	for _, c := range s.channels {
@@ -46,18 +46,25 @@ func newGroup(stream *history.Stream) *group {
 	return g
 }
 
-// hasMoved reports whether the channel's tenant now uses another stream. The caller must hold
+// hasMoved reports whether the channel now belongs in another stream. The caller must hold
 // store.mu or be the worker.
 func (c *channel) hasMoved() bool {
-	return c.store.cfg.History.Of(c.group.stream, c.tenant) != c.group.stream
+	return c.currentStream() != c.group.stream
 }
 
-// move switches the channel to the current stream of its tenant. The next sync finds another
+// currentStream returns the stream in which the channel belongs. A channel that is no longer a state
+// channel keeps its stream until its copy expires.
+func (c *channel) currentStream() *history.Stream {
+	h := c.store.cfg.History
+	return h.Of(cmp.Or(h.FindState(c.name), c.group.stream), c.tenant)
+}
+
+// move switches the channel to its current stream. The next sync finds another
 // epoch and loads the channel again.
 func (c *channel) move() {
 	s, old := c.store, c.group
 	s.mu.Lock()
-	g := s.groupOf(s.cfg.History.Of(old.stream, c.tenant))
+	g := s.groupOf(c.currentStream())
 	rest := c.subject[len(old.stored):]
 	delete(s.bySubject, c.live)
 	c.group, c.subject, c.live, c.currentUntil = g, g.stored+rest, g.live+rest, time.Time{}
@@ -106,29 +113,4 @@ func (c *channel) explainFull(err error) error {
 		advice = "clients can only delete keys and end streaming keys"
 	}
 	return status.Unavailable(fmt.Sprintf("the tenant has reached its limit state_bytes of %d; %s", limit, advice))
-}
-
-// sweepTenantsLoop is like sweepLoop, but for the streams of all registered tenants.
-func (s *Store) sweepTenantsLoop() {
-	ticker := time.NewTicker(sweepEvery)
-	defer ticker.Stop()
-	sweepers := map[*history.Stream]*sweeper{}
-	for {
-		select {
-		case <-s.ctx.Done():
-			return
-		case <-ticker.C:
-		}
-		last := sweepers
-		sweepers = map[*history.Stream]*sweeper{}
-		for _, stream := range s.cfg.History.TenantStreams() {
-			if !stream.Class.IsState() || !s.cfg.IsLeader() || s.ctx.Err() != nil {
-				continue
-			}
-			if sweepers[stream] = last[stream]; last[stream] == nil {
-				sweepers[stream] = new(sweeper)
-			}
-			s.sweepNow(newGroup(stream), sweepers[stream])
-		}
-	}
 }

@@ -80,13 +80,13 @@ func (c *channel) wantsCompaction(now time.Time) bool {
 }
 
 func (c *channel) isAging(now time.Time) bool {
-	return c.watched && c.log.keys.Len() > 0 && now.Sub(c.log.written) > c.group.stream.Class.MaxAge()/2
+	return c.watched && c.log.keys.Len() > 0 && now.Sub(c.log.written) > c.group.stream.Class().MaxAge()/2
 }
 
 // plan checks the waiting requests against the copy. A conditional update gets a plan of its
 // own.
 func (c *channel) plan(now time.Time, owners []string) (*statemap.Plan, *attempt) {
-	lease := c.group.stream.Class.StateLease
+	lease := c.group.stream.Class().StateLease
 	var noData error
 	if c.store.cfg.IsPaused(c.group.stream.Name) {
 		noData = status.ErrDiskShare

@@ -112,3 +112,6 @@ func OrNil(e *Error) error {
 	}
 	return e
 }
+
+// ErrRuleChanging is the error of an operation that cannot wait until its channel has its new rule.
+var ErrRuleChanging = Unavailable("the channel's rule is changing; try again")

@@ -31,7 +31,7 @@ const (
 
 // rule is a channel rule that has a home.
 type rule struct {
-	// Immutable after New.
+	// Immutable after newTable.
 	pattern, home string
 	generation    uint32
 	uplink        *uplink // nil if this region is the home
@@ -85,12 +85,8 @@ func (r *rule) findRivals(region string, rules []*clusterv1.HomeRule) (rivals []
 	return rivals
 }
 
-// claims holds this node's rules and the conflicting rules that other regions have announced.
+// claims holds the saved copy of this node's rules and the conflicting rules that other regions have announced.
 type claims struct {
-	// Immutable after loadClaims.
-	own          []*clusterv1.HomeRule
-	announcement []byte
-
 	mu     sync.Mutex
 	record *clusterv1.HomeRecord // Others lists only the nodes whose rules contain a rival claim
 	dirty  bool                  // the record has changed since the last tick
@@ -101,7 +97,7 @@ type claims struct {
 	announcedAt time.Time // owned by Run
 }
 
-// loadClaims reads the node's file, and compares the configured rules with the previous ones.
+// loadClaims reads the node's file.
 func (s *Service) loadClaims() {
 	before := new(clusterv1.HomeRecord)
 	text, err := os.ReadFile(s.deps.File)
@@ -111,23 +107,9 @@ func (s *Service) loadClaims() {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		s.deps.Log.Warn("cannot read the record of channel homes; this node cannot detect a moved home until its region links are up", "file", s.deps.File, "err", err)
 	}
-	own := new(clusterv1.HomeRules)
-	for i, class := range s.deps.Classes {
-		next := &clusterv1.HomeRule{Pattern: class.Pattern, Home: class.Home, Generation: uint32(class.HomeGeneration)}
-		for _, old := range before.GetOwn().GetRules() {
-			if r := s.rules[i]; r != nil && old.Pattern == r.pattern && old.Home != "" && s.isUnsafeChange(old, r) {
-				r.mistake = fmt.Errorf("the rule for %s had home: %s and home_generation: %d; to change it, set home_generation to %d in all regions", r.pattern, old.Home, old.Generation, old.Generation+1)
-				next = old
-			}
-		}
-		own.Rules = append(own.Rules, next)
+	if s.claims.record = before; before.Others == nil {
+		before.Others = map[string]*clusterv1.HomeRules{}
 	}
-	s.claims.own = own.Rules
-	s.claims.announcement, _ = proto.Marshal(own) // the patterns are valid UTF-8
-	s.claims.record = &clusterv1.HomeRecord{Own: own, Others: map[string]*clusterv1.HomeRules{}}
-	maps.Copy(s.claims.record.Others, before.Others)
-	s.updateRivals()
-	s.claims.dirty = !proto.Equal(before, s.claims.record)
 }
 
 // isUnsafeChange reports whether a change could make positions or keys of an earlier home valid again.
@@ -136,9 +118,9 @@ func (s *Service) isUnsafeChange(old *clusterv1.HomeRule, r *rule) bool {
 }
 
 // updateRivals derives each rule's rivals from the record. The caller holds claims.mu.
-func (s *Service) updateRivals() {
+func (s *Service) updateRivals(t *ruleTable) {
 	others, needed := s.claims.record.Others, map[string]bool{}
-	for _, r := range s.rules {
+	for _, r := range t.rules {
 		if r == nil {
 			continue
 		}
@@ -162,7 +144,7 @@ func (s *Service) receiveRules(m regions.Message) {
 		s.refused.Add(1)
 		return
 	}
-	isRival := slices.ContainsFunc(s.rules, func(r *rule) bool { return r != nil && len(r.findRivals(m.From.Region, theirs.Rules)) > 0 })
+	isRival := slices.ContainsFunc(s.table.Load().rules, func(r *rule) bool { return r != nil && len(r.findRivals(m.From.Region, theirs.Rules)) > 0 })
 	c, sender, unshared := &s.claims, m.From.Region+"/"+m.From.Node, s.compareRules(m.From.Region, theirs.Rules)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -171,7 +153,7 @@ func (s *Service) receiveRules(m regions.Message) {
 	}
 	if old, known := c.record.Others[sender]; known && !proto.Equal(old, theirs) || !known && isRival && len(c.record.Others) < maxClaims {
 		c.record.Others[sender], c.dirty = theirs, true
-		s.updateRivals()
+		s.updateRivals(s.table.Load())
 	}
 }
 
@@ -186,12 +168,12 @@ func (s *Service) handlePeer(p regions.Peer) {
 	defer c.mu.Unlock()
 	maps.DeleteFunc(c.record.Others, func(sender string, _ *clusterv1.HomeRules) bool { return strings.HasPrefix(sender, p.Region+"/") })
 	c.dirty = true
-	s.updateRivals()
+	s.updateRivals(s.table.Load())
 }
 
 func (s *Service) announce(p regions.Peer) {
 	if p.Up {
-		_ = s.deps.Links.Tell(regions.Address{Region: p.Region, Node: regions.EveryNode}, rulesSubject, s.claims.announcement) // repeated by tickClaims
+		_ = s.deps.Links.Tell(regions.Address{Region: p.Region, Node: regions.EveryNode}, rulesSubject, s.table.Load().announcement) // repeated by tickClaims
 	}
 }
 

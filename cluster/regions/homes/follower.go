@@ -20,7 +20,7 @@ var errBehind = status.Unavailable("the channel is catching up with its home reg
 // follower is this node's subscription to a channel of another region. The uplink's mutex guards it.
 type follower struct {
 	key  channelKey // immutable
-	rule *rule      // immutable
+	rule *rule
 
 	refs    int
 	waiters []func(*clientv1.Position, error) // callers that wait for the first position
@@ -86,11 +86,21 @@ func (u *uplink) unfollow(key channelKey) {
 		return
 	}
 	if f.refs--; f.refs == 0 {
-		u.unsubscribe(f)
-		u.countState(f, 0)
-		delete(u.followers, key)
-		delete(u.stale, f)
+		u.discard(f)
 	}
+}
+
+// discard removes a follower, regardless of its references.
+func (u *uplink) discard(f *follower) {
+	u.unsubscribe(f)
+	u.countState(f, 0)
+	delete(u.followers, f.key)
+	delete(u.stale, f)
+	f.wakeWaiters()
+	for _, ready := range f.waiters {
+		u.later(func() { ready(nil, status.ErrRuleChanging) })
+	}
+	f.waiters = nil
 }
 
 // subscribe asks the home for everything after the follower's position.

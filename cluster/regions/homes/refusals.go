@@ -37,7 +37,7 @@ func (u *uplink) recordVerdict(c *call, e *clusterv1.HomeEvent, now time.Time) {
 // expireRefusals stops treating a rule as cut off, and later stops reporting it, if the home has not
 // refused it again. The caller holds mu.
 func (u *uplink) expireRefusals(now time.Time) {
-	for _, r := range u.service.rules {
+	for _, r := range u.service.table.Load().rules {
 		if r == nil || r.uplink != u {
 			continue
 		}
@@ -54,7 +54,7 @@ func (u *uplink) expireRefusals(now time.Time) {
 // forgetRefusals stops reporting the refusals from earlier streams, because the home's node may have
 // restarted with different rules. The caller holds mu.
 func (u *uplink) forgetRefusals() {
-	for _, r := range u.service.rules {
+	for _, r := range u.service.table.Load().rules {
 		if r != nil && r.uplink == u {
 			r.refusal.why = nil
 		}

@@ -13,7 +13,7 @@ func TestRefusalIsReportedUntilDisproved(t *testing.T) {
 	s := new(Service)
 	u := newUplink(s, "east")
 	r := &rule{pattern: "chat.>", uplink: u}
-	s.rules = []*rule{r}
+	s.table.Store(&ruleTable{rules: []*rule{r}})
 	now := time.Now()
 	refuse := func() {
 		u.recordVerdict(&call{rule: r, channel: "chat.vip"}, &clusterv1.HomeEvent{Error: &clientv1.Error{Message: "no"}, Disputed: true}, now)

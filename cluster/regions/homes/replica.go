@@ -163,7 +163,7 @@ func (u *uplink) checkStreaming(key channelKey, name string) (changed <-chan str
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	f := u.followers[key]
-	if !f.live {
+	if f == nil || !f.live {
 		return nil, errBehind
 	}
 	if f.changed == nil {

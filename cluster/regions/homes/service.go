@@ -58,7 +58,7 @@ type Receiver interface {
 type Deps struct {
 	Node    string
 	Links   regions.Links
-	Classes history.Classes // as passed to the fabric
+	Classes history.Classes // as passed to the fabric; see SetClasses
 	File    string          // path at which the node saves its clusterv1.HomeRecord
 	Log     *conditions.Log
 	// Receiver gets the events of the channels whose home is another region.
@@ -83,14 +83,13 @@ type Deps struct {
 // are safe for concurrent use.
 type Service struct {
 	// Immutable after Attach.
-	deps     Deps
-	self     string
-	rules    []*rule            // indexed like Deps.Classes; nil for a class without a home
-	uplinks  map[string]*uplink // by region
-	hasHomes bool
-	fabric   Fabric
-	states   States
+	deps   Deps
+	self   string
+	kick   chan struct{} // tells Run that the rules have changed; capacity 1, never closed
+	fabric Fabric
+	states States
 
+	table  atomic.Pointer[ruleTable] // written while claims.mu is held
 	claims claims
 	served subscriptions
 
@@ -101,30 +100,12 @@ type Service struct {
 
 // New returns a Service. Only Divert and the methods of Receiver may be called before Attach.
 func New(deps Deps) *Service {
-	s := &Service{deps: deps, self: deps.Links.Self(), rules: make([]*rule, len(deps.Classes)), uplinks: map[string]*uplink{}}
-	for i, class := range deps.Classes {
-		if class.Home == "" {
-			continue
-		}
-		if class.Home != s.self && s.uplinks[class.Home] == nil {
-			s.uplinks[class.Home] = newUplink(s, class.Home)
-		}
-		s.rules[i] = &rule{
-			pattern:    class.Pattern,
-			home:       class.Home,
-			generation: uint32(class.HomeGeneration),
-			uplink:     s.uplinks[class.Home],
-			isState:    class.IsState(),
-		}
-		s.hasHomes = true
-	}
+	s := &Service{deps: deps, self: deps.Links.Self(), kick: make(chan struct{}, 1)}
+	s.table.Store(new(ruleTable))
 	s.loadClaims()
+	s.installClasses(deps.Classes)
 	return s
 }
-
-// HasHomes reports whether any class has a home. Otherwise, the Service only compares its rules with
-// those of the other regions, and needs neither Attach nor any events. A nil Service returns false.
-func (s *Service) HasHomes() bool { return s != nil && s.hasHomes }
 
 // Attach sets the local fabric. The caller must also pass that fabric's events to the Service.
 func (s *Service) Attach(f Fabric, states States) { s.fabric, s.states = f, states }
@@ -136,11 +117,9 @@ func (s *Service) Run(ctx context.Context) {
 	defer loops.Wait()
 	defer links.Listen(rulesSubject, s.receiveRules)()
 	defer links.Accept(streamService, func(from regions.Address, conn net.Conn) { s.serve(ctx, from.Region, conn) })()
-	for _, u := range s.uplinks {
-		loops.Go(func() { u.run(ctx) })
-	}
+	loops.Go(func() { s.runUplinks(ctx) })
 	defer links.Watch(func(p regions.Peer) {
-		if u := s.uplinks[p.Region]; u != nil {
+		if u := s.table.Load().uplinks[p.Region]; u != nil {
 			signal(u.kick)
 		}
 		s.handlePeer(p)
@@ -151,7 +130,7 @@ func (s *Service) Run(ctx context.Context) {
 		if s.recheck.Swap(false) {
 			s.endRefusedTenants()
 		}
-		for _, u := range s.uplinks {
+		for _, u := range s.table.Load().uplinks {
 			changed = u.tick(now) || changed
 		}
 		if changed {
@@ -167,7 +146,7 @@ func (s *Service) RecheckTenants() { s.recheck.Store(true) }
 
 func (s *Service) endRefusedTenants() {
 	s.endSubscriptions(func(sub *subscription) error { return s.deps.Admit(sub.session.region, sub.key.tenant) })
-	for _, u := range s.uplinks {
+	for _, u := range s.table.Load().uplinks {
 		u.mu.Lock()
 		for _, f := range u.followers {
 			u.interruptIfRefused(f)
@@ -185,8 +164,12 @@ func signal(c chan struct{}) {
 
 // find returns the rule of a channel, or nil if the channel has no home.
 func (s *Service) find(channel string) *rule {
-	if i := s.deps.Classes.Index(channel); i >= 0 {
-		return s.rules[i]
+	t := s.table.Load()
+	if !t.hasHomes {
+		return nil
+	}
+	if i := t.classes.Index(channel); i >= 0 {
+		return t.rules[i]
 	}
 	return nil
 }
@@ -232,7 +215,7 @@ var errDisputed = status.Unavailable("the channel is unavailable because the reg
 // IsCutOff reports whether this node's subscribers of a channel are missing updates because the
 // channel's home is unavailable or in dispute. A nil Service returns false.
 func (s *Service) IsCutOff(tenant, channel string) bool {
-	if !s.HasHomes() {
+	if s == nil {
 		return false
 	}
 	r := s.find(channel)

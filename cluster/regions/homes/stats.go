@@ -40,13 +40,14 @@ type HomeStats struct {
 // Stats returns the current values.
 func (s *Service) Stats() Stats {
 	all := Stats{Subscriptions: int(s.served.count.Load()), Refused: s.refused.Load(), Overflows: s.overflows.Load()}
-	for _, region := range slices.Sorted(maps.Keys(s.uplinks)) {
-		u := s.uplinks[region]
+	uplinks := s.table.Load().uplinks
+	for _, region := range slices.Sorted(maps.Keys(uplinks)) {
+		u := uplinks[region]
 		u.mu.Lock()
 		all.Homes = append(all.Homes, HomeStats{Region: region, Available: u.connected && !u.outage, Channels: len(u.followers), Stale: len(u.stale), Gaps: u.gaps})
 		u.mu.Unlock()
 	}
-	for _, r := range s.rules {
+	for _, r := range s.table.Load().rules {
 		if r != nil && r.dispute() != nil {
 			all.DisputedRules++
 		}
@@ -59,7 +60,7 @@ func (s *Service) Goroutines() int {
 	if s == nil {
 		return 0
 	}
-	return int(3*s.sessions.Load()+s.workers.Load()) + 2*len(s.uplinks)
+	return int(3*s.sessions.Load()+s.workers.Load()) + 2*len(s.table.Load().uplinks)
 }
 
 // Trouble returns the first reason why some shared channels do not work, or nil. It ignores a home
@@ -72,7 +73,7 @@ func (s *Service) Trouble() error {
 }
 
 func (s *Service) problem(now time.Time, grace time.Duration) error {
-	for _, r := range s.rules {
+	for _, r := range s.table.Load().rules {
 		if r == nil {
 			continue
 		}
@@ -80,7 +81,7 @@ func (s *Service) problem(now time.Time, grace time.Duration) error {
 			return err
 		}
 	}
-	for _, r := range s.rules {
+	for _, r := range s.table.Load().rules {
 		if r == nil || r.uplink == nil {
 			continue
 		}

@@ -103,7 +103,7 @@ func (s *Service) fanOut(subs []*subscription, e *clusterv1.HomeEvent) {
 
 func (s *Service) endDisputedSubscriptions() {
 	s.endSubscriptions(func(sub *subscription) error {
-		if s.find(sub.key.channel).isDisputed(sub.key.channel) {
+		if r := s.find(sub.key.channel); r == nil || r.isDisputed(sub.key.channel) {
 			return errDisputed
 		}
 		return nil
@@ -152,7 +152,11 @@ type subscription struct {
 func (c *session) subscribe(id uint64, q *clusterv1.HomeRequest, done respond) {
 	s := c.service
 	sub := &subscription{session: c, id: id, key: channelKey{q.Tenant, q.Channel, q.Method == methodWatch}}
-	if s.find(q.Channel).isState != sub.key.state {
+	if err := s.checkChanging(q.Channel); err != nil {
+		done(new(clusterv1.HomeEvent), err)
+		return
+	}
+	if r := s.find(q.Channel); r == nil || r.isState != sub.key.state {
 		done(new(clusterv1.HomeEvent), disagreef("it has another class in region %s", s.self))
 		return
 	}

@@ -17,7 +17,8 @@ const unsharedMemory = 3 * announceInterval
 // compareRules returns an error if this node and another region disagree about which channels have
 // a home.
 func (s *Service) compareRules(region string, rules []*clusterv1.HomeRule) error {
-	return cmp.Or(s.findUnshared(region, rules), findUnserved(s.self, s.claims.own, region, rules), findUnserved(region, rules, s.self, s.claims.own))
+	own := s.table.Load().own.Rules
+	return cmp.Or(s.findUnshared(region, rules), findUnserved(s.self, own, region, rules), findUnserved(region, rules, s.self, own))
 }
 
 // findUnserved returns an error if one region (user) expects another region (home) to store channels
@@ -52,7 +53,7 @@ func (s *Service) findUnshared(region string, rules []*clusterv1.HomeRule) error
 		if claim.Home != region {
 			continue
 		}
-		for _, own := range s.deps.Classes {
+		for _, own := range s.table.Load().classes {
 			isException := func(earlier *clusterv1.HomeRule) bool {
 				return names.Covers(earlier.Pattern, own.Pattern) || names.Covers(earlier.Pattern, claim.Pattern)
 			}

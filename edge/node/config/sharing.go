@@ -18,7 +18,7 @@ type SharingRule struct {
 }
 
 // Sharing returns the shared rules, together with the local rules that precede and overlap them. A
-// change to the result requires a restart.
+// change to the result requires a restart or a new Config.Version.
 func (c Config) Sharing() (s Sharing) {
 	rules, _ := c.storageRules()
 	for _, r := range slices.Backward(rules) {

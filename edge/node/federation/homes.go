@@ -18,9 +18,6 @@ const homesRunbook = "shared-channels-are-unavailable"
 
 // createHomes creates the service for shared channels with history or state, for the fabric that f configures.
 func (rg *Regions) createHomes(f *fabric.Config, receiver homes.Receiver) {
-	if rg.mesh == nil {
-		return
-	}
 	rg.homes = homes.New(homes.Deps{
 		Node:          rg.env.Node,
 		Links:         rg.identities.Links(),
@@ -36,7 +33,6 @@ func (rg *Regions) createHomes(f *fabric.Config, receiver homes.Receiver) {
 		MaxChannels:   f.MaxInterests,
 		MaxStateBytes: f.StateLimits.MemoryBytes,
 	})
-
 }
 
 // homesBroker routes operations on shared channels to their home. Methods that homes.Service lacks

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"hawser/actors"
@@ -66,7 +67,7 @@ type Deps struct {
 type Regions struct {
 	env     component.Env
 	deps    Deps
-	sharing config.Sharing // the rules at startup
+	sharing atomic.Pointer[config.Sharing] // changes together with the classes of the fabric
 
 	pairing        *pairing.Service
 	mesh           *mesh.Mesh // a tenant's data must use identities.Links instead
@@ -75,8 +76,11 @@ type Regions struct {
 	stopIdentities func()
 
 	// Set by Share.
-	broadcast *broadcast.Service // nil unless there is a shared rule without a home
+	broadcast *broadcast.Service // idle until there is a shared rule without a home
 	homes     *homes.Service
+
+	broadcasting                 sync.Mutex
+	mayBroadcast, isBroadcasting bool // see openBroadcast; guarded by broadcasting
 
 	// Set by OpenUsers.
 	users *users.Service
@@ -93,7 +97,8 @@ var (
 // New must be called before the node has joined its cluster, so that every later component can
 // register its handlers. The links start with Run.
 func New(env component.Env, deps Deps) *Regions {
-	rg := &Regions{env: env, deps: deps, sharing: env.Config().Sharing()}
+	rg := &Regions{env: env, deps: deps}
+	rg.sharing.Store(new(env.Config().Sharing()))
 	region, self := env.Config().Region, env.Node
 	if region.Name == "" {
 		return rg
@@ -138,14 +143,14 @@ func (rg *Regions) Links() regions.Links {
 	return rg.mesh
 }
 
-// Share adds the shared channels to the fabric's configuration. It returns nil unless some channels
-// have a home. The receiver gets the events of the channels whose home is another region.
+// Share adds the shared channels to the fabric's configuration. It returns nil outside a named
+// region. The receiver gets the events of the channels whose home is another region.
 func (rg *Regions) Share(f *fabric.Config, receiver homes.Receiver) *homes.Service {
-	f.Export = rg.createBroadcast()
-	if rg.createHomes(f, receiver); !rg.homes.HasHomes() {
+	if rg.mesh == nil {
 		return nil
 	}
-	f.Divert = rg.homes.Divert
+	rg.createHomes(f, receiver)
+	f.Export, f.Divert = rg.createBroadcast(), rg.homes.Divert
 	metrics.Register(rg.env.Registry, rg.homes.Stats)
 	return rg.homes
 }
@@ -153,12 +158,10 @@ func (rg *Regions) Share(f *fabric.Config, receiver homes.Receiver) *homes.Servi
 // WrapBrokers adds the layers that reach other regions. Limits, hooks and filters are applied
 // outside these layers, and therefore only in the region that accepts a request.
 func (rg *Regions) WrapBrokers(b messaging.Brokers) messaging.Brokers {
-	if rg.homes.HasHomes() { // this layer must be the innermost one, because homes.Service calls the fabric directly
+	if rg.mesh != nil { // homes.Service must be the innermost layer, because it calls the fabric directly
 		f := rg.deps.Broker().Fabric()
 		rg.homes.Attach(f, f.States())
 		b.Channels, b.States = homesBroker{rg.homes, otherMethods{b.Channels}}, rg.homes
-	}
-	if rg.mesh != nil {
 		b.Channels = directBroker{b.Channels, rg}
 	}
 	return b

@@ -2,12 +2,14 @@ package federation
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"hawser/cluster/admin/checkup"
 	"hawser/cluster/fabric"
 	"hawser/cluster/presence"
 	"hawser/cluster/regions/broadcast"
+	"hawser/edge/node/config"
 	"hawser/edge/observe/metrics"
 	clusterv1 "hawser/proto/cluster/v1"
 )
@@ -17,13 +19,8 @@ import (
 const broadcastFlushTime = 500 * time.Millisecond
 
 // createBroadcast creates the service that exchanges publications without history with other
-// regions, and returns the hooks that the fabric needs for it. It returns nil unless the node is in
-// a region and has a shared rule without a home.
+// regions, and returns the hooks that the fabric needs for it.
 func (rg *Regions) createBroadcast() *fabric.Export {
-	patterns := rg.sharing.BroadcastPatterns()
-	if rg.mesh == nil || len(patterns) == 0 {
-		return nil
-	}
 	rg.broadcast = broadcast.New(broadcast.Deps{
 		Links:       rg.identities.Links(),
 		CheckTenant: rg.identities.Check,
@@ -32,13 +29,49 @@ func (rg *Regions) createBroadcast() *fabric.Export {
 		Changed:     func() { rg.deps.System().RecheckChannels() },
 	})
 	metrics.Register(rg.env.Registry, rg.broadcast.Stats)
-	return &fabric.Export{Patterns: patterns, Selects: rg.sharing.IsBroadcast, Send: rg.broadcast.Send, Lost: rg.broadcast.ReportLoss}
+	return &fabric.Export{
+		Selects: func(channel string) bool { return rg.sharing.Load().IsBroadcast(channel) },
+		Send:    rg.broadcast.Send,
+		Lost: func() {
+			if rg.hasBroadcasts() {
+				rg.broadcast.ReportLoss()
+			}
+		},
+	}
+}
+
+func (rg *Regions) hasBroadcasts() bool {
+	return rg.mesh != nil && len(rg.sharing.Load().BroadcastPatterns()) > 0
+}
+
+// SwitchSharing applies the shared channels and the homes of a configuration. It implements fabric.Rules.Activate.
+func (rg *Regions) SwitchSharing(next config.Config) {
+	if rg.mesh == nil {
+		return
+	}
+	rg.homes.SetClasses(next.Classes())
+	if sharing := next.Sharing(); !slices.Equal(*rg.sharing.Swap(&sharing), sharing) {
+		rg.broadcasting.Lock()
+		defer rg.broadcasting.Unlock()
+		rg.openBroadcast()
+		rg.deps.Presence().RecheckTenants()
+		rg.deps.System().RecheckChannels()
+	}
+}
+
+// openBroadcast opens the service when a rule first needs it, between StartBroadcast and its stop function.
+// The caller holds rg.broadcasting.
+func (rg *Regions) openBroadcast() {
+	if rg.mayBroadcast && !rg.isBroadcasting && rg.hasBroadcasts() {
+		rg.isBroadcasting = true
+		rg.broadcast.Open()
+	}
 }
 
 // ResumeBroadcast marks the shared channels as interrupted after an in-place upgrade, until the
 // links are up again. It must be called before the connections of the earlier process are adopted.
 func (rg *Regions) ResumeBroadcast(context.Context) (stop func(), err error) {
-	if rg.deps.IsUpgraded && rg.broadcast != nil && len(rg.deps.Member().NewestState().GetRegions().GetLinks()) > 0 {
+	if rg.deps.IsUpgraded && rg.hasBroadcasts() && len(rg.deps.Member().NewestState().GetRegions().GetLinks()) > 0 {
 		rg.broadcast.Resume()
 	}
 	return nil, nil
@@ -48,11 +81,16 @@ func (rg *Regions) ResumeBroadcast(context.Context) (stop func(), err error) {
 // connections of an earlier process have been adopted, so that they receive the publications that
 // other regions have queued. The stop function must be called while the links are still running.
 func (rg *Regions) StartBroadcast(context.Context) (stop func(), err error) {
-	if rg.broadcast == nil {
-		return nil, nil
-	}
-	rg.broadcast.Open()
+	rg.broadcasting.Lock()
+	defer rg.broadcasting.Unlock()
+	rg.mayBroadcast = true
+	rg.openBroadcast()
 	return func() {
+		rg.broadcasting.Lock()
+		defer rg.broadcasting.Unlock()
+		if rg.mayBroadcast = false; !rg.isBroadcasting {
+			return
+		}
 		ctx, cancel := context.WithTimeout(context.Background(), broadcastFlushTime)
 		defer cancel()
 		rg.broadcast.Close(ctx)
@@ -62,7 +100,7 @@ func (rg *Regions) StartBroadcast(context.Context) (stop func(), err error) {
 // missesBroadcasts reports whether a shared channel without a home may lack the publications of
 // another region.
 func (rg *Regions) missesBroadcasts(tenant, channel string) bool {
-	return rg.broadcast.Interrupted(tenant) && rg.sharing.IsBroadcast(channel)
+	return rg.broadcast.Interrupted(tenant) && rg.sharing.Load().IsBroadcast(channel)
 }
 
 // sharingTroubles reports the regions that disagree with this node about which channels without
@@ -77,9 +115,10 @@ func (rg *Regions) sharingTroubles() (all []*clusterv1.Trouble) {
 	return all
 }
 
-// SharePresence makes the presence service exchange the members of shared channels, if there are any.
+// SharePresence makes the presence service exchange the members of shared channels.
 func (rg *Regions) SharePresence(c *presence.Config, d *presence.Deps) {
-	if rg.mesh != nil && len(rg.sharing) > 0 {
-		c.Shared, c.Withholds, d.Links = rg.sharing.IsShared, rg.withholdsMembers, rg.identities.Links()
+	if rg.mesh != nil {
+		c.Shared = func(channel string) bool { return rg.sharing.Load().IsShared(channel) }
+		c.Withholds, d.Links = rg.withholdsMembers, rg.identities.Links()
 	}
 }

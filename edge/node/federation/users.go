@@ -174,5 +174,5 @@ func (rg ownRegion) CloseSuperseded(tokens []*clusterv1.RegionSuperseded_Token) 
 
 // sharedChannels returns the channels whose rule is shared between regions.
 func (rg *Regions) sharedChannels(channels []string) []string {
-	return slices.DeleteFunc(slices.Clone(channels), func(channel string) bool { return !rg.sharing.IsShared(channel) })
+	return slices.DeleteFunc(slices.Clone(channels), func(channel string) bool { return !rg.sharing.Load().IsShared(channel) })
 }

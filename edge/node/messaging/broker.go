@@ -41,8 +41,10 @@ type Deps struct {
 	Telemetry *otlp.Telemetry
 	Hold      *backup.Hold // active while a restore replaces the streams
 	// Share adds the channels that are shared with other regions to the fabric's configuration. It
-	// returns nil unless some channels have a home.
+	// returns nil outside a named region.
 	Share func(*fabric.Config, homes.Receiver) *homes.Service
+	// Reshare applies the shared channels of a new version of the settings.
+	Reshare func(config.Config)
 
 	Member func() *membership.Member
 	System func() *actors.System
@@ -98,6 +100,7 @@ func (br *Broker) configure(cfg config.Config) (f fabric.Config, err error) {
 	startsAlone := cfg.Cluster.BootstrapExpect == 1 && f.Embedded.Alone
 	f.Reconcile = func() bool { return !d.Hold.IsActive() && (d.Leader.IsLocal() || startsAlone && !br.HasGrown()) }
 	f.Members = func() map[string]bool { return br.otherMembers(startsAlone) }
+	f.Version, f.IsCatchingUp, f.Subscribers = cfg.Version, br.env.IsCatchingUp, subscribers{br}
 	f.Forward, f.Tenants = br.isForwarder, d.Tenants
 	f.Claims, f.OnStateChange = br.inbox.privateClaims, br.inbox.StateChanged
 	f.OnStateLimit = func(tenant string) { d.Usage.CountRefusal(tenant, tenants.LimitStateBytes) }

@@ -34,7 +34,7 @@ var (
 // Brokers returns the fabric's own entry points.
 func (br *Broker) Brokers() Brokers { return Brokers{br.fabric, br.fabric.States()} }
 
-// ActorStates returns the store of state channels, or nil if no rule has the class "state".
+// ActorStates returns the store of state channels, or nil if JetStream is disabled.
 func (b Brokers) ActorStates() ports.States {
 	if s, isLocal := b.States.(*state.Store); isLocal && s == nil {
 		return nil

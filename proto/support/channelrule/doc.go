@@ -8,7 +8,8 @@
 //   - enum, range, accepts: the accepted values.
 //   - default: the value of an option that is not set, if that is not the zero value.
 //   - class: the classes that the option applies to. Without this tag, it applies to all classes.
-//   - reload:"restart": the option describes how the channels are stored or shared, so a reload cannot change it.
+//   - reload:"restart": the option describes how the channels are stored or shared, so only a new version of the
+//     stored settings or a restart can change it.
 //
 // Parsing, validation, the reference, the settings digest and "hawser explain channel" follow from
 // this declaration. A default must never change, because the settings digests of different releases

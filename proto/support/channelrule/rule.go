@@ -50,11 +50,11 @@ type Rule struct {
 	// are stored in a JetStream stream. A reconnecting client then receives the publications that
 	// it missed, or is notified that they are no longer available. For a "fire" channel, backends
 	// publish to the NATS subject hw.fire.TENANT.CHANNEL. For a "history" channel, they publish to
-	// hw.pub.TENANT.CHANNEL. Changing the pattern of a history rule requires a
-	// restart. After the restart, the rule's history is empty.
+	// hw.pub.TENANT.CHANNEL. If the pattern of a history rule changes, its history starts empty.
 	// With "state", each channel is a map of keys that is stored in a JetStream stream, and
-	// every subscriber receives the whole map and then its changes. Changing the pattern of a
-	// state rule also requires a restart, after which the rule's channels are empty.
+	// every subscriber receives the whole map and then its changes. If the pattern of a
+	// state rule changes, its channels start empty too. "hawser config apply" changes the class,
+	// the retention and the sharing at run time. In a node's own file, they require a restart.
 	Class Class `yaml:"class,omitempty" enum:"fire,history,state" default:"fire" reload:"restart"`
 	// Shared makes each channel the same channel in all linked regions. Default false. A
 	// publication in any region then reaches the subscribers in all of them. A shared rule with

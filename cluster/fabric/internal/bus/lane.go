@@ -3,6 +3,8 @@ package bus
 import (
 	"cmp"
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -466,6 +468,28 @@ func (n *Lane) removeIfIdle(it *interest, now time.Time) bool {
 	}
 	n.removeInterest(it)
 	return true
+}
+
+// Evict removes the confirmed subscriptions to the selected subjects, even if they have subscribers.
+// It may block on the socket.
+func (n *Lane) Evict(selects func(subject string) bool) {
+	n.mu.Lock()
+	all := slices.Collect(maps.Values(n.interests))
+	n.mu.Unlock()
+	for _, it := range all {
+		if !selects(it.subject) {
+			continue
+		}
+		n.mu.Lock()
+		isLive := it.live
+		if isLive {
+			n.removeInterest(it)
+		}
+		n.mu.Unlock()
+		if isLive {
+			_ = it.sub.Unsubscribe() // fails only if the subscription has already ended
+		}
+	}
 }
 
 // removeInterest deletes a subscription from the lane's table. The caller must hold mu.

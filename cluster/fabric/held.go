@@ -1,0 +1,154 @@
+package fabric
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"hawser/cluster/fabric/routing"
+	"hawser/cluster/fabric/status"
+	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/fair"
+)
+
+// maxHoldTime is how long a write waits for the new rule of its channel. Together with ackTimeout, it
+// is less than the clients' timeout.
+const maxHoldTime = 4 * time.Second
+
+// heldShare is a tenant's share of the room for held writes.
+var heldShare = fair.Share{Num: 1, Den: 2}
+
+// heldWrites queues the writes to the channels whose route is changing, in their order of arrival.
+type heldWrites struct {
+	// Immutable after initChanges.
+	minCost int // limits the number of writes, so that all of them fit into the publish queue
+
+	// Written while mu is held.
+	tables      atomic.Pointer[[]routing.Table] // the old and the new routes; nil unless they differ
+	isReleasing atomic.Bool                     // the change has ended, and the queue is being emptied
+
+	total, refused atomic.Uint64
+
+	mu     sync.Mutex
+	queue  []heldWrite
+	bytes  fair.Counter[string] // by tenant
+	closed bool
+}
+
+type heldWrite struct {
+	tenant string
+	cost   int
+	since  time.Time
+	resume func(*status.Error)
+}
+
+// begin holds the writes to the channels that two tables route differently, in addition to those that are already held.
+func (h *heldWrites) begin(old, next routing.Table) {
+	if slices.Equal(old, next) {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	tables := []routing.Table{old}
+	if earlier := h.tables.Load(); earlier != nil {
+		tables = slices.DeleteFunc(slices.Clone(*earlier), func(t routing.Table) bool { return slices.Equal(t, next) })
+	}
+	h.isReleasing.Store(false)
+	h.tables.Store(new(append(tables, next)))
+}
+
+// release lets the next call of resumeDue resume all writes.
+func (h *heldWrites) release() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.isReleasing.Store(true)
+}
+
+// selects reports whether the writes to a channel must be passed to add.
+func (h *heldWrites) selects(channel string) bool {
+	tables := h.tables.Load()
+	if tables == nil {
+		return false
+	}
+	route := (*tables)[0].RouteOf(channel)
+	return slices.ContainsFunc((*tables)[1:], func(t routing.Table) bool { return t.RouteOf(channel) != route })
+}
+
+// add calls resume once, with nil when the write can proceed, or with an error. It does not block.
+func (h *heldWrites) add(tenant string, bytes int, resume func(*status.Error)) {
+	var err *status.Error
+	cost := max(bytes, h.minCost)
+	h.mu.Lock()
+	switch {
+	case h.closed:
+		err = status.ErrStopping
+	case h.tables.Load() == nil: // the change has just ended
+	case h.bytes.Free() < cost || !h.bytes.Admits(tenant, cost, heldShare):
+		h.refused.Add(1)
+		err = status.ErrRuleChanging
+	default:
+		h.total.Add(1)
+		h.bytes.Add(cost, tenant)
+		h.queue = append(h.queue, heldWrite{tenant, cost, time.Now(), resume})
+		h.mu.Unlock()
+		return
+	}
+	h.mu.Unlock()
+	resume(err)
+}
+
+// resumeDue fails the writes that have waited too long, or resumes all writes after release. New
+// writes are queued until the last has been resumed, so that they cannot overtake it.
+func (h *heldWrites) resumeDue(now time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for len(h.queue) > 0 {
+		var err *status.Error
+		w := h.queue[0]
+		switch {
+		case h.closed:
+			err = status.ErrStopping
+		case h.isReleasing.Load():
+		case now.Sub(w.since) < maxHoldTime:
+			return
+		default:
+			h.refused.Add(1)
+			err = status.ErrRuleChanging
+		}
+		h.queue[0], h.queue = heldWrite{}, h.queue[1:]
+		h.bytes.Add(-w.cost, w.tenant)
+		h.mu.Unlock()
+		w.resume(err)
+		h.mu.Lock()
+	}
+	if h.queue = nil; h.isReleasing.Load() {
+		h.tables.Store(nil)
+	}
+}
+
+func (h *heldWrites) close() {
+	h.mu.Lock()
+	h.closed = true
+	h.mu.Unlock()
+	h.resumeDue(time.Now())
+}
+
+// holdPublication passes a copy of p to send when its channel has its new rule, or passes an error to done.
+func (f *Fabric) holdPublication(tenant string, p *clientv1.Publication, done func(*clientv1.Position, error), send func(*clientv1.Publication)) {
+	p = proto.CloneOf(p)
+	f.held.add(tenant, proto.Size(p), func(err *status.Error) {
+		switch class := f.classOf(p.Channel); {
+		case err != nil:
+			done(nil, err)
+		case class.IsState():
+			done(nil, errPublishToState)
+		case class.Home != "": // only the caller can reach the home
+			done(nil, status.ErrRuleChanging)
+		default:
+			send(p)
+		}
+	})
+}
