@@ -33,8 +33,10 @@ func (r *run) perform(ctx context.Context, s Step) error {
 		action = r.restartAll
 	case Join: // another node joins
 		action = r.join
-	case ChangeClass: // two channels exchange their classes, one node at a time
-		action = r.changeClass
+	case ChangeClass: // two channels exchange their classes, one node at a time unless the settings are stored
+		if action = r.changeClass; r.config.has(StoredSettings) {
+			action, disruptive = r.exchangeClasses, false
+		}
 	case Pause: // one node is stopped with SIGSTOP
 		action = r.pause
 	case Crash: // one node is killed
@@ -178,7 +180,9 @@ func (r *run) join(ctx context.Context, _ Step) error {
 	if err != nil {
 		return err
 	}
-	n.Settings["channels"] = r.rules()
+	if n.Settings["channels"] = r.rules(); r.config.has(StoredSettings) {
+		omitStoredKeys(n)
+	}
 	defer r.balance(g, n)
 	return r.keepSDKs(Join, func() error {
 		if err := r.startNode(g, n); err != nil {

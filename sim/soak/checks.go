@@ -25,11 +25,8 @@ func (r *run) followSteps(ctx context.Context) error {
 		return err
 	}
 	for _, s := range r.config.Combination.Steps {
-		if err := r.performStep(ctx, s); err != nil {
+		if err := r.performAndCheck(ctx, s); err != nil {
 			return err
-		}
-		if err := r.checkService(ctx); err != nil {
-			return fmt.Errorf("after %v: %w", s, err)
 		}
 	}
 	r.traffic.stop()
@@ -39,6 +36,18 @@ func (r *run) followSteps(ctx context.Context) error {
 	}
 	r.clients.stop()
 	r.checkConnectionCounts(ctx)
+	return nil
+}
+
+func (r *run) performAndCheck(ctx context.Context, s Step) error {
+	r.probing = newGroup(ctx)
+	defer r.probing.stop()
+	if err := r.performStep(ctx, s); err != nil {
+		return err
+	}
+	if err := r.checkService(ctx); err != nil {
+		return fmt.Errorf("after %v: %w", s, err)
+	}
 	return nil
 }
 

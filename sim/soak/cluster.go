@@ -3,7 +3,6 @@ package soak
 import (
 	"context"
 	"crypto/rand"
-	"crypto/sha256"
 	"crypto/tls"
 	"fmt"
 	"os"
@@ -33,9 +32,13 @@ var everyEnd = []string{"*"}
 // region is one cluster under test.
 type region struct {
 	*testbed.Cluster
-	name string
-	keys keyring
+	name     string
+	keys     keyring
+	settings testbed.Settings // the configuration that all nodes share
 }
+
+// addedRule is a channel rule that an action has added.
+type addedRule struct{ pattern, class string }
 
 // open starts the clusters and waits until they are healthy. The caller must call r.close even after an error.
 func (r *run) open(ctx context.Context) (err error) {
@@ -85,6 +88,7 @@ func (r *run) startRegion(name string) (err error) {
 	if cfg.Settings, err = r.settings(g); err != nil {
 		return err
 	}
+	g.settings = cfg.Settings
 	nodes := 1
 	if len(r.regions) == 0 {
 		if r.config.has(Proxies) {
@@ -146,13 +150,12 @@ func (r *run) needsDisks() bool {
 func (r *run) settings(g *region) (testbed.Settings, error) {
 	s := testbed.Settings{
 		"auth.allow_anonymous": r.config.Combination == nil,
-		"auth.hmac_secret":     g.keys.shared.secret,
 		"edge.max_connections": 0,
 		"channels":             r.rules(),
-		"applications.keys":    []string{fmt.Sprintf("soak:*:publish+read+users:%x", sha256.Sum256([]byte(g.keys.shared.api)))},
 		"centrifugo.tenant":    mainTenant,
 		"pusher.apps":          []testbed.Settings{{"id": mainTenant, "key": mainTenant, "secret": rand.Text()}},
 	}
+	acceptKeys(s, g.keys.shared)
 	if r.config.has(TLS) {
 		s["edge.tls_cert_file"], s["edge.tls_key_file"] = r.certificate.CertFile, r.certificate.KeyFile
 	}
@@ -211,6 +214,10 @@ func (r *run) rules() (all []testbed.Settings) {
 		add(gatedChannel(i), "fire", testbed.Settings{"subscribe": "refuse"})
 	}
 	add("gated.*", "fire", nil)
+	for _, rule := range r.addedRules {
+		add(rule.pattern, rule.class, nil)
+	}
+	add(latePrefix+">", "fire", nil)
 	if r.config.has(State) {
 		add("board.*", "state", nil)
 	}

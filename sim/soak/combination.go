@@ -25,6 +25,8 @@ const (
 	// Proxies carry the traffic between the nodes, so that links can break. With embedded NATS, the nodes can
 	// then neither reload their configuration nor upgrade in place.
 	Proxies Feature = "proxies"
+	// StoredSettings makes the first region change its settings with "hawser config" instead of its files.
+	StoredSettings Feature = "stored-settings"
 )
 
 // The actions that only a Combination performs. The methods perform and operation describe them.
@@ -45,6 +47,11 @@ const (
 	CrashNATS        Cause = "crash-nats"
 	LoseQuorum       Cause = "lose-quorum"
 	FullDisk         Cause = "full-disk"
+	StoreSettings    Cause = "store-settings"
+	AddHistory       Cause = "add-history"
+	AddState         Cause = "add-state"
+	RotateKeys       Cause = "rotate-keys"
+	RollBack         Cause = "roll-back"
 )
 
 // Combination is a set of features and a list of steps.
@@ -70,7 +77,7 @@ func (s Step) String() string {
 }
 
 // Combine returns the configuration that a seed selects, without a Program. A run with fewer steps
-// performs the first steps of a longer run.
+// performs the first steps of a longer run. Changes of stored settings are not counted as steps.
 func Combine(seed uint64, steps int) Config {
 	random := rand.New(rand.NewPCG(seed, 0))
 	cfg := DefaultConfig()
@@ -105,7 +112,32 @@ func Combine(seed uint64, steps int) Config {
 		}
 		c.Steps = append(c.Steps, s)
 	}
+	cfg.drawSettingsChanges()
 	return cfg
+}
+
+// settingsChanges lists the operations that need stored settings.
+var settingsChanges = []Cause{AddHistory, AddState, RotateKeys, RollBack}
+
+// drawSettingsChanges decides whether the settings are stored, and inserts their changes between the steps.
+// It has its own random numbers, so that it does not affect the other choices of a seed.
+func (c Config) drawSettingsChanges() {
+	random := rand.New(rand.NewPCG(c.Combination.Seed, 1))
+	if random.IntN(2) == 0 {
+		return
+	}
+	steps := []Step{{Action: StoreSettings}}
+	for _, s := range c.Combination.Steps {
+		change := settingsChanges[random.IntN(len(settingsChanges))]
+		switch n := random.IntN(3); {
+		case n == 0 && c.Nodes > 1:
+			steps = append(steps, Step{Action: Crash, Node: random.IntN(60), During: change})
+		case n < 2:
+			steps = append(steps, Step{Action: change})
+		}
+		steps = append(steps, s)
+	}
+	c.Combination.Features, c.Combination.Steps = append(c.Combination.Features, StoredSettings), steps
 }
 
 // drawnActions lists the actions from which a seed draws. Those that need rare features appear twice.

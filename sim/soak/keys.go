@@ -17,6 +17,8 @@ const (
 	mainTenant  = "soak" // also the tenant of the Pusher and Centrifugo clients
 	otherTenant = "other"
 	eastTenant  = "east-only" // only the region east registers it
+
+	unregisteredTenant = "unregistered" // always uses the shared keys
 )
 
 // keys are the credentials of a tenant.
@@ -35,9 +37,8 @@ func (k keys) token(tenant, user string, grants ...string) string {
 
 // keyring holds the credentials that are valid in one region. Its methods are safe for concurrent use.
 type keyring struct {
-	shared keys // immutable; for the tenants that are not registered
-
 	mu         sync.Mutex
+	shared     keys            // for the tenants that are not registered; guarded by mu
 	registered map[string]keys // guarded by mu
 }
 
@@ -49,6 +50,23 @@ func (k *keyring) of(tenant string) keys {
 		return own
 	}
 	return k.shared
+}
+
+func (k *keyring) setShared(to keys) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.shared = to
+}
+
+// acceptKeys sets the shared keys in a configuration. It takes the current keys and, optionally, the previous ones.
+func acceptKeys(s testbed.Settings, valid ...keys) {
+	delete(s, "auth.hmac_previous")
+	var entries []string
+	for i, k := range valid {
+		s[[]string{"auth.hmac_secret", "auth.hmac_previous"}[i]] = k.secret
+		entries = append(entries, fmt.Sprintf("soak-%d:*:publish+read+users:%x", i, sha256.Sum256([]byte(k.api))))
+	}
+	s["applications.keys"] = entries
 }
 
 // setKeys registers a tenant or replaces its keys. It returns when every running node has the change.

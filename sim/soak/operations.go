@@ -31,7 +31,7 @@ const (
 // operation returns an action that takes no node or link out of service, or nil for any other action.
 func (r *run) operation(action Cause) func(context.Context, Step) error {
 	switch action {
-	case ChangePermission: // a reload closes a channel to new subscribers
+	case ChangePermission: // a channel is closed to new subscribers
 		return r.changePermission
 	case RotateSecret: // a tenant's signing secret is revoked
 		return r.rotateSecret
@@ -47,6 +47,16 @@ func (r *run) operation(action Cause) func(context.Context, Step) error {
 		return r.takeOver
 	case Absence: // clients are offline while their quiet channels get one publication
 		return r.absence
+	case StoreSettings: // the cluster stops using the shared settings in its files
+		return func(ctx context.Context, _ Step) error { return r.applySettings(ctx) }
+	case AddHistory:
+		return r.addHistory
+	case AddState:
+		return r.addState
+	case RotateKeys:
+		return r.rotateKeys
+	case RollBack:
+		return r.rollBack
 	}
 	return nil
 }
@@ -88,7 +98,7 @@ func (r *run) changeClass(ctx context.Context, s Step) error {
 	})
 }
 
-// changePermission checks that existing subscriptions continue after a reload, and that new ones are refused.
+// changePermission checks that new subscriptions are refused after a change of the rules.
 func (r *run) changePermission(ctx context.Context, _ Step) error {
 	g := r.regions[0]
 	f := r.newFeed(g, mainTenant, gatedChannel(r.closedChannels), ledger.Feed{Class: ledger.Fire})
@@ -97,7 +107,25 @@ func (r *run) changePermission(ctx context.Context, _ Step) error {
 		return err
 	}
 	r.closedChannels++
-	for _, n := range g.Nodes() {
+	var err error
+	if r.config.has(StoredSettings) {
+		r.exempt(earlier) // a new version also ends the existing subscriptions
+		err = r.applySettings(ctx)
+	} else {
+		err = r.reloadRules(ctx, f)
+		r.exempt(earlier) // they cannot subscribe again
+	}
+	if err != nil {
+		return err
+	}
+	r.addClients(f, visitor{forbidden: ledger.Authorization})
+	r.traffic.start(func(ctx context.Context) { r.publishLoop(ctx, f) })
+	return nil
+}
+
+// reloadRules closes a channel on one node after another, and checks that its subscriptions continue.
+func (r *run) reloadRules(ctx context.Context, f *feed) error {
+	for _, n := range f.region.Nodes() {
 		n.Settings["channels"] = r.rules()
 		if err := errors.Join(n.Configure(), n.Process().Signal(syscall.SIGHUP)); err != nil {
 			return err
@@ -114,13 +142,7 @@ func (r *run) changePermission(ctx context.Context, _ Step) error {
 		}
 		r.publishNext(ctx, f)
 	}
-	if err := r.checkNotices(ctx); err != nil {
-		return err
-	}
-	r.exempt(earlier) // they cannot subscribe again
-	r.addClients(f, visitor{forbidden: ledger.Authorization})
-	r.traffic.start(func(ctx context.Context) { r.publishLoop(ctx, f) })
-	return nil
+	return r.checkNotices(ctx)
 }
 
 // exempt ends the right of clients to be served.

@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -20,6 +21,9 @@ const (
 	privateChannel  = "private"       // requires a grant
 	screenedChannel = "live.screened" // a filter refuses all subscriptions
 )
+
+// latePrefix starts the names of the channels that get their own rule while they are in use.
+const latePrefix = "late."
 
 // switchChannels exchange their classes in the action ChangeClass.
 var switchChannels = [2]string{"switch-a", "switch-b"}
@@ -67,9 +71,10 @@ type visitor struct {
 	forbidden string // see ledger.Client
 	joins     bool
 	session   string // a resume token
+	group     *group // stops the client before the end of the run; such a client need not stay online
 }
 
-// addClient starts a client that runs until the end of the run.
+// addClient starts a client that normally runs until the end of the run.
 func (r *run) addClient(f *feed, kind subscriber.Kind, v visitor) *member {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -99,9 +104,9 @@ func (r *run) addClient(f *feed, kind subscriber.Kind, v visitor) *member {
 		cfg.Token = func() string { return v.region.keys.of(f.tenant).token(f.tenant, v.user, f.channel) }
 	}
 	r.disconnects.observe(&cfg)
-	m := &member{Client: subscriber.New(cfg), feed: f, permitted: v.forbidden == ""}
+	m := &member{Client: subscriber.New(cfg), feed: f, permitted: v.forbidden == "" && v.group == nil}
 	r.members = append(r.members, m)
-	r.clients.start(func(ctx context.Context) {
+	cmp.Or(v.group, r.clients).start(func(ctx context.Context) {
 		if err := m.Run(ctx); err != nil {
 			r.fail(fmt.Errorf("a client of the kind %s cannot start: %w", kind, err))
 		}
@@ -188,7 +193,7 @@ func (r *run) addIntruders() {
 	if !r.config.has(Tenants) {
 		return
 	}
-	for _, foreign := range []keys{g.keys.shared, g.keys.of(otherTenant)} {
+	for _, foreign := range []keys{g.keys.of(unregisteredTenant), g.keys.of(otherTenant)} {
 		intrude(r.private, "P13", foreign.token(mainTenant, "intruder", privateChannel))
 	}
 	if r.config.has(Regions) { // in west, the name is not registered, so it is another tenant

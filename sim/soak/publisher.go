@@ -96,20 +96,26 @@ func (r *run) call(ctx context.Context, n *testbed.Node, key, method string, req
 }
 
 func (r *run) newPublishingClient(f *feed) (*client.Client, error) {
+	cfg := r.sdkConfig(f.tenant, func() keys { return f.region.keys.of(f.tenant) })
+	cfg.Dial = f.region.Front.Dial
+	return client.New(cfg)
+}
+
+// sdkConfig returns the configuration of a client that does not subscribe. The caller must set Dial.
+func (r *run) sdkConfig(tenant string, signer func() keys) client.Config {
 	scheme := "ws://"
 	if r.tls != nil {
 		scheme = "wss://"
 	}
-	return client.New(client.Config{
-		URL:         scheme + testbed.BalancerAddress + "/ws/" + f.tenant,
+	return client.Config{
+		URL:         scheme + testbed.BalancerAddress + "/ws/" + tenant,
 		TLS:         r.tls,
-		Dial:        f.region.Front.Dial,
 		StableAfter: r.config.StableAfter,
 		Logger:      slog.New(slog.DiscardHandler),
 		Token: func(context.Context, client.TokenReason) (string, error) {
-			return f.region.keys.of(f.tenant).token(f.tenant, "publisher"), nil
+			return signer().token(tenant, "publisher"), nil
 		},
-	})
+	}
 }
 
 // publishAsClient makes one attempt to publish on a channel without history.

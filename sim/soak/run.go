@@ -51,7 +51,9 @@ type run struct {
 	longestPause   time.Duration
 	classChanges   int
 	closedChannels int
-	names          int // the number of channels and users that actions have created
+	addedRules     []addedRule
+	probing        *group // stops after each step of a Combination
+	names          int    // the number of channels and users that actions have created
 
 	acting       atomic.Bool // an action is in progress
 	drops        atomic.Int64

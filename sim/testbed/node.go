@@ -80,8 +80,13 @@ func (n *Node) Configure() error {
 	if n.file == "" {
 		return nil
 	}
+	return n.Settings.Write(n.file)
+}
+
+// Write writes the settings as a configuration file.
+func (s Settings) Write(file string) error {
 	document := map[string]any{}
-	for path, value := range n.Settings {
+	for path, value := range s {
 		if section, key, nested := strings.Cut(path, "."); !nested {
 			document[path] = value
 		} else if keys, exists := document[section].(Settings); exists {
@@ -94,7 +99,7 @@ func (n *Node) Configure() error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(n.file, text, 0o600)
+	return os.WriteFile(file, text, 0o600)
 }
 
 // Config writes the node's configuration file and returns the configuration that the node will read from it.

@@ -157,7 +157,7 @@ func (a *Account) mayHaveGap() bool {
 // Abandoned records that the server has ended the subscription in a way that makes the client stay away.
 func (a *Account) Abandoned(reason string) {
 	defer a.lock()()
-	if a.client.Forbidden == "" {
+	if a.client.Forbidden == "" && !a.feed.Ends {
 		a.report("P15", "its subscription was ended permanently: %s", reason)
 	}
 }

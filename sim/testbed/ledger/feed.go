@@ -31,6 +31,7 @@ type Feed struct {
 	Retained   uint64 // how many publications a client can recover; 0 if any gap is acceptable
 	Shared     bool   // the channel is the same in all regions
 	FromClient bool   // a client publishes, and not a backend
+	Ends       bool   // the server may end all subscriptions permanently
 	ledger     *Ledger
 
 	// Guarded by ledger.mu.
