@@ -109,13 +109,7 @@ type Auth struct {
 
 // Verifier returns the token verification settings for package auth. It reads the files
 // listed in auth.public_keys.
-func (c Config) Verifier() (auth.Config, error) { return c.verifier(false) }
-
-// ProvisionalVerifier is like Verifier, but accepts a configuration without keys. It is for a node
-// that has yet to receive the settings of its cluster.
-func (c Config) ProvisionalVerifier() (auth.Config, error) { return c.verifier(true) }
-
-func (c Config) verifier(keysOptional bool) (auth.Config, error) {
+func (c Config) Verifier() (auth.Config, error) {
 	a := c.Auth
 	keys, err := a.readPublicKeys()
 	if err != nil {
@@ -129,7 +123,7 @@ func (c Config) verifier(keysOptional bool) (auth.Config, error) {
 	v.Tenant, v.TenantClaim, v.PermissionsClaim = a.Tenant, a.TenantClaim, a.PermissionsClaim
 	v.Algorithms, v.MaxTokenBytes = a.Algorithms, int(a.MaxTokenBytes)
 	v.Leeway, v.AllowAnonymous = a.Leeway, a.AllowAnonymous
-	v.KeysOptional = keysOptional || c.Hooks.Connect // the connect hook can identify a client that has no token
+	v.KeysOptional = c.Hooks.Connect // the connect hook can identify a client that has no token
 	v.KeysOptional = v.KeysOptional || c.Source == Awaited
 	v.PublicClaims, v.AppClaims = a.PublicClaims, a.AppClaims
 	for _, s := range sectionsOf[module.KeySource](&c) {

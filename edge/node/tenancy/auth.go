@@ -27,7 +27,7 @@ var (
 
 // OpenAuth creates the verifier, and starts fetching its key set if it has one.
 func OpenAuth(ctx context.Context, env component.Env, registered *tenants.Registry, isLoading func() bool, webhooks credentials.WebhookSource) (*Auth, error) {
-	keys, err := readKeys(env, env.Config())
+	keys, err := readKeys(env.Config())
 	if err != nil {
 		return nil, err
 	}
@@ -47,12 +47,8 @@ func OpenAuth(ctx context.Context, env component.Env, registered *tenants.Regist
 	return a, nil
 }
 
-func readKeys(env component.Env, c config.Config) (keys credentials.NodeWide, err error) {
-	read := c.Verifier
-	if env.IsCatchingUp() {
-		read = c.ProvisionalVerifier
-	}
-	if keys.Auth, err = read(); err == nil {
+func readKeys(c config.Config) (keys credentials.NodeWide, err error) {
+	if keys.Auth, err = c.Verifier(); err == nil {
 		keys.APIKeys, err = c.Applications.ReadKeys()
 	}
 	return keys, err
@@ -67,7 +63,7 @@ func (a *Auth) Credentials() *credentials.Store { return a.credentials }
 // Stage implements component.Stager. A node that is catching up does not compare the keys with those of
 // the tenants, because the cluster has already accepted them.
 func (a *Auth) Stage(next config.Config) (component.Change, error) {
-	keys, err := readKeys(a.env, next)
+	keys, err := readKeys(next)
 	if err == nil && !a.env.IsCatchingUp() {
 		err = credentials.CheckNodeWide(*a.nodeWide.Load(), keys, a.registered.Current())
 	}
