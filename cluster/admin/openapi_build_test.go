@@ -193,7 +193,7 @@ func statusesOf(o *operation) []int {
 	if o.command || o.dry {
 		statuses = append(statuses, 412, 501)
 	}
-	if o.tag == "raft" || o.tag == "tenants" || o.id == "getTicketKeys" {
+	if o.tag == "raft" || o.tag == "tenants" || o.tag == "settings" || o.id == "getTicketKeys" {
 		statuses = append(statuses, 501)
 	}
 	if slices.Contains([]string{"getRing", "getEvents", "join", "enroll", "checkPorts", "simulate", "getAutopsy", "auditJournal", "getLosses"}, o.id) {
@@ -223,6 +223,8 @@ func (b *builder) schema(t reflect.Type) object {
 		return object{"type": "string", "format": "date-time"}
 	case t == reflect.TypeFor[json.RawMessage]():
 		return object{}
+	case t == reflect.TypeFor[[]byte]():
+		return object{"type": "string", "contentEncoding": "base64"}
 	case t == reflect.TypeFor[api.TenantSettings]():
 		return b.schema(reflect.TypeFor[tenants.Settings]())
 	}

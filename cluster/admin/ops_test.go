@@ -56,6 +56,9 @@ func TestEveryOperation(t *testing.T) {
 		{"GET", "/v1/channels/acme/news.sport/trace?seq=7", nil},
 		{"GET", "/v1/channels?tenant=acme&limit=5", nil},
 		{"GET", "/v1/checkup", nil},
+		{"GET", "/v1/settings", nil},
+		{"POST", "/v1/settings", api.ChangeSettings{Text: "{}", Files: map[string][]byte{"a": {1}}}},
+		{"POST", "/v1/settings-export", api.ExportSettings{Files: true}},
 		{"GET", "/v1/traffic?step=5m&after=1", nil},
 		{"GET", "/v1/forecast", nil},
 		{"GET", "/v1/topology", nil},
@@ -480,7 +483,7 @@ func TestNoVoter(t *testing.T) {
 
 func TestCommandSet(t *testing.T) {
 	g := newRig(t, nil, "n1")
-	wantReason(t, g.ask("n1", "PUT", "/v1/cluster/command-set", api.CommandSet{CommandSet: 4}), api.ReasonUnsupported)
+	wantReason(t, g.ask("n1", "PUT", "/v1/cluster/command-set", api.CommandSet{CommandSet: ring.CommandSet + 1}), api.ReasonUnsupported)
 	wantReason(t, g.ask("n1", "PUT", "/v1/cluster/command-set", api.CommandSet{}), api.ReasonConflict)
 }
 

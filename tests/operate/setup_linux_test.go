@@ -105,10 +105,21 @@ func TestInitAndJoin(t *testing.T) {
 		return strings.Contains(n2.get("/metrics"), "hawser_node_certificate_renewals_total 1\n")
 	})
 	testkit.Eventually(t, "n1 is down", func() bool { return strings.Contains(n3.run("node", "ls"), " down ") })
-	later := parseJoinLine(t, n3.run("token", "join"))
-	if _, stderr, code := newSetupMachine(t, "n4").setUp(t, "join", later.URL, later.Token.String()); code != 0 {
-		t.Errorf("join without the first node: exit code %d: %s", code, stderr)
+	n3.run("config", "apply", n3.path("hawser.yml"))
+	later, n4 := parseJoinLine(t, n3.run("token", "join")), newSetupMachine(t, "n4")
+	if _, stderr, code := n4.setUp(t, "join", later.URL, later.Token.String()); code != 0 {
+		t.Fatalf("join without the first node: exit code %d: %s", code, stderr)
 	}
+
+	// The settings are stored now, so the new machine needs none in its files.
+	if files := n4.read("hawser.yml") + n4.read("node.env"); strings.Contains(files, "hmac_secret") || strings.Contains(files, "ORIGINS") {
+		t.Errorf("the new machine has shared settings:\n%s", files)
+	}
+	n4.serve()
+	if history := n4.callAPI(key, "history", setupHistory); !strings.Contains(history, "before the cluster") {
+		t.Errorf("the history on the new machine is %s", history)
+	}
+	n2.run("token", "check", strings.TrimSpace(n4.run("token", "gen", "--tenant=demo", "--user=ann")))
 }
 
 // interruptedService calls a function after the node has been started.

@@ -23,8 +23,11 @@ func LoadDocument(s Sources) (d settings.Document, unstored []string, err error)
 		return d, nil, l.err()
 	}
 	for _, k := range l.keys {
-		if _, isSet := l.settings[k.Path]; isSet && k.IsClusterWide() && !k.IsStored() {
+		switch value, isSet := l.settings[k.Path]; {
+		case isSet && k.IsClusterWide() && !k.IsStored():
 			unstored = append(unstored, k.Path)
+		case k.IsStored() && value.layer > layerFile:
+			l.warn(fmt.Sprintf("%s is taken from %s, which overrides %s", value.key.Path, value.name, s.File))
 		}
 	}
 	d, err = c.Document()
@@ -35,7 +38,7 @@ func LoadDocument(s Sources) (d settings.Document, unstored []string, err error)
 // Equal settings have equal documents. If a path is the name of a stored file that c does not have,
 // the document has only that name.
 func (c Config) Document() (d settings.Document, err error) {
-	if c, err = c.withTextFiles(); err != nil {
+	if c, err = c.replaceTextFiles(textfile.Read); err != nil {
 		return d, err
 	}
 	d.Files = map[string][]byte{}
@@ -105,11 +108,6 @@ func (c *Config) binaryFiles() (all []binaryFile) {
 	return slices.DeleteFunc(all, func(f binaryFile) bool { return *f.path == "" })
 }
 
-// withTextFiles returns a copy of c in which the stored keys hold the contents of their text files.
-func (c Config) withTextFiles() (Config, error) {
-	return c.replaceTextFiles(textfile.Read)
-}
-
 // checkSelfContained returns an error if a stored key refers to a text file. A node must not read
 // paths that come from the admin API.
 func (c Config) checkSelfContained() error {
@@ -122,6 +120,7 @@ func (c Config) checkSelfContained() error {
 	return err
 }
 
+// replaceTextFiles returns a copy of c in which the stored keys hold the contents of their text files.
 func (c Config) replaceTextFiles(read func(path string) (string, error)) (Config, error) {
 	var errs []error
 	readText := func(key, path string) string {
@@ -133,13 +132,16 @@ func (c Config) replaceTextFiles(read func(path string) (string, error)) (Config
 	}
 	readPEM := func(key, path string) string {
 		text, failures := "", len(errs)
-		if text = readText(key, path); len(errs) == failures && !strings.Contains(text, pemBegin) {
+		if text = readText(key, path); len(errs) == failures && !textfile.IsPEM(text) {
 			errs = append(errs, fmt.Errorf("%s: %s does not contain a PEM block", key, textfile.Name(path)))
 		}
 		if strings.Contains(text, "PRIVATE KEY") {
 			errs = append(errs, fmt.Errorf("%s: %s contains a private key; give the public key instead", key, textfile.Name(path)))
 		}
-		return strings.TrimSpace(text[max(0, strings.Index(text, pemBegin)):])
+		if len(errs) == failures {
+			text, _ = textfile.Read(text) // gives PEM text a canonical form
+		}
+		return strings.TrimSpace(text)
 	}
 	// The key NAME_file is an alternative to the key NAME if that exists, and is a public key otherwise.
 	inline := func(key string, owner reflect.Value, name string) {
@@ -179,8 +181,6 @@ func (c Config) replaceTextFiles(read func(path string) (string, error)) (Config
 	}
 	return c, errors.Join(errs...)
 }
-
-const pemBegin = "-----BEGIN "
 
 // addFileContents stores the text of a file in a field. A list receives one item for each line that
 // is not a comment.

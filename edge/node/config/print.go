@@ -18,7 +18,7 @@ const fileHeader = `hawser.yml: all settings of a hawser node, with their defaul
 
 Flags (--edge.listen) override environment variables (HAWSER_EDGE_LISTEN), which override this file. An empty environment variable is treated as unset. Write durations as 10s, 250ms or 2m, and sizes as 65536, 64KiB or 1MiB. ${VARIABLES} are not expanded in this file. Use the key's environment variable instead, or the _file key for a secret.
 
-Keys marked (live) are reloaded on SIGHUP. All other keys require a restart.
+The lists of mappings, such as channels, and the keys marked (shared) change on all nodes with "hawser config apply FILE", or with SIGHUP until the cluster stores its settings. Keys marked (live) are reloaded on SIGHUP. All other keys require a restart.
 
 Only the auth section is required. Run "hawser config check FILE" to validate a file. The full reference is in deploy/manual/reference/configuration.md.`
 
@@ -63,7 +63,9 @@ func (k Key) commentText() string {
 	if k.Accepts != "" {
 		text += " Accepts " + k.Accepts + "."
 	}
-	if k.Live {
+	if k.IsStored() {
+		text += " (shared)"
+	} else if k.Live {
 		text += " (live)"
 	}
 	return text
@@ -179,7 +181,7 @@ func WriteMarkdown(w io.Writer) error {
 			rows = append(rows, itemKeys(k)...)
 		}
 		for _, row := range rows {
-			writeRow(&b, row)
+			writeRow(&b, row, k.IsStored())
 		}
 	}
 	writeTelemetry(&b)
@@ -218,7 +220,7 @@ func writeTelemetry(b *bytes.Buffer) {
 
 // writeRow writes the table row of a key. It removes the default from the description,
 // because the default has its own column.
-func writeRow(b *bytes.Buffer, k Key) {
+func writeRow(b *bytes.Buffer, k Key, isStored bool) {
 	value, mark := "", ""
 	if k.Default != "" {
 		value = "`" + k.Default + "`"
@@ -226,7 +228,9 @@ func writeRow(b *bytes.Buffer, k Key) {
 	if k.Live {
 		mark = " ↻"
 	}
-	if k.IsClusterWide() {
+	if isStored {
+		mark += " ◆"
+	} else if k.IsClusterWide() {
 		mark += " ≡"
 	}
 	doc := strings.Replace(k.Doc, " Default "+k.Default+".", "", 1)

@@ -15,16 +15,16 @@ func TestMarkdownItemRows(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, row := range []string{
-		"| `channels[].pattern` ↻ |  | pattern |",
-		"| `channels[].subscribe` ↻ |  | allow,",
-		"| `channels[].presence` ↻ | `false` | true or false |",
-		"| `channels[].class` | `fire` | fire, history or state |",
-		"| `channels[].history_messages` | `256` | 1 to 100000 |",
-		"| `paths[].channels` ↻ |  | list |",
-		"| `webhooks[].secrets` ↻ |  | list |",
-		"| `webhooks[].secrets_file` ↻ |  | path |",
-		"| `webhooks[].timeout` ↻ | `15s` | 1s to 1m |",
-		"| `routes[].authenticates` ↻ | `false` | true or false |",
+		"| `channels[].pattern` ↻ ◆ |  | pattern |",
+		"| `channels[].subscribe` ↻ ◆ |  | allow,",
+		"| `channels[].presence` ↻ ◆ | `false` | true or false |",
+		"| `channels[].class` ◆ | `fire` | fire, history or state |",
+		"| `channels[].history_messages` ◆ | `256` | 1 to 100000 |",
+		"| `paths[].channels` ↻ ◆ |  | list |",
+		"| `webhooks[].secrets` ↻ ◆ |  | list |",
+		"| `webhooks[].secrets_file` ↻ ◆ |  | path |",
+		"| `webhooks[].timeout` ↻ ◆ | `15s` | 1s to 1m |",
+		"| `routes[].authenticates` ↻ ◆ | `false` | true or false |",
 	} {
 		if !strings.Contains(doc.String(), row) {
 			t.Errorf("no row starts with %s", row)

@@ -1,6 +1,7 @@
-# The configuration of a hawser cluster. Keep this file the same on all nodes, and run "systemctl
-# reload hawser" after a change. The file node.env holds this machine's settings, which override this
-# file. "hawser config default" prints all other keys.
+# The configuration of a hawser cluster. To change the rules, keys, origins and other shared settings of
+# all nodes, edit them and run "hawser config apply" with this file. "hawser config show" prints the
+# current ones. The file node.env holds this machine's settings, which override this file.
+# "hawser config default" prints all other keys.
 node:
   drain_timeout: 60s
 edge:

@@ -28,7 +28,7 @@ function makeRow(node) {
   name.scope = "row";
   const progress = element("div", { class: "progress" }, element("progress", { testid: `progress-${node.id}` }), element("small", { testid: `eta-${node.id}` }));
   const row = element("tr", { testid: `node-${node.id}` }, name, element("td", {}, element("span", { class: "state", testid: `state-${node.id}` }), progress), element("td", {}, form));
-  for (const column of ["health", "share", "sessions", "version", "cpu", "age"]) row.append(element("td", { class: "number", testid: `${column}-${node.id}` }));
+  for (const column of ["health", "share", "sessions", "version", "settings", "cpu", "age"]) row.append(element("td", { class: "number", testid: `${column}-${node.id}` }));
   row.append(element("td", { class: "actions" }, drain));
   weight.addEventListener("input", () => (row.edited = true));
   form.addEventListener("submit", (event) => {
@@ -54,6 +54,7 @@ function updateRow(row, node) {
   if (!row.edited && document.activeElement !== input) input.value = String(node.weight); // what was typed stays until it is set
   const status = node.status;
   const cells = [`${node.health_permille / 10}%`, percent(node.share_percent), status ? number(status.sessions) : "–", status ? String(status.version) : "–",
+    status ? String(status.settings_version ?? "files") : "–",
     status ? `${Math.round(status.cpu_permille / 10)}%` : "–", status ? `${(status.heartbeat_age_ms / 1000).toFixed(1)} s` : "–"];
   cells.forEach((text, i) => put(rest[i], text));
   const drain = row.querySelector(".actions button");

@@ -29,7 +29,7 @@ func newTokenApp() *cobra.Command {
 		Short: "Generate an API key for a backend",
 		Long: "Print a new key for the HTTP and gRPC API, along with a configuration entry that contains the\n" +
 			"key's SHA-256 hash. The key is shown only once. The command does not contact the cluster. The\n" +
-			"key becomes valid when you add the entry to applications.keys on every node.",
+			"key becomes valid when you add the entry to applications.keys and run \"hawser config apply\".",
 		Example: "  hawser token app shop --tenant demo --scope publish,read",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -126,6 +126,9 @@ func newClusterInit(p command.Process) *cobra.Command {
 				fmt.Fprintln(w)
 				fmt.Fprintf(w, "The following token is valid for %s until %s. Keep it secret.\n", describeUses(uses), command.Instant(r.Expires))
 				command.Suggest(w, "To add a node, run this command as root on another machine:", "hawser cluster join "+command.ShellWord(r.AdminURL)+" "+r.JoinToken)
+				fmt.Fprintln(w)
+				command.Suggest(w, "To change the rules, keys or origins of all nodes, edit the configuration and run:",
+					"hawser config apply "+command.ShellWord(r.ConfigFile))
 				dir := filepath.Dir(r.ConfigFile)
 				fmt.Fprintln(w)
 				command.Row(w, "configuration", r.ConfigFile)
