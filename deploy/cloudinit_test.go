@@ -151,6 +151,9 @@ func TestPack(t *testing.T) {
 	if out, err := pack.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+	if files, err := os.ReadDir(dir); err != nil || len(files) != 2 {
+		t.Errorf("got %v, %v, want only the archive and its checksum", files, err)
+	}
 	names := archived(t, filepath.Join(dir, "hawser-linux-"+runtime.GOARCH+".tar.gz"))
 	for _, want := range []string{"hawser", "deploy/hawser-cluster.yml", "deploy/RUNBOOK.md", "deploy/systemd/hawser.service", "LICENSE", "LICENSES-THIRD-PARTY.txt", "README.md"} {
 		if !names[want] {

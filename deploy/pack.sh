@@ -13,4 +13,4 @@ BINARY=${BINARY:+$(realpath "$BINARY")}
 [ $# -gt 0 ] || set -- amd64 arm64
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 platforms=$(printf ',linux/%s' "$@")
-exec go run ./deploy/release -images=false -out "$OUT" -platforms "${platforms#,}" -binary "$BINARY"
+exec go run ./deploy/release -images=false -packages=false -out "$OUT" -platforms "${platforms#,}" -binary "$BINARY"
