@@ -59,7 +59,7 @@ type Stream struct {
 	fence, renewing atomic.Pointer[fence]
 	layout          atomic.Pointer[layout]    // nil until a shared history stream has been checked
 	absences        atomic.Pointer[[]absence] // nil until the stream has been checked
-	applied         atomic.Pointer[rule]      // differs from rule until a check has found a change of the class in effect
+	applied         atomic.Pointer[rule]      // differs from rule until a check has found a change in effect; nil if the class is new
 	removed         atomic.Bool               // no class uses the shared stream any longer
 
 	// Owned by streamLoop.
@@ -462,7 +462,7 @@ func (s *Stream) fetchState(ctx context.Context) (CheckResult, error) {
 	s.beforeCheck(s)
 	ended, asked := s.endedWrites(), time.Now()
 	r := s.rule.Load()
-	s.keeper.ReplicaCount = r.Replicas
+	s.keeper.ReplicaCount, s.keeper.IsBeingCreated = r.Replicas, s.applied.Load() == nil
 	info, err := s.reconcile(ctx)
 	if err == nil {
 		info, err = s.renewEpoch(ctx, info)

@@ -23,13 +23,12 @@ var ErrAwaitsLeader = errors.New("waiting for the leader node")
 // Keeper is not safe for concurrent use.
 type Keeper struct {
 	// Immutable after the first call to Reconcile.
-	Name         string
-	Description  string // used when the stream is created
-	API          func() jetstream.JetStream
-	Check        func() error // validates the NATS server; may be nil
-	IsLeader     func() bool  // reports whether this node creates and updates streams
-	ReplicaCount int          // configured replica count; if 0, the replica policy chooses
-	Replicas     ReplicaPolicy
+	Name        string
+	Description string // used when the stream is created
+	API         func() jetstream.JetStream
+	Check       func() error // validates the NATS server; may be nil
+	IsLeader    func() bool  // reports whether this node creates and updates streams
+	Replicas    ReplicaPolicy
 	// Want returns the given configuration with hawser's settings applied. It does not set
 	// the name or the replica count, and it preserves any other settings made by the
 	// operator.
@@ -40,6 +39,10 @@ type Keeper struct {
 	// FreeSubjects removes this stream's subjects from obsolete streams. It may be nil.
 	FreeSubjects func(context.Context) error
 	Log          *conditions.Log
+
+	// These fields may change between calls to Reconcile.
+	ReplicaCount   int  // configured replica count; if 0, the replica policy chooses
+	IsBeingCreated bool // writers are waiting for a stream that may not have elected its first leader
 
 	rate    RateMeter
 	created time.Time // the creation time of the stream that rate has measured
@@ -98,8 +101,8 @@ func (k *Keeper) Reconcile(ctx context.Context, now time.Time) (*jetstream.Strea
 }
 
 // resendInterval is how often a request for stream information is repeated during one
-// check.
-const resendInterval = time.Second
+// check. The first election of a new stream is much faster than a later one.
+const resendInterval, newStreamResendInterval = time.Second, 100 * time.Millisecond
 
 // fetchStream requests information about the stream repeatedly until one request completes.
 // A request that is sent while there is no leader never receives a response, even after a
@@ -112,6 +115,9 @@ func (k *Keeper) fetchStream(ctx context.Context) (stream jetstream.Stream, err 
 	defer cancel()
 	ticker := time.NewTicker(resendInterval)
 	defer ticker.Stop()
+	if k.IsBeingCreated {
+		ticker.Reset(newStreamResendInterval)
+	}
 	for {
 		requests.Go(func() {
 			s, e := k.API().Stream(asking, k.Name)
