@@ -291,10 +291,12 @@ func ClosedBy(name string) string { return `hawser_actors_closed_total{cause="` 
 // have closed plus the number that are still open.
 func (h *Process) CheckAccounts() {
 	h.T.Helper()
-	all := testbed.Metrics(h.Metrics())
-	closed := all.Sum("hawser_actors_closed_total")
-	opened, up := all["hawser_actors_opened_total"], all["hawser_actors_connections"]
-	if opened != closed+up {
+	var opened, closed, up float64
+	if !testkit.Poll(func() bool { // a scrape does not read the three metrics at the same instant, and clients may still be moving
+		all := testbed.Metrics(h.Metrics())
+		opened, closed, up = all["hawser_actors_opened_total"], all.Sum("hawser_actors_closed_total"), all["hawser_actors_connections"]
+		return opened == closed+up
+	}) {
 		h.T.Errorf("opened %v connections, want the sum of %v closed and %v connected", opened, closed, up)
 	}
 }
