@@ -11,6 +11,7 @@ import (
 
 	"hawser/cluster/admin"
 	"hawser/cluster/admin/api"
+	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/tests/testkit"
 )

@@ -127,6 +127,9 @@ func (g keyGeneration) accepts(t *testing.T, host, edge string) (key, token bool
 	if err = c.FinishHandshake(strings.Replace(harness.Handshake(edge, ""), "/ws/demo", "/ws/other", 1)); err == nil {
 		_, err = c.Call(`{"id":1,"connect":{"token":%q}}`, signed)
 	}
+	if err == nil { // a rejection is a message too, but the node then closes the connection
+		_, err = c.Call(`{"id":2,"ping":{}}`)
+	}
 	return key, err == nil
 }
 
