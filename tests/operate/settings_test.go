@@ -124,13 +124,11 @@ func (g keyGeneration) accepts(t *testing.T, host, edge string) (key, token bool
 		return key, false
 	}
 	defer c.Conn.Close()
-	if err = c.FinishHandshake(strings.Replace(harness.Handshake(edge, ""), "/ws/demo", "/ws/other", 1)); err == nil {
-		_, err = c.Call(`{"id":1,"connect":{"token":%q}}`, signed)
+	if c.FinishHandshake(strings.Replace(harness.Handshake(edge, ""), "/ws/demo", "/ws/other", 1)) != nil {
+		return key, false
 	}
-	if err == nil { // a rejection is a message too, but the node then closes the connection
-		_, err = c.Call(`{"id":2,"ping":{}}`)
-	}
-	return key, err == nil
+	reply, _ := c.Call(`"connect":{"token":%q}`, signed)
+	return key, reply.Connected != nil
 }
 
 // wantKeys waits until a node accepts the valid keys. The node must never accept the revoked ones.
