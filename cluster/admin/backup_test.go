@@ -20,19 +20,19 @@ type fakeBackups struct {
 	err  error
 }
 
-func (f fakeBackups) Save(_ context.Context, to io.Writer) error {
+func (f fakeBackups) Save(_ context.Context, to io.Writer, _ bool) error {
 	_, err := to.Write(make([]byte, f.size))
 	return errors.Join(err, f.err)
 }
 
-func (f fakeBackups) Restore(_ context.Context, from io.Reader, overwrite, dryRun bool) (*api.Restored, error) {
-	if !overwrite {
+func (f fakeBackups) Restore(_ context.Context, from io.Reader, r admin.RestoreRequest) (*api.Restored, error) {
+	if !r.Overwrite {
 		return nil, api.Errorf(api.ReasonPreconditionFailed, "the cluster has data")
 	}
 	if n, err := io.Copy(io.Discard, from); err != nil || n != int64(f.size) {
 		return nil, api.Errorf(api.ReasonInvalid, "received %d bytes: %v", n, err)
 	}
-	return &api.Restored{Backup: api.Backup{Nodes: []string{}, Streams: []api.BackupStream{}}, DryRun: dryRun, Replaced: []string{}, Warnings: []string{}}, nil
+	return &api.Restored{Backup: api.Backup{Nodes: []string{}, Streams: []api.BackupStream{}}, DryRun: r.DryRun, Replaced: []string{}, Warnings: []string{}}, nil
 }
 
 // TestBackupTransfer sends a backup that exceeds the body limits through a follower.

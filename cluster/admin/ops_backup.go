@@ -15,18 +15,33 @@ import (
 // Backups writes and restores backups of the cluster's data. Its methods are called on the leader.
 // Any error other than an *api.Error is reported to the caller as an internal error.
 type Backups interface {
-	// Save writes a backup.
-	Save(ctx context.Context, to io.Writer) error
-	// Restore verifies a backup and restores it. It replaces existing data only if overwrite is true.
-	Restore(ctx context.Context, from io.Reader, overwrite, dryRun bool) (*api.Restored, error)
+	// Save writes a backup, with or without the node-wide secrets.
+	Save(ctx context.Context, to io.Writer, withSecrets bool) error
+	// Restore verifies a backup and restores it.
+	Restore(ctx context.Context, from io.Reader, r RestoreRequest) (*api.Restored, error)
+}
+
+// RestoreRequest holds the options of a restore.
+type RestoreRequest struct {
+	Overwrite bool // existing data may be replaced
+	DryRun    bool
+	Settings  string // api.RestoreSettings, api.KeepSettings or ""
+	Author    string
 }
 
 var backupOperations = []operation{
 	{id: "createBackup", method: http.MethodPost, path: "/v1/backup", role: access.Admin, place: onLeader, tag: "backup", long: true,
-		summary: "Download a backup of history, state channels, the journal, blocks, tenants and cluster settings.", media: mediaSnapshot, serve: (*Server).createBackup},
+		summary: "Download a backup of history, state channels, the journal, blocks, tenants and cluster settings.",
+		query:   []parameter{{name: "secrets", kind: "boolean", text: "If 1, include the node-wide secrets. The caller must then encrypt the backup."}},
+		media:   mediaSnapshot, serve: (*Server).createBackup},
 	{id: "restoreBackup", method: http.MethodPost, path: "/v1/restore", role: access.Admin, place: onLeader, tag: "backup", long: true, dry: true, unlimited: true,
-		summary:    "Verify a backup and restore it. Cluster membership does not change.",
-		query:      []parameter{{name: "overwrite", kind: "boolean", text: "If 1, replace existing data. Otherwise, the request fails with status 412 if it would replace any."}},
+		summary: "Verify a backup and restore it. Cluster membership does not change.",
+		query: []parameter{
+			{name: "overwrite", kind: "boolean", text: "If 1, replace existing data. Otherwise, the request fails with status 412 if it would replace any."},
+			{name: "settings", kind: "string", enum: []string{api.RestoreSettings, api.KeepSettings},
+				text: "Whether to restore the shared settings in the backup or to keep those of the cluster. " +
+					"By default they are kept, but the request fails with status 409 if the backup has secrets and other settings."},
+		},
 		inputMedia: mediaSnapshot, output: api.Restored{}, serve: (*Server).restoreBackup},
 }
 
@@ -42,7 +57,9 @@ func (s *Server) createBackup(c *call) (any, error) {
 	}
 	t := c.beginTransfer()
 	defer t.end()
-	err := s.deps.Backups.Save(c.r.Context(), t)
+	withSecrets, _ := strconv.ParseBool(c.param("secrets")) // checkQuery has validated the value
+	c.detail = map[string]any{"secrets": withSecrets}
+	err := s.deps.Backups.Save(c.r.Context(), t, withSecrets)
 	if err != nil && c.wrote {
 		c.finish(nil, err)
 		_ = t.control.Flush()       // the backup ends with the error message
@@ -56,15 +73,17 @@ func (s *Server) restoreBackup(c *call) (any, error) {
 		return nil, errNoBackups
 	}
 	overwrite, _ := strconv.ParseBool(c.param("overwrite")) // checkQuery has validated the value
-	c.detail = map[string]any{"overwrite": overwrite}
+	r := RestoreRequest{Overwrite: overwrite, DryRun: c.dryRun(), Settings: c.param("settings"), Author: c.actor.Name}
+	detail := map[string]any{"overwrite": overwrite, "settings": r.Settings}
+	c.detail = detail
 	t := c.beginTransfer()
 	defer t.end()
-	done, err := s.deps.Backups.Restore(c.r.Context(), t, overwrite, c.dryRun())
+	done, err := s.deps.Backups.Restore(c.r.Context(), t, r)
 	if err != nil {
 		_, _ = io.Copy(io.Discard, t) // a client that is still sending would see a broken connection instead of the error
 		return nil, err
 	}
-	c.detail = map[string]any{"overwrite": overwrite, "backup_created": done.Backup.Created}
+	detail["backup_created"] = done.Backup.Created
 	return done, nil
 }
 

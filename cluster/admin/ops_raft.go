@@ -36,9 +36,9 @@ var raftOperations = []operation{
 	{id: "makeSnapshot", method: http.MethodPost, path: "/v1/raft/snapshot", role: access.Operator, place: onLeader, tag: "raft",
 		summary: "Write a snapshot to the leader's disk and compact its Raft log.", input: api.Note{}, output: api.RaftDone{}, serve: (*Server).makeSnapshot},
 	{id: "getSnapshot", method: http.MethodGet, path: "/v1/raft/snapshot", role: access.Admin, place: onLeader, tag: "raft", long: true,
-		summary: "Download a snapshot as a backup.", media: mediaSnapshot, serve: (*Server).getSnapshot},
+		summary: "Download a snapshot as a backup. It omits the stored settings.", media: mediaSnapshot, serve: (*Server).getSnapshot},
 	{id: "restoreSnapshot", method: http.MethodPut, path: "/v1/raft/snapshot", role: access.Admin, place: onLeader, tag: "raft", long: true,
-		summary: "Restore node weights, pinned sessions, settings, join tokens and tenants from a snapshot. Cluster membership does not change.", inputMedia: mediaSnapshot, output: api.RaftDone{}, serve: (*Server).restoreSnapshot},
+		summary: "Restore node weights, pinned sessions, ring settings, join tokens and tenants from a snapshot. Cluster membership does not change.", inputMedia: mediaSnapshot, output: api.RaftDone{}, serve: (*Server).restoreSnapshot},
 }
 
 // requireVoter returns this node's interfaces to the Raft group, or an error if the node is not a

@@ -21,7 +21,7 @@ type noticedRestore struct {
 	started *atomic.Bool
 }
 
-func (b noticedRestore) Restore(_ context.Context, r io.Reader, _, _ bool) (*api.Restored, error) {
+func (b noticedRestore) Restore(_ context.Context, r io.Reader, _ admin.RestoreRequest) (*api.Restored, error) {
 	b.started.Store(true)
 	_, err := io.Copy(io.Discard, r)
 	return nil, err

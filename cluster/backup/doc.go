@@ -1,6 +1,6 @@
 // Package backup writes, verifies and restores backups of a running cluster. A backup contains the
-// JetStream streams, the access lists, the delivery progress of the webhooks, and the cluster
-// state, which includes the tenants. DESIGN.md explains the design of a restore.
+// JetStream streams, the access lists, the delivery progress of the webhooks, the settings, and the
+// cluster state, which includes the tenants. DESIGN.md explains the design of a restore.
 //
 // # File format
 //
@@ -15,10 +15,13 @@
 //
 //	section      contents
 //	stream/NAME  a snapshot, as written by snapshots.Store.Save
-//	settings     the cluster state, as written by ring.WriteSnapshot
+//	settings     the cluster state, as written by ring.WriteSnapshot, without the stored settings
+//	config       a Configuration as JSON; optional
 //	blocks       a clusterv1.BlocksAnswer, as are "revocations" and "kicks"
 //	marks        a JSON object with the position of each journal reader
 //	manifest     a Manifest as JSON; it is last, because the sizes are not known earlier
+//
+// Readers skip sections that they do not know. An encrypted backup is such a file inside an age file.
 //
 // # Goroutines
 //

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"hawser/cluster/admin"
 	"hawser/cluster/admin/api"
 	"hawser/cluster/fabric/journal"
 	"hawser/cluster/fabric/snapshots"
@@ -25,10 +26,14 @@ const (
 // A restore holds the state of one call to Restore.
 type restore struct {
 	*Service
-	id     string
-	backup *upload
-	store  *snapshots.Store // nil if this cluster does not use JetStream
-	result api.Restored
+	id      string
+	request admin.RestoreRequest
+	backup  *upload
+	change  *api.ChangeSettings // nil unless the settings are still to be restored
+	store   *snapshots.Store    // nil if this cluster does not use JetStream
+	result  api.Restored
+
+	firstDataWarning int // the index in result.Warnings at which those of planData start
 
 	plans        []*snapshots.Plan // the journal is last, so that it is unavailable only briefly
 	journal      *snapshots.Plan   // nil unless the journal is replaced
@@ -37,33 +42,25 @@ type restore struct {
 }
 
 // Restore reads a backup and restores it. It must be called on the leader. It changes nothing if
-// the backup is damaged or does not fit the cluster, if dryRun is true, or if the cluster has data
-// and overwrite is false. Once it has begun to make changes, only Close interrupts it.
-func (s *Service) Restore(ctx context.Context, from io.Reader, overwrite, dryRun bool) (*api.Restored, error) {
+// the backup is damaged or does not fit the cluster, in a dry run, or if the cluster has data
+// and Overwrite is false. Once it has begun to make changes, only Close interrupts it.
+func (s *Service) Restore(ctx context.Context, from io.Reader, request admin.RestoreRequest) (*api.Restored, error) {
 	ctx, end, err := s.begin(ctx, "restore")
 	if err != nil {
 		return nil, err
 	}
 	defer end()
-	r := &restore{Service: s, id: rand.Text(), result: api.Restored{DryRun: dryRun, Replaced: []string{}, Warnings: []string{}}}
+	r := &restore{Service: s, id: rand.Text(), request: request, result: api.Restored{DryRun: request.DryRun, Warnings: []string{}}}
 	if r.backup, err = receive(from, s.DataDir); err != nil {
 		return nil, err
 	}
 	defer r.backup.file.Close()
-	if s.usesJetStream() {
-		if r.store, err = s.Fabric.OpenSnapshots(s.Journal); err != nil {
-			return nil, refusal(err)
-		}
-		defer r.store.Close()
-	}
+	defer r.closeStore()
 	if err := r.plan(ctx); err != nil {
-		return nil, refusal(err)
+		return nil, r.refusal(err)
 	}
-	switch {
-	case dryRun:
+	if request.DryRun {
 		return &r.result, nil
-	case len(r.result.Replaced) > 0 && !overwrite:
-		return nil, api.Errorf(api.ReasonPreconditionFailed, "the restore would replace %s; nothing was changed", summarize(r.result.Replaced))
 	}
 	began := time.Now()
 	if err := r.apply(s.lifetime); err != nil {
@@ -76,16 +73,28 @@ func (s *Service) Restore(ctx context.Context, from io.Reader, overwrite, dryRun
 	return &r.result, nil
 }
 
-// refusal converts an error that occurred before any change.
-func refusal(err error) error {
-	reason, known := api.ReasonUnavailable, new(api.Error)
+// refusal converts an error that occurred before any change to the data.
+func (r *restore) refusal(err error) error {
+	reason, message, known := api.ReasonUnavailable, err.Error(), new(api.Error)
 	switch {
 	case errors.As(err, &known):
-		return api.Errorf(known.Reason, "%s; nothing was changed", known.Message)
+		reason, message = known.Reason, known.Message
 	case errors.As(err, new(*snapshots.MismatchError)):
 		reason = api.ReasonConflict
 	}
-	return api.Errorf(reason, "%v; nothing was changed", err)
+	if version := r.result.SettingsVersion; version > 0 {
+		message += fmt.Sprintf("; the settings were restored as version %d, but the data was not, so repeat the restore", version)
+	} else if !strings.Contains(message, "nothing was changed") { // a refused change of the settings already says so
+		message += "; nothing was changed"
+	}
+	return api.Errorf(reason, "%s", message)
+}
+
+func (r *restore) closeStore() {
+	if r.store != nil {
+		r.store.Close()
+		r.store = nil
+	}
 }
 
 func summarize(items []string) string {
@@ -109,6 +118,36 @@ func (r *restore) plan(ctx context.Context) error {
 		return api.Errorf(api.ReasonConflict, "the backup belongs to the cluster %.64q, but cluster.name is %q", b.Cluster, r.Cluster)
 	case b.Prefix != r.Prefix:
 		return api.Errorf(api.ReasonConflict, "the backup uses the subject prefix %.64q, but nats.prefix is %q", b.Prefix, r.Prefix)
+	}
+	if err := r.planConfiguration(ctx); err != nil {
+		return err
+	}
+	if b.settings.GetClusterId() != r.View().State.GetClusterId() {
+		if r.change != nil {
+			r.warn("a backup has no CA, admin tokens, TLS certificates or listen addresses, so this cluster keeps its own")
+		}
+		if len(b.settings.GetRegions().GetLinks()) > 0 {
+			r.warn("the links to other regions are not restored; link this cluster to them again")
+		}
+	}
+	r.firstDataWarning = len(r.result.Warnings)
+	return r.planData(ctx)
+}
+
+// planData plans everything but the shared settings, and replaces any earlier plan.
+func (r *restore) planData(ctx context.Context) (err error) {
+	b := r.backup
+	r.closeStore() // it has the channel rules of the time at which it was opened
+	r.plans, r.journal, r.result.Replaced, r.result.Warnings = nil, nil, []string{}, r.result.Warnings[:r.firstDataWarning]
+	if r.usesJetStream() || r.change != nil && slices.ContainsFunc(b.Streams, func(s *snapshots.Stream) bool { return s.Kind() != snapshots.KindJournal }) {
+		if r.store, err = r.Fabric.OpenSnapshots(r.Journal); err != nil {
+			return err
+		}
+		if r.change != nil {
+			r.store.AssumeRulesOf(b.Streams)
+		}
+	}
+	switch {
 	case len(b.Streams) > 0 && r.store == nil:
 		return api.Errorf(api.ReasonConflict, "the backup contains streams, but this cluster has no journal and no channel rule with history or state")
 	case slices.ContainsFunc(b.Streams, func(s *snapshots.Stream) bool { return !s.Opaque }) && !r.store.ReadsMessages():
@@ -134,6 +173,9 @@ func (r *restore) plan(ctx context.Context) error {
 	}
 	if r.journal != nil {
 		r.plans = append(r.plans, r.journal)
+	}
+	if len(r.result.Replaced) > 0 && !r.request.Overwrite && !r.request.DryRun {
+		return api.Errorf(api.ReasonPreconditionFailed, "the restore would replace %s", summarize(r.result.Replaced))
 	}
 	r.warnOfOtherStreams(ctx)
 	return nil
@@ -186,19 +228,27 @@ func (r *restore) planStream(ctx context.Context, saved *snapshots.Stream) error
 
 // apply performs the restore.
 func (r *restore) apply(ctx context.Context) error {
+	if r.change != nil { // before the hold, because the leader must create the streams of the new rules
+		if err := r.restoreConfiguration(ctx); err != nil {
+			return err
+		}
+		if err := r.planData(ctx); err != nil {
+			return r.refusal(err)
+		}
+	}
 	release, err := r.holdStreams(ctx)
 	defer func() { _ = release() }() // otherwise the hold expires
 	if err == nil && r.store != nil {
 		err = r.store.Reserve(ctx, r.plans)
 	}
 	if err != nil {
-		return refusal(err)
+		return r.refusal(err)
 	}
 	if r.journal != nil {
 		resume, err := r.PauseWebhooks(ctx)
 		if err != nil {
 			r.store.Abandon(ctx, r.plans)
-			return refusal(err)
+			return r.refusal(err)
 		}
 		defer resume()
 	}

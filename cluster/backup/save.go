@@ -18,15 +18,16 @@ import (
 )
 
 // Save writes a backup to out. It must be called on the leader. If it fails after it has begun to
-// write, the output ends with the error and does not pass Verify.
-func (s *Service) Save(ctx context.Context, out io.Writer) error {
+// write, the output ends with the error and does not pass Verify. If withSecrets is true, the
+// caller must encrypt the output.
+func (s *Service) Save(ctx context.Context, out io.Writer, withSecrets bool) error {
 	ctx, end, err := s.begin(ctx, "backup")
 	if err != nil {
 		return err
 	}
 	defer end()
 	c := &contents{Manifest: Manifest{Created: time.Now().UTC(), Cluster: s.Cluster, Prefix: s.Prefix, Version: s.Version}}
-	if err := s.save(ctx, c, out); err != nil {
+	if err := s.save(ctx, c, out, withSecrets); err != nil {
 		s.update(func() { s.stats.FailedBackups++ })
 		s.Log.Warn("backup failed", "err", err)
 		return api.Errorf(api.ReasonUnavailable, "the backup failed: %v", err)
@@ -36,7 +37,7 @@ func (s *Service) Save(ctx context.Context, out io.Writer) error {
 	return nil
 }
 
-func (s *Service) save(ctx context.Context, c *contents, out io.Writer) (err error) {
+func (s *Service) save(ctx context.Context, c *contents, out io.Writer, withSecrets bool) (err error) {
 	var store *snapshots.Store
 	var names []string
 	if s.usesJetStream() {
@@ -61,7 +62,10 @@ func (s *Service) save(ctx context.Context, c *contents, out io.Writer) (err err
 			func(name string) (*snapshots.Stream, error) { return store.Save(ctx, name, w) })
 	}
 	if err == nil {
-		c.settings, c.lists = s.Group.View().State, s.Access.Export() // after the streams, so that every stream has its tenant
+		err = s.saveConfiguration(c, withSecrets)
+	}
+	if err == nil {
+		c.settings, c.lists = s.Group.StateForBackup(), s.Access.Export() // after the streams, so that every stream has its tenant
 		err = c.finish(w)
 	}
 	if err != nil {
@@ -125,6 +129,8 @@ func (c *contents) encodeSection(name string) ([]byte, error) {
 	switch name {
 	case sectionManifest:
 		return json.Marshal(c.Manifest)
+	case sectionConfig:
+		return json.Marshal(c.configuration)
 	case sectionMarks:
 		return json.Marshal(c.marks)
 	case sectionSettings:

@@ -37,12 +37,13 @@ type Deps struct {
 	Node, Cluster, Prefix, Version string
 	DataDir                        string
 
-	Fabric *fabric.Fabric
-	Hold   *Hold // fabric.Config.Reconcile must report false while it is active
-	View   func() *ring.View
-	Group  *placement.Group // nil unless the node is a member of the Raft group
-	Access Access
-	Log    *slog.Logger
+	Fabric   *fabric.Fabric
+	Hold     *Hold // fabric.Config.Reconcile must report false while it is active
+	View     func() *ring.View
+	Group    *placement.Group // nil unless the node is a member of the Raft group
+	Access   Access
+	Settings Settings
+	Log      *slog.Logger
 	// CheckDrain returns an error if the node is draining.
 	CheckDrain func() error
 

@@ -19,6 +19,7 @@ import (
 // Section names.
 const (
 	sectionSettings    = "settings"
+	sectionConfig      = "config"
 	sectionBlocks      = "blocks"
 	sectionRevocations = "revocations"
 	sectionKicks       = "kicks"
@@ -27,7 +28,7 @@ const (
 	streamPrefix       = "stream/"
 )
 
-var smallSections = []string{sectionSettings, sectionBlocks, sectionRevocations, sectionKicks, sectionMarks, sectionManifest}
+var smallSections = []string{sectionSettings, sectionConfig, sectionBlocks, sectionRevocations, sectionKicks, sectionMarks, sectionManifest}
 
 const (
 	// maxSectionBytes limits each section other than a stream, because those are read into memory.
@@ -56,21 +57,28 @@ func (l *Lists) bySection() map[string]*[]*clusterv1.Block {
 // contents holds everything in a verified backup except the messages.
 type contents struct {
 	Manifest
-	settings *clusterv1.State
-	lists    Lists
-	marks    map[string][]byte
-	offsets  map[string]int64 // where the data of each section starts in the file
-	size     int64
+	settings      *clusterv1.State
+	configuration *Configuration // nil if the backup has none
+	lists         Lists
+	marks         map[string][]byte
+	offsets       map[string]int64 // where the data of each section starts in the file
+	size          int64
 }
 
 // Verify reads a whole backup, checks its checksums and its structure, and describes it. It needs
 // no cluster. The error is an *InvalidError unless reading fails.
 func Verify(file io.Reader) (*api.Backup, error) {
+	b, _, err := ReadConfiguration(file)
+	return b, err
+}
+
+// ReadConfiguration is like Verify, but also returns the settings, or nil if the backup has none.
+func ReadConfiguration(file io.Reader) (*api.Backup, *Configuration, error) {
 	c, err := readContents(file)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return c.describe(), nil
+	return c.describe(), c.configuration, nil
 }
 
 func readContents(file io.Reader) (c *contents, err error) {
@@ -90,6 +98,9 @@ func readContents(file io.Reader) (c *contents, err error) {
 		return nil, err
 	}
 	for _, name := range smallSections {
+		if sections[name] == nil && name == sectionConfig {
+			continue
+		}
 		if sections[name] == nil {
 			return nil, invalid("the backup lacks the section %q", name)
 		}
@@ -114,6 +125,8 @@ func (c *contents) decodeSection(name string, data []byte) (err error) {
 	switch name {
 	case sectionManifest:
 		return json.Unmarshal(data, &c.Manifest)
+	case sectionConfig:
+		return json.Unmarshal(data, &c.configuration)
 	case sectionMarks:
 		return json.Unmarshal(data, &c.marks)
 	case sectionSettings:
@@ -150,6 +163,9 @@ func (c *contents) describe() *api.Backup {
 	b := &api.Backup{Format: Format, Created: c.Created, Cluster: c.Cluster, Prefix: c.Prefix, Version: c.Version, NATSVersion: c.NATSVersion,
 		Nodes: []string{}, Tenants: countTenants(c.settings), Blocks: len(c.lists.Blocks), Revocations: len(c.lists.Revocations), Kicks: len(c.lists.Kicks),
 		Webhooks: len(c.marks), Streams: []api.BackupStream{}, Warnings: c.Warnings}
+	if s := c.configuration; s != nil {
+		b.Settings = &api.BackupSettings{Version: s.Version, Stored: s.IsStored, Secrets: s.HasSecrets}
+	}
 	for _, n := range c.settings.GetNodes() {
 		b.Nodes = append(b.Nodes, n.GetId())
 	}

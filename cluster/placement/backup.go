@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"hawser/cluster/ring"
+	clusterv1 "hawser/proto/cluster/v1"
 )
 
 // maxRestoreBytes limits the size of a backup. A cluster state with 10,000 nodes and 65,536
@@ -33,11 +34,20 @@ func (g *Group) Snapshot(ctx context.Context) error {
 	return nil
 }
 
-// OpenSnapshot returns a backup of the current view, in the format of ring.WriteSnapshot.
+// StateForBackup returns the current state without the stored settings, because their versions contain
+// node-wide secrets. The caller must not modify it.
+func (g *Group) StateForBackup() *clusterv1.State {
+	now := g.View().State
+	s := ring.Public(now)
+	s.JoinTokens, s.Answered, s.Tenants, s.SettingsHash = now.GetJoinTokens(), now.GetAnswered(), now.GetTenants(), 0
+	return s
+}
+
+// OpenSnapshot returns the result of StateForBackup, in the format of ring.WriteSnapshot.
 // The backup contains the hashes of join tokens and must be treated as a secret. The caller
 // must close the reader.
 func (g *Group) OpenSnapshot(context.Context) (io.ReadCloser, error) {
-	b, err := snapshotBytes(g.View().State)
+	b, err := snapshotBytes(g.StateForBackup())
 	if err != nil {
 		return nil, err
 	}

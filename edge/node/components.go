@@ -518,6 +518,7 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 	archives, err := backups.Open(env, backups.Deps{
 		Hold:         &streamHold,
 		Member:       member,
+		Settings:     stored,
 		Fabric:       nats,
 		TenantFeed:   tenantCopy.Feed(),
 		Access:       lookup.Access(),

@@ -49,6 +49,10 @@ type backupStory struct {
 	closed  string          // a session that had ended before the backup
 	open    string          // a session that was connected during the backup
 	later   client.Position // a position after the backup
+
+	secrets          []string // the resume secret and the secret of the webhook
+	encrypted        string   // an encrypted backup of the first cluster
+	encrypt, decrypt string   // flags
 }
 
 var backupChannels = []string{"news.a", "news.b", "quick.a"}
@@ -60,7 +64,9 @@ func TestBackup(t *testing.T) {
 	s := &backupStory{events: new(sessionEvents), file: filepath.Join(t.TempDir(), "first.backup")}
 	receiver := httptest.NewServer(s.events)
 	t.Cleanup(receiver.Close)
-	s.config = backupRules + fmt.Sprintf("webhooks: [{name: app, url: '%s', secrets: [%s]}]\n", receiver.URL, webhook.NewSecret())
+	s.secrets, s.encrypted = []string{harness.Secret, webhook.NewSecret()}, s.file+".age"
+	s.encrypt, s.decrypt = newBackupKey(t)
+	s.config = backupRules + fmt.Sprintf("webhooks: [{name: app, url: '%s', secrets: [%s]}]\n", receiver.URL, s.secrets[1])
 	for _, step := range []struct {
 		name string
 		run  func(*testing.T)
@@ -69,6 +75,7 @@ func TestBackup(t *testing.T) {
 		{"three nodes to one", s.restoreIntoOne},
 		{"one node to three", s.restoreIntoThree},
 		{"external NATS", s.restoreIntoExternal},
+		{"with the settings", s.restoreWithSettings},
 	} {
 		if !t.Run(step.name, step.run) {
 			return
@@ -123,7 +130,10 @@ func (s *backupStory) backUpAndRollBack(t *testing.T) {
 	})
 	s.history, s.stored = readHistory(t, writer), readStored(t, n)
 
-	runAdmin(t, n, "backup", s.file)
+	wantPhrases(t, runAdmin(t, n, "backup", s.file), "without the node-wide secrets")
+	wantPhrases(t, runAdmin(t, n, "backup", s.encrypted, s.encrypt), "with the node-wide secrets")
+	wantPhrases(t, harness.MustRead(t, s.file), "resume_secret")
+	wantNoSecrets(t, "a backup", harness.MustRead(t, s.file)+harness.MustRead(t, s.encrypted), s.secrets...)
 	if info, err := os.Stat(s.file); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the backup file: got %v and error %v, want mode 0600", info, err)
 	}

@@ -197,7 +197,8 @@ func testJoinRefusals(t *testing.T, first *setupMachine, in setup.Invitation) {
 	}
 }
 
-// TestInitKeepsSingleNode turns a running node with the starter configuration into a cluster.
+// TestInitKeepsSingleNode turns a running node with the starter configuration into a cluster, and
+// then restores a backup there.
 func TestInitKeepsSingleNode(t *testing.T) {
 	old, second := newSetupMachine(t, "old"), newSetupMachine(t, "second")
 	if err := os.Mkdir(old.dir, 0o700); err != nil {
@@ -236,6 +237,7 @@ func TestInitKeepsSingleNode(t *testing.T) {
 	if second.read("secret") != old.read("secret") {
 		t.Error("the secret for client tokens was not passed on")
 	}
+	restoreLostCluster(t, second)
 }
 
 // TestSetUpAgain finishes an init that was killed, creates a new cluster from that node's saved

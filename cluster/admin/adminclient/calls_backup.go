@@ -13,11 +13,19 @@ import (
 
 const mediaBackup = "application/octet-stream"
 
-// Backup writes a backup of the cluster's data and settings to w. The backup contains secrets. If
-// Backup returns an error, the data written to w is incomplete. The duration depends on the amount
-// of data, so ctx should not have a short deadline.
-func (c *Client) Backup(ctx context.Context, w io.Writer) error {
-	response, err := c.do(ctx, &request{method: post, path: "/v1/backup", accept: mediaBackup})
+// Backup writes a backup of the cluster's data and settings to w. The backup contains the secrets of
+// tenants. If Backup returns an error, the data written to w is incomplete. The duration depends on the
+// amount of data, so ctx should not have a short deadline.
+func (c *Client) Backup(ctx context.Context, w io.Writer) error { return c.downloadBackup(ctx, w, nil) }
+
+// BackupWithSecrets is like Backup, but includes the node-wide secrets, so w must encrypt the data.
+// Releases that cannot include them refuse the request.
+func (c *Client) BackupWithSecrets(ctx context.Context, w io.Writer) error {
+	return c.downloadBackup(ctx, w, url.Values{"secrets": {"1"}})
+}
+
+func (c *Client) downloadBackup(ctx context.Context, w io.Writer, query url.Values) error {
+	response, err := c.do(ctx, &request{method: post, path: "/v1/backup", query: query, accept: mediaBackup})
 	if err != nil {
 		return err
 	}
@@ -28,9 +36,13 @@ func (c *Client) Backup(ctx context.Context, w io.Writer) error {
 	return nil
 }
 
+// SettingsChoice tells [Client.RestoreBackup] what to do with the shared settings. The choice is
+// api.RestoreSettings or api.KeepSettings.
+func SettingsChoice(choice string) Option { return func(o *options) { o.settings = choice } }
+
 // RestoreBackup uploads a backup that Backup has written, and waits until the cluster has restored
 // it. If the restore would replace existing data and overwrite is false, it fails with the reason
-// api.ReasonPreconditionFailed. It accepts the option DryRun.
+// api.ReasonPreconditionFailed. It accepts the options DryRun and SettingsChoice.
 //
 // RestoreBackup does not retry, but a failed restore can be repeated. Once the upload is complete,
 // canceling ctx does not stop the restore.
@@ -41,6 +53,9 @@ func (c *Client) RestoreBackup(ctx context.Context, backup io.Reader, overwrite 
 	}
 	if overwrite {
 		r.query.Set("overwrite", "1")
+	}
+	if r.option.settings != "" {
+		r.query.Set("settings", r.option.settings)
 	}
 	at := c.findResponsive(ctx, c.currentURL(), headStart)
 	c.preferURL(at)

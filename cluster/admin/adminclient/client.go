@@ -84,6 +84,7 @@ type options struct {
 	consistency string
 	key         string
 	recent      int
+	settings    string
 }
 
 // DryRun makes a call validate a change and return its effect without applying the change.

@@ -28,11 +28,29 @@ type Backup struct {
 	Kicks int `json:"kicks"`
 	// Webhooks is the number of webhooks whose delivery progress the backup contains.
 	Webhooks int `json:"webhooks"`
+	// Settings describes the shared settings. It is absent if the backup has none.
+	Settings *BackupSettings `json:"settings,omitempty"`
 	// Streams lists the JetStream streams.
 	Streams []BackupStream `json:"streams"`
 	// Warnings describes the data that the backup does not contain.
 	Warnings []string `json:"warnings,omitempty"`
 }
+
+// BackupSettings describes the shared settings in a backup.
+type BackupSettings struct {
+	// Version is the number that the settings had in the cluster that was backed up.
+	Version uint64 `json:"version"`
+	// Stored is false if the settings come from the files of the leader.
+	Stored bool `json:"stored"`
+	// Secrets is true if the backup contains the node-wide secrets.
+	Secrets bool `json:"secrets"`
+}
+
+// The choices for the shared settings in a restore.
+const (
+	RestoreSettings = "restore"
+	KeepSettings    = "keep"
+)
 
 // BackupStream describes one stream in a backup.
 type BackupStream struct {
@@ -58,6 +76,12 @@ type Restored struct {
 	DryRun bool `json:"dry_run"`
 	// Replaced describes the existing data that the restore replaced, or would replace.
 	Replaced []string `json:"replaced"`
+	// Differences lists the changes from the cluster's shared settings to those in the backup.
+	Differences []SettingsDifference `json:"differences,omitempty"`
+	// SettingsRestored is true if the restore stored the shared settings of the backup, or would store them.
+	SettingsRestored bool `json:"settings_restored,omitempty"`
+	// SettingsVersion is the version under which the restore stored those settings.
+	SettingsVersion uint64 `json:"settings_version,omitempty"`
 	// Unreplicated describes the restored streams whose data is not on all of their replicas yet. The
 	// cluster keeps copying them. Until it has finished, the loss of a node can make them unavailable.
 	Unreplicated []string `json:"unreplicated,omitempty"`

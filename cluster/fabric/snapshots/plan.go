@@ -43,6 +43,17 @@ type Plan struct {
 	token  string                 // identifies this restore in the metadata of the parked stream
 }
 
+// AssumeRulesOf makes Plan use the limits of the given streams instead of the node's channel rules. It
+// allows a backup to be checked before its own rules are in effect.
+func (s *Store) AssumeRulesOf(saved []*Stream) {
+	s.configured = make(map[string]int64)
+	for _, stream := range saved {
+		if name := stream.Name(); name != s.JournalName() && !strings.Contains(name, "+") {
+			s.configured[name] = stream.Config.MaxBytes
+		}
+	}
+}
+
 // Plan compares a stream from a backup with the cluster and changes nothing. It returns a
 // *MismatchError if the stream cannot be restored.
 func (s *Store) Plan(ctx context.Context, saved *Stream) (*Plan, error) {

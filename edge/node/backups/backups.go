@@ -23,6 +23,7 @@ type Deps struct {
 	TenantFeed *feed.Feed
 	Access     *access.Lists
 	Peers      access.Peers
+	Settings   admin.Settings
 	Journal    *journal.Journal // nil if the journal is disabled
 	Webhooks   *webhooks.Webhooks
 	DrainErr   func() error
@@ -52,6 +53,7 @@ func Open(env component.Env, deps Deps) (*Backups, error) {
 		View:          deps.Member.View,
 		Group:         deps.Member.Group,
 		Access:        backupAccess{deps.Access, deps.Peers, deps.TenantFeed},
+		Settings:      backupSettings{deps.Settings, env},
 		Log:           env.Log,
 		CheckDrain:    deps.DrainErr,
 		Journal:       deps.Journal,

@@ -41,22 +41,28 @@ func newBackup(p command.Process) *cobra.Command {
 		Short: "Back up history, state channels, the journal, blocks, tenants and settings",
 		Long: "Write a backup of the running cluster to FILE, or to the standard output if FILE is -. The backup is\n" +
 			"verified while it is written. It contains messages and the secrets of tenants, so keep it\n" +
-			"confidential. An existing file is never overwritten. --timeout does not limit the transfer.",
-		Example: "  hawser backup monday.backup\n  hawser backup - | age -r \"$KEY\" > monday.backup.age",
+			"confidential. An existing file is never overwritten. --timeout does not limit the transfer.\n\n" +
+			"With --passphrase-file or --recipients-file, the backup is encrypted in the age format. Only such a\n" +
+			"backup contains the node-wide secrets, such as the key that signs client tokens.",
+		Example: "  hawser backup monday.backup\n  hawser backup monday.backup.age --passphrase-file backup.secret",
 		Args:    oneBackupFile,
 	}
 	cmd.AddCommand(newBackupVerify())
-	r := remote.New(p, cmd)
+	r, readKey := remote.New(p, cmd), addEncryptionFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if args[0] == pipe && isTerminal(cmd.OutOrStdout()) {
 			return command.Usagef("a backup is binary data and cannot be written to a terminal; give a file name, or redirect the output")
 		}
+		key, err := readKey()
+		if err != nil {
+			return err
+		}
 		var b *api.Backup
-		err := runTransfer(cmd.Context(), p, r, func(ctx context.Context, c *adminclient.Client) (err error) {
+		err = runTransfer(cmd.Context(), p, r, func(ctx context.Context, c *adminclient.Client) (err error) {
 			if args[0] == pipe {
-				b, err = downloadBackup(ctx, c, cmd.OutOrStdout())
+				b, err = writeBackup(ctx, c, key, cmd.OutOrStdout())
 			} else {
-				b, err = saveBackup(ctx, c, args[0])
+				b, err = saveBackup(ctx, c, key, args[0])
 			}
 			return err
 		})
@@ -108,8 +114,24 @@ func awaitClusterLeader(ctx context.Context, c *adminclient.Client) (last error)
 	}
 }
 
+// writeBackup writes a backup to w. If key is not nil, the backup is encrypted and has the node-wide secrets.
+func writeBackup(ctx context.Context, c *adminclient.Client, key *backup.Key, w io.Writer) (*api.Backup, error) {
+	if key == nil {
+		return downloadBackup(ctx, c.Backup, w)
+	}
+	encrypted, err := key.Encrypt(w)
+	if err != nil {
+		return nil, err
+	}
+	b, err := downloadBackup(ctx, c.BackupWithSecrets, encrypted)
+	if err != nil {
+		return nil, err
+	}
+	return b, encrypted.Close()
+}
+
 // downloadBackup writes a backup to w and verifies it at the same time.
-func downloadBackup(ctx context.Context, c *adminclient.Client, w io.Writer) (b *api.Backup, err error) {
+func downloadBackup(ctx context.Context, download func(context.Context, io.Writer) error, w io.Writer) (b *api.Backup, err error) {
 	received, toVerify := io.Pipe()
 	verified := make(chan error, 1)
 	go func() {
@@ -118,7 +140,7 @@ func downloadBackup(ctx context.Context, c *adminclient.Client, w io.Writer) (b 
 		received.CloseWithError(err)
 		verified <- err
 	}()
-	err = c.Backup(ctx, io.MultiWriter(w, toVerify))
+	err = download(ctx, io.MultiWriter(w, toVerify))
 	toVerify.CloseWithError(err)
 	if invalid := <-verified; errors.As(invalid, new(*backup.InvalidError)) {
 		return nil, invalid
@@ -128,7 +150,7 @@ func downloadBackup(ctx context.Context, c *adminclient.Client, w io.Writer) (b 
 
 // saveBackup writes a backup to a temporary file with mode 0600, so that path never contains a
 // partial backup.
-func saveBackup(ctx context.Context, c *adminclient.Client, path string) (*api.Backup, error) {
+func saveBackup(ctx context.Context, c *adminclient.Client, key *backup.Key, path string) (*api.Backup, error) {
 	if _, err := os.Lstat(path); err == nil {
 		return nil, command.Usagef("%s already exists; choose a new file name", path)
 	}
@@ -140,7 +162,7 @@ func saveBackup(ctx context.Context, c *adminclient.Client, path string) (*api.B
 		return nil, command.Usagef("cannot create %s: %w", path, err)
 	}
 	defer os.Remove(f.Name())
-	b, err := downloadBackup(ctx, c, f)
+	b, err := writeBackup(ctx, c, key, f)
 	if err == nil {
 		err = f.Sync()
 	}
@@ -167,13 +189,19 @@ func newBackupVerify() *cobra.Command {
 		Short: "Check a backup and list its contents",
 		Long: "Read a whole backup, verify its checksums and list its contents. If FILE is -, the backup is read\n" +
 			"from the standard input. The command does not contact a cluster.",
-		Example: "  hawser backup verify monday.backup",
+		Example: "  hawser backup verify monday.backup\n  hawser backup verify monday.backup.age --passphrase-file backup.secret --save-settings saved",
 		Args:    oneBackupFile,
 	}
 	var out command.Output
 	out.AddFlag(cmd)
+	readKey := addDecryptionFlags(cmd)
+	dir := cmd.Flags().String("save-settings", "", "write the settings in the backup, with their files and any secrets, into a new `directory`")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := out.Check(); err != nil {
+			return err
+		}
+		key, err := readKey()
+		if err != nil {
 			return err
 		}
 		in := cmd.InOrStdin()
@@ -185,7 +213,13 @@ func newBackupVerify() *cobra.Command {
 			defer f.Close()
 			in = f
 		}
-		b, err := backup.Verify(in)
+		if in, err = key.Decrypt(in); err != nil {
+			return err
+		}
+		b, settings, err := backup.ReadConfiguration(in)
+		if err == nil && *dir != "" {
+			err = extractSettings(*dir, settings)
+		}
 		if err != nil {
 			return err
 		}
@@ -200,6 +234,7 @@ func backupTable(w io.Writer, b *api.Backup) {
 	command.Row(w, "subject prefix", b.Prefix)
 	command.Row(w, "written by", fmt.Sprintf("hawser %s, format %d", b.Version, b.Format))
 	command.Row(w, "nodes", strings.Join(b.Nodes, ", "))
+	command.Row(w, "settings", describeSavedSettings(b.Settings))
 	command.Row(w, "tenants", strconv.Itoa(b.Tenants))
 	command.Row(w, "access lists", fmt.Sprintf("%d blocks, %d revocations, %d kicks", b.Blocks, b.Revocations, b.Kicks))
 	command.Row(w, "webhooks", strconv.Itoa(b.Webhooks))

@@ -138,7 +138,7 @@ func newSnapshotSave(p command.Process) *cobra.Command {
 		Long: "Save a backup that you can restore with \"hawser raft restore\". The backup lists the nodes, their\n" +
 			"weights, and the sessions that are pinned to a node. It also contains the hashes of join tokens\n" +
 			"and the secrets of tenants, so keep it confidential. An existing file is never overwritten.\n" +
-			"To back up history and the other data as well, use \"hawser backup\".",
+			"It omits the shared settings and their secrets. To back up those and the data, use \"hawser backup\".",
 		Example: "  hawser raft snapshot save cluster.snapshot",
 		Args:    cobra.ExactArgs(1),
 	}
@@ -180,7 +180,8 @@ func newRaftRestore(p command.Process) *cobra.Command {
 		Long: "Restore node weights, session pins, placement ring settings and join tokens from a file written\n" +
 			"by \"hawser raft snapshot save\". The cluster keeps its ID and its current members. Nodes in the\n" +
 			"backup that are not current members are skipped. The tenants in the backup get their saved\n" +
-			"settings and keys back, even if they were removed since. Tenants that were added later are kept.",
+			"settings and keys back, even if they were removed since. Tenants that were added later are kept.\n" +
+			"The settings that \"hawser config apply\" has stored do not change.",
 		Example: "  hawser raft restore cluster.snapshot --yes",
 		Args:    cobra.ExactArgs(1),
 	}

@@ -25,25 +25,44 @@ func newRestore(p command.Process) *cobra.Command {
 			"may have other nodes than the one that was backed up, but needs the same cluster.name and\n" +
 			"nats.prefix. A damaged or foreign backup is rejected before anything changes. Clients stay connected\n" +
 			"and are told of a gap. The command succeeds once the data is on all replicas of every restored stream.\n" +
-			"An interrupted restore can be repeated. --timeout limits only the wait for a leader.",
-		Example: "  hawser restore monday.backup --dry-run\n  hawser restore monday.backup --yes",
-		Args:    oneBackupFile,
+			"An interrupted restore can be repeated. --timeout limits only the wait for a leader.\n\n" +
+			"The command shows how the shared settings in the backup differ, but changes them only with\n" +
+			"--settings restore. The cluster then stores them, as with \"hawser config apply\". An encrypted backup\n" +
+			"also brings back its secrets and API keys, including any that were revoked since.",
+		Example: "  hawser restore monday.backup --dry-run\n  hawser restore monday.backup --yes\n" +
+			"  hawser restore monday.backup.age --passphrase-file backup.secret --settings restore",
+		Args: oneBackupFile,
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that existing data will be replaced")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "check the backup against the cluster without making changes")
-	r := remote.New(p, cmd)
+	settings := cmd.Flags().String("settings", "",
+		"`choice` for the shared settings: restore or keep; the default is keep, but an encrypted backup with other settings requires a choice")
+	r, readKey := remote.New(p, cmd), addDecryptionFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *settings != "" && *settings != api.RestoreSettings && *settings != api.KeepSettings {
+			return command.Usagef("--settings must be restore or keep, not %q", *settings)
+		}
+		key, err := readKey()
+		if err != nil {
+			return err
+		}
 		in := cmd.InOrStdin()
 		if args[0] != pipe {
-			f, err := openVerified(args[0])
+			f, err := openVerified(args[0], key)
 			if err != nil {
 				return err
 			}
 			defer f.Close()
 			in = f
 		}
+		if in, err = key.Decrypt(in); err != nil {
+			return fmt.Errorf("%w; nothing was changed", err)
+		}
 		return runTransfer(cmd.Context(), p, r, func(ctx context.Context, c *adminclient.Client) error {
-			done, err := c.RestoreBackup(ctx, in, yes, remote.DryRun(dryRun)...)
+			done, err := c.RestoreBackup(ctx, in, yes, append(remote.DryRun(dryRun), adminclient.SettingsChoice(*settings))...)
+			if damage, isDamaged := errors.AsType[*backup.InvalidError](err); isDamaged {
+				return fmt.Errorf("%w; nothing was changed", damage)
+			}
 			var refused *api.Error
 			switch isResponse := errors.As(err, &refused); {
 			case isResponse && refused.Reason == api.ReasonPreconditionFailed:
@@ -63,14 +82,18 @@ func newRestore(p command.Process) *cobra.Command {
 }
 
 // openVerified opens a backup. It verifies a regular file first, which avoids a useless upload.
-func openVerified(path string) (*os.File, error) {
+func openVerified(path string, key *backup.Key) (*os.File, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, command.Usage(err)
 	}
 	info, err := f.Stat()
 	if err == nil && (info.Mode().IsRegular() || info.IsDir()) {
-		if _, err = backup.Verify(f); err == nil {
+		var plain io.Reader
+		if plain, err = key.Decrypt(f); err == nil {
+			_, err = backup.Verify(plain)
+		}
+		if err == nil {
 			_, err = f.Seek(0, io.SeekStart)
 		}
 	}
@@ -89,6 +112,11 @@ func restoredTable(w io.Writer, r *api.Restored) {
 		outcome = "restored, but not fully replicated; keep the backup, start any nodes that are down, and watch hawser cluster status"
 	}
 	command.Row(w, "outcome", outcome)
+	if r.SettingsVersion > 0 {
+		command.Row(w, "shared settings", fmt.Sprint("restored as version ", r.SettingsVersion))
+	} else if r.SettingsRestored {
+		command.Row(w, "shared settings", "would be restored")
+	}
 	for _, stream := range r.Unreplicated {
 		command.Row(w, "not replicated", stream)
 	}
@@ -99,4 +127,8 @@ func restoredTable(w io.Writer, r *api.Restored) {
 		command.Row(w, "warning", warning)
 	}
 	backupTable(w, &r.Backup)
+	if len(r.Differences) > 0 {
+		fmt.Fprintln(w, "\nSettings of the cluster before the restore (-) and in the backup (+):")
+		printDifferences(w, r.Differences)
+	}
 }

@@ -153,8 +153,8 @@ func sendSettings(ctx context.Context, c *adminclient.Client, r api.ChangeSettin
 	}
 }
 
-func printSettingsOutcome(w io.Writer, o *api.SettingsOutcome) {
-	for _, d := range o.Differences {
+func printDifferences(w io.Writer, differences []api.SettingsDifference) {
+	for _, d := range differences {
 		fmt.Fprintln(w, d.Key)
 		for _, line := range d.Removed {
 			fmt.Fprintln(w, "  -", command.Printable(line))
@@ -163,6 +163,10 @@ func printSettingsOutcome(w io.Writer, o *api.SettingsOutcome) {
 			fmt.Fprintln(w, "  +", command.Printable(line))
 		}
 	}
+}
+
+func printSettingsOutcome(w io.Writer, o *api.SettingsOutcome) {
+	printDifferences(w, o.Differences)
 	if len(o.Differences) == 0 {
 		fmt.Fprintln(w, "No setting differs.")
 	}

@@ -1,0 +1,102 @@
+package backup
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"strings"
+
+	"filippo.io/age"
+)
+
+// ageMagic is the start of a file in the age format (https://age-encryption.org/v1).
+const ageMagic = "age-encryption.org"
+
+// A Key encrypts or decrypts backups in the age format.
+type Key struct {
+	recipients []age.Recipient
+	identities []age.Identity
+}
+
+// ParseRecipients returns a key that encrypts to the public keys in an age recipients file.
+func ParseRecipients(text string) (*Key, error) {
+	recipients, err := age.ParseRecipients(strings.NewReader(text))
+	if err != nil {
+		return nil, fmt.Errorf("%w; expected public keys that start with age1, one per line", err)
+	}
+	return &Key{recipients: recipients}, nil
+}
+
+// ParseIdentities returns a key that decrypts with the private keys in an age identity file.
+func ParseIdentities(text string) (*Key, error) {
+	identities, err := age.ParseIdentities(strings.NewReader(text))
+	if err != nil {
+		return nil, fmt.Errorf("%w; expected private keys that start with AGE-SECRET-KEY-, one per line", err)
+	}
+	return &Key{identities: identities}, nil
+}
+
+// ParsePassphrase returns a key that encrypts and decrypts with one line of text.
+func ParsePassphrase(text string) (*Key, error) {
+	switch text = strings.TrimRight(text, "\r\n"); {
+	case strings.TrimSpace(text) == "" || strings.Contains(text, "\n"):
+		return nil, errors.New("expected a passphrase on one line")
+	case isRecipient(text):
+		return nil, errors.New("expected a passphrase, but found a public key")
+	}
+	recipient, err := age.NewScryptRecipient(text)
+	if err != nil {
+		return nil, err
+	}
+	identity, err := age.NewScryptIdentity(text)
+	if err != nil {
+		return nil, err
+	}
+	return &Key{[]age.Recipient{recipient}, []age.Identity{identity}}, nil
+}
+
+func isRecipient(text string) bool {
+	_, err := ParseRecipients(text)
+	return err == nil
+}
+
+// Encrypt returns a writer that encrypts to out. The result is complete only after Close.
+func (k *Key) Encrypt(out io.Writer) (io.WriteCloser, error) {
+	return age.Encrypt(out, k.recipients...)
+}
+
+// Decrypt returns the backup in an encrypted file. A nil Key returns the file itself. Decrypt and the
+// reader report a wrong key or a damaged file as an *InvalidError.
+func (k *Key) Decrypt(file io.Reader) (io.Reader, error) {
+	if k == nil {
+		return file, nil
+	}
+	in := bufio.NewReader(file)
+	if start, _ := in.Peek(len(magic)); string(start) == magic { // accepting it would let anyone substitute a backup
+		return nil, invalid("the backup is not encrypted; run the command without a key")
+	}
+	plain, err := age.Decrypt(in, k.identities...)
+	if err != nil {
+		return nil, explainDecryption(err)
+	}
+	return decrypted{plain}, nil
+}
+
+type decrypted struct{ plain io.Reader }
+
+func (d decrypted) Read(p []byte) (int, error) {
+	n, err := d.plain.Read(p)
+	return n, explainDecryption(err)
+}
+
+func explainDecryption(err error) error {
+	switch {
+	case err == nil, err == io.EOF, errors.As(err, new(*fs.PathError)):
+		return err
+	case errors.As(err, new(*age.NoIdentityMatchError)):
+		return invalid("the backup was encrypted with another key or passphrase")
+	}
+	return invalid("the file is truncated, corrupted or not an encrypted backup: %.200s", err.Error())
+}
