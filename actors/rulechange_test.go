@@ -29,7 +29,8 @@ func TestSubscribersFollowTheStorage(t *testing.T) {
 	move(&clientv1.Position{Incarnation: "f", Seq: 4}, 5)
 	p.wants(`{"subscribed":{"channel":"kept","recoverable":true,"position":{"incarnation":"f","seq":4}}}`, `{"publication":{"channel":"kept","seq":5,"data":1}}`)
 
-	if err := s.SetRules([]Rule{{Pattern: "kept", Subscribe: channelrule.Allow, Class: channelrule.State}, {Pattern: ">", Subscribe: channelrule.Allow}}); err != nil {
+	rules := []Rule{{Pattern: "kept", Subscribe: channelrule.Allow, Class: channelrule.State}, {Pattern: ">", Subscribe: channelrule.Allow}}
+	if err := s.SetRules(rules); err != nil {
 		t.Fatal(err)
 	}
 	s.SuspendChannels(func(string) bool { return false })

@@ -438,7 +438,8 @@ func (s *System) Lost(tenant, channel string, p *clientv1.Position) {
 
 // gapMessage reports a gap that ends at p. The position is nil if the channel has lost its history.
 func gapMessage(channel string, p *clientv1.Position) *clientv1.ServerMessage {
-	return &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Subscribed{Subscribed: &clientv1.Subscribed{Channel: channel, Recoverable: p != nil, Position: p}}}
+	gap := &clientv1.Subscribed{Channel: channel, Recoverable: p != nil, Position: p}
+	return &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Subscribed{Subscribed: gap}}
 }
 
 // fanOut encodes m once for each wire format in use and sends the frames to the shards that

@@ -71,6 +71,21 @@ func raftGroups(s *server.Server) map[string]server.RaftNode {
 	return maps.Clone(*groups)
 }
 
+// HastenFirstElections makes each new stream on this server start its first election within 800ms, and
+// reports whether there was such a stream. It does nothing unless a server is down. NATS may have chosen
+// that server as the first leader, and the others would wait 4s to 9s for it.
+func (e *Server) HastenFirstElections() (found bool) {
+	if g := e.Group(nil); g == nil || g.Up() == len(g.Servers) {
+		return false
+	}
+	for name, group := range raftGroups(e.server) {
+		if name != metaGroup && group.Term() == 0 && !group.IsObserver() {
+			found = group.Campaign() == nil || found
+		}
+	}
+	return found
+}
+
 // fieldOf returns a pointer to a field of s whose type checkInternals has verified.
 func fieldOf[T any](s *server.Server, name string) *T {
 	return (*T)(reflect.ValueOf(s).Elem().FieldByName(name).Addr().UnsafePointer())
