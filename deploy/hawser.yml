@@ -7,7 +7,9 @@
 # in this file. Use the key's environment variable instead, or the _file key for a
 # secret.
 #
-# Keys marked (live) are reloaded on SIGHUP. All other keys require a restart.
+# The lists of mappings, such as channels, and the keys marked (shared) change on all
+# nodes with "hawser config apply FILE", or with SIGHUP until the cluster stores its
+# settings. Keys marked (live) are reloaded on SIGHUP. All other keys require a restart.
 #
 # Only the auth section is required. Run "hawser config check FILE" to validate a file.
 # The full reference is in deploy/manual/reference/configuration.md.
@@ -80,7 +82,7 @@ edge:
   # programs, are allowed, with one exception. If edge.listen is a loopback address,
   # auth.allow_anonymous is set and this list contains no host name, the Host header of
   # an event stream must be a local name or one of the node's ACME names. This prevents
-  # DNS rebinding. (live)
+  # DNS rebinding. (shared)
   origins: []
   # Selects whether commands for an event stream (SSE) must include the stream's secret.
   # Default optional. The SDKs fall back to event streams when WebSocket is unavailable.
@@ -88,7 +90,7 @@ edge:
   # (release 1f2dc874) need this, because they identify a stream only by its URL. Anyone
   # who can read a proxy's access log can impersonate the users of those SDKs. Switch to
   # "required" once the metric hawser_edge_stream_commands_total{kind="name"} stops
-  # increasing. Accepts optional or required.
+  # increasing. Accepts optional or required. (shared)
   stream_secret: optional
   # The time limit for a client to send its HTTP request. Default 5s. If a client takes
   # longer, the node responds with status 408. The limit protects against slowloris
@@ -96,7 +98,8 @@ edge:
   header_timeout: 5s
   # The maximum size of an HTTP request line and its headers. Default 24KiB. Larger
   # requests are rejected with status 431. Cookies and tokens that are sent in headers
-  # count toward the limit. Accepts 1KiB to 1MiB.
+  # count toward the limit. After a reload, open HTTP connections may keep their old
+  # limit. Accepts 1KiB to 1MiB. (shared)
   max_header_bytes: 24KiB
   # The time limit for a client to complete the connect command after the WebSocket
   # upgrade. Default 10s. If the client takes longer, its connection is closed with code
@@ -119,11 +122,12 @@ edge:
   # The maximum size of a client message, including all of its fragments. Default 64KiB.
   # If a client sends a larger message, its connection is closed with code 1009.
   # Publications are also limited by the max_payload setting of NATS, which is fixed at
-  # 1MiB in the embedded server. Accepts 128B to 64MiB.
+  # 1MiB in the embedded server. After a reload, open connections keep their old limit.
+  # Accepts 128B to 64MiB. (shared)
   max_message_bytes: 64KiB
   # The maximum size of a single WebSocket frame from a client. It cannot exceed
-  # max_message_bytes. If the value is 0, max_message_bytes is used. Accepts 0B to
-  # 64MiB.
+  # max_message_bytes. If the value is 0, max_message_bytes is used. After a reload,
+  # open connections keep their old limit. Accepts 0B to 64MiB. (shared)
   max_frame_bytes: 0B
   # Enables permessage-deflate (RFC 7692) for clients that support it. Default off.
   # Compression greatly reduces the size of long JSON messages. Each publication is
@@ -144,7 +148,7 @@ edge:
   # rejected with status 429. A value of 0 means no limit. Offices and mobile carriers
   # can put thousands of users behind one address. If you use a load balancer, list its
   # address in proxy_protocol_from or forwarded_from. Otherwise, all clients appear to
-  # come from the load balancer's address. Accepts 0 to 10000000. (live)
+  # come from the load balancer's address. Accepts 0 to 10000000. (shared)
   max_connections_per_ip: 0
   # The maximum number of new connections per second on this node. Default 2000. Excess
   # connections are rejected with status 503 and a Retry-After header. A value of 0
@@ -178,21 +182,23 @@ edge:
   balancer_listen: ""
   # The maximum number of commands per second on one connection. Default 100. A value of
   # 0 means no limit. Excess commands fail with error 429. If a client keeps exceeding
-  # the limit, its connection is closed with code 4429. Accepts 0 to 1000000.
+  # the limit, its connection is closed with code 4429. After a reload, open connections
+  # keep their old limit. Accepts 0 to 1000000. (shared)
   rate_messages: 100
   # The number of commands allowed in a burst before rate_messages applies. Default 200.
   # Set it high enough for a reconnecting client to resubscribe to all of its channels
-  # at once. Accepts 1 to 1000000.
+  # at once. After a reload, open connections keep their old limit. Accepts 1 to
+  # 1000000. (shared)
   rate_burst: 200
   # The maximum number of bytes per second that one connection may send. Default 1MiB. A
   # value of 0 means no limit. A single burst may contain up to 2 × rate_bytes. As with
-  # rate_messages, excess commands fail with error 429. Accepts 0B to 1GiB.
+  # rate_messages, excess commands fail with error 429. Accepts 0B to 1GiB. (shared)
   rate_bytes: 1MiB
   # The maximum size of the send queue of one connection. Default 256KiB. When the queue
   # is full, the node applies the slow-client policy, which is set by the "slow" key of
   # the channel rule. The default policy closes the connection with code 4413. A larger
   # queue tolerates slower clients and uses memory only while a client is lagging. The
-  # value must be at least max_message_bytes. Accepts 4KiB to 1GiB.
+  # value must be at least max_message_bytes. Accepts 4KiB to 1GiB. (shared)
   outbox_bytes: 256KiB
   # The maximum total size of all send queues on this node. Default 256MiB. When the
   # limit is reached, the node applies the slow-client policy to the clients with the
@@ -202,12 +208,13 @@ edge:
   outbox_total_bytes: 256MiB
   # The extra send queue space for a client that is recovering missed publications.
   # Default 1MiB. This space is added to outbox_bytes. If the missed publications do not
-  # fit, the subscribe reply contains "recovered": false. Accepts 0B to 1GiB.
+  # fit, the subscribe reply contains "recovered": false. Accepts 0B to 1GiB. (shared)
   recovery_bytes: 1MiB
   # The maximum number of missed publications that the node reads from JetStream to
   # recover one subscription. Default 1000. If recovery would require reading more
   # publications, the subscribe reply contains "recovered": false. The limit does not
   # apply to recovery from the node's in-memory history cache. Accepts 1 to 1000000.
+  # (shared)
   recovery_messages: 1000
   # The size of the in-memory history cache of one channel. Default 1MiB. The cache
   # holds up to one minute of recent publications for reconnecting clients. Publications
@@ -218,17 +225,18 @@ edge:
   # longest. The value must be at least hot_bytes. Accepts 0B to 1TiB.
   hot_total_bytes: 64MiB
   # The maximum number of subscriptions on one connection. Default 128. Additional
-  # subscribe commands fail with error 429. Accepts 1 to 10000.
+  # subscribe commands fail with error 429. After a reload, open connections keep their
+  # old limit. Accepts 1 to 10000. (shared)
   max_channels: 128
   # The maximum combined number of pending RPCs and history requests on one connection.
-  # Default 16. Additional requests fail with error 429. Accepts 1 to 10000.
+  # Default 16. Additional requests fail with error 429. Accepts 1 to 10000. (shared)
   max_rpc_in_flight: 16
   # The number of shards, which are groups of connections that receive publications in
   # parallel. A value of 0 means one shard per CPU (GOMAXPROCS). Accepts 0 to 1024.
   shards: 0
   # How long a client remains in presence lists after its connection is lost. Default
   # 5s. If the client reconnects during this grace period, no leave event is sent.
-  # Accepts 0s to 1h.
+  # Accepts 0s to 1h. (shared)
   presence_grace: 5s
   # Enables the demo page at /. Default false. The "hawser dev" command enables this
   # setting. Even if the demo page is disabled, the node serves the JavaScript SDK at
@@ -301,101 +309,105 @@ acme:
 auth:
   # The shared secret for verifying HS256 tokens. It must be at least 32 bytes long (RFC
   # 7518 §3.2). HS384 tokens require a secret of at least 48 bytes, and HS512 tokens
-  # require at least 64 bytes. Generate a secret with "hawser token keygen". (live)
+  # require at least 64 bytes. Generate a secret with "hawser token keygen". (shared)
   hmac_secret: ""
   # The path of a file that contains the value of hmac_secret. Leading and trailing
-  # white space is ignored. (live)
+  # white space is ignored. (shared)
   hmac_secret_file: ""
   # The previous value of hmac_secret during a rotation. Tokens signed with the previous
-  # secret remain valid until you remove this setting. (live)
+  # secret remain valid until you remove this setting. (shared)
   hmac_previous: ""
   # The path of a file that contains the value of hmac_previous. Leading and trailing
-  # white space is ignored. (live)
+  # white space is ignored. (shared)
   hmac_previous_file: ""
   # PEM files that contain the public keys for verifying tokens. Use RSA keys for the RS
   # and PS algorithms (RS256 to PS512), EC keys for ES256 to ES512, and Ed25519 keys for
   # EdDSA. Each entry is a file path, or the PEM text itself. If the tokens include a
   # key ID, write the entry as KID=FILE, where KID is the key ID. If jwks_url is also
-  # set, every entry must specify a key ID. (live)
+  # set, every entry must specify a key ID. (shared)
   public_keys: []
   # The URL of an identity provider's signing keys (RFC 7517). The URL must use HTTPS
   # unless its host is a loopback address. You can find the URL in the jwks_uri field of
-  # the provider's /.well-known/openid-configuration document.
+  # the provider's /.well-known/openid-configuration document. (shared)
   jwks_url: ""
   # How often the node fetches the signing keys from jwks_url. Default 15m. A token with
   # an unknown key ID causes the node to fetch the keys early, but not more than once
-  # every 30s. Accepts 30s to 24h.
+  # every 30s. Accepts 30s to 24h. (shared)
   jwks_refresh: 15m
   # The timeout for each request to jwks_url. Default 5s. If a client's token has an
   # unknown key ID, the client waits while the node fetches the keys. The wait never
-  # exceeds edge.connect_timeout. Accepts 100ms to 1m.
+  # exceeds edge.connect_timeout. Accepts 100ms to 1m. (shared)
   jwks_timeout: 5s
   # The list of accepted values for a token's "aud" claim. Use the name of your API, or
   # the ID that the identity provider assigned to your application. If a token has no
   # "aud" claim, its "client_id" or "azp" claim is checked instead. Amazon Cognito
   # access tokens rely on this fallback. If the list is empty, the "aud" claim must
   # specify the tenant, in the form NAME or hawser:NAME. If the list is not empty, the
-  # token may specify its tenant in the "tenant" claim instead. (live)
+  # token may specify its tenant in the "tenant" claim instead. (shared)
   audience: []
   # The list of accepted values for a token's "iss" claim. If the list is empty, any
-  # issuer is accepted. (live)
+  # issuer is accepted. (shared)
   issuer: []
   # A fixed tenant for all tokens. Use it if the identity provider has no concept of
-  # tenants. If this setting is empty, each token must specify its tenant. (live)
+  # tenants. If this setting is empty, each token must specify its tenant. (shared)
   tenant: ""
   # The claim that contains the token's tenant or list of tenants. Examples are "tid"
   # for Microsoft Entra, "https://example.org/tenant" for Auth0, and
   # "app_metadata.tenant" for a nested claim. Choose a claim that users cannot set
   # themselves. If this setting is empty, the node uses the "tenant" claim or the "aud"
-  # claim. (live)
+  # claim. (shared)
   tenant_claim: ""
   # The claim that grants access to channels. Default hw. Write the claim's name in the
   # same way as for tenant_claim. The claim's value looks like {"sub": ["room.*"],
-  # "pub": ["room.*"]}. (live)
+  # "pub": ["room.*"]}. (shared)
   permissions_claim: hw
   # The accepted signature algorithms, such as ES256. If the list is empty, the node
   # accepts every algorithm that the configured keys support. Unsigned tokens are always
-  # rejected. (live)
+  # rejected. (shared)
   algorithms: []
   # The maximum size of a token. Default 16KiB. If a user belongs to many groups, the
   # token can be as large as 11KiB. Clients send the token in their first message or in
   # a header, so edge.max_message_bytes and edge.max_header_bytes also limit its size.
-  # Accepts 256B to 1MiB. (live)
+  # Accepts 256B to 1MiB. (shared)
   max_token_bytes: 16KiB
   # The clock skew that is tolerated when checking the "exp", "nbf" and "iat" claims.
-  # Default 30s. Accepts 0s to 5m. (live)
+  # Default 30s. Accepts 0s to 5m. (shared)
   leeway: 30s
   # The token claims that other clients may see, such as "name" and "picture". Write
   # each name in the same way as for tenant_claim. A nested claim such as "profile.name"
   # is passed on under that whole name, without the rest of "profile". These claims
   # appear in presence lists. If the channel rule sets "sender: true", they are also
   # attached to the user's publications. Their total size is limited to 1KiB per token.
-  # Claims that do not fit are omitted, and a metric records the omission. (live)
+  # Claims that do not fit are omitted, and a metric records the omission. (shared)
   public_claims: []
   # The token claims that are passed to the backend but never to other clients. Hooks,
   # webhooks and events carry these claims in the app_claims field, and gRPC calls carry
   # them in metadata. NATS messages carry each claim in a header, such as Hw-Claim-role
   # for the "role" claim. As with public_claims, a claim may be nested, such as
   # "realm_access.roles", and the total size of these claims is limited to 1KiB per
-  # token. (live)
+  # token. (shared)
   app_claims: []
   # Allows clients to connect without a token. Default false. The "hawser dev" command
-  # enables this setting. If a client does send a token, the token must be valid. (live)
+  # enables this setting. If a client does send a token, the token must be valid.
+  # (shared)
   allow_anonymous: false
   # The secret for signing resume tokens. It must be at least 32 bytes long and
   # identical on all nodes. If this setting is empty, the node generates a random
   # secret. Sessions can then be resumed only on the same node, and only until that node
-  # restarts.
+  # restarts. After a change, each node accepts the tokens of the old secret until it is
+  # restarted or upgraded, so that connected clients keep their sessions. (shared)
   resume_secret: ""
   # The path of a file that contains the value of resume_secret. Leading and trailing
-  # white space is ignored.
+  # white space is ignored. (shared)
   resume_secret_file: ""
   # How long a session can be resumed after a disconnect. Default 2m. A value of 0s
-  # disables session resumption. Accepts 0s to 24h.
+  # disables session resumption. Accepts 0s to 24h. (shared)
   resume_window: 2m
   # The maximum number of concurrent sessions per user across the cluster. Default 0. A
   # value of 0 means no limit. When a user exceeds the limit, the user's oldest session
-  # is closed with code 4430. Use the same value on all nodes. Accepts 0 to 1000000.
+  # is closed with code 4430. Use the same value on all nodes. A lower limit is enforced
+  # when the user next connects or disconnects. Connections that were opened while there
+  # was no limit are not counted. Accepts 0 to 1000000. (shared)
   max_sessions_per_user: 0
 
 # Defines the channel rules, which control where clients may subscribe and publish. The
@@ -442,12 +454,13 @@ channels:
   # publications are stored in a JetStream stream. A reconnecting client then receives
   # the publications that it missed, or is notified that they are no longer available.
   # For a "fire" channel, backends publish to the NATS subject hw.fire.TENANT.CHANNEL.
-  # For a "history" channel, they publish to hw.pub.TENANT.CHANNEL. Changing the pattern
-  # of a history rule requires a restart. After the restart, the rule's history is
-  # empty. With "state", each channel is a map of keys that is stored in a JetStream
-  # stream, and every subscriber receives the whole map and then its changes. Changing
-  # the pattern of a state rule also requires a restart, after which the rule's channels
-  # are empty. Accepts fire, history or state.
+  # For a "history" channel, they publish to hw.pub.TENANT.CHANNEL. If the pattern of a
+  # history rule changes, its history starts empty. With "state", each channel is a map
+  # of keys that is stored in a JetStream stream, and every subscriber receives the
+  # whole map and then its changes. If the pattern of a state rule changes, its channels
+  # start empty too. "hawser config apply" changes the class, the retention and the
+  # sharing at run time. In a node's own file, they require a restart. Accepts fire,
+  # history or state.
   # shared: Makes each channel the same channel in all linked regions. Default false. A
   # publication in any region then reaches the subscribers in all of them. A shared rule
   # with history or state must also set home.
@@ -519,22 +532,25 @@ channels:
 # Defines additional URL paths below /ws/TENANT, each with its own restrictions for
 # clients. The first matching entry applies. If a path does not match any entry, the
 # request is rejected with status 404. The node passes each client's URL path to the
-# backend. In HAWSER_PATHS or --paths, write the list on one line.
+# backend. In HAWSER_PATHS or --paths, write the list on one line. After a reload, open
+# connections keep their subscriptions and their values of max_channels, rate_messages
+# and rate_burst. A client whose path was removed can use no further channels.
 paths:
   # path: A pattern for the part of the URL after the tenant, such as kiosk/*. The
   # pattern consists of slash-separated segments. The wildcard "*" matches exactly one
   # segment, and a final ">" matches one or more segments. Required. Accepts pattern.
+  # (live)
   # channels: Restricts the clients on this path to channels that match one of the
   # listed patterns. The channel rules still control access. An empty list means no
-  # restriction.
+  # restriction. (live)
   # max_channels: Overrides edge.max_channels for the clients on this path. If the value
-  # is 0, edge.max_channels applies. Accepts 0 to 10000.
+  # is 0, edge.max_channels applies. Accepts 0 to 10000. (live)
   # rate_messages: Overrides edge.rate_messages for the clients on this path. If the
-  # value is 0, edge.rate_messages applies. Accepts 0 to 1000000.
+  # value is 0, edge.rate_messages applies. Accepts 0 to 1000000. (live)
   # rate_burst: Overrides edge.rate_burst for the clients on this path. If the value is
-  # 0, edge.rate_burst applies. Accepts 0 to 1000000.
+  # 0, edge.rate_burst applies. Accepts 0 to 1000000. (live)
   # rate_bytes: Overrides edge.rate_bytes for the clients on this path. If the value is
-  # 0, edge.rate_bytes applies. Accepts 0B to 1GiB.
+  # 0, edge.rate_bytes applies. Accepts 0B to 1GiB. (live)
   []
 
 # Configures the message broker, which is either embedded in the node or an external
@@ -883,10 +899,10 @@ applications:
   # The API keys that backends may use. Each entry has the form NAME:TENANT:SCOPES:HASH.
   # TENANT may be * for all tenants. SCOPES is one or more of "publish", "read" and
   # "users", separated by plus signs. HASH is the hex-encoded SHA-256 hash of the key.
-  # Generate a key with "hawser token app". (live)
+  # Generate a key with "hawser token app". (shared)
   keys: []
   # A file that contains additional API keys, one per line. The node rereads the file on
-  # SIGHUP. (live)
+  # SIGHUP. (shared)
   keys_file: ""
   # The maximum number of concurrent API calls on this node. Default 512. Additional
   # calls are rejected with status 503. Each combination of API key and tenant can use
@@ -947,39 +963,40 @@ hooks:
   # disables hooks. The node posts JSON to URL/connect, URL/subscribe and so on. To put
   # the hook's name somewhere other than the end of the path, use the placeholder
   # {hook}. Use grpc:// or grpcs:// for gRPC. With a URL such as nats://shop.hooks, the
-  # node sends NATS requests to shop.hooks.connect and so on.
+  # node sends NATS requests to shop.hooks.connect and so on. (shared)
   url: ""
   # A bearer token that the node sends in the Authorization header, so that the backend
-  # can authenticate the node.
+  # can authenticate the node. (shared)
   token: ""
   # The path of a file that contains the value of token. Leading and trailing white
-  # space is ignored.
+  # space is ignored. (shared)
   token_file: ""
   # Enables the connect hook, which approves each connection and each refreshed token.
   # Default false. The backend can use a cookie to identify a client that has no token;
-  # see hooks.headers.
+  # see hooks.headers. (shared)
   connect: false
   # The names of the handshake headers, such as Cookie, that are forwarded to the
-  # connect hook.
+  # connect hook. (shared)
   headers: []
   # A list of the RPC methods that the "rpc" hook handles, given as patterns such as
-  # shop.*. Calls to all other methods are sent to services on NATS.
+  # shop.*. Calls to all other methods are sent to services on NATS. (shared)
   rpc: []
   # The time limit for the backend's response. Default 3s. It must be less than
-  # edge.connect_timeout. Accepts 10ms to 1m.
+  # edge.connect_timeout. Accepts 10ms to 1m. (shared)
   timeout: 3s
   # The maximum number of concurrent hook requests from this node. Default 1000.
   # Additional requests wait in a queue. Each session, user and tenant is limited to a
-  # share of this capacity. Accepts 1 to 100000.
+  # share of this capacity. Accepts 1 to 100000. (live)
   max_in_flight: 1000
   # The policy that applies while the hook endpoint is unavailable. Default refuse. With
   # "refuse", clients receive an error and should retry. With "allow", clients with a
   # valid token can connect, and connected clients can subscribe and publish. An invalid
   # response from the endpoint is not treated as an outage. Accepts refuse or allow.
+  # (shared)
   outage: refuse
   # Allows channel rules with "subscribe: app" or "publish: app" although hooks.url is
   # empty. Default false. Enable it if registered tenants have their own hooks. For a
-  # tenant without hooks, these rules then reject every request.
+  # tenant without hooks, these rules then reject every request. (shared)
   per_tenant: false
 
 # Forwards client RPCs to gRPC services. The first matching route applies. If a method
@@ -1050,11 +1067,11 @@ filters:
 pusher:
   # How long a cache channel retains its last event. Default 30m. A value of 0s disables
   # caching, which saves up to four JetStream streams and some NATS traffic. If the
-  # channel's rule has "class: history", the retention of that rule applies instead.
-  # Accepts 0s to 720h.
+  # channel's rule has "class: history", the retention of that rule applies instead. The
+  # streams exist only if pusher.apps is not empty. Accepts 0s to 720h. (shared)
   cache_age: 30m
-  # Lists the applications. If the list is empty, the protocol is disabled. In
-  # HAWSER_PUSHER_APPS or --pusher.apps, write the list on one line. (live)
+  # Lists the applications, in addition to those of registered tenants. In
+  # HAWSER_PUSHER_APPS or --pusher.apps, write the list on one line. (shared)
     # id: The app ID, which backends use in the paths of the HTTP API. It may contain
     # letters, digits, underscores and hyphens. Required. (live)
     # key: The app key, which clients use to connect to /app/KEY. It may contain
@@ -1090,34 +1107,34 @@ pusher:
 centrifugo:
   # The tenant of all clients and backends that use the Centrifugo protocol. If this
   # setting is empty, the protocol is disabled. The "hawser dev" command sets it to
-  # "demo".
+  # "demo". A change closes the Centrifugo connections of the previous tenant. (shared)
   tenant: ""
   # The HMAC secret for connection and subscription tokens in Centrifugo's format. In
   # these tokens, the "exp" and "aud" claims are optional. Tokens that are not signed
   # with this secret or with token_public_key_file are verified according to the auth
   # section. Use a secret of at least 32 bytes that differs from auth.hmac_secret.
-  # (live)
+  # (shared)
   token_secret: ""
   # The path of a file that contains the value of token_secret. Leading and trailing
-  # white space is ignored. (live)
+  # white space is ignored. (shared)
   token_secret_file: ""
   # The previous value of token_secret during a rotation. Tokens signed with the
-  # previous secret remain valid until you remove this setting. (live)
+  # previous secret remain valid until you remove this setting. (shared)
   token_previous_secret: ""
   # The path of a file that contains the value of token_previous_secret. Leading and
-  # trailing white space is ignored. (live)
+  # trailing white space is ignored. (shared)
   token_previous_secret_file: ""
   # A PEM file with an RSA, EC or Ed25519 public key for tokens in Centrifugo's format.
   # The audience of these tokens is not checked, so use a key that signs tokens for no
-  # other service. For an identity provider's keys, use the auth section. (live)
+  # other service. For an identity provider's keys, use the auth section. (shared)
   token_public_key_file: ""
   # A key that backends can send in the X-API-Key header to use all methods of
-  # Centrifugo's HTTP API. The keys in applications.keys are accepted as well. (live)
+  # Centrifugo's HTTP API. The keys in applications.keys are accepted as well. (shared)
   api_key: ""
   # The path of a file that contains the value of api_key. Leading and trailing white
-  # space is ignored. (live)
+  # space is ignored. (shared)
   api_key_file: ""
   # Lists channel patterns, such as "chat:*". In these channels, Centrifugo clients
   # receive join and leave events even if they do not set the joinLeave option. The
-  # channel's rule must enable presence.
+  # channel's rule must enable presence. A change applies to new subscriptions. (shared)
   force_push_join_leave: []

@@ -46,7 +46,7 @@ func newSettingsApply(p command.Process) *cobra.Command {
 			"deploy/manual/operate/settings.md.",
 		Example: "  hawser config apply /etc/hawser/hawser.yml\n" +
 			"  hawser config apply settings.yml --dry-run\n" +
-			"  hawser config apply settings.yml --if-version 7 --reason 'add order history'",
+			"  hawser config apply settings.yml --if-version 7 --reason deploy-1234",
 		Args: cobra.ExactArgs(1),
 	}
 	return changeSettings(p, cmd, func(args []string, r *api.ChangeSettings) error {
