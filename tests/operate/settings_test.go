@@ -349,7 +349,8 @@ func TestStoredSettings(t *testing.T) {
 	for want, file := range map[string]string{
 		`:1: unknown section "chanels"`: s.write("chanels: []"),
 		"auth.hmac_secret_file":         s.write("auth: {hmac_secret_file: missing}"),
-		"n1, n2, n3: auth.hmac_secret":  s.write(""),
+		"n1, n2, n3: auth.hmac_secret":  s.write("channels: []"),
+		"has no channel rules":          s.write("auth: {allow_anonymous: true}"),
 		"n1, n2, n3: filters[0].file":   withFilter("not a module"),
 		"changed; n2: channels":         s.write(settingsText(0, `{pattern: big, subscribe: allow, class: history, history_bytes: 7GiB},`)),
 		"does not stand for a current":  s.write("auth: {hmac_secret: 'redacted:0123456789ab'}"),
@@ -379,7 +380,7 @@ func TestStoredSettings(t *testing.T) {
 		encoded, _ := json.Marshal(o)
 		printed += string(encoded)
 	}
-	s.want(0, "Version 4", "rollback")
+	s.want(0, "become valid again: applications.keys, auth.hmac_secret", "rollback")
 
 	n3 := s.Nodes[2]
 	n3.Signal(syscall.SIGHUP)

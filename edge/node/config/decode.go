@@ -193,7 +193,7 @@ func decodeFields(n *yaml.Node, v reflect.Value) error {
 		name := n.Content[i].Value
 		index := slices.Index(keys, name)
 		if index < 0 {
-			return &lineError{n.Content[i].Line, fmt.Errorf("unknown key %q%s", name, spell.DidYouMean(name, keys))}
+			return &lineError{n.Content[i].Line, fmt.Errorf("unknown key %s%s", quoteKey(name), spell.DidYouMean(name, keys))}
 		}
 		if seen[name] {
 			return &lineError{n.Content[i].Line, fmt.Errorf("duplicate key %q", name)}

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
@@ -13,8 +14,8 @@ import (
 )
 
 // LoadDocument reads the stored keys from the sources, for "hawser config apply". The nodes validate
-// the result, because that depends on their own keys. The second result lists the other cluster-wide
-// keys that the sources set.
+// the result, because that depends on their own keys. The second result lists the other
+// keys that the file sets.
 func LoadDocument(s Sources) (d settings.Document, unstored []string, err error) {
 	l := collect(s)
 	l.isDocument = true
@@ -23,14 +24,17 @@ func LoadDocument(s Sources) (d settings.Document, unstored []string, err error)
 		return d, nil, l.err()
 	}
 	for _, k := range l.keys {
-		switch value, isSet := l.settings[k.Path]; {
-		case isSet && k.IsClusterWide() && !k.IsStored():
+		switch value := l.settings[k.Path]; {
+		case value.layer == layerFile && !k.IsStored():
 			unstored = append(unstored, k.Path)
 		case k.IsStored() && value.layer > layerFile:
 			l.warn(fmt.Sprintf("%s is taken from %s, which overrides %s", value.key.Path, value.name, s.File))
 		}
 	}
-	d, err = c.Document()
+	if d, err = c.Document(); l.settings[channelsKey].value == nil { // see SetsChannels
+		defaults, _ := Default().FormatShared(nil)
+		d.Text = cmp.Or(strings.Replace(d.Text, defaults, "", 1), "{}")
+	}
 	return d, unstored, err
 }
 

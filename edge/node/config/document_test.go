@@ -46,7 +46,7 @@ journal: {age: 1h}
 	original, _ := Load(sources) // it does not have to be valid
 	want, _ := original.Digests()
 	d, unstored, err := LoadDocument(sources)
-	if err != nil || strings.Join(unstored, " ") != "journal.age" {
+	if err != nil || strings.Join(unstored, " ") != "edge.tls_cert_file journal.age" {
 		t.Fatalf("got the unstored keys %v and %v", unstored, err)
 	}
 	if err := os.RemoveAll(dir); err != nil {
@@ -93,5 +93,23 @@ func TestWithoutStoredKeys(t *testing.T) {
 	got, err := withoutStoredKeys("auth: {leeway: &t 5s, hmac_secret_file: a}\nchannels: []\nedge:\n  origins: [a]\n  # Kept.\n  pong_timeout: *t\n")
 	if want := "edge:\n  # Kept.\n  pong_timeout: 5s\n"; err != nil || got != want {
 		t.Errorf("got %q and %v, want %q", got, err, want)
+	}
+}
+
+func TestDocumentErrors(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "hawser.yml")
+	for text, want := range map[string]string{
+		"auth: {hmac_secret_file: doc.go}": "no such file in the configuration directory", // it is in the working directory
+		"hooks: {token:PRIVATE}":           "add a space",
+		"routes: [{token:PRIVATE}]":        "add a space",
+		"hooks: {token: *PRIVATE}":         "put the value in quotes",
+	} {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		_, _, err := LoadDocument(Sources{Base: Default(), File: file})
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "PRIVATE") {
+			t.Errorf("%s: got %v, want %q", text, err, want)
+		}
 	}
 }

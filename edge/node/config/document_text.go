@@ -16,11 +16,12 @@ import (
 // A Redactor returns the text that is shown in place of a secret. A nil Redactor shows secrets.
 type Redactor func(secret string) string
 
-// FormatShared returns a configuration file with the stored keys of c that do not have their default value.
+// FormatShared returns a configuration file with the channel rules of c, and with the other stored keys that
+// do not have their default value.
 func (c Config) FormatShared(redact Redactor) (string, error) {
 	root, defaults := &yaml.Node{Kind: yaml.MappingNode}, Default()
 	for _, k := range storedKeys() {
-		if c.hasSameValue(defaults, k) {
+		if k.Path != channelsKey && c.hasSameValue(defaults, k) {
 			continue
 		}
 		section := root
@@ -33,6 +34,32 @@ func (c Config) FormatShared(redact Redactor) (string, error) {
 		section.Content = append(section.Content, scalarNode(k.name()), c.nodeOf(k, redact))
 	}
 	return formatYAML(root)
+}
+
+const channelsKey = "channels"
+
+// SetsChannels reports whether a text for ParseShared has channel rules. The default rule lets every
+// client subscribe to every channel, so an incomplete file must not select it by accident.
+func SetsChannels(text string) bool {
+	var sections map[string]yaml.Node
+	return yaml.Unmarshal([]byte(text), &sections) == nil && sections[channelsKey].Kind != 0
+}
+
+// Credentials returns the secrets, public keys and API keys in the stored keys of c, each with its Key.Path.
+func (c Config) Credentials() map[string]string {
+	all := map[string]string{}
+	for _, k := range storedKeys() {
+		c.nodeOf(k, func(secret string) string {
+			all[secret] = k.Path
+			return ""
+		})
+	}
+	for path, entries := range map[string][]string{"auth.public_keys": c.Auth.PublicKeys, "applications.keys": c.Applications.Keys} {
+		for _, entry := range entries {
+			all[entry] = path
+		}
+	}
+	return all
 }
 
 // ParseShared reads the result of FormatShared, and returns it on top of the default configuration. If

@@ -25,8 +25,11 @@ func (k Key) readsFile() bool {
 // find resolves a relative path. It looks in the working directory first, and then in the
 // directory of the configuration file.
 func (l *loader) find(path string) (found string, err error) {
-	if textfile.IsPEM(path) || l.isDocument && settings.IsFileName(path) && !l.isBesideFile(path) {
+	if textfile.IsPEM(path) {
 		return path, nil
+	}
+	if l.isDocument {
+		return l.findBesideFile(path)
 	}
 	defer func() {
 		if found != "" {
@@ -51,9 +54,20 @@ func (l *loader) find(path string) (found string, err error) {
 	return path, fmt.Errorf("%s: no such file in the configuration directory (%s)", path, here)
 }
 
-func (l *loader) isBesideFile(name string) bool {
-	_, err := os.Stat(filepath.Join(filepath.Dir(l.file), name))
-	return err == nil
+// findBesideFile resolves a path for "hawser config apply". The working directory of that command
+// may hold the secrets of another cluster under the same names, so it is never used.
+func (l *loader) findBesideFile(path string) (string, error) {
+	if path == "" || filepath.IsAbs(path) {
+		return path, nil
+	}
+	beside := filepath.Join(filepath.Dir(l.file), path)
+	switch _, err := os.Stat(beside); {
+	case !errors.Is(err, fs.ErrNotExist):
+		return beside, nil
+	case settings.IsFileName(path): // the cluster may have the file
+		return path, nil
+	}
+	return path, fmt.Errorf("%s: no such file in the configuration directory (%s)", path, absolutePath(filepath.Dir(l.file)))
 }
 
 func absolutePath(path string) string {

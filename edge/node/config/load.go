@@ -156,7 +156,7 @@ type loader struct {
 	problems   []problem
 	otel       []string  // OpenTelemetry variables; the last duplicate wins
 	foreign    bool      // see Sources.Foreign
-	isDocument bool      // whether paths may also be the names of stored files
+	isDocument bool      // see findBesideFile
 	missing    []problem // errors for missing files, kept separately so that validation still runs
 	warn       func(string)
 
@@ -276,7 +276,7 @@ func (f *fileLoader) addSection(section string, node *yaml.Node) {
 			f.addSetting(key, at, value)
 			return
 		}
-		f.fail(f.originAt(at), "unknown key %q%s", path, f.suggestPath(section, name))
+		f.fail(f.originAt(at), "unknown key %s%s", quoteKey(path), f.suggestPath(section, name))
 	})
 }
 

@@ -23,6 +23,9 @@ func parseYAML(text string) (root *yaml.Node, line int, err error) {
 		if line, why := FindTextMistake(text); line > 0 {
 			return nil, line, errors.New(why)
 		}
+		if strings.Contains(err.Error(), "unknown anchor") { // the message quotes the value, which may be a secret
+			return nil, 0, errors.New("a value starts with *, but refers to an unknown anchor; put the value in quotes")
+		}
 		return nil, 0, err
 	}
 	if err := decoder.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
@@ -67,4 +70,13 @@ func findInvisible(line string) string {
 		}
 	}
 	return ""
+}
+
+// quoteKey quotes an unknown key. In {key:value}, the missing space makes the value a part of the key.
+// That part is omitted, because it may be a secret.
+func quoteKey(name string) string {
+	if key, _, hasValue := strings.Cut(name, ":"); hasValue {
+		return fmt.Sprintf("%q (add a space after the colon)", key+":...")
+	}
+	return fmt.Sprintf("%q", name)
 }

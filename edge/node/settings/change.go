@@ -3,7 +3,9 @@ package settings
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -76,6 +78,9 @@ func (c *change) store(ctx context.Context) error {
 	plan, err := c.plan(v, d)
 	if err == nil {
 		err = c.validate(ctx, plan)
+	}
+	if err == nil && !v.IsStored {
+		plan, err = c.plan(v, d) // only the nodes' responses have shown what changes
 	}
 	if err != nil || c.request.DryRun {
 		return err
@@ -150,6 +155,10 @@ func (c *change) parseRequest() (settings.Document, error) {
 	if err != nil {
 		return settings.Document{}, err
 	}
+	if !config.SetsChannels(c.request.Text) && !slices.Equal(next.Rules(), c.current.Rules()) {
+		return settings.Document{}, errors.New("nothing was changed, because the file has no channel rules, and the default rule lets every client " +
+			"subscribe to every channel; the file must have all shared settings, so start from the output of hawser config show")
+	}
 	next.Auth.ResumeSecret = cmp.Or(next.Auth.ResumeSecret, c.current.Auth.ResumeSecret) // only the nodes need to know it
 	next, err = next.WithFiles(func(name string) ([]byte, bool) {
 		for _, files := range []map[string][]byte{c.request.Files, c.document.Files} {
@@ -191,9 +200,9 @@ func (c *change) warn(format string, args ...any) {
 // version too, so that a rollback can return to them.
 func (c *change) plan(v settings.Version, d settings.Document) (plan *settings.Plan, err error) {
 	if v.IsStored {
-		c.outcome.Differences = c.compare(c.document.Text, d.Text)
-		v.Changed = keysOf(c.outcome.Differences)
+		c.describe(d.Text)
 	}
+	v.Changed = keysOf(c.outcome.Differences)
 	plan = settings.NewPlan(c.history)
 	if !c.history.Current().IsStored && len(v.Changed) > 0 {
 		err = plan.Add(settings.Version{Author: v.Author, Time: v.Time, Reason: "imported from the files of " + c.env.Node, IsStored: true}, c.document)
@@ -205,6 +214,26 @@ func (c *change) plan(v settings.Version, d settings.Document) (plan *settings.P
 		return nil, api.Errorf(api.ReasonTooLarge, "%v", err)
 	}
 	return plan, nil
+}
+
+// describe records how the settings with the given text differ from the current ones. It warns of
+// credentials that return, because an outdated file is the likely cause.
+func (c *change) describe(text string) {
+	c.outcome.Differences = c.compare(c.document.Text, text)
+	next, _ := config.ParseShared(text, nil) // as in compare
+	added, current, returning := next.Credentials(), c.current.Credentials(), map[string]bool{}
+	maps.DeleteFunc(added, func(credential, _ string) bool { return current[credential] != "" })
+	for i := 0; i < len(c.history.Versions) && len(added) > 0; i++ {
+		old, _ := config.ParseShared(c.history.Versions[i].Text, nil)
+		for credential := range old.Credentials() {
+			if key, returns := added[credential]; returns {
+				returning[key] = true
+			}
+		}
+	}
+	if len(returning) > 0 {
+		c.warn("keys or secrets that an earlier change removed become valid again: %s", strings.Join(slices.Sorted(maps.Keys(returning)), ", "))
+	}
 }
 
 // compare returns the differences between the texts of two documents.
@@ -249,7 +278,8 @@ func (c *change) validate(ctx context.Context, plan *settings.Plan) error {
 		c.warn("the differences are those for %s; the files of %s have other values of %s, which are also replaced", c.env.Node, id, keys)
 	}
 	if usesFiles {
-		c.outcome.Differences = c.compare(c.document.Text, own)
+		c.describe(own)
+		c.warn("with this version, each node takes the shared settings from its own files")
 	}
 	return nil
 }

@@ -109,10 +109,9 @@ func (s *Service) redactorOf(c config.Config) config.Redactor {
 // those of earlier versions, so that an old export cannot bring back a secret that has been replaced.
 func (s *Service) unredactorOf(c config.Config) func(string) (string, error) {
 	redact, secrets := s.redactorOf(c), map[string]string{}
-	_, _ = c.FormatShared(func(secret string) string { // only the calls matter
+	for secret := range c.Credentials() {
 		secrets[redact(secret)] = secret
-		return ""
-	})
+	}
 	return func(value string) (string, error) {
 		if !placeholder.MatchString(value) {
 			return value, nil

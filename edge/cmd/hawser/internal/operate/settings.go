@@ -41,7 +41,8 @@ func newSettingsApply(p command.Process) *cobra.Command {
 			"differences, and returns when all running nodes use the new version.\n\n" +
 			"The file replaces all shared settings, so a key that it omits returns to its default. Only\n" +
 			"auth.resume_secret keeps its value. Keys that describe one node are skipped. As with \"hawser serve\",\n" +
-			"a node.env file next to FILE and HAWSER_ environment variables override the file.\n\n" +
+			"a node.env file next to FILE and HAWSER_ environment variables override the file. Relative paths\n" +
+			"start from the directory of FILE.\n\n" +
 			"From then on, the nodes ignore the shared settings in their own files. See\n" +
 			"deploy/manual/operate/settings.md.",
 		Example: "  hawser config apply /etc/hawser/hawser.yml\n" +
@@ -55,7 +56,7 @@ func newSettingsApply(p command.Process) *cobra.Command {
 		sources.Warn = warn
 		d, unstored, err := config.LoadDocument(sources)
 		if len(unstored) > 0 {
-			warn("the cluster does not store these keys, so each node takes them from its own file: " + strings.Join(unstored, ", "))
+			fmt.Fprintln(cmd.ErrOrStderr(), "Skipping the keys that each node takes from its own file:", strings.Join(unstored, ", "))
 		}
 		r.Text, r.Files = d.Text, d.Files
 		return err
