@@ -1,8 +1,8 @@
 package membership
 
 import (
+	"hawser/cluster/feed"
 	"hawser/cluster/ring"
-	"hawser/cluster/tenants/feed"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"sync"
 
+	"hawser/cluster/feed"
 	"hawser/cluster/membership"
 	"hawser/cluster/ring"
 	"hawser/cluster/settings"
-	"hawser/cluster/tenants/feed"
 )
 
 // Source states where a node takes the values of the stored keys from.

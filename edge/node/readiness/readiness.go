@@ -8,9 +8,9 @@ import (
 
 	"hawser/actors"
 	"hawser/cluster/fabric/journal"
+	"hawser/cluster/feed"
 	"hawser/cluster/membership"
 	"hawser/cluster/rollout"
-	"hawser/cluster/tenants/feed"
 	"hawser/edge/node/component"
 	"hawser/edge/node/messaging"
 	clusterv1 "hawser/proto/cluster/v1"

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"hawser/cluster/admin"
+	"hawser/cluster/feed"
 	"hawser/cluster/membership"
 	"hawser/cluster/ring"
 	"hawser/cluster/settings"
-	"hawser/cluster/tenants/feed"
 	"hawser/edge/node/component"
 	"hawser/edge/node/config"
 	"hawser/edge/observe/metrics"

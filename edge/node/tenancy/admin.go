@@ -6,8 +6,8 @@ import (
 
 	"hawser/cluster/admin/api"
 	"hawser/cluster/fabric/history"
+	"hawser/cluster/feed"
 	"hawser/cluster/tenants"
-	"hawser/cluster/tenants/feed"
 )
 
 // tenantAdmin implements admin.Tenants.

@@ -3,10 +3,10 @@ package tenancy
 import (
 	"context"
 
+	"hawser/cluster/feed"
 	"hawser/cluster/membership"
 	"hawser/cluster/ring"
 	"hawser/cluster/tenants"
-	"hawser/cluster/tenants/feed"
 	"hawser/edge/node/component"
 	"hawser/edge/observe/metrics"
 )
