@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -98,6 +99,10 @@ func (r *restore) planChange(ctx context.Context, c *Comparison) error {
 		Reason:    "restored from the backup of " + r.backup.Created.Format(time.RFC3339),
 	}
 	outcome, err := r.Settings.Change(ctx, admin.SettingsChange{ChangeSettings: *r.change, Author: r.request.Author, DryRun: true})
+	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Reason == api.ReasonInvalid && len(c.Warnings) > 0 {
+		// The settings may depend on keys that only the nodes' files can set, such as region.name.
+		return api.Errorf(api.ReasonInvalid, "%s; %s", refused.Message, strings.Join(c.Warnings, "; "))
+	}
 	if err != nil {
 		return err
 	}

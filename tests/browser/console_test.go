@@ -97,7 +97,7 @@ func TestConsoleShows(t *testing.T) {
 		t.Errorf("got policy %q, want a strict one", tab.policy)
 	}
 	for name, want := range map[string]string{"leader": "n1", "active": "3 of 3", "sessions": "3,000", "cluster-id": "c1", "leader-n1": "leader",
-		"sessions-n2": "1,000", "legend-n2": "n2", "frozen": "not frozen"} {
+		"sessions-n2": "1,000", "settings-n2": "files", "legend-n2": "n2", "frozen": "not frozen"} {
 		tab.Wait(id(name), want)
 	}
 	if got := tab.Count(id("share") + " span"); got != 3 {
