@@ -282,7 +282,7 @@ func TestCheckClasses(t *testing.T) {
 		"storage type of stream HW_hw_old_all": func(c *history.Class) { c.Pattern, c.Storage = "old.>", channelrule.InMemory },
 		"needs 3 replicas":                     func(c *history.Class) { c.Replicas = 3 },
 		"the same stream name":                 func(c *history.Class) { c.Pattern = "a_b" },
-		"can be deleted: HW_hw_old_all":        func(c *history.Class) { c.HistoryBytes = DefaultMaxStoreBytes },
+		"deletes them: HW_hw_old_all":          func(c *history.Class) { c.HistoryBytes = DefaultMaxStoreBytes },
 		"nats.max_memory":                      func(c *history.Class) { c.Pattern, c.Storage, c.HistoryBytes = "m", channelrule.InMemory, 1<<40 },
 	} {
 		class := historyClass("a.b")

@@ -134,7 +134,7 @@ func (s *Stream) isInEffect(r *rule, c jetstream.StreamConfig) bool {
 	case s.own != nil:
 		return c.MaxBytes <= r.MaxBytes()
 	}
-	return c.MaxBytes == r.MaxBytes() && (!r.indirect || c.SubjectTransform != nil && (r.keepsDirect || !s.isDirectIn(c)))
+	return c.MaxBytes == r.MaxBytes() && (!r.indirect || s.isIndirectIn(c) && (r.keepsDirect || !s.isDirectIn(c)))
 }
 
 // RetireObsolete retires the streams that have no class. Any node but the leader only returns an

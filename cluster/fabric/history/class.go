@@ -158,7 +158,7 @@ func (c Class) StreamName(prefix string) string { return streams.Prefix(prefix) 
 func (c Class) applyTo(have jetstream.StreamConfig, prefix, intake string) jetstream.StreamConfig {
 	want := have
 	filter, _ := c.SubjectFilter()
-	want.Subjects, want.SubjectTransform = []string{prefix + ".pub.*." + filter}, nil
+	want.Subjects = []string{prefix + ".pub.*." + filter} // an earlier subject transform remains for the replicas that are behind
 	if intake != "" {
 		want.Subjects = []string{intake + ">"}
 		want.SubjectTransform = &jetstream.SubjectTransformConfig{Source: want.Subjects[0], Destination: prefix + ".pub.>"}

@@ -25,7 +25,7 @@ func (s *Stream) recordLayout(c jetstream.StreamConfig) {
 	}
 	found := &layout{indirect: s.rule.Load().indirect, excluded: splitLines(c.Metadata[metadataExcluded])}
 	if c.Metadata[metadataTenants] == "" {
-		found.indirect, found.direct = c.SubjectTransform != nil, s.isDirectIn(c)
+		found.indirect, found.direct = s.isIndirectIn(c), s.isDirectIn(c)
 	}
 	if before := s.layout.Swap(found); !reflect.DeepEqual(before, found) {
 		s.onRouting()
@@ -45,6 +45,10 @@ func (s *Stream) isDirectIn(c jetstream.StreamConfig) bool {
 	return slices.Contains(c.Subjects, s.directSubject())
 }
 
+func (s *Stream) isIndirectIn(c jetstream.StreamConfig) bool {
+	return slices.ContainsFunc(c.Subjects, func(subject string) bool { return IsIndirectSubject(s.prefix, subject) })
+}
+
 func (s *Stream) hasForeignLayout() bool {
 	found, r := s.layout.Load(), s.rule.Load()
 	return found != nil && (found.indirect != r.indirect && !s.StaysIndirect() || found.direct && found.indirect || !slices.Equal(found.excluded, r.excluded))
@@ -60,9 +64,9 @@ func (s *Stream) StaysIndirect() bool {
 // the forwarding node could not stop at the same moment, and publications would be stored twice.
 func (s *Stream) wantsIndirect(have jetstream.StreamConfig) bool {
 	if s.keeper.IsLeader() {
-		return s.rule.Load().indirect || s.isVersioned() && have.SubjectTransform != nil
+		return s.rule.Load().indirect || s.isVersioned() && s.isIndirectIn(have)
 	}
-	return have.SubjectTransform != nil
+	return s.isIndirectIn(have)
 }
 
 // listensOnIntake reports whether the stream is indirect in a cluster without tenants.

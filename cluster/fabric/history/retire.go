@@ -22,6 +22,10 @@ import (
 // because it is stored in JetStream and identifies the streams that hawser created.
 const descriptionPrefix = "hawser: channels "
 
+// retiredMargin is what a retired stream reserves in addition to its contents. It covers writes that were
+// in flight, and leaves room for a snapshot if a state rule returns with a lower limit.
+const retiredMargin = minStateBytes / 4
+
 // A Retirer removes the NATS subjects from history streams whose channel class is no longer
 // configured.
 type Retirer struct {
@@ -36,8 +40,8 @@ func NewRetirer(cfg Config, classes func() Classes, log *conditions.Log) *Retire
 	return &Retirer{prefix: cfg.Prefix, domain: cfg.JetStreamDomain, classes: classes, isLeader: cfg.IsLeader, log: log}
 }
 
-// Loop retires obsolete streams each time this node becomes the leader or has new classes. It runs until ctx
-// is canceled.
+// Loop retires obsolete streams each time this node becomes the leader or has new classes, and lowers their
+// reservations as their messages expire. It runs until ctx is canceled.
 func (r *Retirer) Loop(ctx context.Context, connection *nats.Conn) {
 	api, err := streams.NewJetStream(connection, r.domain)
 	if err != nil {
@@ -50,6 +54,8 @@ func (r *Retirer) Loop(ctx context.Context, connection *nats.Conn) {
 	for done := false; ; {
 		if leads, classes := r.isLeader(), r.classes(); !leads || !done || !slices.Equal(kept, classes) {
 			kept, done = classes, leads && r.retireStreams(ctx, api) == nil // retried on failure, for example if JetStream is disabled
+		} else {
+			r.shrinkStreams(ctx, api)
 		}
 		select {
 		case <-ctx.Done():
@@ -73,14 +79,19 @@ func (r *Retirer) retireStreams(ctx context.Context, api jetstream.JetStream) er
 	for _, subject := range []string{r.prefix + ".pub.>", indirectRoot(r.prefix) + ">", stateRoot(r.prefix) + ">"} {
 		names := api.StreamNames(ctx, jetstream.WithStreamListSubject(subject))
 		for name := range names.Name() {
-			isWanted := func(c Class) bool { return c.HasStream() && c.StreamName(r.prefix) == name }
-			if !slices.ContainsFunc(r.classes(), isWanted) && strings.HasPrefix(name, streams.Prefix(r.prefix)) {
+			if r.isObsolete(name) {
 				errs = append(errs, r.retireOne(ctx, api, name))
 			}
 		}
 		errs = append(errs, names.Err())
 	}
 	return errors.Join(errs...)
+}
+
+// isObsolete reports whether a stream has this cluster's prefix, but is not the shared stream of a class.
+func (r *Retirer) isObsolete(name string) bool {
+	isWanted := func(c Class) bool { return c.HasStream() && c.StreamName(r.prefix) == name }
+	return !slices.ContainsFunc(r.classes(), isWanted) && strings.HasPrefix(name, streams.Prefix(r.prefix))
 }
 
 func (r *Retirer) retireOne(ctx context.Context, api jetstream.JetStream, name string) error {
@@ -99,12 +110,56 @@ func (r *Retirer) retireOne(ctx context.Context, api jetstream.JetStream, name s
 	if len(config.Subjects) > 0 && strings.HasPrefix(config.Subjects[0], stateRoot(r.prefix)) {
 		class.Class = channelrule.State
 	}
-	config.Subjects, config.RePublish, config.SubjectTransform = []string{RetiredSubject(r.prefix, name)}, nil, nil
+	// The subject transform remains, because a replica that is behind still has to apply it to earlier messages.
+	config.Subjects, config.RePublish = []string{RetiredSubject(r.prefix, name)}, nil
 	if _, err := api.UpdateStream(ctx, withNewEpoch(config)); err != nil {
 		return fmt.Errorf("stream %s: %w", name, err)
 	}
 	r.log.Warn(class.contents()+" stream retired because it is no longer used by any channel rule; the stream can be deleted", "stream", name)
+	r.shrinkOne(ctx, api, name)
 	return nil
+}
+
+// shrinkStreams calls shrinkOne for the retired shared streams. reviewUnused does so for those of tenants.
+func (r *Retirer) shrinkStreams(ctx context.Context, api jetstream.JetStream) {
+	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
+	defer cancel()
+	for name := range api.StreamNames(ctx, jetstream.WithStreamListSubject(RetiredSubject(r.prefix, ">"))).Name() {
+		if TenantOfStream(name) == "" {
+			r.shrinkOne(ctx, api, name)
+		}
+	}
+}
+
+// shrinkOne lowers the reservation of a retired stream to its contents. After a failure, the next periodic call tries again.
+func (r *Retirer) shrinkOne(ctx context.Context, api jetstream.JetStream, name string) {
+	classes := r.classes()
+	stream, err := api.Stream(ctx, name)
+	if err != nil {
+		return
+	}
+	info := stream.CachedInfo()
+	have, want := info.Config, info.Config
+	want.MaxBytes = int64(info.State.Bytes) + retiredMargin
+	if !slices.Contains(have.Subjects, RetiredSubject(r.prefix, name)) || have.MaxBytes-want.MaxBytes < retiredMargin || !canShrink(info) {
+		return
+	}
+	if hasDerivedSizeLimit(have) {
+		want = withSizeLimit(have, want)
+	}
+	if r.isLeader() && r.isObsolete(name) && slices.Equal(classes, r.classes()) { // the rule may have returned during the request
+		_, _ = api.UpdateStream(ctx, want)
+	}
+}
+
+// canShrink reports whether no replica can need more storage than the stream now uses. A replica that is
+// behind also stores the messages that have since been removed, and would discard others to make room.
+func canShrink(info *jetstream.StreamInfo) bool {
+	if !streams.IsFromLeader(info.Cluster) || streams.IsRestoring(info.Config) {
+		return false
+	}
+	isBehind := func(p *jetstream.PeerInfo) bool { return !p.Current || p.Lag > 0 }
+	return info.Cluster == nil || info.State.Msgs == info.State.LastSeq || !slices.ContainsFunc(info.Cluster.Replicas, isBehind)
 }
 
 // RetiredSubject returns the only subject of a retired stream. Nothing is published on it.

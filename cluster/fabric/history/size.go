@@ -46,11 +46,16 @@ func (s *Stream) CheckSize(n int) *status.Error {
 // withSizeLimit makes NATS apply the rule of CheckSize, because backends can publish to a shared
 // stream without passing through a node. It keeps a lower limit that the operator has set.
 func withSizeLimit(have, want jetstream.StreamConfig) jetstream.StreamConfig {
-	if have.MaxMsgSize > 0 && int64(have.MaxMsgSize) == have.MaxBytes-storageOverhead {
-		want.MaxMsgSize = -1 // the value was derived from the earlier limit
+	if hasDerivedSizeLimit(have) {
+		want.MaxMsgSize = -1
 	}
 	if most := want.MaxBytes - storageOverhead; most < maxNATSPayload && (want.MaxMsgSize <= 0 || int64(want.MaxMsgSize) > most) {
 		want.MaxMsgSize = int32(most)
 	}
 	return want
+}
+
+// hasDerivedSizeLimit reports whether withSizeLimit has set the stream's limit for one message.
+func hasDerivedSizeLimit(c jetstream.StreamConfig) bool {
+	return c.MaxMsgSize > 0 && int64(c.MaxMsgSize) == c.MaxBytes-storageOverhead
 }

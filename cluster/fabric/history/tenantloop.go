@@ -179,9 +179,12 @@ func (h *History) reviewUnused(ctx context.Context, name string) error {
 		}
 		h.indexer.requestReview()
 		h.node.Log.Info("deleted a stream of a removed tenant", "tenant", tenant, "stream", name)
-	case t != nil && t.Created == created && config.RePublish != nil &&
+	case t != nil && t.Created == created &&
 		!slices.ContainsFunc(h.All(), func(s *Stream) bool { return tenantStreamID(*s.Class(), tenant, created) == id }):
-		return h.retirer.retireOne(ctx, h.api, name)
+		if config.RePublish != nil {
+			return h.retirer.retireOne(ctx, h.api, name)
+		}
+		h.retirer.shrinkOne(ctx, h.api, name)
 	}
 	return nil
 }

@@ -99,6 +99,7 @@ func (s *Stream) applyShared(have jetstream.StreamConfig) jetstream.StreamConfig
 	want := withRaisedLimit(have, withSizeLimit(have, s.applyExcluded(s.Class().applyTo(have, s.prefix, intake))))
 	if separate {
 		want = withMetadata(want, metadataTenants, "1")
+		want.SubjectTransform.Source = indirectRoot(s.prefix) + "*.>" // a replica that is behind still has messages for the earlier intake
 	} else if intake != "" && s.isDirectIn(have) && (s.rule.Load().keepsDirect || !s.keeper.IsLeader()) {
 		want.Subjects = append(want.Subjects, s.directSubject())
 	}
