@@ -279,5 +279,6 @@ func (s *Service) check(h settings.History) *clusterv1.SettingsReport {
 	}
 	known := running.asked.Warnings()
 	warnings := slices.DeleteFunc(next.Warnings(), func(w string) bool { return slices.Contains(known, w) })
+	warnings = append(warnings, next.Resolve().MoveWarnings(running.config)...)
 	return &clusterv1.SettingsReport{FromFiles: own.Text, Warnings: warnings}
 }
