@@ -26,7 +26,10 @@ const (
 	// its stream replicas. Until the next check, a replica that fell behind during a
 	// restart may still appear to be up to date.
 	replicaSettleTime = 35 * time.Second
-	restartNote       = "hawser cluster restart"
+	// catchUpWait is how long the restart of a node waits for replicas that are behind, such as those of a new stream.
+	catchUpWait = 15 * time.Second
+	apiRunbook  = "api-calls-fail"
+	restartNote = "hawser cluster restart"
 )
 
 func newClusterRestart(p command.Process) *cobra.Command {
@@ -83,11 +86,12 @@ type restart struct {
 	streams     bool            // whether any JetStream streams are replicated, so that replicas must catch up
 	restarted   bool            // whether the process of the node being handled has been restarted
 	rollingBack bool            // whether the node being handled is rolling back from a release that causes jitter
+	apiFailed   bool            // whether API calls were failing before the first restart, for example because of a revoked key
 	lastLine    string          // last progress line printed
 }
 
 func (x *restart) run(ctx context.Context, ids []string) error {
-	state, err := fetchClusterReport(ctx, x.remote)
+	state, err := x.fetchSettledReport(ctx)
 	if err != nil {
 		return err
 	}
@@ -96,6 +100,7 @@ func (x *restart) run(ctx context.Context, ids []string) error {
 		return err
 	}
 	x.inPlace = x.upgrade
+	x.apiFailed = slices.ContainsFunc(state.diagnose(), func(f api.Finding) bool { return f.Runbook == apiRunbook })
 	if err := x.check(state, order[0].ID); err != nil {
 		return err // report that the node is down instead of sending it a request
 	}
@@ -125,6 +130,29 @@ func (x *restart) run(ctx context.Context, ids []string) error {
 	}
 	x.printOutcome(ctx)
 	return nil
+}
+
+// fetchSettledReport returns the state of the cluster, after waiting up to catchUpWait for replicas that are behind.
+func (x *restart) fetchSettledReport(ctx context.Context) (*clusterReport, error) {
+	for deadline := time.Now().Add(min(catchUpWait, x.wait)); ; {
+		state, err := fetchClusterReport(ctx, x.remote)
+		if err != nil || x.force || !isCatchingUp(state.Cluster.NATS) || time.Now().After(deadline) {
+			return state, err
+		}
+		if line := "waiting for stream replicas to catch up"; line != x.lastLine {
+			x.lastLine = line
+			fmt.Fprintln(x.w, line)
+		}
+		if err := pause(ctx, pollInterval); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// isCatchingUp reports whether a stream lacks replicas or a leader although no server is known to be down.
+func isCatchingUp(nats *api.NATS) bool {
+	return nats != nil && !slices.ContainsFunc(nats.Servers, func(s api.NATSServer) bool { return !s.Up }) &&
+		slices.ContainsFunc(nats.Streams, func(s api.NATSStream) bool { return s.Missing > 0 || s.Reason != "" })
 }
 
 // checkNode returns an error if a node can be neither upgraded in place nor restarted.
@@ -252,6 +280,7 @@ func (x *restart) check(state *clusterReport, next string) error {
 	for _, f := range all {
 		switch {
 		case f.Where == next || f.Runbook == checkup.ReleaseRunbook || slices.Contains(harmless, f.Runbook):
+		case x.apiFailed && f.Runbook == apiRunbook: // the restart is not the cause, and an outage has its own findings
 		case rollingBack && f.Runbook == "a-node-is-unwell" && state.hasReleaseJitter(f.Where):
 		default:
 			return fmt.Errorf("%s: %s: see %s", f.Where, f.What, runbookLink(f.Runbook))
@@ -282,7 +311,7 @@ func (x *restart) restartNode(ctx context.Context, id string) (err error) {
 	if x.inPlace, err = x.canUpgrade(ctx, id); err != nil { // the answer can change once older nodes have been restarted
 		return err
 	}
-	state, err := fetchClusterReport(ctx, x.remote)
+	state, err := x.fetchSettledReport(ctx)
 	if err != nil {
 		return err
 	}

@@ -2,9 +2,16 @@ package operate
 
 import (
 	"context"
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"hawser/cluster/admin/api"
 	"hawser/edge/cmd/hawser/internal/command"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/tests/testkit"
@@ -60,6 +67,10 @@ func TestClusterRestartStops(t *testing.T) {
 	if r := f.Run("cluster", "restart", "n2", "--dry-run"); r.Code != command.ExitOK {
 		t.Errorf("a certificate is no reason: %+v", r)
 	}
+	f.SetTroubles("n3", &clusterv1.Trouble{What: "rejecting API calls", Runbook: apiRunbook})
+	if r := f.Run("cluster", "restart", "n2", "--dry-run"); r.Code != command.ExitOK {
+		t.Errorf("API calls that already fail block the restart: %+v", r)
+	}
 	f.SetTroubles("n3", &clusterv1.Trouble{What: "its disk is full", Runbook: "a-node-is-not-ready"})
 	if r := f.Run("cluster", "restart", "n2"); r.Code != command.ExitFailed || !strings.Contains(r.Stderr, "n3: its disk is full") {
 		t.Errorf("another node is unwell: %+v", r)
@@ -68,6 +79,33 @@ func TestClusterRestartStops(t *testing.T) {
 		if n.GetIncarnation() != 1 || n.GetDrain() != nil {
 			t.Errorf("%s was touched: %v", id, n)
 		}
+	}
+}
+
+func TestRestartWaitsForReplicas(t *testing.T) {
+	f := hawser.Cluster(t, nil)
+	target, err := url.Parse(f.URLs[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	var lagging atomic.Int64 // number of further responses in which a replica is behind
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/v1/cluster" || lagging.Add(-1) < 0 {
+			httputil.NewSingleHostReverseProxy(target).ServeHTTP(w, r)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(api.Cluster{Leader: "n1", NATS: &api.NATS{Streams: []api.NATSStream{{Name: "new", Replicas: 3, Missing: 1}}}})
+	}))
+	defer proxy.Close()
+	f.URLs = []string{proxy.URL}
+	lagging.Store(1)
+	if r := f.Run("cluster", "restart", "n2", "--dry-run"); r.Code != command.ExitOK || !strings.Contains(r.Stdout, "to catch up") {
+		t.Errorf("a replica that catches up: got %+v", r)
+	}
+	lagging.Store(1000)
+	if r := f.Run("cluster", "restart", "n2", "--wait=1ms"); r.Code != command.ExitFailed || !strings.Contains(r.Stderr, "2 of 3 healthy replicas") {
+		t.Errorf("a replica that stays behind: got %+v", r)
 	}
 }
 
