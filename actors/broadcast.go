@@ -28,6 +28,6 @@ func (s *System) Broadcast(tenant, channel string, p codec.Protocol, payload []b
 		}
 	}
 	for _, to := range append([]*topic{t}, views...) {
-		s.sendToShards(&delivery{topic: to, frames: frames, notice: true})
+		s.sendToShards(&delivery{topic: to, frames: frames, notice: true, opaque: true})
 	}
 }

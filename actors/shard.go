@@ -72,6 +72,7 @@ type delivery struct {
 	frames   [ports.WireCount]*outbox.Frame // indexed by Wire.Index; nil for formats that no subscriber uses
 	excluded *exclusion                     // nil unless the publication excludes a session or is late
 	notice   bool                           // true for a notice of the channel's position, false for a publication
+	opaque   bool                           // true for a notice from Broadcast, which says nothing about the position
 }
 
 // shard is the actor that owns the subscriber lists for a subset of the node's connections.

@@ -36,7 +36,7 @@ func (c *Conn) announceData(e session.Join) {
 // reportsGap reports whether d tells its subscribers that they have lost publications.
 // Subscribers that want only the newest publication receive that publication instead.
 func (d *delivery) reportsGap() bool {
-	return d.notice && (d.item == nil || d.item.Position != nil && !d.topic.isLatest())
+	return d.notice && !d.opaque && (d.item == nil || d.item.Position != nil && !d.topic.isLatest())
 }
 
 // encodeGap returns the frame that reports the gap d to a client that speaks a dialect. The
