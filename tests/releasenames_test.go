@@ -76,9 +76,10 @@ func checkReleaseNames(t *testing.T, release *harness.Release) {
 			few := harness.FirstErrors{T: t}
 			defer few.Done()
 			for _, name := range slices.Sorted(maps.Keys(was)) {
+				// A configuration key may become reloadable, but not the reverse.
 				if got, found := is[name]; !found {
 					few.Errorf("%s is gone", name)
-				} else if got != was[name] && grown[name] == "" && !slices.Contains(misdocumented, name) {
+				} else if got != was[name] && got != " ↻"+was[name] && grown[name] == "" && !slices.Contains(misdocumented, name) {
 					few.Errorf("%s is %q, and was %q", name, got, was[name])
 				}
 			}
@@ -178,7 +179,7 @@ func configNames(t *testing.T, v version) names {
 	if code != 0 {
 		t.Fatal(stderr)
 	}
-	all := submatches(doc, "(?m)^\\| `([^`]+)`(| ↻)(?: ≡)? \\| .*? \\| (.*?) \\|")
+	all := submatches(doc, "(?m)^\\| `([^`]+)`(| ↻)(?: [≡◆])? \\| .*? \\| (.*?) \\|")
 	for name := range all {
 		if strings.HasPrefix(name, "OTEL_") {
 			all[name] = "" // in the table of environment variables, this column is a description
