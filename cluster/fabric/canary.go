@@ -137,9 +137,10 @@ func (f *Fabric) Halted() error {
 	return embedded.ErrDiskFull
 }
 
-// explainPublishError replaces err with embedded.ErrDiskFull if a full disk is the cause.
+// explainPublishError replaces err with embedded.ErrDiskFull if a full disk is the cause. It does not
+// use Halted, because the streams still count as verified while JetStream is stopping.
 func (f *Fabric) explainPublishError(err error) error {
-	if errors.Is(err, status.ErrNoStream) && f.Halted() != nil {
+	if errors.Is(err, status.ErrNoStream) && f.server.IsHalted() {
 		return embedded.ErrDiskFull
 	}
 	return err
