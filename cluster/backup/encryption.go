@@ -22,6 +22,7 @@ type Key struct {
 
 // ParseRecipients returns a key that encrypts to the public keys in an age recipients file.
 func ParseRecipients(text string) (*Key, error) {
+	//lint:ignore SA1019 Most existing age keys are X25519 keys. Post-quantum keys are accepted too.
 	recipients, err := age.ParseRecipients(strings.NewReader(text))
 	if err != nil {
 		return nil, fmt.Errorf("%w; expected public keys that start with age1, one per line", err)

@@ -17,6 +17,7 @@ func TestEncryption(t *testing.T) {
 		}
 		return k
 	}
+	//lint:ignore SA1019 Existing X25519 keys must keep working.
 	identity, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)

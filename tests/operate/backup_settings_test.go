@@ -25,7 +25,7 @@ func writeTemporary(t *testing.T, text string) string {
 // newBackupKey returns the flags that encrypt and decrypt with a new key.
 func newBackupKey(t *testing.T) (encrypt, decrypt string) {
 	t.Helper()
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateHybridIdentity()
 	if err != nil {
 		t.Fatal(err)
 	}
