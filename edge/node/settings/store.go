@@ -237,7 +237,7 @@ func (s *Store) Troubles(time.Time) (all []*clusterv1.Trouble) {
 	}
 	if len(v.asked.Ignored) > 0 {
 		all = append(all, &clusterv1.Trouble{
-			What:    "the node uses the stored settings, and ignores the other values in its own files: " + strings.Join(v.asked.Ignored, ", "),
+			What:    "the node uses the stored settings, although its own files have different values for these keys: " + strings.Join(v.asked.Ignored, ", "),
 			Runbook: checkup.UnsureRunbook,
 		})
 	}
