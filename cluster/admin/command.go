@@ -42,6 +42,40 @@ func (c *call) submitCommand(cmd *clusterv1.Command) (*api.Outcome, error) {
 	return c.toOutcome(cmd, result)
 }
 
+// prepare applies a command that the request's own command depends on, and updates the request's
+// view. In a dry run, it changes only that view.
+func (c *call) prepare(cmd *clusterv1.Command) error {
+	cmd.Actor, cmd.ClusterId = c.actor.Name, c.r.Header.Get(headerCluster)
+	state, result, err := c.applyToState(c.view.State, cmd)
+	if err == nil && !c.dryRun() {
+		result, err = c.propose(c.r.Context(), cmd)
+	}
+	if err == nil {
+		_, err = c.toOutcome(cmd, result)
+		c.result = nil
+	}
+	if err == nil {
+		c.view = c.view.Next(state)
+	}
+	return err
+}
+
+// raiseCommandSet enables the command set that a feature needs, unless it is enabled already. The
+// feature is a plural noun for the error message.
+func (c *call) raiseCommandSet(set uint32, feature string) (raised bool, err error) {
+	if c.view.State.GetCommandSet() >= set {
+		return false, nil
+	}
+	err = c.prepare(&clusterv1.Command{
+		CommandSet: 1,
+		Body:       &clusterv1.Command_SetCommandSet{SetCommandSet: &clusterv1.SetCommandSet{CommandSet: set}},
+	})
+	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Reason == api.ReasonUnsupported {
+		return false, api.Errorf(api.ReasonUnsupported, "%s require the current release on every node: %s", feature, refusal.Message)
+	}
+	return err == nil, err
+}
+
 // propose submits cmd to the Raft group. It fails if this node is not the leader.
 func (c *call) propose(ctx context.Context, cmd *clusterv1.Command) (*clusterv1.Result, error) {
 	v := c.s.voterIfLeader()

@@ -44,6 +44,9 @@ var clusterOperations = []operation{
 	{id: "setCommandSet", method: http.MethodPut, path: "/v1/cluster/command-set", role: access.Admin, place: onLeader, tag: "cluster",
 		summary: "Enable a newer version of the set of Raft commands, once all nodes have been upgraded. This cannot be undone.",
 		input:   api.CommandSet{}, output: api.Outcome{}, command: true, serve: (*Server).setCommandSet},
+	{id: "setCore", method: http.MethodPut, path: "/v1/cluster/core", role: access.Admin, place: onLeader, tag: "cluster",
+		summary: "Set the number of core nodes, and optionally choose them. A cluster in which every node runs a NATS server is converted, which cannot be undone.",
+		input:   api.Core{}, output: api.Outcome{}, command: true, serve: (*Server).setCore},
 	{id: "getTicketKeys", method: http.MethodGet, path: "/v1/tls/tickets", role: access.Viewer, place: reading, tag: "cluster",
 		summary: "List the shared TLS session ticket keys. The key material is not included.", output: api.TicketKeys{}, serve: (*Server).getTicketKeys},
 	{id: "rotateTicketKeys", method: http.MethodPost, path: "/v1/tls/tickets/rotate", role: access.Operator, place: onLeader, tag: "cluster",
@@ -59,6 +62,7 @@ func (s *Server) getCluster(c *call) (any, error) {
 	out := api.Cluster{ClusterID: state.GetClusterId(), Leader: s.leaderID(), Term: state.GetTerm(), Version: state.GetVersion(),
 		ModifyIndex: state.GetModifyIndex(), RingHash: hex16(state.GetRingHash()), CommandSet: state.GetCommandSet(),
 		Frozen: state.GetFrozen(), FrozenReason: state.GetFrozenReason(), Nodes: map[string]int{}, Source: c.source}
+	out.Core = coreOf(state)
 	statuses := s.statusByNode()
 	for _, n := range state.GetNodes() {
 		out.Nodes[ring.StateName(n.GetState())]++

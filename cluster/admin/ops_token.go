@@ -150,6 +150,10 @@ func (s *Server) join(c *call) (any, error) {
 		return nil, err
 	}
 	register := &clusterv1.RegisterNode{Node: recordOf(input.Node, input.Voter), JoinToken: token.GetId()}
+	register.Node.NatsClient = input.NATSRole == api.RoleClient
+	if err := c.enableCoreForJoin(&input); err != nil {
+		return nil, err
+	}
 	outcome, err := c.submitCommand(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: register}})
 	if err != nil {
 		return nil, err

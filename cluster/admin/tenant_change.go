@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -340,27 +339,9 @@ func (c *call) enableTenants(withProtocols bool) (note string, err error) {
 	if withProtocols {
 		set, first, feature = ring.SettingsSet, "Pusher app of a tenant", "Pusher apps of tenants"
 	}
-	if c.view.State.GetCommandSet() >= set {
-		return "", nil
-	}
-	cmd := &clusterv1.Command{CommandSet: 1, Actor: c.actor.Name, ClusterId: c.r.Header.Get(headerCluster),
-		Body: &clusterv1.Command_SetCommandSet{SetCommandSet: &clusterv1.SetCommandSet{CommandSet: set}}}
-	state, result, err := c.applyToState(c.view.State, cmd)
-	if err == nil && !c.dryRun() {
-		result, err = c.propose(c.r.Context(), cmd)
-	}
-	if err == nil {
-		_, err = c.toOutcome(cmd, result)
-		c.result = nil
-	}
-	var refusal *api.Error
-	if errors.As(err, &refusal) && refusal.Reason == api.ReasonUnsupported {
-		return "", api.Errorf(api.ReasonUnsupported, "%s require the current release on every node: %s", feature, refusal.Message)
-	}
-	if err != nil {
+	if raised, err := c.raiseCommandSet(set, feature); err != nil || !raised {
 		return "", err
 	}
-	c.view = c.view.Next(state)
 	return fmt.Sprintf("the first %s enables Raft command set %d, so nodes cannot be downgraded to a release without %s", first, set, feature), nil
 }
 

@@ -148,6 +148,10 @@ func handlerFor(c *clusterv1.Command) func(*change) outcome {
 		return func(ch *change) outcome { return ch.importTenants(b.ImportTenants.GetTenants()) }
 	case *clusterv1.Command_ChangeSettings:
 		return func(ch *change) outcome { return ch.changeSettings(b.ChangeSettings) }
+	case *clusterv1.Command_SetCore:
+		return func(ch *change) outcome { return ch.setCore(b.SetCore.GetCore()) }
+	case *clusterv1.Command_SetNatsClient:
+		return func(ch *change) outcome { return ch.setNATSClient(b.SetNatsClient) }
 	}
 	return nil
 }
@@ -168,6 +172,8 @@ func TargetNode(c *clusterv1.Command) string {
 		return b.StartDrain.GetId()
 	case *clusterv1.Command_CancelDrain:
 		return b.CancelDrain.GetId()
+	case *clusterv1.Command_SetNatsClient:
+		return b.SetNatsClient.GetId()
 	}
 	return ""
 }

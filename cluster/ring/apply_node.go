@@ -44,6 +44,7 @@ func (ch *change) addNode(b *clusterv1.RegisterNode) outcome {
 	}
 	n.VoterEligible = n.GetVoterEligible() && !n.GetVoterBarred()
 	n.JoinedMs = ch.now
+	n.NatsClient = n.GetNatsClient() && ch.state.GetCore() != nil
 	ch.startNode(n, b.GetJoining())
 	return done
 }
@@ -72,7 +73,7 @@ func (ch *change) renewNode(old, requested *clusterv1.Node, joining bool) outcom
 	}
 	n := proto.CloneOf(requested)
 	n.Weight, n.JoinedMs = old.GetWeight(), old.GetJoinedMs()
-	n.VoterBarred = old.GetVoterBarred()
+	n.VoterBarred, n.NatsClient = old.GetVoterBarred(), old.GetNatsClient()
 	n.VoterEligible = n.GetVoterEligible() && !n.GetVoterBarred()
 	if !same {
 		ch.startNode(n, joining)
@@ -222,6 +223,9 @@ func (ch *change) removeNode(b *clusterv1.RemoveNode) outcome {
 	serving := n.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE || n.GetState() == clusterv1.NodeState_NODE_STATE_DRAINING
 	if serving && !b.GetForce() {
 		return conflictOutcome("node %s still has sessions; drain it first, or use --force", n.GetId())
+	}
+	if o := ch.releaseCore(n); !o.ok() {
+		return o
 	}
 	ch.deleteNode(n.GetId())
 	if pins := ch.state.GetPins(); slices.ContainsFunc(pins, pinnedTo(n.GetId())) {

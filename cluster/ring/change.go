@@ -36,7 +36,7 @@ func shallowCopy(s *clusterv1.State) *clusterv1.State {
 		Frozen: s.GetFrozen(), FrozenReason: s.GetFrozenReason(), Rebalance: s.GetRebalance(), RingHash: s.GetRingHash(),
 		JoinTokens: s.GetJoinTokens(), Answered: s.GetAnswered(), TicketKeys: s.GetTicketKeys(),
 		Tenants: s.GetTenants(), TenantsHash: s.GetTenantsHash(), Regions: s.GetRegions(),
-		Settings: s.GetSettings(), SettingsHash: s.GetSettingsHash(),
+		Settings: s.GetSettings(), SettingsHash: s.GetSettingsHash(), Core: s.GetCore(),
 	}
 	if unknown := s.ProtoReflect().GetUnknown(); len(unknown) > 0 {
 		shared.ProtoReflect().SetUnknown(unknown)

@@ -6,7 +6,7 @@ package ring
 //	1 all commands of the first release
 //	2 SetTicketKeys
 //	3 PutTenant, RemoveTenant, ImportTenants, SetRegions
-//	4 ChangeSettings
+//	4 ChangeSettings, SetCore, SetNatsClient
 const CommandSet = 4
 
 // Limits on the values in the cluster state. They determine which log entries are accepted,

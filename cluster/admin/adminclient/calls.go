@@ -153,6 +153,11 @@ func (c *Client) SetCommandSet(ctx context.Context, set uint32, opts ...Option) 
 	return call[api.Outcome](ctx, c, put, "/v1/cluster/command-set", nil, api.CommandSet{CommandSet: set}, opts)
 }
 
+// SetCore sets the number of core nodes. It returns before the roles of the nodes have changed.
+func (c *Client) SetCore(ctx context.Context, core api.Core, opts ...Option) (*api.Outcome, error) {
+	return call[api.Outcome](ctx, c, put, "/v1/cluster/core", nil, core, opts)
+}
+
 // TicketKeys lists the TLS session ticket keys that the nodes share.
 func (c *Client) TicketKeys(ctx context.Context, opts ...Option) (*api.TicketKeys, error) {
 	return call[api.TicketKeys](ctx, c, get, "/v1/tls/tickets", nil, nil, opts)

@@ -32,6 +32,9 @@ type Cluster struct {
 	RingHash string `json:"ring_hash"`
 	// CommandSet is the newest version of the Raft commands that is enabled in the cluster.
 	CommandSet uint32 `json:"command_set"`
+	// Core is the requested set of core nodes. It is absent if every node runs a NATS server, or if
+	// NATS is external.
+	Core *Core `json:"core,omitempty"`
 	// Frozen is true while automatic ring changes are suspended.
 	Frozen bool `json:"frozen"`
 	// FrozenReason explains why automatic ring changes were suspended.

@@ -64,3 +64,19 @@ type StreamCopy struct {
 	// Lag is the number of operations by which the replica trails the stream's leader.
 	Lag uint64 `json:"lag"`
 }
+
+// The values of Node.NATSRole.
+const (
+	RoleCore   = "core"
+	RoleClient = "client"
+)
+
+// Core describes the core nodes that a cluster should have. Only core nodes run NATS servers and
+// store streams. The leader changes the roles of the nodes, one at a time, until they match.
+type Core struct {
+	// Size is the number of core nodes, which must be 3 or 5.
+	Size uint32 `json:"size"`
+	// Preferred lists the nodes that the operator has chosen for the role. The leader chooses the
+	// remaining core nodes, and spreads them over the zones.
+	Preferred []string `json:"preferred,omitempty"`
+}

@@ -38,6 +38,9 @@ type Node struct {
 	Zone string `json:"zone"`
 	// Pool is the node's pool. It is empty for the default pool.
 	Pool string `json:"pool,omitempty"`
+	// NATSRole is "core" if the node runs one of the cluster's NATS servers, and "client" if it connects
+	// to a core node instead. It is absent if NATS is external or standalone.
+	NATSRole string `json:"nats_role,omitempty" enum:"core,client"`
 	// Program is the hawser version that the node runs.
 	Program string `json:"program"`
 	// CommandSet is the newest version of the Raft commands that the node supports.

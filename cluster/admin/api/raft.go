@@ -101,6 +101,9 @@ type Join struct {
 	// this cluster's, the request is rejected, because the existing members would refuse
 	// the new node's connections.
 	Cluster string `json:"cluster,omitempty"`
+	// NATSRole is the role that the node has taken. A node that sets it lets a cluster with three NATS
+	// servers switch to core nodes.
+	NATSRole string `json:"nats_role,omitempty" enum:"core,client"`
 }
 
 // JoinNode describes a node that is joining the cluster.

@@ -271,7 +271,10 @@ type State struct {
 	// This field and the next require command set 4.
 	Settings []*TenantRecord `protobuf:"bytes,20,rep,name=settings,proto3" json:"settings,omitempty"`
 	// Like tenants_hash, for the records of the settings.
-	SettingsHash  uint64 `protobuf:"fixed64,21,opt,name=settings_hash,json=settingsHash,proto3" json:"settings_hash,omitempty"`
+	SettingsHash uint64 `protobuf:"fixed64,21,opt,name=settings_hash,json=settingsHash,proto3" json:"settings_hash,omitempty"`
+	// The core nodes that the operator wants. If it is absent, every node runs a NATS server. It requires
+	// command set 4.
+	Core          *Core `protobuf:"bytes,22,opt,name=core,proto3" json:"core,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -453,6 +456,69 @@ func (x *State) GetSettingsHash() uint64 {
 	return 0
 }
 
+func (x *State) GetCore() *Core {
+	if x != nil {
+		return x.Core
+	}
+	return nil
+}
+
+// Core describes the nodes that should run the embedded NATS servers. Node.nats_client shows which
+// nodes currently have that role.
+type Core struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Number of core nodes, which is 3 or 5.
+	Size uint32 `protobuf:"varint,1,opt,name=size,proto3" json:"size,omitempty"`
+	// Sorted IDs of the nodes that the operator has chosen. The leader chooses the remaining ones.
+	Preferred     []string `protobuf:"bytes,2,rep,name=preferred,proto3" json:"preferred,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Core) Reset() {
+	*x = Core{}
+	mi := &file_cluster_v1_ring_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Core) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Core) ProtoMessage() {}
+
+func (x *Core) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_ring_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Core.ProtoReflect.Descriptor instead.
+func (*Core) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Core) GetSize() uint32 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *Core) GetPreferred() []string {
+	if x != nil {
+		return x.Preferred
+	}
+	return nil
+}
+
 // Regions holds a region's links and invitations. It contains no secrets.
 type Regions struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -470,7 +536,7 @@ type Regions struct {
 
 func (x *Regions) Reset() {
 	*x = Regions{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[1]
+	mi := &file_cluster_v1_ring_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -482,7 +548,7 @@ func (x *Regions) String() string {
 func (*Regions) ProtoMessage() {}
 
 func (x *Regions) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[1]
+	mi := &file_cluster_v1_ring_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -495,7 +561,7 @@ func (x *Regions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Regions.ProtoReflect.Descriptor instead.
 func (*Regions) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{1}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Regions) GetGeneration() uint64 {
@@ -547,7 +613,7 @@ type RegionLink struct {
 
 func (x *RegionLink) Reset() {
 	*x = RegionLink{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[2]
+	mi := &file_cluster_v1_ring_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -559,7 +625,7 @@ func (x *RegionLink) String() string {
 func (*RegionLink) ProtoMessage() {}
 
 func (x *RegionLink) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[2]
+	mi := &file_cluster_v1_ring_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -572,7 +638,7 @@ func (x *RegionLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionLink.ProtoReflect.Descriptor instead.
 func (*RegionLink) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{2}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RegionLink) GetRegion() string {
@@ -637,7 +703,7 @@ type RegionInvitation struct {
 
 func (x *RegionInvitation) Reset() {
 	*x = RegionInvitation{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[3]
+	mi := &file_cluster_v1_ring_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -649,7 +715,7 @@ func (x *RegionInvitation) String() string {
 func (*RegionInvitation) ProtoMessage() {}
 
 func (x *RegionInvitation) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[3]
+	mi := &file_cluster_v1_ring_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -662,7 +728,7 @@ func (x *RegionInvitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionInvitation.ProtoReflect.Descriptor instead.
 func (*RegionInvitation) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{3}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RegionInvitation) GetId() string {
@@ -707,7 +773,7 @@ type TenantRecord struct {
 
 func (x *TenantRecord) Reset() {
 	*x = TenantRecord{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[4]
+	mi := &file_cluster_v1_ring_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -719,7 +785,7 @@ func (x *TenantRecord) String() string {
 func (*TenantRecord) ProtoMessage() {}
 
 func (x *TenantRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[4]
+	mi := &file_cluster_v1_ring_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -732,7 +798,7 @@ func (x *TenantRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantRecord.ProtoReflect.Descriptor instead.
 func (*TenantRecord) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{4}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *TenantRecord) GetName() string {
@@ -798,7 +864,7 @@ type TicketKeys struct {
 
 func (x *TicketKeys) Reset() {
 	*x = TicketKeys{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[5]
+	mi := &file_cluster_v1_ring_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -810,7 +876,7 @@ func (x *TicketKeys) String() string {
 func (*TicketKeys) ProtoMessage() {}
 
 func (x *TicketKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[5]
+	mi := &file_cluster_v1_ring_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -823,7 +889,7 @@ func (x *TicketKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketKeys.ProtoReflect.Descriptor instead.
 func (*TicketKeys) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{5}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *TicketKeys) GetGeneration() uint64 {
@@ -858,7 +924,7 @@ type TicketKey struct {
 
 func (x *TicketKey) Reset() {
 	*x = TicketKey{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[6]
+	mi := &file_cluster_v1_ring_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -870,7 +936,7 @@ func (x *TicketKey) String() string {
 func (*TicketKey) ProtoMessage() {}
 
 func (x *TicketKey) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[6]
+	mi := &file_cluster_v1_ring_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -883,7 +949,7 @@ func (x *TicketKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketKey.ProtoReflect.Descriptor instead.
 func (*TicketKey) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{6}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *TicketKey) GetId() string {
@@ -937,7 +1003,7 @@ type RingConfig struct {
 
 func (x *RingConfig) Reset() {
 	*x = RingConfig{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[7]
+	mi := &file_cluster_v1_ring_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -949,7 +1015,7 @@ func (x *RingConfig) String() string {
 func (*RingConfig) ProtoMessage() {}
 
 func (x *RingConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[7]
+	mi := &file_cluster_v1_ring_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -962,7 +1028,7 @@ func (x *RingConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingConfig.ProtoReflect.Descriptor instead.
 func (*RingConfig) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{7}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RingConfig) GetPointsPerWeight_100() uint32 {
@@ -1013,7 +1079,7 @@ type HealthPolicy struct {
 
 func (x *HealthPolicy) Reset() {
 	*x = HealthPolicy{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[8]
+	mi := &file_cluster_v1_ring_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1025,7 +1091,7 @@ func (x *HealthPolicy) String() string {
 func (*HealthPolicy) ProtoMessage() {}
 
 func (x *HealthPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[8]
+	mi := &file_cluster_v1_ring_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1038,7 +1104,7 @@ func (x *HealthPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthPolicy.ProtoReflect.Descriptor instead.
 func (*HealthPolicy) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{8}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *HealthPolicy) GetSuspectAfter() uint32 {
@@ -1137,14 +1203,17 @@ type Node struct {
 	// Name of the pool of nodes that this node belongs to, or empty for the default pool.
 	Pool string `protobuf:"bytes,25,opt,name=pool,proto3" json:"pool,omitempty"`
 	// Address at which other regions reach this node, as host:port, or empty if it accepts no links.
-	RegionAddr    string `protobuf:"bytes,26,opt,name=region_addr,json=regionAddr,proto3" json:"region_addr,omitempty"`
+	RegionAddr string `protobuf:"bytes,26,opt,name=region_addr,json=regionAddr,proto3" json:"region_addr,omitempty"`
+	// True if the node runs no NATS server and is a client of the core nodes instead. An existing
+	// record keeps this value until SetNatsClient changes it. It requires State.core.
+	NatsClient    bool `protobuf:"varint,27,opt,name=nats_client,json=natsClient,proto3" json:"nats_client,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[9]
+	mi := &file_cluster_v1_ring_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1156,7 +1225,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[9]
+	mi := &file_cluster_v1_ring_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1169,7 +1238,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{9}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Node) GetId() string {
@@ -1340,6 +1409,13 @@ func (x *Node) GetRegionAddr() string {
 	return ""
 }
 
+func (x *Node) GetNatsClient() bool {
+	if x != nil {
+		return x.NatsClient
+	}
+	return false
+}
+
 // Drain describes how a node moves its sessions to other nodes. The node performs the drain
 // itself, so leader changes do not interrupt it.
 type Drain struct {
@@ -1360,7 +1436,7 @@ type Drain struct {
 
 func (x *Drain) Reset() {
 	*x = Drain{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[10]
+	mi := &file_cluster_v1_ring_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1372,7 +1448,7 @@ func (x *Drain) String() string {
 func (*Drain) ProtoMessage() {}
 
 func (x *Drain) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[10]
+	mi := &file_cluster_v1_ring_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1385,7 +1461,7 @@ func (x *Drain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drain.ProtoReflect.Descriptor instead.
 func (*Drain) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{10}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Drain) GetId() string {
@@ -1428,7 +1504,7 @@ type Pin struct {
 
 func (x *Pin) Reset() {
 	*x = Pin{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[11]
+	mi := &file_cluster_v1_ring_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1440,7 +1516,7 @@ func (x *Pin) String() string {
 func (*Pin) ProtoMessage() {}
 
 func (x *Pin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[11]
+	mi := &file_cluster_v1_ring_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1453,7 +1529,7 @@ func (x *Pin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pin.ProtoReflect.Descriptor instead.
 func (*Pin) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{11}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Pin) GetKey() string {
@@ -1488,7 +1564,7 @@ type Rebalance struct {
 
 func (x *Rebalance) Reset() {
 	*x = Rebalance{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[12]
+	mi := &file_cluster_v1_ring_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1500,7 +1576,7 @@ func (x *Rebalance) String() string {
 func (*Rebalance) ProtoMessage() {}
 
 func (x *Rebalance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[12]
+	mi := &file_cluster_v1_ring_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1513,7 +1589,7 @@ func (x *Rebalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rebalance.ProtoReflect.Descriptor instead.
 func (*Rebalance) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{12}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Rebalance) GetId() string {
@@ -1572,7 +1648,7 @@ type Transfer struct {
 
 func (x *Transfer) Reset() {
 	*x = Transfer{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[13]
+	mi := &file_cluster_v1_ring_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1584,7 +1660,7 @@ func (x *Transfer) String() string {
 func (*Transfer) ProtoMessage() {}
 
 func (x *Transfer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[13]
+	mi := &file_cluster_v1_ring_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1597,7 +1673,7 @@ func (x *Transfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
 func (*Transfer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{13}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Transfer) GetFrom() string {
@@ -1645,7 +1721,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[14]
+	mi := &file_cluster_v1_ring_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1657,7 +1733,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[14]
+	mi := &file_cluster_v1_ring_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1670,7 +1746,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{14}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *JoinToken) GetId() string {
@@ -1719,7 +1795,7 @@ type Answered struct {
 
 func (x *Answered) Reset() {
 	*x = Answered{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[15]
+	mi := &file_cluster_v1_ring_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1731,7 +1807,7 @@ func (x *Answered) String() string {
 func (*Answered) ProtoMessage() {}
 
 func (x *Answered) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[15]
+	mi := &file_cluster_v1_ring_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1744,7 +1820,7 @@ func (x *Answered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answered.ProtoReflect.Descriptor instead.
 func (*Answered) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{15}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Answered) GetKey() []byte {
@@ -1809,6 +1885,8 @@ type Command struct {
 	//	*Command_ImportTenants
 	//	*Command_SetRegions
 	//	*Command_ChangeSettings
+	//	*Command_SetCore
+	//	*Command_SetNatsClient
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1816,7 +1894,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[16]
+	mi := &file_cluster_v1_ring_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1828,7 +1906,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[16]
+	mi := &file_cluster_v1_ring_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1841,7 +1919,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{16}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Command) GetCommandSet() uint32 {
@@ -2116,6 +2194,24 @@ func (x *Command) GetChangeSettings() *ChangeSettings {
 	return nil
 }
 
+func (x *Command) GetSetCore() *SetCore {
+	if x != nil {
+		if x, ok := x.Body.(*Command_SetCore); ok {
+			return x.SetCore
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSetNatsClient() *SetNatsClient {
+	if x != nil {
+		if x, ok := x.Body.(*Command_SetNatsClient); ok {
+			return x.SetNatsClient
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -2216,6 +2312,14 @@ type Command_ChangeSettings struct {
 	ChangeSettings *ChangeSettings `protobuf:"bytes,33,opt,name=change_settings,json=changeSettings,proto3,oneof"`
 }
 
+type Command_SetCore struct {
+	SetCore *SetCore `protobuf:"bytes,34,opt,name=set_core,json=setCore,proto3,oneof"`
+}
+
+type Command_SetNatsClient struct {
+	SetNatsClient *SetNatsClient `protobuf:"bytes,35,opt,name=set_nats_client,json=setNatsClient,proto3,oneof"`
+}
+
 func (*Command_Bootstrap) isCommand_Body() {}
 
 func (*Command_RegisterNode) isCommand_Body() {}
@@ -2264,6 +2368,108 @@ func (*Command_SetRegions) isCommand_Body() {}
 
 func (*Command_ChangeSettings) isCommand_Body() {}
 
+func (*Command_SetCore) isCommand_Body() {}
+
+func (*Command_SetNatsClient) isCommand_Body() {}
+
+// SetCore replaces State.core. The leader then changes the roles of the nodes, one at a time.
+type SetCore struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Core          *Core                  `protobuf:"bytes,1,opt,name=core,proto3" json:"core,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetCore) Reset() {
+	*x = SetCore{}
+	mi := &file_cluster_v1_ring_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetCore) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetCore) ProtoMessage() {}
+
+func (x *SetCore) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_ring_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetCore.ProtoReflect.Descriptor instead.
+func (*SetCore) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *SetCore) GetCore() *Core {
+	if x != nil {
+		return x.Core
+	}
+	return nil
+}
+
+// SetNatsClient changes a node's role.
+type SetNatsClient struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	NatsClient    bool                   `protobuf:"varint,2,opt,name=nats_client,json=natsClient,proto3" json:"nats_client,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetNatsClient) Reset() {
+	*x = SetNatsClient{}
+	mi := &file_cluster_v1_ring_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetNatsClient) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetNatsClient) ProtoMessage() {}
+
+func (x *SetNatsClient) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_ring_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetNatsClient.ProtoReflect.Descriptor instead.
+func (*SetNatsClient) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *SetNatsClient) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *SetNatsClient) GetNatsClient() bool {
+	if x != nil {
+		return x.NatsClient
+	}
+	return false
+}
+
 // Bootstrap sets the cluster ID. It is the first command in the log.
 type Bootstrap struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2276,7 +2482,7 @@ type Bootstrap struct {
 
 func (x *Bootstrap) Reset() {
 	*x = Bootstrap{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[17]
+	mi := &file_cluster_v1_ring_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2288,7 +2494,7 @@ func (x *Bootstrap) String() string {
 func (*Bootstrap) ProtoMessage() {}
 
 func (x *Bootstrap) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[17]
+	mi := &file_cluster_v1_ring_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2301,7 +2507,7 @@ func (x *Bootstrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bootstrap.ProtoReflect.Descriptor instead.
 func (*Bootstrap) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{17}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Bootstrap) GetClusterId() string {
@@ -2347,7 +2553,7 @@ type RegisterNode struct {
 
 func (x *RegisterNode) Reset() {
 	*x = RegisterNode{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[18]
+	mi := &file_cluster_v1_ring_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2359,7 +2565,7 @@ func (x *RegisterNode) String() string {
 func (*RegisterNode) ProtoMessage() {}
 
 func (x *RegisterNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[18]
+	mi := &file_cluster_v1_ring_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2372,7 +2578,7 @@ func (x *RegisterNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterNode.ProtoReflect.Descriptor instead.
 func (*RegisterNode) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{18}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RegisterNode) GetNode() *Node {
@@ -2409,7 +2615,7 @@ type SetNodeState struct {
 
 func (x *SetNodeState) Reset() {
 	*x = SetNodeState{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[19]
+	mi := &file_cluster_v1_ring_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2421,7 +2627,7 @@ func (x *SetNodeState) String() string {
 func (*SetNodeState) ProtoMessage() {}
 
 func (x *SetNodeState) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[19]
+	mi := &file_cluster_v1_ring_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2434,7 +2640,7 @@ func (x *SetNodeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNodeState.ProtoReflect.Descriptor instead.
 func (*SetNodeState) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{19}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SetNodeState) GetId() string {
@@ -2476,7 +2682,7 @@ type SetWeight struct {
 
 func (x *SetWeight) Reset() {
 	*x = SetWeight{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[20]
+	mi := &file_cluster_v1_ring_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2488,7 +2694,7 @@ func (x *SetWeight) String() string {
 func (*SetWeight) ProtoMessage() {}
 
 func (x *SetWeight) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[20]
+	mi := &file_cluster_v1_ring_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2501,7 +2707,7 @@ func (x *SetWeight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWeight.ProtoReflect.Descriptor instead.
 func (*SetWeight) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{20}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SetWeight) GetId() string {
@@ -2529,7 +2735,7 @@ type SetHealth struct {
 
 func (x *SetHealth) Reset() {
 	*x = SetHealth{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[21]
+	mi := &file_cluster_v1_ring_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2541,7 +2747,7 @@ func (x *SetHealth) String() string {
 func (*SetHealth) ProtoMessage() {}
 
 func (x *SetHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[21]
+	mi := &file_cluster_v1_ring_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2554,7 +2760,7 @@ func (x *SetHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetHealth.ProtoReflect.Descriptor instead.
 func (*SetHealth) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{21}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SetHealth) GetNodes() []*NodeHealth {
@@ -2577,7 +2783,7 @@ type NodeHealth struct {
 
 func (x *NodeHealth) Reset() {
 	*x = NodeHealth{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[22]
+	mi := &file_cluster_v1_ring_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2589,7 +2795,7 @@ func (x *NodeHealth) String() string {
 func (*NodeHealth) ProtoMessage() {}
 
 func (x *NodeHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[22]
+	mi := &file_cluster_v1_ring_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2602,7 +2808,7 @@ func (x *NodeHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeHealth.ProtoReflect.Descriptor instead.
 func (*NodeHealth) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{22}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *NodeHealth) GetId() string {
@@ -2644,7 +2850,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[23]
+	mi := &file_cluster_v1_ring_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2656,7 +2862,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[23]
+	mi := &file_cluster_v1_ring_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2669,7 +2875,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{23}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RemoveNode) GetId() string {
@@ -2698,7 +2904,7 @@ type StartDrain struct {
 
 func (x *StartDrain) Reset() {
 	*x = StartDrain{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[24]
+	mi := &file_cluster_v1_ring_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2710,7 +2916,7 @@ func (x *StartDrain) String() string {
 func (*StartDrain) ProtoMessage() {}
 
 func (x *StartDrain) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[24]
+	mi := &file_cluster_v1_ring_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2723,7 +2929,7 @@ func (x *StartDrain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartDrain.ProtoReflect.Descriptor instead.
 func (*StartDrain) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{24}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *StartDrain) GetId() string {
@@ -2757,7 +2963,7 @@ type CancelDrain struct {
 
 func (x *CancelDrain) Reset() {
 	*x = CancelDrain{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[25]
+	mi := &file_cluster_v1_ring_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2769,7 +2975,7 @@ func (x *CancelDrain) String() string {
 func (*CancelDrain) ProtoMessage() {}
 
 func (x *CancelDrain) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[25]
+	mi := &file_cluster_v1_ring_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2782,7 +2988,7 @@ func (x *CancelDrain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelDrain.ProtoReflect.Descriptor instead.
 func (*CancelDrain) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{25}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CancelDrain) GetId() string {
@@ -2802,7 +3008,7 @@ type SetPin struct {
 
 func (x *SetPin) Reset() {
 	*x = SetPin{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[26]
+	mi := &file_cluster_v1_ring_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2814,7 +3020,7 @@ func (x *SetPin) String() string {
 func (*SetPin) ProtoMessage() {}
 
 func (x *SetPin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[26]
+	mi := &file_cluster_v1_ring_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2827,7 +3033,7 @@ func (x *SetPin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPin.ProtoReflect.Descriptor instead.
 func (*SetPin) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{26}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SetPin) GetPin() *Pin {
@@ -2847,7 +3053,7 @@ type SetRingConfig struct {
 
 func (x *SetRingConfig) Reset() {
 	*x = SetRingConfig{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[27]
+	mi := &file_cluster_v1_ring_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2859,7 +3065,7 @@ func (x *SetRingConfig) String() string {
 func (*SetRingConfig) ProtoMessage() {}
 
 func (x *SetRingConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[27]
+	mi := &file_cluster_v1_ring_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2872,7 +3078,7 @@ func (x *SetRingConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRingConfig.ProtoReflect.Descriptor instead.
 func (*SetRingConfig) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{27}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SetRingConfig) GetConfig() *RingConfig {
@@ -2892,7 +3098,7 @@ type SetHealthPolicy struct {
 
 func (x *SetHealthPolicy) Reset() {
 	*x = SetHealthPolicy{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[28]
+	mi := &file_cluster_v1_ring_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2904,7 +3110,7 @@ func (x *SetHealthPolicy) String() string {
 func (*SetHealthPolicy) ProtoMessage() {}
 
 func (x *SetHealthPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[28]
+	mi := &file_cluster_v1_ring_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2917,7 +3123,7 @@ func (x *SetHealthPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetHealthPolicy.ProtoReflect.Descriptor instead.
 func (*SetHealthPolicy) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{28}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SetHealthPolicy) GetHealth() *HealthPolicy {
@@ -2938,7 +3144,7 @@ type Freeze struct {
 
 func (x *Freeze) Reset() {
 	*x = Freeze{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[29]
+	mi := &file_cluster_v1_ring_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2950,7 +3156,7 @@ func (x *Freeze) String() string {
 func (*Freeze) ProtoMessage() {}
 
 func (x *Freeze) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[29]
+	mi := &file_cluster_v1_ring_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2963,7 +3169,7 @@ func (x *Freeze) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Freeze.ProtoReflect.Descriptor instead.
 func (*Freeze) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{29}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Freeze) GetOn() bool {
@@ -2990,7 +3196,7 @@ type SetCommandSet struct {
 
 func (x *SetCommandSet) Reset() {
 	*x = SetCommandSet{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[30]
+	mi := &file_cluster_v1_ring_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3002,7 +3208,7 @@ func (x *SetCommandSet) String() string {
 func (*SetCommandSet) ProtoMessage() {}
 
 func (x *SetCommandSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[30]
+	mi := &file_cluster_v1_ring_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3015,7 +3221,7 @@ func (x *SetCommandSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetCommandSet.ProtoReflect.Descriptor instead.
 func (*SetCommandSet) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{30}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SetCommandSet) GetCommandSet() uint32 {
@@ -3035,7 +3241,7 @@ type PutJoinToken struct {
 
 func (x *PutJoinToken) Reset() {
 	*x = PutJoinToken{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[31]
+	mi := &file_cluster_v1_ring_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3047,7 +3253,7 @@ func (x *PutJoinToken) String() string {
 func (*PutJoinToken) ProtoMessage() {}
 
 func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[31]
+	mi := &file_cluster_v1_ring_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3060,7 +3266,7 @@ func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutJoinToken.ProtoReflect.Descriptor instead.
 func (*PutJoinToken) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{31}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *PutJoinToken) GetToken() *JoinToken {
@@ -3080,7 +3286,7 @@ type DeleteJoinToken struct {
 
 func (x *DeleteJoinToken) Reset() {
 	*x = DeleteJoinToken{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[32]
+	mi := &file_cluster_v1_ring_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3092,7 +3298,7 @@ func (x *DeleteJoinToken) String() string {
 func (*DeleteJoinToken) ProtoMessage() {}
 
 func (x *DeleteJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[32]
+	mi := &file_cluster_v1_ring_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3105,7 +3311,7 @@ func (x *DeleteJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJoinToken.ProtoReflect.Descriptor instead.
 func (*DeleteJoinToken) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{32}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *DeleteJoinToken) GetId() string {
@@ -3125,7 +3331,7 @@ type StartRebalance struct {
 
 func (x *StartRebalance) Reset() {
 	*x = StartRebalance{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[33]
+	mi := &file_cluster_v1_ring_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3137,7 +3343,7 @@ func (x *StartRebalance) String() string {
 func (*StartRebalance) ProtoMessage() {}
 
 func (x *StartRebalance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[33]
+	mi := &file_cluster_v1_ring_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3150,7 +3356,7 @@ func (x *StartRebalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRebalance.ProtoReflect.Descriptor instead.
 func (*StartRebalance) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{33}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *StartRebalance) GetRebalance() *Rebalance {
@@ -3171,7 +3377,7 @@ type SetRebalance struct {
 
 func (x *SetRebalance) Reset() {
 	*x = SetRebalance{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[34]
+	mi := &file_cluster_v1_ring_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3183,7 +3389,7 @@ func (x *SetRebalance) String() string {
 func (*SetRebalance) ProtoMessage() {}
 
 func (x *SetRebalance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[34]
+	mi := &file_cluster_v1_ring_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3196,7 +3402,7 @@ func (x *SetRebalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRebalance.ProtoReflect.Descriptor instead.
 func (*SetRebalance) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{34}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SetRebalance) GetId() string {
@@ -3228,7 +3434,7 @@ type ReportRebalance struct {
 
 func (x *ReportRebalance) Reset() {
 	*x = ReportRebalance{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[35]
+	mi := &file_cluster_v1_ring_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3240,7 +3446,7 @@ func (x *ReportRebalance) String() string {
 func (*ReportRebalance) ProtoMessage() {}
 
 func (x *ReportRebalance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[35]
+	mi := &file_cluster_v1_ring_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3253,7 +3459,7 @@ func (x *ReportRebalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportRebalance.ProtoReflect.Descriptor instead.
 func (*ReportRebalance) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{35}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ReportRebalance) GetId() string {
@@ -3282,7 +3488,7 @@ type SetTicketKeys struct {
 
 func (x *SetTicketKeys) Reset() {
 	*x = SetTicketKeys{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[36]
+	mi := &file_cluster_v1_ring_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3294,7 +3500,7 @@ func (x *SetTicketKeys) String() string {
 func (*SetTicketKeys) ProtoMessage() {}
 
 func (x *SetTicketKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[36]
+	mi := &file_cluster_v1_ring_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3307,7 +3513,7 @@ func (x *SetTicketKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTicketKeys.ProtoReflect.Descriptor instead.
 func (*SetTicketKeys) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{36}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SetTicketKeys) GetTicketKeys() *TicketKeys {
@@ -3328,7 +3534,7 @@ type SetRegions struct {
 
 func (x *SetRegions) Reset() {
 	*x = SetRegions{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[37]
+	mi := &file_cluster_v1_ring_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3340,7 +3546,7 @@ func (x *SetRegions) String() string {
 func (*SetRegions) ProtoMessage() {}
 
 func (x *SetRegions) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[37]
+	mi := &file_cluster_v1_ring_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3353,7 +3559,7 @@ func (x *SetRegions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRegions.ProtoReflect.Descriptor instead.
 func (*SetRegions) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{37}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SetRegions) GetRegions() *Regions {
@@ -3378,7 +3584,7 @@ type PutTenant struct {
 
 func (x *PutTenant) Reset() {
 	*x = PutTenant{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[38]
+	mi := &file_cluster_v1_ring_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3390,7 +3596,7 @@ func (x *PutTenant) String() string {
 func (*PutTenant) ProtoMessage() {}
 
 func (x *PutTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[38]
+	mi := &file_cluster_v1_ring_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3403,7 +3609,7 @@ func (x *PutTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutTenant.ProtoReflect.Descriptor instead.
 func (*PutTenant) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{38}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *PutTenant) GetName() string {
@@ -3446,7 +3652,7 @@ type RemoveTenant struct {
 
 func (x *RemoveTenant) Reset() {
 	*x = RemoveTenant{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[39]
+	mi := &file_cluster_v1_ring_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3458,7 +3664,7 @@ func (x *RemoveTenant) String() string {
 func (*RemoveTenant) ProtoMessage() {}
 
 func (x *RemoveTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[39]
+	mi := &file_cluster_v1_ring_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3471,7 +3677,7 @@ func (x *RemoveTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveTenant.ProtoReflect.Descriptor instead.
 func (*RemoveTenant) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{39}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RemoveTenant) GetName() string {
@@ -3501,7 +3707,7 @@ type ImportTenants struct {
 
 func (x *ImportTenants) Reset() {
 	*x = ImportTenants{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[40]
+	mi := &file_cluster_v1_ring_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3513,7 +3719,7 @@ func (x *ImportTenants) String() string {
 func (*ImportTenants) ProtoMessage() {}
 
 func (x *ImportTenants) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[40]
+	mi := &file_cluster_v1_ring_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3526,7 +3732,7 @@ func (x *ImportTenants) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportTenants.ProtoReflect.Descriptor instead.
 func (*ImportTenants) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{40}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ImportTenants) GetTenants() []*TenantRecord {
@@ -3551,7 +3757,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[41]
+	mi := &file_cluster_v1_ring_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3563,7 +3769,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[41]
+	mi := &file_cluster_v1_ring_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3576,7 +3782,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{41}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Result) GetCode() Code {
@@ -3619,7 +3825,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[42]
+	mi := &file_cluster_v1_ring_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3631,7 +3837,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[42]
+	mi := &file_cluster_v1_ring_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3644,7 +3850,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{42}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SnapshotHeader) GetFormat() uint32 {
@@ -3676,7 +3882,7 @@ type ChangeSettings struct {
 
 func (x *ChangeSettings) Reset() {
 	*x = ChangeSettings{}
-	mi := &file_cluster_v1_ring_proto_msgTypes[43]
+	mi := &file_cluster_v1_ring_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3688,7 +3894,7 @@ func (x *ChangeSettings) String() string {
 func (*ChangeSettings) ProtoMessage() {}
 
 func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_ring_proto_msgTypes[43]
+	mi := &file_cluster_v1_ring_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3701,7 +3907,7 @@ func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSettings.ProtoReflect.Descriptor instead.
 func (*ChangeSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{43}
+	return file_cluster_v1_ring_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ChangeSettings) GetIfHash() uint64 {
@@ -3729,7 +3935,7 @@ var File_cluster_v1_ring_proto protoreflect.FileDescriptor
 
 const file_cluster_v1_ring_proto_rawDesc = "" +
 	"\n" +
-	"\x15cluster/v1/ring.proto\x12\x11hawser.cluster.v1\"\xa7\a\n" +
+	"\x15cluster/v1/ring.proto\x12\x11hawser.cluster.v1\"\xd4\a\n" +
 	"\x05State\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x18\n" +
@@ -3756,7 +3962,11 @@ const file_cluster_v1_ring_proto_rawDesc = "" +
 	"\ftenants_hash\x18\x12 \x01(\x06R\vtenantsHash\x124\n" +
 	"\aregions\x18\x13 \x01(\v2\x1a.hawser.cluster.v1.RegionsR\aregions\x12;\n" +
 	"\bsettings\x18\x14 \x03(\v2\x1f.hawser.cluster.v1.TenantRecordR\bsettings\x12#\n" +
-	"\rsettings_hash\x18\x15 \x01(\x06R\fsettingsHash\"\xb9\x01\n" +
+	"\rsettings_hash\x18\x15 \x01(\x06R\fsettingsHash\x12+\n" +
+	"\x04core\x18\x16 \x01(\v2\x17.hawser.cluster.v1.CoreR\x04core\"8\n" +
+	"\x04Core\x12\x12\n" +
+	"\x04size\x18\x01 \x01(\rR\x04size\x12\x1c\n" +
+	"\tpreferred\x18\x02 \x03(\tR\tpreferred\"\xb9\x01\n" +
 	"\aRegions\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04R\n" +
@@ -3815,7 +4025,7 @@ const file_cluster_v1_ring_proto_rawDesc = "" +
 	"step_up_ms\x18\x03 \x01(\rR\bstepUpMs\x12+\n" +
 	"\x11deadband_permille\x18\x04 \x01(\rR\x10deadbandPermille\x12'\n" +
 	"\x0ffreeze_permille\x18\x05 \x01(\rR\x0efreezePermille\x12\x16\n" +
-	"\x06jitter\x18\x06 \x01(\bR\x06jitter\"\x8b\x06\n" +
+	"\x06jitter\x18\x06 \x01(\bR\x06jitter\"\xac\x06\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x1d\n" +
@@ -3846,7 +4056,9 @@ const file_cluster_v1_ring_proto_rawDesc = "" +
 	"\rhonors_pauses\x18\x16 \x01(\bR\fhonorsPauses\x12\x12\n" +
 	"\x04pool\x18\x19 \x01(\tR\x04pool\x12\x1f\n" +
 	"\vregion_addr\x18\x1a \x01(\tR\n" +
-	"regionAddr\"b\n" +
+	"regionAddr\x12\x1f\n" +
+	"\vnats_client\x18\x1b \x01(\bR\n" +
+	"natsClient\"b\n" +
 	"\x05Drain\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04rate\x18\x02 \x01(\rR\x04rate\x12\x1f\n" +
@@ -3878,7 +4090,7 @@ const file_cluster_v1_ring_proto_rawDesc = "" +
 	"\x05voter\x18\x05 \x01(\bR\x05voter\"O\n" +
 	"\bAnswered\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x121\n" +
-	"\x06result\x18\x02 \x01(\v2\x19.hawser.cluster.v1.ResultR\x06result\"\x8a\x0f\n" +
+	"\x06result\x18\x02 \x01(\v2\x19.hawser.cluster.v1.ResultR\x06result\"\x8f\x10\n" +
 	"\aCommand\x12\x1f\n" +
 	"\vcommand_set\x18\x01 \x01(\rR\n" +
 	"commandSet\x12'\n" +
@@ -3919,8 +4131,16 @@ const file_cluster_v1_ring_proto_rawDesc = "" +
 	"\x0eimport_tenants\x18\x1f \x01(\v2 .hawser.cluster.v1.ImportTenantsH\x00R\rimportTenants\x12@\n" +
 	"\vset_regions\x18  \x01(\v2\x1d.hawser.cluster.v1.SetRegionsH\x00R\n" +
 	"setRegions\x12L\n" +
-	"\x0fchange_settings\x18! \x01(\v2!.hawser.cluster.v1.ChangeSettingsH\x00R\x0echangeSettingsB\x06\n" +
-	"\x04body\"\x9a\x01\n" +
+	"\x0fchange_settings\x18! \x01(\v2!.hawser.cluster.v1.ChangeSettingsH\x00R\x0echangeSettings\x127\n" +
+	"\bset_core\x18\" \x01(\v2\x1a.hawser.cluster.v1.SetCoreH\x00R\asetCore\x12J\n" +
+	"\x0fset_nats_client\x18# \x01(\v2 .hawser.cluster.v1.SetNatsClientH\x00R\rsetNatsClientB\x06\n" +
+	"\x04body\"6\n" +
+	"\aSetCore\x12+\n" +
+	"\x04core\x18\x01 \x01(\v2\x17.hawser.cluster.v1.CoreR\x04core\"@\n" +
+	"\rSetNatsClient\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1f\n" +
+	"\vnats_client\x18\x02 \x01(\bR\n" +
+	"natsClient\"\x9a\x01\n" +
 	"\tBootstrap\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x125\n" +
@@ -4046,123 +4266,130 @@ func file_cluster_v1_ring_proto_rawDescGZIP() []byte {
 }
 
 var file_cluster_v1_ring_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_cluster_v1_ring_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_cluster_v1_ring_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
 var file_cluster_v1_ring_proto_goTypes = []any{
 	(NodeState)(0),           // 0: hawser.cluster.v1.NodeState
 	(RebalanceState)(0),      // 1: hawser.cluster.v1.RebalanceState
 	(Code)(0),                // 2: hawser.cluster.v1.Code
 	(*State)(nil),            // 3: hawser.cluster.v1.State
-	(*Regions)(nil),          // 4: hawser.cluster.v1.Regions
-	(*RegionLink)(nil),       // 5: hawser.cluster.v1.RegionLink
-	(*RegionInvitation)(nil), // 6: hawser.cluster.v1.RegionInvitation
-	(*TenantRecord)(nil),     // 7: hawser.cluster.v1.TenantRecord
-	(*TicketKeys)(nil),       // 8: hawser.cluster.v1.TicketKeys
-	(*TicketKey)(nil),        // 9: hawser.cluster.v1.TicketKey
-	(*RingConfig)(nil),       // 10: hawser.cluster.v1.RingConfig
-	(*HealthPolicy)(nil),     // 11: hawser.cluster.v1.HealthPolicy
-	(*Node)(nil),             // 12: hawser.cluster.v1.Node
-	(*Drain)(nil),            // 13: hawser.cluster.v1.Drain
-	(*Pin)(nil),              // 14: hawser.cluster.v1.Pin
-	(*Rebalance)(nil),        // 15: hawser.cluster.v1.Rebalance
-	(*Transfer)(nil),         // 16: hawser.cluster.v1.Transfer
-	(*JoinToken)(nil),        // 17: hawser.cluster.v1.JoinToken
-	(*Answered)(nil),         // 18: hawser.cluster.v1.Answered
-	(*Command)(nil),          // 19: hawser.cluster.v1.Command
-	(*Bootstrap)(nil),        // 20: hawser.cluster.v1.Bootstrap
-	(*RegisterNode)(nil),     // 21: hawser.cluster.v1.RegisterNode
-	(*SetNodeState)(nil),     // 22: hawser.cluster.v1.SetNodeState
-	(*SetWeight)(nil),        // 23: hawser.cluster.v1.SetWeight
-	(*SetHealth)(nil),        // 24: hawser.cluster.v1.SetHealth
-	(*NodeHealth)(nil),       // 25: hawser.cluster.v1.NodeHealth
-	(*RemoveNode)(nil),       // 26: hawser.cluster.v1.RemoveNode
-	(*StartDrain)(nil),       // 27: hawser.cluster.v1.StartDrain
-	(*CancelDrain)(nil),      // 28: hawser.cluster.v1.CancelDrain
-	(*SetPin)(nil),           // 29: hawser.cluster.v1.SetPin
-	(*SetRingConfig)(nil),    // 30: hawser.cluster.v1.SetRingConfig
-	(*SetHealthPolicy)(nil),  // 31: hawser.cluster.v1.SetHealthPolicy
-	(*Freeze)(nil),           // 32: hawser.cluster.v1.Freeze
-	(*SetCommandSet)(nil),    // 33: hawser.cluster.v1.SetCommandSet
-	(*PutJoinToken)(nil),     // 34: hawser.cluster.v1.PutJoinToken
-	(*DeleteJoinToken)(nil),  // 35: hawser.cluster.v1.DeleteJoinToken
-	(*StartRebalance)(nil),   // 36: hawser.cluster.v1.StartRebalance
-	(*SetRebalance)(nil),     // 37: hawser.cluster.v1.SetRebalance
-	(*ReportRebalance)(nil),  // 38: hawser.cluster.v1.ReportRebalance
-	(*SetTicketKeys)(nil),    // 39: hawser.cluster.v1.SetTicketKeys
-	(*SetRegions)(nil),       // 40: hawser.cluster.v1.SetRegions
-	(*PutTenant)(nil),        // 41: hawser.cluster.v1.PutTenant
-	(*RemoveTenant)(nil),     // 42: hawser.cluster.v1.RemoveTenant
-	(*ImportTenants)(nil),    // 43: hawser.cluster.v1.ImportTenants
-	(*Result)(nil),           // 44: hawser.cluster.v1.Result
-	(*SnapshotHeader)(nil),   // 45: hawser.cluster.v1.SnapshotHeader
-	(*ChangeSettings)(nil),   // 46: hawser.cluster.v1.ChangeSettings
+	(*Core)(nil),             // 4: hawser.cluster.v1.Core
+	(*Regions)(nil),          // 5: hawser.cluster.v1.Regions
+	(*RegionLink)(nil),       // 6: hawser.cluster.v1.RegionLink
+	(*RegionInvitation)(nil), // 7: hawser.cluster.v1.RegionInvitation
+	(*TenantRecord)(nil),     // 8: hawser.cluster.v1.TenantRecord
+	(*TicketKeys)(nil),       // 9: hawser.cluster.v1.TicketKeys
+	(*TicketKey)(nil),        // 10: hawser.cluster.v1.TicketKey
+	(*RingConfig)(nil),       // 11: hawser.cluster.v1.RingConfig
+	(*HealthPolicy)(nil),     // 12: hawser.cluster.v1.HealthPolicy
+	(*Node)(nil),             // 13: hawser.cluster.v1.Node
+	(*Drain)(nil),            // 14: hawser.cluster.v1.Drain
+	(*Pin)(nil),              // 15: hawser.cluster.v1.Pin
+	(*Rebalance)(nil),        // 16: hawser.cluster.v1.Rebalance
+	(*Transfer)(nil),         // 17: hawser.cluster.v1.Transfer
+	(*JoinToken)(nil),        // 18: hawser.cluster.v1.JoinToken
+	(*Answered)(nil),         // 19: hawser.cluster.v1.Answered
+	(*Command)(nil),          // 20: hawser.cluster.v1.Command
+	(*SetCore)(nil),          // 21: hawser.cluster.v1.SetCore
+	(*SetNatsClient)(nil),    // 22: hawser.cluster.v1.SetNatsClient
+	(*Bootstrap)(nil),        // 23: hawser.cluster.v1.Bootstrap
+	(*RegisterNode)(nil),     // 24: hawser.cluster.v1.RegisterNode
+	(*SetNodeState)(nil),     // 25: hawser.cluster.v1.SetNodeState
+	(*SetWeight)(nil),        // 26: hawser.cluster.v1.SetWeight
+	(*SetHealth)(nil),        // 27: hawser.cluster.v1.SetHealth
+	(*NodeHealth)(nil),       // 28: hawser.cluster.v1.NodeHealth
+	(*RemoveNode)(nil),       // 29: hawser.cluster.v1.RemoveNode
+	(*StartDrain)(nil),       // 30: hawser.cluster.v1.StartDrain
+	(*CancelDrain)(nil),      // 31: hawser.cluster.v1.CancelDrain
+	(*SetPin)(nil),           // 32: hawser.cluster.v1.SetPin
+	(*SetRingConfig)(nil),    // 33: hawser.cluster.v1.SetRingConfig
+	(*SetHealthPolicy)(nil),  // 34: hawser.cluster.v1.SetHealthPolicy
+	(*Freeze)(nil),           // 35: hawser.cluster.v1.Freeze
+	(*SetCommandSet)(nil),    // 36: hawser.cluster.v1.SetCommandSet
+	(*PutJoinToken)(nil),     // 37: hawser.cluster.v1.PutJoinToken
+	(*DeleteJoinToken)(nil),  // 38: hawser.cluster.v1.DeleteJoinToken
+	(*StartRebalance)(nil),   // 39: hawser.cluster.v1.StartRebalance
+	(*SetRebalance)(nil),     // 40: hawser.cluster.v1.SetRebalance
+	(*ReportRebalance)(nil),  // 41: hawser.cluster.v1.ReportRebalance
+	(*SetTicketKeys)(nil),    // 42: hawser.cluster.v1.SetTicketKeys
+	(*SetRegions)(nil),       // 43: hawser.cluster.v1.SetRegions
+	(*PutTenant)(nil),        // 44: hawser.cluster.v1.PutTenant
+	(*RemoveTenant)(nil),     // 45: hawser.cluster.v1.RemoveTenant
+	(*ImportTenants)(nil),    // 46: hawser.cluster.v1.ImportTenants
+	(*Result)(nil),           // 47: hawser.cluster.v1.Result
+	(*SnapshotHeader)(nil),   // 48: hawser.cluster.v1.SnapshotHeader
+	(*ChangeSettings)(nil),   // 49: hawser.cluster.v1.ChangeSettings
 }
 var file_cluster_v1_ring_proto_depIdxs = []int32{
-	10, // 0: hawser.cluster.v1.State.config:type_name -> hawser.cluster.v1.RingConfig
-	11, // 1: hawser.cluster.v1.State.health:type_name -> hawser.cluster.v1.HealthPolicy
-	12, // 2: hawser.cluster.v1.State.nodes:type_name -> hawser.cluster.v1.Node
-	14, // 3: hawser.cluster.v1.State.pins:type_name -> hawser.cluster.v1.Pin
-	15, // 4: hawser.cluster.v1.State.rebalance:type_name -> hawser.cluster.v1.Rebalance
-	17, // 5: hawser.cluster.v1.State.join_tokens:type_name -> hawser.cluster.v1.JoinToken
-	18, // 6: hawser.cluster.v1.State.answered:type_name -> hawser.cluster.v1.Answered
-	8,  // 7: hawser.cluster.v1.State.ticket_keys:type_name -> hawser.cluster.v1.TicketKeys
-	7,  // 8: hawser.cluster.v1.State.tenants:type_name -> hawser.cluster.v1.TenantRecord
-	4,  // 9: hawser.cluster.v1.State.regions:type_name -> hawser.cluster.v1.Regions
-	7,  // 10: hawser.cluster.v1.State.settings:type_name -> hawser.cluster.v1.TenantRecord
-	5,  // 11: hawser.cluster.v1.Regions.links:type_name -> hawser.cluster.v1.RegionLink
-	6,  // 12: hawser.cluster.v1.Regions.invitations:type_name -> hawser.cluster.v1.RegionInvitation
-	9,  // 13: hawser.cluster.v1.TicketKeys.keys:type_name -> hawser.cluster.v1.TicketKey
-	0,  // 14: hawser.cluster.v1.Node.state:type_name -> hawser.cluster.v1.NodeState
-	13, // 15: hawser.cluster.v1.Node.drain:type_name -> hawser.cluster.v1.Drain
-	1,  // 16: hawser.cluster.v1.Rebalance.state:type_name -> hawser.cluster.v1.RebalanceState
-	16, // 17: hawser.cluster.v1.Rebalance.transfers:type_name -> hawser.cluster.v1.Transfer
-	44, // 18: hawser.cluster.v1.Answered.result:type_name -> hawser.cluster.v1.Result
-	20, // 19: hawser.cluster.v1.Command.bootstrap:type_name -> hawser.cluster.v1.Bootstrap
-	21, // 20: hawser.cluster.v1.Command.register_node:type_name -> hawser.cluster.v1.RegisterNode
-	22, // 21: hawser.cluster.v1.Command.set_node_state:type_name -> hawser.cluster.v1.SetNodeState
-	23, // 22: hawser.cluster.v1.Command.set_weight:type_name -> hawser.cluster.v1.SetWeight
-	24, // 23: hawser.cluster.v1.Command.set_health:type_name -> hawser.cluster.v1.SetHealth
-	26, // 24: hawser.cluster.v1.Command.remove_node:type_name -> hawser.cluster.v1.RemoveNode
-	27, // 25: hawser.cluster.v1.Command.start_drain:type_name -> hawser.cluster.v1.StartDrain
-	28, // 26: hawser.cluster.v1.Command.cancel_drain:type_name -> hawser.cluster.v1.CancelDrain
-	29, // 27: hawser.cluster.v1.Command.set_pin:type_name -> hawser.cluster.v1.SetPin
-	30, // 28: hawser.cluster.v1.Command.set_ring_config:type_name -> hawser.cluster.v1.SetRingConfig
-	31, // 29: hawser.cluster.v1.Command.set_health_policy:type_name -> hawser.cluster.v1.SetHealthPolicy
-	32, // 30: hawser.cluster.v1.Command.freeze:type_name -> hawser.cluster.v1.Freeze
-	33, // 31: hawser.cluster.v1.Command.set_command_set:type_name -> hawser.cluster.v1.SetCommandSet
-	34, // 32: hawser.cluster.v1.Command.put_join_token:type_name -> hawser.cluster.v1.PutJoinToken
-	35, // 33: hawser.cluster.v1.Command.delete_join_token:type_name -> hawser.cluster.v1.DeleteJoinToken
-	36, // 34: hawser.cluster.v1.Command.start_rebalance:type_name -> hawser.cluster.v1.StartRebalance
-	37, // 35: hawser.cluster.v1.Command.set_rebalance:type_name -> hawser.cluster.v1.SetRebalance
-	38, // 36: hawser.cluster.v1.Command.report_rebalance:type_name -> hawser.cluster.v1.ReportRebalance
-	39, // 37: hawser.cluster.v1.Command.set_ticket_keys:type_name -> hawser.cluster.v1.SetTicketKeys
-	41, // 38: hawser.cluster.v1.Command.put_tenant:type_name -> hawser.cluster.v1.PutTenant
-	42, // 39: hawser.cluster.v1.Command.remove_tenant:type_name -> hawser.cluster.v1.RemoveTenant
-	43, // 40: hawser.cluster.v1.Command.import_tenants:type_name -> hawser.cluster.v1.ImportTenants
-	40, // 41: hawser.cluster.v1.Command.set_regions:type_name -> hawser.cluster.v1.SetRegions
-	46, // 42: hawser.cluster.v1.Command.change_settings:type_name -> hawser.cluster.v1.ChangeSettings
-	10, // 43: hawser.cluster.v1.Bootstrap.config:type_name -> hawser.cluster.v1.RingConfig
-	11, // 44: hawser.cluster.v1.Bootstrap.health:type_name -> hawser.cluster.v1.HealthPolicy
-	12, // 45: hawser.cluster.v1.RegisterNode.node:type_name -> hawser.cluster.v1.Node
-	0,  // 46: hawser.cluster.v1.SetNodeState.state:type_name -> hawser.cluster.v1.NodeState
-	25, // 47: hawser.cluster.v1.SetHealth.nodes:type_name -> hawser.cluster.v1.NodeHealth
-	13, // 48: hawser.cluster.v1.StartDrain.drain:type_name -> hawser.cluster.v1.Drain
-	14, // 49: hawser.cluster.v1.SetPin.pin:type_name -> hawser.cluster.v1.Pin
-	10, // 50: hawser.cluster.v1.SetRingConfig.config:type_name -> hawser.cluster.v1.RingConfig
-	11, // 51: hawser.cluster.v1.SetHealthPolicy.health:type_name -> hawser.cluster.v1.HealthPolicy
-	17, // 52: hawser.cluster.v1.PutJoinToken.token:type_name -> hawser.cluster.v1.JoinToken
-	15, // 53: hawser.cluster.v1.StartRebalance.rebalance:type_name -> hawser.cluster.v1.Rebalance
-	1,  // 54: hawser.cluster.v1.SetRebalance.state:type_name -> hawser.cluster.v1.RebalanceState
-	16, // 55: hawser.cluster.v1.ReportRebalance.transfers:type_name -> hawser.cluster.v1.Transfer
-	8,  // 56: hawser.cluster.v1.SetTicketKeys.ticket_keys:type_name -> hawser.cluster.v1.TicketKeys
-	4,  // 57: hawser.cluster.v1.SetRegions.regions:type_name -> hawser.cluster.v1.Regions
-	7,  // 58: hawser.cluster.v1.ImportTenants.tenants:type_name -> hawser.cluster.v1.TenantRecord
-	2,  // 59: hawser.cluster.v1.Result.code:type_name -> hawser.cluster.v1.Code
-	7,  // 60: hawser.cluster.v1.ChangeSettings.put:type_name -> hawser.cluster.v1.TenantRecord
-	61, // [61:61] is the sub-list for method output_type
-	61, // [61:61] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	11, // 0: hawser.cluster.v1.State.config:type_name -> hawser.cluster.v1.RingConfig
+	12, // 1: hawser.cluster.v1.State.health:type_name -> hawser.cluster.v1.HealthPolicy
+	13, // 2: hawser.cluster.v1.State.nodes:type_name -> hawser.cluster.v1.Node
+	15, // 3: hawser.cluster.v1.State.pins:type_name -> hawser.cluster.v1.Pin
+	16, // 4: hawser.cluster.v1.State.rebalance:type_name -> hawser.cluster.v1.Rebalance
+	18, // 5: hawser.cluster.v1.State.join_tokens:type_name -> hawser.cluster.v1.JoinToken
+	19, // 6: hawser.cluster.v1.State.answered:type_name -> hawser.cluster.v1.Answered
+	9,  // 7: hawser.cluster.v1.State.ticket_keys:type_name -> hawser.cluster.v1.TicketKeys
+	8,  // 8: hawser.cluster.v1.State.tenants:type_name -> hawser.cluster.v1.TenantRecord
+	5,  // 9: hawser.cluster.v1.State.regions:type_name -> hawser.cluster.v1.Regions
+	8,  // 10: hawser.cluster.v1.State.settings:type_name -> hawser.cluster.v1.TenantRecord
+	4,  // 11: hawser.cluster.v1.State.core:type_name -> hawser.cluster.v1.Core
+	6,  // 12: hawser.cluster.v1.Regions.links:type_name -> hawser.cluster.v1.RegionLink
+	7,  // 13: hawser.cluster.v1.Regions.invitations:type_name -> hawser.cluster.v1.RegionInvitation
+	10, // 14: hawser.cluster.v1.TicketKeys.keys:type_name -> hawser.cluster.v1.TicketKey
+	0,  // 15: hawser.cluster.v1.Node.state:type_name -> hawser.cluster.v1.NodeState
+	14, // 16: hawser.cluster.v1.Node.drain:type_name -> hawser.cluster.v1.Drain
+	1,  // 17: hawser.cluster.v1.Rebalance.state:type_name -> hawser.cluster.v1.RebalanceState
+	17, // 18: hawser.cluster.v1.Rebalance.transfers:type_name -> hawser.cluster.v1.Transfer
+	47, // 19: hawser.cluster.v1.Answered.result:type_name -> hawser.cluster.v1.Result
+	23, // 20: hawser.cluster.v1.Command.bootstrap:type_name -> hawser.cluster.v1.Bootstrap
+	24, // 21: hawser.cluster.v1.Command.register_node:type_name -> hawser.cluster.v1.RegisterNode
+	25, // 22: hawser.cluster.v1.Command.set_node_state:type_name -> hawser.cluster.v1.SetNodeState
+	26, // 23: hawser.cluster.v1.Command.set_weight:type_name -> hawser.cluster.v1.SetWeight
+	27, // 24: hawser.cluster.v1.Command.set_health:type_name -> hawser.cluster.v1.SetHealth
+	29, // 25: hawser.cluster.v1.Command.remove_node:type_name -> hawser.cluster.v1.RemoveNode
+	30, // 26: hawser.cluster.v1.Command.start_drain:type_name -> hawser.cluster.v1.StartDrain
+	31, // 27: hawser.cluster.v1.Command.cancel_drain:type_name -> hawser.cluster.v1.CancelDrain
+	32, // 28: hawser.cluster.v1.Command.set_pin:type_name -> hawser.cluster.v1.SetPin
+	33, // 29: hawser.cluster.v1.Command.set_ring_config:type_name -> hawser.cluster.v1.SetRingConfig
+	34, // 30: hawser.cluster.v1.Command.set_health_policy:type_name -> hawser.cluster.v1.SetHealthPolicy
+	35, // 31: hawser.cluster.v1.Command.freeze:type_name -> hawser.cluster.v1.Freeze
+	36, // 32: hawser.cluster.v1.Command.set_command_set:type_name -> hawser.cluster.v1.SetCommandSet
+	37, // 33: hawser.cluster.v1.Command.put_join_token:type_name -> hawser.cluster.v1.PutJoinToken
+	38, // 34: hawser.cluster.v1.Command.delete_join_token:type_name -> hawser.cluster.v1.DeleteJoinToken
+	39, // 35: hawser.cluster.v1.Command.start_rebalance:type_name -> hawser.cluster.v1.StartRebalance
+	40, // 36: hawser.cluster.v1.Command.set_rebalance:type_name -> hawser.cluster.v1.SetRebalance
+	41, // 37: hawser.cluster.v1.Command.report_rebalance:type_name -> hawser.cluster.v1.ReportRebalance
+	42, // 38: hawser.cluster.v1.Command.set_ticket_keys:type_name -> hawser.cluster.v1.SetTicketKeys
+	44, // 39: hawser.cluster.v1.Command.put_tenant:type_name -> hawser.cluster.v1.PutTenant
+	45, // 40: hawser.cluster.v1.Command.remove_tenant:type_name -> hawser.cluster.v1.RemoveTenant
+	46, // 41: hawser.cluster.v1.Command.import_tenants:type_name -> hawser.cluster.v1.ImportTenants
+	43, // 42: hawser.cluster.v1.Command.set_regions:type_name -> hawser.cluster.v1.SetRegions
+	49, // 43: hawser.cluster.v1.Command.change_settings:type_name -> hawser.cluster.v1.ChangeSettings
+	21, // 44: hawser.cluster.v1.Command.set_core:type_name -> hawser.cluster.v1.SetCore
+	22, // 45: hawser.cluster.v1.Command.set_nats_client:type_name -> hawser.cluster.v1.SetNatsClient
+	4,  // 46: hawser.cluster.v1.SetCore.core:type_name -> hawser.cluster.v1.Core
+	11, // 47: hawser.cluster.v1.Bootstrap.config:type_name -> hawser.cluster.v1.RingConfig
+	12, // 48: hawser.cluster.v1.Bootstrap.health:type_name -> hawser.cluster.v1.HealthPolicy
+	13, // 49: hawser.cluster.v1.RegisterNode.node:type_name -> hawser.cluster.v1.Node
+	0,  // 50: hawser.cluster.v1.SetNodeState.state:type_name -> hawser.cluster.v1.NodeState
+	28, // 51: hawser.cluster.v1.SetHealth.nodes:type_name -> hawser.cluster.v1.NodeHealth
+	14, // 52: hawser.cluster.v1.StartDrain.drain:type_name -> hawser.cluster.v1.Drain
+	15, // 53: hawser.cluster.v1.SetPin.pin:type_name -> hawser.cluster.v1.Pin
+	11, // 54: hawser.cluster.v1.SetRingConfig.config:type_name -> hawser.cluster.v1.RingConfig
+	12, // 55: hawser.cluster.v1.SetHealthPolicy.health:type_name -> hawser.cluster.v1.HealthPolicy
+	18, // 56: hawser.cluster.v1.PutJoinToken.token:type_name -> hawser.cluster.v1.JoinToken
+	16, // 57: hawser.cluster.v1.StartRebalance.rebalance:type_name -> hawser.cluster.v1.Rebalance
+	1,  // 58: hawser.cluster.v1.SetRebalance.state:type_name -> hawser.cluster.v1.RebalanceState
+	17, // 59: hawser.cluster.v1.ReportRebalance.transfers:type_name -> hawser.cluster.v1.Transfer
+	9,  // 60: hawser.cluster.v1.SetTicketKeys.ticket_keys:type_name -> hawser.cluster.v1.TicketKeys
+	5,  // 61: hawser.cluster.v1.SetRegions.regions:type_name -> hawser.cluster.v1.Regions
+	8,  // 62: hawser.cluster.v1.ImportTenants.tenants:type_name -> hawser.cluster.v1.TenantRecord
+	2,  // 63: hawser.cluster.v1.Result.code:type_name -> hawser.cluster.v1.Code
+	8,  // 64: hawser.cluster.v1.ChangeSettings.put:type_name -> hawser.cluster.v1.TenantRecord
+	65, // [65:65] is the sub-list for method output_type
+	65, // [65:65] is the sub-list for method input_type
+	65, // [65:65] is the sub-list for extension type_name
+	65, // [65:65] is the sub-list for extension extendee
+	0,  // [0:65] is the sub-list for field type_name
 }
 
 func init() { file_cluster_v1_ring_proto_init() }
@@ -4170,7 +4397,7 @@ func file_cluster_v1_ring_proto_init() {
 	if File_cluster_v1_ring_proto != nil {
 		return
 	}
-	file_cluster_v1_ring_proto_msgTypes[16].OneofWrappers = []any{
+	file_cluster_v1_ring_proto_msgTypes[17].OneofWrappers = []any{
 		(*Command_Bootstrap)(nil),
 		(*Command_RegisterNode)(nil),
 		(*Command_SetNodeState)(nil),
@@ -4195,6 +4422,8 @@ func file_cluster_v1_ring_proto_init() {
 		(*Command_ImportTenants)(nil),
 		(*Command_SetRegions)(nil),
 		(*Command_ChangeSettings)(nil),
+		(*Command_SetCore)(nil),
+		(*Command_SetNatsClient)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -4202,7 +4431,7 @@ func file_cluster_v1_ring_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_v1_ring_proto_rawDesc), len(file_cluster_v1_ring_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   44,
+			NumMessages:   47,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
