@@ -1,10 +1,11 @@
 // Package peer implements the peer port, which lets nodes communicate without NATS. One TCP
-// listener carries Raft traffic, probes, relayed clients and HTTP requests between nodes.
+// listener carries Raft traffic, probes, relayed clients, HTTP requests between nodes, and the NATS
+// connections of nodes that run no NATS server.
 //
 // # Terms
 //
 //   - Port: this node's listener, with its certificate and limits.
-//   - Protocol: the purpose of a connection, which is raft, probe, relay or admin.
+//   - Protocol: the purpose of a connection, which is raft, probe, relay, admin or uplink.
 //   - Layer: a net.Listener and dialer for one protocol of a Port.
 //   - Identity: the cluster and node named in a certificate's URI SAN,
 //     hawser://<cluster>/<node>.

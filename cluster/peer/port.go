@@ -113,7 +113,7 @@ func (p *Port) Stats() Stats {
 
 // Layer returns the layer for the given protocol, creating it on the first call. The Port
 // accepts connections for the protocol from then on. Layer panics if the protocol is not
-// Raft, Relay or Admin.
+// Raft, Relay, Admin or Uplink.
 func (p *Port) Layer(protocol string) *Layer {
 	if !isKnownProtocol(protocol) || protocol == probe {
 		panic(fmt.Sprintf("peer: invalid layer protocol %q", protocol))

@@ -1,0 +1,289 @@
+package uplink
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// maxQueuedBytes limits the messages that wait for nats.go. It does not read while it sends its
+	// subscriptions after a reconnect, but the answers to barriers must still arrive.
+	maxQueuedBytes = 16 << 20
+	// subsPerBarrier keeps a burst of subscriptions from filling the routes between the core nodes. Their
+	// heartbeats would wait behind it.
+	subsPerBarrier = 1000
+	// paceWait limits that wait, so that a core node that hangs cannot make a write time out.
+	paceWait = time.Second
+)
+
+// A Conn is a client connection to NATS that can move between servers. It supports what nats.go
+// needs: one reader, one writer, and deadlines that are set before the call.
+type Conn struct {
+	// Immutable after newConn.
+	readable chan struct{} // wakes Read; capacity 1, never closed
+	onClose  func(*Conn)
+	legs     sync.WaitGroup // tracks the goroutines of the legs
+
+	readDeadline, writeDeadline atomic.Pointer[time.Time]
+	heardAt                     atomic.Int64 // when the current leg last received data, in Unix nanoseconds
+
+	// writeMu is held by Write, and by a move while it holds the client's writes.
+	writeMu sync.Mutex
+	partial []byte            // the start of an incomplete operation; guarded by writeMu
+	connect []byte            // the CONNECT operation; guarded by writeMu
+	plain   map[string]string // the arguments of each SUB operation by its ID; guarded by writeMu
+	grouped map[string]string // the same for the members of queue groups; guarded by writeMu
+	changed map[string]bool   // the IDs that changed since a move began, or nil; guarded by writeMu
+	unpaced int               // subscriptions since the last barrier; guarded by writeMu
+
+	mu      sync.Mutex
+	room    sync.Cond    // signaled when queue shrinks or err is set
+	queue   bytes.Buffer // guarded by mu
+	err     error        // why the Conn has ended; guarded by mu
+	current *leg         // written with both locks held
+	next    *leg         // the new leg during a move; guarded by mu
+	overlap *overlap     // set during steps 2 to 4 of a move; guarded by mu
+}
+
+var _ net.Conn = (*Conn)(nil)
+
+func newConn(first *leg, onClose func(*Conn)) *Conn {
+	c := &Conn{
+		readable: make(chan struct{}, 1),
+		onClose:  onClose,
+		plain:    make(map[string]string),
+		grouped:  make(map[string]string),
+		current:  first,
+	}
+	c.room.L = &c.mu
+	c.heardAt.Store(time.Now().UnixNano())
+	c.start(first)
+	return c
+}
+
+// start starts the goroutine of a leg.
+func (c *Conn) start(l *leg) {
+	c.legs.Go(func() {
+		defer close(l.done)
+		err := l.readLoop(func(data []byte) (int, error) { return c.receive(l, data) })
+		l.abort()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if l == c.current {
+			c.failLocked(err)
+		}
+	})
+}
+
+// receive handles the complete operations in data, and returns their size.
+func (c *Conn) receive(l *leg, data []byte) (used int, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.err == nil && l == c.current && c.queue.Len() >= maxQueuedBytes {
+		c.room.Wait()
+	}
+	if l == c.current && len(data) > 0 {
+		c.heardAt.Store(time.Now().UnixNano())
+	}
+	defer signal(c.readable)
+	for c.err == nil {
+		o, err := cutOperation(data[used:])
+		if o.raw == nil {
+			return used, err
+		}
+		used += len(o.raw)
+		subject, sid := o.address()
+		switch {
+		case o.isMessage() && string(sid) == ownSID:
+			l.recordAnswer(subject, o.payload)
+		case o.isMessage() && (l.mode != delivering || c.overlap != nil):
+			c.receiveInMove(l, sid, o.raw)
+		case l == c.current:
+			c.queue.Write(o.raw)
+		case o.is("-ERR"):
+			return used, fmt.Errorf("uplink: the NATS server on %s responded with %s", l.core, o.args)
+		}
+	}
+	return used, c.err
+}
+
+// Read implements net.Conn.
+func (c *Conn) Read(p []byte) (int, error) {
+	var timeout <-chan time.Time
+	if deadline := load(&c.readDeadline); !deadline.IsZero() {
+		timeout = time.After(time.Until(deadline))
+	}
+	for {
+		c.mu.Lock()
+		n, _ := c.queue.Read(p) // fails only if the queue is empty
+		if c.queue.Len() == 0 && c.queue.Cap() > maxIdleBytes {
+			c.queue = bytes.Buffer{}
+		}
+		err := c.err
+		c.room.Broadcast()
+		c.mu.Unlock()
+		switch {
+		case n > 0:
+			return n, nil
+		case err != nil:
+			return 0, err
+		}
+		select {
+		case <-c.readable:
+		case <-timeout:
+			return 0, os.ErrDeadlineExceeded
+		}
+	}
+}
+
+// maxIdleBytes is the largest buffer that an empty queue keeps.
+const maxIdleBytes = 256 << 10
+
+// Write implements net.Conn.
+func (c *Conn) Write(p []byte) (int, error) {
+	c.writeMu.Lock()
+	defer c.writeMu.Unlock()
+	data, deadline := p, load(&c.writeDeadline)
+	if len(c.partial) > 0 {
+		data = append(c.partial, p...)
+	}
+	sent, end := 0, 0
+	for {
+		o, err := cutOperation(data[end:])
+		if err != nil {
+			return 0, err
+		}
+		if o.raw == nil {
+			break
+		}
+		end += len(o.raw)
+		if c.record(o); c.unpaced < subsPerBarrier {
+			continue
+		}
+		if err := c.current.write(data[sent:end], deadline); err != nil {
+			return 0, err
+		}
+		sent, c.unpaced = end, 0
+		ctx, cancel := context.WithTimeout(context.Background(), paceWait)
+		_ = c.current.pass(ctx) // if the leg has failed, so does the next write
+		cancel()
+	}
+	if err := c.current.write(data[sent:end], deadline); err != nil {
+		return 0, err
+	}
+	c.partial = slices.Clone(data[end:])
+	return len(p), nil
+}
+
+// record remembers what a new leg must repeat. The caller must hold writeMu. An UNSUB with a message
+// limit counts as immediate, because hawser does not use such limits.
+func (c *Conn) record(o operation) {
+	var sid string
+	switch {
+	case o.is("CONNECT"):
+		c.connect = slices.Clone(o.raw)
+		return
+	case o.is("SUB"):
+		id, isQueued := o.subscription()
+		args, table := string(o.args), c.plain
+		if isQueued {
+			table = c.grouped
+		}
+		sid = args[len(args)-len(id):]
+		table[sid] = args
+		c.unpaced++
+	case o.is("UNSUB"):
+		id, _, _ := bytes.Cut(o.args, []byte{' '})
+		sid = string(id)
+		delete(c.plain, sid)
+		delete(c.grouped, sid)
+	default:
+		return
+	}
+	if c.changed != nil {
+		c.changed[sid] = true
+	}
+}
+
+// Close implements net.Conn.
+func (c *Conn) Close() error {
+	c.fail(net.ErrClosed)
+	c.legs.Wait()
+	c.onClose(c)
+	return nil
+}
+
+// fail ends the Conn, so that nats.go reconnects. It does not block.
+func (c *Conn) fail(err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.failLocked(err)
+}
+
+func (c *Conn) failLocked(err error) {
+	if c.err != nil {
+		return
+	}
+	c.err = err
+	c.current.abort()
+	if c.next != nil {
+		c.next.abort()
+	}
+	c.room.Broadcast()
+	signal(c.readable)
+}
+
+// core returns the node whose server the Conn uses, or "" if the Conn has ended.
+func (c *Conn) core() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.err != nil {
+		return ""
+	}
+	return c.current.core
+}
+
+// LocalAddr implements net.Conn.
+func (c *Conn) LocalAddr() net.Addr { return c.socket().LocalAddr() }
+
+// RemoteAddr implements net.Conn.
+func (c *Conn) RemoteAddr() net.Addr { return c.socket().RemoteAddr() }
+
+func (c *Conn) socket() net.Conn {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.current.socket
+}
+
+// SetDeadline implements net.Conn.
+func (c *Conn) SetDeadline(t time.Time) error {
+	c.readDeadline.Store(&t)
+	c.writeDeadline.Store(&t)
+	return nil
+}
+
+// SetReadDeadline implements net.Conn.
+func (c *Conn) SetReadDeadline(t time.Time) error {
+	c.readDeadline.Store(&t)
+	return nil
+}
+
+// SetWriteDeadline implements net.Conn.
+func (c *Conn) SetWriteDeadline(t time.Time) error {
+	c.writeDeadline.Store(&t)
+	return nil
+}
+
+func load(deadline *atomic.Pointer[time.Time]) time.Time {
+	if t := deadline.Load(); t != nil {
+		return *t
+	}
+	return time.Time{}
+}

@@ -1,0 +1,192 @@
+package uplink
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// dialTimeout limits the attempt to reach one core node.
+const dialTimeout = 2 * time.Second
+
+var (
+	errNoCores   = errors.New("no core node is known yet")
+	errAbandoned = errors.New("uplink: this node has switched to another core node")
+)
+
+// Config configures an Uplink.
+type Config struct {
+	// Cores returns the core nodes that may be used, starting with the preferred one. It must not block.
+	Cores func() []string
+	// Dial connects to the NATS server of a core node.
+	Dial    func(ctx context.Context, core string) (net.Conn, error)
+	Barrier Barrier
+}
+
+// An Uplink keeps a node's NATS connections on one core node. Its methods are safe for concurrent
+// use, but Move and FailOver must be called from a single goroutine.
+type Uplink struct {
+	cfg Config // immutable
+
+	// Moves counts the completed calls of Move, and Failovers counts the switches to another core node
+	// that closed the connections.
+	Moves, Failovers atomic.Uint64
+
+	dialMu sync.Mutex // held while a core node is chosen, so that all connections choose the same
+
+	mu    sync.Mutex
+	core  string         // written with both locks held
+	conns map[*Conn]bool // guarded by mu
+}
+
+// New returns an Uplink without connections.
+func New(cfg Config) *Uplink { return &Uplink{cfg: cfg, conns: make(map[*Conn]bool)} }
+
+// Core returns the core node that is in use, or "" before the first connection.
+func (u *Uplink) Core() string {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.core
+}
+
+// Connect returns a new connection for nats.go. It tries the core node that is in use first. If another
+// one has to be used, the earlier connections are closed so that they follow.
+func (u *Uplink) Connect(ctx context.Context) (net.Conn, error) {
+	u.dialMu.Lock()
+	defer u.dialMu.Unlock()
+	cores := u.cfg.Cores()
+	if i := slices.Index(cores, u.core); i > 0 {
+		cores = slices.Concat(cores[i:i+1], cores[:i], cores[i+1:])
+	}
+	l, err := u.dialFirst(ctx, cores)
+	if err != nil {
+		return nil, err
+	}
+	u.switchTo(l.core)
+	c := newConn(l, u.forget)
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.conns[c] = true
+	return c, nil
+}
+
+// FailOver closes all connections if another core node is available, so that they reconnect to it.
+func (u *Uplink) FailOver(ctx context.Context) error {
+	u.dialMu.Lock()
+	defer u.dialMu.Unlock()
+	l, err := u.dialFirst(ctx, slices.DeleteFunc(slices.Clone(u.cfg.Cores()), func(core string) bool { return core == u.core }))
+	if err != nil {
+		return err
+	}
+	l.abort()
+	u.switchTo(l.core)
+	return nil
+}
+
+func (u *Uplink) dialFirst(ctx context.Context, cores []string) (*leg, error) {
+	if len(cores) == 0 {
+		return nil, errNoCores
+	}
+	var failures []error
+	for _, core := range cores {
+		l, err := u.dial(ctx, core)
+		if err == nil {
+			return l, nil
+		}
+		failures = append(failures, err)
+	}
+	return nil, fmt.Errorf("none of the %d core nodes is available: %w", len(cores), failures[0])
+}
+
+func (u *Uplink) dial(ctx context.Context, core string) (*leg, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	socket, err := u.cfg.Dial(ctx, core)
+	if err != nil {
+		return nil, fmt.Errorf("core node %s: %w", core, err)
+	}
+	return newLeg(core, socket, u.cfg.Barrier), nil
+}
+
+// switchTo closes the connections to other core nodes if core is not in use yet. The caller must hold dialMu.
+func (u *Uplink) switchTo(core string) {
+	if core == u.core {
+		return
+	}
+	if u.core != "" {
+		u.Failovers.Add(1)
+	}
+	u.setCore(core)
+	for _, c := range u.elsewhere(core) {
+		c.fail(errAbandoned)
+	}
+}
+
+func (u *Uplink) setCore(core string) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.core = core
+}
+
+func (u *Uplink) forget(c *Conn) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	delete(u.conns, c)
+}
+
+// open returns the connections that have not ended.
+func (u *Uplink) open() []*Conn {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	maps.DeleteFunc(u.conns, func(c *Conn, _ bool) bool { return c.core() == "" })
+	return slices.Collect(maps.Keys(u.conns))
+}
+
+// elsewhere returns the open connections that do not use the given core node.
+func (u *Uplink) elsewhere(core string) []*Conn {
+	return slices.DeleteFunc(u.open(), func(c *Conn) bool { return c.core() == core })
+}
+
+// IsOn reports whether the given core node is in use, and has all connections.
+func (u *Uplink) IsOn(core string) bool { return u.Core() == core && len(u.elsewhere(core)) == 0 }
+
+// Move moves all connections to the given core node without losing a message. After an error, some of
+// them may have moved, and the caller must call Move again.
+func (u *Uplink) Move(ctx context.Context, core string) error {
+	for {
+		u.dialMu.Lock()
+		remaining := u.elsewhere(core)
+		if len(remaining) == 0 {
+			u.setCore(core)
+			u.dialMu.Unlock()
+			u.Moves.Add(1)
+			return nil
+		}
+		u.dialMu.Unlock()
+		next, err := u.dial(ctx, core)
+		if err != nil {
+			return err
+		}
+		if err := remaining[0].move(ctx, next); err != nil {
+			return err
+		}
+	}
+}
+
+// Silence returns the time since any connection last received data. It is 0 without connections.
+func (u *Uplink) Silence() time.Duration {
+	var latest int64
+	for _, c := range u.open() {
+		latest = max(latest, c.heardAt.Load())
+	}
+	if latest == 0 {
+		return 0
+	}
+	return time.Since(time.Unix(0, latest))
+}
