@@ -69,7 +69,7 @@ func (d *Detector) RecordHeartbeat(now time.Time, b *clusterv1.Heartbeat) bool {
 		return false
 	}
 	m.beat = b
-	m.refutations = 0
+	m.refutations, m.isUnreachable = 0, false
 	if b.GetReady() {
 		m.endStartup(now)
 	}
@@ -133,6 +133,9 @@ func (d *Detector) RecordProbe(now time.Time, p Probe) {
 	if p.Requested {
 		m.probing = false
 	}
+	if m.isUnreachable = !p.Reachable; m.countsAsSuspect() && m.record.GetNatsClient() {
+		d.gate.RecordSuspect(m.suspectAt, p.Node)
+	}
 	if p.Refused && m.suspicion.Missed(now, d.policy.Heartbeat) > 0 {
 		d.markSuspect(now, m, "the node's cluster port (cluster.listen) refuses connections, so its process has probably stopped")
 	}
@@ -143,23 +146,25 @@ func (d *Detector) RecordProbe(now time.Time, p Probe) {
 // is also false if so many nodes are suspected of failure that the ring should be frozen
 // instead.
 //
-// When MayEvict counts the suspected nodes, it includes two kinds of nodes that do not
+// When MayEvict counts the suspected nodes, it includes three kinds of nodes that do not
 // trigger a freeze:
 //
 //   - Nodes whose heartbeats have only just stopped. Nodes that fail together become
 //     suspect up to one heartbeat interval apart. The first of them must not be treated as
 //     an isolated failure.
+//   - Suspected clients of core nodes that have not failed a probe yet.
 //   - Nodes that may have been evicted just before this voter started monitoring.
 func (d *Detector) MayEvict(now time.Time, node string, incarnation uint64) bool {
 	m := d.members[node]
 	if m == nil || m.record.GetIncarnation() != incarnation || m.suspect == "" || !d.verdict.Evict {
 		return false
 	}
+	m.isUnreachable = true // the voters have confirmed it
 	var maybe []string
 	for id, m := range d.members {
 		missed := m.suspicion.Missed(now, d.policy.Heartbeat)
 		late := missed > 0 && missed < 2*d.policy.SuspectAfter
-		if m.suspect == "" && (late || d.mayHaveBeenEvicted(now, m.record)) {
+		if !m.countsAsSuspect() && (late || m.suspect != "" || d.mayHaveBeenEvicted(now, m.record)) {
 			maybe = append(maybe, id)
 		}
 	}
@@ -273,10 +278,13 @@ func (d *Detector) evaluateMembers(now time.Time) {
 }
 
 func (d *Detector) markSuspect(now time.Time, m *member, why string) {
-	if m.markSuspect(now, why) {
-		d.gate.RecordSuspect(now, m.record.GetId())
-		d.addNotice(Suspected, m, why)
+	if !m.markSuspect(now, why) {
+		return
 	}
+	if m.countsAsSuspect() {
+		d.gate.RecordSuspect(now, m.record.GetId())
+	}
+	d.addNotice(Suspected, m, why)
 }
 
 // leaderEffects returns the actions that Tick requests when this voter is the leader.
@@ -301,7 +309,7 @@ func (d *Detector) leaderEffects(now time.Time, s TickInput) []Effect {
 func (d *Detector) tooManySuspects(maybe []string) (why string, yes bool) {
 	suspects := maybe
 	for id, m := range d.members {
-		if m.suspect != "" && !d.isAcknowledged(m) {
+		if m.countsAsSuspect() && !d.isAcknowledged(m) {
 			suspects = append(suspects, id)
 		}
 	}
@@ -344,7 +352,7 @@ func (d *Detector) requestFreeze(now time.Time, f SetFrozen) []Effect {
 // requestProbes returns a ProbeRequest for each node whose heartbeat is late.
 func (d *Detector) requestProbes(now time.Time) (effects []Effect) {
 	for _, m := range d.sortedMembers() {
-		if m.probing || m.suspect != "" || m.suspicion.Missed(now, d.policy.Heartbeat) < 1 {
+		if m.probing || m.countsAsSuspect() || m.suspicion.Missed(now, d.policy.Heartbeat) < 1 {
 			continue
 		}
 		m.probing = true

@@ -32,13 +32,14 @@ type member struct {
 	beat      *clusterv1.Heartbeat
 	pause     pause
 
-	suspect      string // why the node is suspected of having failed; empty if it is not
-	suspectAt    time.Time
-	confirming   bool      // a vote on whether the node has failed is in progress
-	nextConfirm  time.Time // earliest time of the next vote on the node
-	refutations  int       // number of times the node was wrongly suspected since its last heartbeat
-	backoffUntil time.Time // end of the backoff period; the node cannot become suspect until then
-	probing      bool      // a ProbeRequest is in progress
+	suspect       string // why the node is suspected of having failed; empty if it is not
+	suspectAt     time.Time
+	isUnreachable bool      // the latest probe by this voter has failed, and no heartbeat has arrived since
+	confirming    bool      // a vote on whether the node has failed is in progress
+	nextConfirm   time.Time // earliest time of the next vote on the node
+	refutations   int       // number of times the node was wrongly suspected since its last heartbeat
+	backoffUntil  time.Time // end of the backoff period; the node cannot become suspect until then
+	probing       bool      // a ProbeRequest is in progress
 
 	duplicate time.Time // time of the last notice that two processes use this node ID
 
@@ -113,6 +114,12 @@ func (m *member) markSuspect(now time.Time, why string) bool {
 	}
 	m.suspect, m.suspectAt, m.nextConfirm = why, now, now
 	return true
+}
+
+// countsAsSuspect reports whether the node counts toward a freeze of the ring. When a core node fails, the
+// heartbeats of all its clients stop too, so a client counts only if it has also failed a probe.
+func (m *member) countsAsSuspect() bool {
+	return m.suspect != "" && (m.isUnreachable || !m.record.GetNatsClient())
 }
 
 // clearSuspicion ends the suspicion and starts a backoff period. It is called when the node
