@@ -10,11 +10,11 @@ import (
 // Poll it to detect faults in streams that no client is using. The stream of a rule that has
 // not reached the leader node yet is not a fault, because nobody can have subscribed to it.
 func (f *Fabric) HistoryFaults() []history.Fault {
-	return slices.DeleteFunc(f.history.Faults(f.server.IsUp), func(fault history.Fault) bool {
+	return slices.DeleteFunc(f.history.Faults(f.isUp), func(fault history.Fault) bool {
 		return fault.IsNew && f.mayRulesDiffer() || fault.IsAdded && f.changes.isRunning()
 	})
 }
 
 // ServesHistory reports whether a stream passed a recent check by this node. The key
 // parameter identifies the stream, as in history.Fault.Key. ServesHistory does not block.
-func (f *Fabric) ServesHistory(key string) bool { return f.history.Serves(key, f.server.IsUp) }
+func (f *Fabric) ServesHistory(key string) bool { return f.history.Serves(key, f.isUp) }

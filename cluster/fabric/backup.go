@@ -1,6 +1,7 @@
 package fabric
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -17,7 +18,7 @@ import (
 // journal is nil if the node has none.
 func (f *Fabric) OpenSnapshots(j *journal.Journal) (*snapshots.Store, error) {
 	l := &bus.Link{Name: "backup", Log: f.limitedLog, InOrder: true, OnConnect: func() {}, OnSlow: func(*nats.Subscription) {}}
-	if err := l.Open(f.cfg.busAccess(f.server)); err != nil {
+	if err := l.Open(f.busAccess()); err != nil {
 		return nil, err
 	}
 	if !l.IsConnected() {
@@ -42,8 +43,11 @@ func (f *Fabric) OpenSnapshots(j *journal.Journal) (*snapshots.Store, error) {
 	policy := f.replicaPolicy(l)
 	s.Servers.Replicas = func(shared string) int { return policy.Least(replicas[shared]) }
 	s.Servers.Reconcile = func() { f.reconcileStreams(j) }
-	if f.server != nil {
-		s.Servers.StoredThrough, s.Servers.IsUp, s.Servers.Tags = f.server.StoredThrough, f.server.IsUp, f.server.TagsToAvoidFailed
+	if !f.isExternal() {
+		s.Servers.StoredThrough = func(ctx context.Context, node string) (map[string]uint64, error) {
+			return storedCall.call(ctx, f, node, "")
+		}
+		s.Servers.IsUp, s.Servers.Tags = f.isUp, func() []string { return f.Group(nil).TagsToAvoidFailed() }
 	}
 	return s, nil
 }

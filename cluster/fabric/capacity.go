@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"hawser/cluster/fabric/history"
@@ -59,7 +58,7 @@ func (f *Fabric) CheckClasses(ctx context.Context, next history.Classes) error {
 		}
 	}
 	fileKey, memoryKey := "nats.max_store", "nats.max_memory"
-	if f.server == nil {
+	if f.isExternal() {
 		fileKey, memoryKey = "the file storage limit of the NATS account", "the memory limit of the NATS account"
 	}
 	return errors.Join(have.checkRoom(false, growth[false], have.file, fileKey), have.checkRoom(true, growth[true], have.memory, memoryKey))
@@ -105,7 +104,7 @@ func (f *Fabric) takeInventory(ctx context.Context) (inventory, error) {
 	if c := f.control.Connection; c.IsConnected() && c.ConnectedClusterName() == "" {
 		v.servers = 1
 	}
-	if f.server == nil {
+	if f.isExternal() {
 		api, err := streams.NewJetStream(f.control.Connection, f.cfg.JetStreamDomain)
 		if err != nil {
 			return v, err
@@ -120,16 +119,10 @@ func (f *Fabric) takeInventory(ctx context.Context) (inventory, error) {
 		}
 		return v, nil
 	}
-	if f.Held() {
-		return v, nil
-	}
-	if local, err := f.server.NATS().Jsz(&server.JSzOptions{Account: server.DEFAULT_GLOBAL_ACCOUNT, Streams: true, Config: true}); err == nil {
-		v.file, v.memory, v.servers = local.Config.MaxStore, local.Config.MaxMemory, max(v.servers, f.server.Count())
-		for _, account := range local.AccountDetails {
-			for _, s := range account.Streams {
-				add(s.Name, s.Config.Subjects, s.Config.MaxBytes, s.Config.Storage == server.MemoryStorage)
-			}
-		}
+	stored, _ := reservationsCall.call(ctx, f, none{}, "") // the result may be incomplete
+	v.file, v.memory, v.servers = stored.MaxStore, stored.MaxMemory, max(v.servers, f.CountServers())
+	for _, s := range stored.Streams {
+		add(s.Stream, s.Subjects, s.Bytes, s.IsInMemory)
 	}
 	return v, nil
 }

@@ -249,7 +249,7 @@ func (c *change) wait(limit time.Duration, check func() error) {
 // hastenElections keeps new streams from waiting for a server that is down. A request restarts the
 // election timer, so it must not be repeated sooner than after a second.
 func (c *change) hastenElections() {
-	if c.server != nil && time.Since(c.hastenedAt) > time.Second && c.server.HastenFirstElections() {
+	if time.Since(c.hastenedAt) > time.Second && c.server().HastenFirstElections() {
 		c.hastenedAt = time.Now()
 	}
 }

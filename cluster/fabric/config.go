@@ -80,6 +80,8 @@ type Config struct {
 
 	// Embedded configures the in-process NATS server, which is used if URL is empty.
 	Embedded embedded.Config
+	// Role is the role in which the node starts if the embedded servers are clustered.
+	Role Role
 	// Inherited, if set, is the state of the embedded server in the node's previous process.
 	// See Fabric.Export.
 	Inherited *pausev1.Server
@@ -240,11 +242,26 @@ func (c Config) serverOptions() embedded.Options {
 	return embedded.Options{Config: c.Embedded, NodeID: c.NodeID, User: c.User, Password: c.Password, Token: c.Token, PeerTimeout: c.CanaryTimeout, HoldsBackends: true}
 }
 
-// busAccess returns the settings for connecting to NATS. The server parameter is nil if
-// NATS is external.
-func (c Config) busAccess(server *embedded.Server) bus.Access {
-	return bus.Access{NodeID: c.NodeID, Server: server, URL: c.URL, CredentialsFile: c.CredentialsFile,
-		User: c.User, Password: c.Password, Token: c.Token, TLS: c.TLS, Dialer: c.Dialer}
+// isClustered reports whether the servers are embedded, and other servers can join them.
+func (c Config) isClustered() bool { return c.URL == "" && c.Embedded.Cluster.Name != "" }
+
+// busAccess returns the settings for connecting to NATS.
+func (f *Fabric) busAccess() bus.Access {
+	c := &f.cfg
+	a := bus.Access{
+		NodeID:          c.NodeID,
+		URL:             c.URL,
+		CredentialsFile: c.CredentialsFile,
+		User:            c.User,
+		Password:        c.Password,
+		Token:           c.Token,
+		TLS:             c.TLS,
+		Dialer:          c.Dialer,
+	}
+	if !f.isExternal() {
+		a.Server = linkSource{f}
+	}
+	return a
 }
 
 // leaderFunc returns a function that reports whether this node creates and updates streams.

@@ -112,7 +112,7 @@ func newDiskReport(node string, s *embedded.Storage, now time.Time) *diskReport 
 }
 
 func (f *Fabric) listenForDisks() error {
-	if f.server == nil {
+	if f.isExternal() {
 		return nil
 	}
 	_, err := f.Listen(diskSubject, "", func(_ string, data []byte, _ func([]byte)) {
@@ -121,17 +121,17 @@ func (f *Fabric) listenForDisks() error {
 		}
 	})
 	if err == nil {
-		_, err = f.Listen(reclaimSubject, "", func(string, []byte, func([]byte)) { f.server.Reclaim() })
+		_, err = f.Listen(reclaimSubject, "", func(string, []byte, func([]byte)) { f.server().Reclaim() })
 	}
 	return err
 }
 
 // reclaimForPurge has the streams opened if full disks keep a purge from running.
 func (f *Fabric) reclaimForPurge() {
-	if f.server == nil || f.history.Verified() {
+	if f.isExternal() || f.history.Verified() {
 		return
 	}
-	f.server.Reclaim()
+	f.server().Reclaim()
 	_ = f.Tell(reclaimSubject, nil) // the purge fails if too few nodes open their streams
 }
 

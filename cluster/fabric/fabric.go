@@ -16,7 +16,6 @@ import (
 	"github.com/nats-io/nuid"
 	"golang.org/x/time/rate"
 
-	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/state"
@@ -71,7 +70,6 @@ type Fabric struct {
 	subjects      bus.Subjects
 	nonce         string // distinguishes this Fabric's test messages from those of another process with the same node ID
 	start         time.Time
-	server        *embedded.Server // nil if NATS is external
 	control       *bus.Link
 	replySub      *nats.Subscription // inbox subscription on the control link
 	lanes         bus.Lanes
@@ -100,6 +98,8 @@ type Fabric struct {
 	exportOnClose atomic.Bool
 	exported      atomic.Pointer[pausev1.Server] // set by shutdown if exportOnClose is true
 
+	role      role
+	cores     cores
 	changes   changes
 	held      heldWrites
 	conflicts conflicts
@@ -129,7 +129,7 @@ func Open(ctx context.Context, cfg Config, receiver Receiver) (*Fabric, error) {
 	if err := f.open(ctx); err != nil {
 		f.cancel(err)
 		f.closeLinks()
-		f.server.Close()
+		f.closeRole()
 		return nil, err
 	}
 	f.run()
@@ -177,22 +177,19 @@ func newFabric(cfg Config, receiver Receiver) *Fabric {
 // open performs the startup steps that can fail. It starts the embedded server, connects to
 // NATS and creates the permanent subscriptions.
 func (f *Fabric) open(ctx context.Context) (err error) {
-	if f.cfg.URL == "" {
-		if f.server, err = embedded.Start(ctx, f.cfg.serverOptions().KeepPort(f.cfg.Inherited), f.limitedLog); err != nil {
-			return err
-		}
-		f.server.Inherit(ctx, f.cfg.Inherited, streams.Prefix(f.cfg.Prefix))
-		if err = f.mapStrays(); err != nil {
-			return fmt.Errorf("fabric: open: %w", err)
-		}
-	}
 	f.awaitAnnouncements()
 	f.peers = newPeerWatch(f)
+	if !f.isExternal() {
+		f.cores.uplink = f.newUplink()
+		if err := f.openRole(ctx); err != nil {
+			return err
+		}
+	}
 	for _, l := range f.allLinks() {
 		if err := ctx.Err(); err != nil {
 			return fmt.Errorf("fabric: open: %w", context.Cause(ctx))
 		}
-		if err := l.Open(f.cfg.busAccess(f.server)); err != nil {
+		if err := l.Open(f.busAccess()); err != nil {
 			return err
 		}
 	}
@@ -213,6 +210,9 @@ func (f *Fabric) subscribeFixed() (err error) {
 	f.replySub, err = f.control.Connection.ChanSubscribe(inbox+".*", f.requests.Replies)
 	err = errors.Join(err, f.nodes.Open(), f.peers.open(), f.history.Open(), f.historyClient.open(), f.listenForForwarder(), f.listenForDisks(),
 		f.updateForwarding(time.Now()))
+	if !f.IsClient() {
+		err = errors.Join(err, f.answerBarriers())
+	}
 	for _, n := range f.lanes {
 		_, e := n.Link.Connection.ChanSubscribe(f.subjects.Canary, n.In)
 		err = errors.Join(err, e)
@@ -239,8 +239,11 @@ func (f *Fabric) run() {
 		f.loops.Go(n.BarrierLoop)
 		f.dispatches.Go(func() { f.dispatchLoop(n) })
 	}
-	f.server.Watch(f.ctx, &f.loops, f.history)
-	f.loops.Go(func() { f.server.StorageLoop(f.ctx, f.ownerOfStream, f.handleStorage) })
+	f.watchServer()
+	if f.cfg.isClustered() {
+		f.loops.Go(func() { f.coreLoop(f.ctx) })
+		f.loops.Go(func() { f.groupLoop(f.ctx) })
+	}
 	f.dispatches.Go(f.requests.ReplyLoop)
 	f.dispatches.Go(f.nodes.ListenLoop)
 	f.dispatches.Go(f.peers.nodes.ListenLoop)
@@ -289,6 +292,7 @@ func (f *Fabric) shutdown(ctx context.Context) {
 	defer close(f.closed)
 	f.closeLog()
 	f.loops.Wait()
+	f.stopRole()
 	f.held.close()
 	f.states.Close()
 	f.history.Stop()
@@ -306,9 +310,9 @@ func (f *Fabric) shutdown(ctx context.Context) {
 	}
 	f.closeLinks()
 	if f.exportOnClose.Load() {
-		f.exported.Store(f.server.Export(ctx))
+		f.exported.Store(f.exportRole(ctx))
 	}
-	f.server.Close()
+	f.closeRole()
 	// No more messages can arrive. Each loop drains its queue and stops when it reads a nil
 	// message.
 	for _, n := range f.lanes {
@@ -348,15 +352,24 @@ func (f *Fabric) allLinks() []*bus.Link {
 // contains the port that is actually in use. Otherwise it is Config.URL, which may contain
 // a password.
 func (f *Fabric) URL() string {
-	if f.server != nil {
-		return f.server.URL()
+	if server := f.server(); server != nil {
+		return server.URL()
+	}
+	if front := f.role.front.Load(); front != nil {
+		return f.cfg.Embedded.TLS.Scheme() + front.Addr().String()
 	}
 	return f.cfg.URL
 }
 
 // ServerGoroutines estimates the number of goroutines that the embedded NATS server uses
 // for its clients and streams. It returns 0 if NATS is external.
-func (f *Fabric) ServerGoroutines() int { return f.server.Goroutines() }
+func (f *Fabric) ServerGoroutines() int {
+	passed := f.cores.host.Load().Tunnels()
+	if front := f.role.front.Load(); front != nil {
+		passed += front.Conns()
+	}
+	return f.server().Goroutines() + 2*passed
+}
 
 // Subscribe subscribes to the live messages of a channel. The ready callback is called
 // once, possibly before Subscribe returns, and must not block. Messages may arrive before
@@ -587,27 +600,10 @@ func (f *Fabric) wakeExpiry() {
 // replicaPolicy returns the replica policy for a stream that is managed over the link l.
 func (f *Fabric) replicaPolicy(l *bus.Link) streams.ReplicaPolicy {
 	few := f.cfg.URL == "" && len(f.cfg.Embedded.Cluster.Routes) < 2
-	return streams.ReplicaPolicy{Servers: func() int { return f.server.Count() }, Number: func() int {
-		if few || f.server.IsSole() {
+	return streams.ReplicaPolicy{Servers: f.CountServers, Number: func() int {
+		if few && f.role.isDirect.Load() || f.server().IsSole() {
 			return 1
 		}
 		return streams.AutoReplicas(l.Connection)
 	}}
-}
-
-// Held reports whether the start of the embedded server is being delayed until Admit is
-// called.
-func (f *Fabric) Held() bool { return f.server.IsHeld() }
-
-// Admit starts the embedded server if its start was delayed by Config.Embedded.Held.
-// Otherwise it does nothing. The given routes are added to the routes in
-// Config.Embedded.Cluster. Admit may be called again after an error.
-func (f *Fabric) Admit(ctx context.Context, routes ...string) error {
-	if !f.Held() {
-		return nil
-	}
-	if err := f.server.Admit(ctx, routes); err != nil {
-		return err
-	}
-	return f.mapStrays()
 }

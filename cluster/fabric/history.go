@@ -112,8 +112,8 @@ func (f *Fabric) FindPublication(ctx context.Context, tenant, channel string, se
 // Streams returns the last known state of each shared stream in class order, followed by the
 // streams of registered tenants. Only the leader node knows all of those. Streams does not
 // contact NATS.
-func (f *Fabric) Streams() []history.StreamState { return f.history.States(f.server.IsUp) }
+func (f *Fabric) Streams() []history.StreamState { return f.history.States(f.isUp) }
 
 // HistoryIndex is like Streams, but for the stream that stores the history index. The result has no
 // stream name unless this node is the leader and the stream exists.
-func (f *Fabric) HistoryIndex() history.StreamState { return f.history.IndexState(f.server.IsUp) }
+func (f *Fabric) HistoryIndex() history.StreamState { return f.history.IndexState(f.isUp) }

@@ -155,12 +155,13 @@ func mappingDestination(subject string) string {
 // delivered if its channel matches overlapping classes. A publisher that expects a response
 // receives a "no responders" error or times out.
 func (f *Fabric) mapStrays() error {
-	if f.server == nil || f.Held() { // Admit calls mapStrays again
-		return nil
-	}
 	f.strays.mapping.Lock()
 	defer f.strays.mapping.Unlock()
-	account, old, next := f.server.NATS().GlobalAccount(), f.strays.mappings, f.strayMappings()
+	server := f.server()
+	if server == nil || server.IsHeld() { // mapStrays is called again when a server starts
+		return nil
+	}
+	account, old, next := server.NATS().GlobalAccount(), f.strays.mappings, f.strayMappings()
 	kept := 0
 	for kept < min(len(old), len(next)) && old[kept].from == next[kept].from {
 		kept++
@@ -188,5 +189,5 @@ func (f *Fabric) Forwards(channel string) bool {
 	if f.classOf(channel).PubOnly {
 		return false
 	}
-	return f.server != nil || f.classes().Forwards(channel)
+	return !f.isExternal() || f.classes().Forwards(channel)
 }

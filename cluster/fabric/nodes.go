@@ -10,31 +10,36 @@ import (
 // SetClusterID sets the ID of the hawser cluster that the embedded server announces in its
 // heartbeats.
 func (f *Fabric) SetClusterID(cluster string) {
-	if others := f.server.Servers(); others != nil {
+	if others := f.role.tracker.Load(); others != nil {
 		others.SetCluster(cluster)
 	}
 }
 
 // Group returns the members of the JetStream cluster as seen by the embedded server. It
-// does not send a request. It returns nil if NATS is external, standalone or not started
-// yet.
+// does not send a request, and a client returns what a core node has reported in the last seconds. It
+// returns nil if NATS is external, standalone or not started yet.
 //
 // The caller must pass the IDs of all nodes that may be members, because NATS identifies an
 // offline server only by a hash of its name.
-func (f *Fabric) Group(nodes []string) *embedded.Group { return f.server.Group(nodes) }
+func (f *Fabric) Group(nodes []string) *embedded.Group {
+	if f.asksCore() {
+		return f.cores.group.Load().WithNames(nodes)
+	}
+	return f.server().Group(nodes)
+}
 
 // CountServers returns the number of embedded servers in the JetStream cluster. It returns 0
 // if NATS is external or standalone, or if JetStream has no leader.
-func (f *Fabric) CountServers() int { return f.server.Count() }
+func (f *Fabric) CountServers() int { return f.Group(nil).Count() }
 
 // Follow names a member of the JetStream cluster that the embedded server is about to join. It
 // must be called before Admit. See embedded.Server.Follow.
-func (f *Fabric) Follow(member string) error { return f.server.Follow(member) }
+func (f *Fabric) Follow(member string) error { return f.server().Follow(member) }
 
 // Readmit adds the servers of nodes that were removed and have joined again. See
 // embedded.Readmitter.
 func (f *Fabric) Readmit(r *embedded.Readmitter, nodes []string, now time.Time) {
-	r.Check(f.server, nodes, now)
+	r.Check(f.server(), nodes, now)
 }
 
 // RemoveServer removes a former node's server from the JetStream cluster and from every
@@ -46,12 +51,9 @@ func (f *Fabric) Readmit(r *embedded.Readmitter, nodes []string, now time.Time) 
 // error, the call can be retried immediately.
 //
 // Only the leader node may call this method. The given node must have been removed from the
-// placement ring, or be about to be removed.
+// placement ring or have become a client, or be about to.
 func (f *Fabric) RemoveServer(ctx context.Context, node string, how embedded.RemovalOptions) error {
-	if f.server == nil {
-		return nil
-	}
-	err := f.server.RemoveServer(ctx, f.control.Connection, node, how)
+	_, err := removeCall.call(ctx, f, serverRemoval{node, how}, node)
 	if err == nil {
 		f.history.Wake() // the replicas have moved
 	}

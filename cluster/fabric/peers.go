@@ -55,18 +55,20 @@ type peerWatch struct {
 	news       *rate.Limiter
 	releasedAt time.Time // the value of State.Since when the backends were last disconnected
 
+	observeMu sync.Mutex // keeps an older observation from replacing a newer one
+
 	mu            sync.Mutex
 	table         *peers.Table      // guarded by mu, except for Table.Start
 	announcements map[string][]byte // as last passed to handleAnnouncements; guarded by mu
 }
 
-// newPeerWatch must be called after the embedded server has been created, and before the links are opened.
+// newPeerWatch must be called before the links are opened.
 func newPeerWatch(f *Fabric) *peerWatch {
 	w := &peerWatch{f: f, kick: make(chan struct{}, 1), news: rate.NewLimiter(newsRate, newsRate)}
 	w.nodes = bus.NewNodes(f.ctx, f.cfg.Prefix, f.control, f.publisher)
 	w.barrier = bus.NewBarrier(w.nodes, f.nonce, w.wake)
-	isClustered := f.server.Servers() != nil
-	if f.server == nil || isClustered {
+	isClustered := f.cfg.isClustered()
+	if f.isExternal() || isClustered {
 		w.stampPrefix = w.subject(subjectSent, f.nonce) + "."
 	}
 	w.table = peers.NewTable(peers.Config{
@@ -74,7 +76,7 @@ func newPeerWatch(f *Fabric) *peerWatch {
 		Interval:   f.cfg.CanaryInterval,
 		Timeout:    f.cfg.CanaryTimeout,
 		Clustered:  isClustered,
-		Standalone: f.server != nil && !isClustered,
+		Standalone: !f.isExternal() && !isClustered,
 	}, time.Now())
 	w.state.Store(new(w.table.State()))
 	f.control.OnConnect, f.publisher.Admit = w.wake, w.admit
@@ -114,7 +116,11 @@ func (w *peerWatch) receive(node string, hasServer bool, m *nats.Msg) {
 		return
 	}
 	h.Node = node
-	if servers := w.f.server.Servers(); hasServer && servers != nil && servers.RecordHeartbeat(node, string(m.Data), time.Now()) {
+	switch servers := w.f.role.tracker.Load(); {
+	case servers == nil:
+	case h.IsClient:
+		servers.Forget(node)
+	case hasServer && servers.RecordHeartbeat(node, string(m.Data), time.Now()):
 		w.f.checkChannels() // this node stayed connected to NATS, so no reconnect will trigger this check
 	}
 	w.update(func(t *peers.Table) { t.Receive(h, time.Now()) })
@@ -123,7 +129,17 @@ func (w *peerWatch) receive(node string, hasServer bool, m *nats.Msg) {
 // observe passes the node's surroundings and the time to the table.
 func (w *peerWatch) observe() {
 	f := w.f
-	s := peers.Surroundings{Members: map[string]bool{}, Routes: f.server.Routes(), Connected: f.control.IsConnected(), Breaks: f.control.Breaks.Load()}
+	w.observeMu.Lock()
+	defer w.observeMu.Unlock()
+	s := peers.Surroundings{
+		Members:   map[string]bool{},
+		Routes:    f.server().Routes(),
+		Connected: f.control.IsConnected(),
+		Breaks:    f.control.Breaks.Load(),
+		Core:      f.coreInUse(),
+		IsClient:  f.IsClient(),
+		TurnsAway: f.turnsAway(),
+	}
 	if f.cfg.Members != nil {
 		s.Members = f.cfg.Members()
 	}
@@ -153,7 +169,8 @@ func (w *peerWatch) update(change func(*peers.Table)) {
 	if before := w.state.Swap(&s); before.Losses != s.Losses && s.Err == nil {
 		w.f.checkChannels() // their live messages took the same path
 	}
-	w.f.server.SetAccepting(s.Err == nil && !w.f.isCatchingUp()) // the subject mappings may be outdated
+	// While the node is catching up, the subject mappings may be outdated.
+	w.f.server().SetAccepting(s.Err == nil && !w.f.isCatchingUp() && !w.f.role.isChanging.Load())
 	if w.table.HasNews() {
 		w.wake()
 	}
@@ -197,7 +214,7 @@ func (w *peerWatch) encode(h peers.Heartbeat) *nats.Msg {
 	h.Announcement = *w.f.conflicts.announcement.Load()
 	text, _ := json.Marshal(h) // the type contains nothing that can fail
 	m := &nats.Msg{Subject: w.subject(subjectPeer, h.Node), Header: nats.Header{headerHeartbeat: {string(text)}}}
-	if servers := w.f.server.Servers(); servers != nil {
+	if servers := w.f.server().Servers(); servers != nil && !h.IsClient {
 		m.Subject, m.Data = w.subject(subjectServer, h.Node), []byte(servers.Cluster())
 	}
 	return m
@@ -208,19 +225,39 @@ func (w *peerWatch) encode(h peers.Heartbeat) *nats.Msg {
 func (w *peerWatch) releaseBackends() {
 	s := w.state.Load()
 	isLasting := len(s.Broken) > 0 || time.Since(s.Since) >= w.f.cfg.CanaryTimeout/3
-	if s.Err == nil || !s.Started || !isLasting || w.f.server.Servers() == nil || s.Since.Equal(w.releasedAt) {
+	if s.Err == nil || !s.Started || !isLasting || w.f.server().Servers() == nil || s.Since.Equal(w.releasedAt) {
 		return
 	}
 	w.releasedAt = s.Since
-	if released, err := w.f.server.ReleaseClients(); released > 0 || err != nil {
+	if released, err := w.f.server().ReleaseClients(); released > 0 || err != nil {
 		w.f.log.Warn("closing backend NATS connections because this node cannot deliver their publications", "connections", released, "err", errors.Join(s.Err, err))
+	}
+}
+
+// announce sends a heartbeat with the node's current role, and waits until the core nodes have received it.
+func (w *peerWatch) announce(ctx context.Context) {
+	w.observe()
+	w.mu.Lock()
+	written := make(chan struct{}, 1)
+	m := w.encode(w.table.NextHeartbeat(time.Now()))
+	err := w.f.publisher.Push(bus.Outgoing{Subject: m.Subject, Header: m.Header, Data: m.Data, Urgent: true, Sent: func(error) { written <- struct{}{} }})
+	w.mu.Unlock()
+	if err != nil {
+		return // a peer that misses the heartbeat warns its subscribers
+	}
+	ctx, cancel := context.WithTimeout(ctx, w.f.cfg.CanaryTimeout)
+	defer cancel()
+	select {
+	case <-written:
+		_ = w.barrier.Pass(ctx, w.f.control)
+	case <-ctx.Done():
 	}
 }
 
 // leave sends the last heartbeat and waits until the peers have received it. It must be called
 // after the last publication has been written to the control link.
 func (w *peerWatch) leave(ctx context.Context) {
-	w.f.server.SetAccepting(false)
+	w.f.server().SetAccepting(false)
 	w.mu.Lock()
 	h := w.table.NextHeartbeat(time.Now())
 	w.mu.Unlock()

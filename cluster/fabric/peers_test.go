@@ -188,7 +188,7 @@ func TestOnlyACrashIsARisk(t *testing.T) {
 		t.Error("a node that closed was reported as a risk")
 	}
 
-	natstest.StopServer(crashing.server.NATS())
+	natstest.StopServer(crashing.server().NATS())
 	subscribe(t, a, "demo", "after the crash")
 	natstest.Eventually(t, "the crash is reported as a risk", a.AtRisk)
 	if a.TakeLosses() != nil {
@@ -213,8 +213,8 @@ func TestMinorityRefusesPublications(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer backend.Close()
-	natstest.StopServer(nodes[1].server.NATS())
-	natstest.StopServer(nodes[2].server.NATS())
+	natstest.StopServer(nodes[1].server().NATS())
+	natstest.StopServer(nodes[2].server().NATS())
 	natstest.Eventually(t, "publications are refused", func() bool { return publish(nodes[0], "demo", "c", nil) == error(status.ErrOutOfTouch) })
 	natstest.Eventually(t, "the backend is disconnected", backend.IsClosed)
 	if again, err := nats.Connect(nodes[0].URL(), nats.Timeout(200*time.Millisecond)); err == nil {

@@ -11,6 +11,12 @@ import (
 type Stats struct {
 	// Number of messages received from NATS.
 	MessagesIn uint64 `metric:"hawser_fabric_messages_in_total"`
+	// Number of other nodes that use the NATS server of this core node.
+	ClientNodes int `metric:"hawser_fabric_client_nodes"`
+	// Number of times that this node moved its NATS connections to another core node without losing a message.
+	CoreMoves uint64 `metric:"hawser_fabric_core_moves_total"`
+	// Number of times that this node reconnected to another core node because its core node had failed.
+	CoreFailovers uint64 `metric:"hawser_fabric_core_failovers_total"`
 	// Total payload size of the messages received from NATS, in bytes.
 	BytesIn uint64 `metric:"hawser_fabric_bytes_in_total"`
 	// Number of messages from NATS that were lost because this node's receive queue was full.
@@ -167,6 +173,9 @@ func (f *Fabric) Stats() Stats {
 		InterestsRefused: f.count.Refused.Load(),
 		Dropped:          f.nodes.Drops(),
 		AsksRefused:      f.nodes.Requests.Refused.Load(),
+	}
+	if u := f.cores.uplink; u != nil {
+		s.ClientNodes, s.CoreMoves, s.CoreFailovers = f.cores.host.Load().Nodes(), u.Moves.Load(), u.Failovers.Load()
 	}
 	if n, err := f.replySub.Dropped(); err == nil {
 		s.Dropped += uint64(n)

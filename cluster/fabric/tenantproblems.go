@@ -24,7 +24,7 @@ func (f *Fabric) TenantProblems() (all []string) {
 	}
 	if tenant := f.strays.droppedFor.Load(); tenant != nil && time.Since(f.start) < time.Duration(f.strays.warnFrom.Load())+problemAge {
 		what := fmt.Sprintf("publications that a backend of tenant %s sent to NATS were dropped in the last minute", *tenant)
-		if f.server == nil {
+		if f.isExternal() {
 			what += "; hawser cannot slow down a backend on an external NATS cluster, so a flood can delay other tenants"
 		}
 		all = append(all, what)

@@ -2,6 +2,7 @@ package nodecall
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"sync"
 
@@ -47,6 +48,21 @@ type Method[Q, A any] struct {
 // Proto returns a Method whose request and response are protobuf messages.
 func Proto[Q, A proto.Message](name string) Method[Q, A] {
 	return Method[Q, A]{Name: name, Request: ProtoCodec[Q](), Response: ProtoCodec[A]()}
+}
+
+// JSON returns a Method whose request and response are encoded as JSON.
+func JSON[Q, A any](name string) Method[Q, A] {
+	return Method[Q, A]{Name: name, Request: jsonCodec[Q](), Response: jsonCodec[A]()}
+}
+
+func jsonCodec[T any]() Codec[T] {
+	return Codec[T]{
+		Encode: func(v T) ([]byte, error) { return json.Marshal(v) },
+		Decode: func(data []byte) (v T, err error) {
+			err = json.Unmarshal(data, &v)
+			return v, err
+		},
+	}
 }
 
 // Call sends a request to a node and returns its response.

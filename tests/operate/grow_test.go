@@ -157,7 +157,7 @@ func connectAndVanish(t *testing.T, seed *harness.Node, id string) {
 	if err := errors.Join(s.Follow(seed.ID), s.Admit(t.Context(), []string{"nats://" + seed.Host + ":6222"})); err != nil {
 		t.Fatal(err)
 	}
-	testkit.Eventually(t, id+" is a member of JetStream", func() bool { return s.Count() == 2 })
+	testkit.Eventually(t, id+" is a member of JetStream", func() bool { return s.Group(nil).Count() == 2 })
 }
 
 // growthErrors are the ERROR messages of a node that has been removed.

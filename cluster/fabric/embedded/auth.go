@@ -21,8 +21,11 @@ const anonymous = "anonymous"
 type authentication struct {
 	user, password, token string
 	secret                string // password of systemUser
-	intake                *intake
-	server                *server.Server
+	// trustsPipes is true if nodes identify each other by their certificates alone. The connections of
+	// other nodes then need no password, just like their routes, so the password can be rotated.
+	trustsPipes bool
+	intake      *intake
+	server      *server.Server
 }
 
 var _ server.Authentication = (*authentication)(nil)
@@ -31,6 +34,7 @@ var _ server.Authentication = (*authentication)(nil)
 // server, the caller must set authentication.server in the returned value.
 func (e *Server) installAuthentication(options *server.Options) *authentication {
 	a := &authentication{user: e.cfg.User, password: e.cfg.Password, token: e.cfg.Token, secret: e.secret, intake: &e.intake}
+	a.trustsPipes = e.cfg.TLS.RequireRoutes
 	options.CustomClientAuthentication = a
 	if a.user == "" && a.token == "" { // otherwise the server would require credentials
 		options.NoAuthUser, options.Users = anonymous, []*server.User{{Username: anonymous}}
@@ -59,6 +63,8 @@ func (a *authentication) hasCredentials(c server.ClientAuthentication) bool {
 			return false
 		}
 		c.RegisterUser(&server.User{Username: systemUser, Account: a.server.SystemAccount()})
+		return true
+	case a.trustsPipes && c.RemoteAddress().Network() == "pipe":
 		return true
 	case a.token != "":
 		return secretsEqual(asked.Token, a.token)

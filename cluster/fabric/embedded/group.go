@@ -86,13 +86,26 @@ func (e *Server) Group(nodes []string) *Group {
 	return g
 }
 
-// Count returns the number of servers in the JetStream cluster. It returns 0 if NATS is
-// external or standalone, or if there is no leader.
-func (e *Server) Count() int {
-	if g := e.Group(nil); g != nil && g.Leader != "" {
+// Count returns the number of servers. It returns 0 if g is nil or has no leader.
+func (g *Group) Count() int {
+	if g != nil && g.Leader != "" {
 		return len(g.Servers)
 	}
 	return 0
+}
+
+// WithNames returns a copy of g in which the servers of the given nodes have their names. It returns nil if g is nil.
+func (g *Group) WithNames(nodes []string) *Group {
+	if g == nil {
+		return nil
+	}
+	named := &Group{Leader: g.Leader, Quorum: g.Quorum, Servers: slices.Clone(g.Servers)}
+	for _, node := range nodes {
+		if s := named.findServer(PeerID(node)); s != nil {
+			s.Node = node
+		}
+	}
+	return named
 }
 
 // PeerID returns the ID of the named server in JetStream's Raft groups. It replicates

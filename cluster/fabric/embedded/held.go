@@ -7,7 +7,7 @@ import (
 	"net"
 	"slices"
 
-	"github.com/nats-io/nats.go"
+	"hawser/cluster/fabric/gate"
 )
 
 // Once a server has connected over a route, JetStream counts it toward the
@@ -40,19 +40,6 @@ func (e *Server) InProcessConn() (net.Conn, error) {
 	return e.server.InProcessConn()
 }
 
-// AddClient registers one of the node's NATS connections, so that the connection is retried
-// as soon as Admit starts the server.
-func (e *Server) AddClient(connection *nats.Conn) {
-	if e == nil || e.running.Load() {
-		return
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if !e.running.Load() {
-		e.waiting = append(e.waiting, connection)
-	}
-}
-
 // addRoutes adds the routes that are not already configured.
 func (e *Server) addRoutes(routes []string) {
 	e.mu.Lock()
@@ -67,18 +54,23 @@ func (e *Server) addRoutes(routes []string) {
 // URL returns the URL that backends connect to. The URL is valid even before Admit has
 // started the server.
 func (e *Server) URL() string {
-	if e.running.Load() {
-		if e.gates.clients != nil {
-			return e.scheme() + e.clientAddr().String()
-		}
+	if e.running.Load() && e.gates.clients == nil {
 		return e.server.ClientURL()
+	}
+	return e.cfg.TLS.Scheme() + e.Listen()
+}
+
+// Listen returns the address of the client port, with the port that is in use.
+func (e *Server) Listen() string {
+	if e.running.Load() {
+		return e.clientAddr().String()
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.reservedPort == nil {
-		return e.scheme() + e.cfg.Listen
+		return e.cfg.Listen
 	}
-	return e.scheme() + e.reservedPort.Addr().String()
+	return e.reservedPort.Addr().String()
 }
 
 // IsHeld reports whether the start of the server is being delayed until Admit is called.
@@ -92,4 +84,17 @@ func (e *Server) Admit(ctx context.Context, routes []string) error {
 		return fmt.Errorf("fabric: cannot start embedded NATS after joining the cluster: %w", err)
 	}
 	return nil
+}
+
+// DialAsBackend opens a network connection to the server itself, without passing the gate. The server
+// treats it like the connection of any backend.
+func (e *Server) DialAsBackend(ctx context.Context) (net.Conn, error) {
+	if !e.running.Load() {
+		return nil, ErrHeld
+	}
+	address, ok := e.server.Addr().(*net.TCPAddr)
+	if !ok {
+		return nil, net.ErrClosed
+	}
+	return gate.DialAddress(reachableAddress(address, ""))(ctx)
 }

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
-	"github.com/nats-io/nats.go"
 
 	"hawser/proto/names"
 	"hawser/proto/support/conditions"
@@ -26,7 +25,7 @@ import (
 const startTimeout = 10 * time.Second
 
 // Server is the NATS server embedded in a node. A nil *Server represents an external
-// server. On a nil *Server, Ready returns nil and IsAlone returns false.
+// server, or that of a core node. On a nil *Server, Ready returns nil and IsAlone returns false.
 type Server struct {
 	// Immutable after Start.
 	cfg       Options
@@ -51,7 +50,6 @@ type Server struct {
 
 	mu           sync.Mutex   // locked during calls to start and Close
 	reservedPort net.Listener // keeps the client port bound until Admit is called; guarded by mu
-	waiting      []*nats.Conn // connections opened before Admit was called; guarded by mu
 	ended        bool         // true once Close has been called; guarded by mu
 }
 
@@ -90,7 +88,7 @@ func Start(ctx context.Context, cfg Options, log *conditions.Log) (*Server, erro
 		}
 	}
 	if e.clustered {
-		e.servers = newServers(cfg.NodeID, cfg.PeerTimeout)
+		e.servers = NewServers(cfg.NodeID, cfg.PeerTimeout)
 	}
 	begin := e.start
 	if cfg.Held && e.clustered {
@@ -131,10 +129,6 @@ func (e *Server) start(ctx context.Context) error {
 	e.server = s
 	e.running.Store(true)
 	e.startSole(ctx)
-	for _, connection := range e.waiting {
-		_ = connection.ForceReconnect() // fails only if the connection is closed
-	}
-	e.waiting = nil
 	return nil
 }
 
@@ -434,5 +428,5 @@ const ownInterests = 2
 // another program subscribes with a matching wildcard, IsAlone returns false, and the
 // response is delayed by fabric.Config.GoneDelay.
 func (e *Server) IsAlone(subject string) bool {
-	return e != nil && (!e.clustered || e.IsSole()) && e.server.GlobalAccount().Interest(subject) <= ownInterests
+	return e != nil && e.running.Load() && (!e.clustered || e.IsSole()) && e.server.GlobalAccount().Interest(subject) <= ownInterests
 }

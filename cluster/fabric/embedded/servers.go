@@ -20,7 +20,7 @@ const serverExpiry = 10 * time.Minute
 // Cluster.Routes. NATS servers outside hawser do not send heartbeats, and one route may
 // lead to many servers. As in JetStream, one server out of two is not a majority.
 type Servers struct {
-	// Immutable after newServers.
+	// Immutable after NewServers.
 	self    string
 	timeout time.Duration // how long a server is considered up after its last heartbeat
 
@@ -30,7 +30,8 @@ type Servers struct {
 	foreign       map[string]bool      // nodes in a different hawser cluster; guarded by mu
 }
 
-func newServers(self string, timeout time.Duration) *Servers {
+// NewServers returns a tracker for the given node. A server is up for timeout after each heartbeat.
+func NewServers(self string, timeout time.Duration) *Servers {
 	return &Servers{self: self, timeout: timeout, lastHeartbeat: make(map[string]time.Time), foreign: make(map[string]bool)}
 }
 
@@ -74,12 +75,15 @@ func (e *Server) checkMajority(now time.Time) error {
 }
 
 // IsUp reports whether a node's server is sending heartbeats. The second result is false if
-// the server has not sent a heartbeat within serverExpiry.
-func (e *Server) IsUp(node string) (up, known bool) {
-	if e == nil {
-		return false, false
-	}
-	return e.servers.isUp(node, time.Now())
+// the server has not sent a heartbeat within serverExpiry, and if s is nil.
+func (s *Servers) IsUp(node string) (up, known bool) { return s.isUp(node, time.Now()) }
+
+// Forget stops tracking a node that no longer runs a server.
+func (s *Servers) Forget(node string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.lastHeartbeat, node)
+	delete(s.foreign, node)
 }
 
 // pruneRemoved discards the servers that have stopped sending heartbeats and are not
@@ -128,7 +132,7 @@ func (s *Servers) checkMajority(now time.Time) error {
 	return fmt.Errorf("embedded NATS: only %d of %d servers in the cluster are reachable (including this server), so messages cannot be delivered to the remaining servers; check the other nodes and the network", there, all)
 }
 
-// isUp implements Server.IsUp.
+// isUp implements IsUp.
 func (s *Servers) isUp(node string, now time.Time) (up, known bool) {
 	if s == nil || node == "" {
 		return false, false

@@ -134,7 +134,7 @@ func TestJoinersDoNotElect(t *testing.T) {
 			t.Errorf("%s starts with the members %q, want n1 among them", id, peers)
 		}
 	}
-	testkit.Eventually(t, "both servers have joined", func() bool { return first.Count() == 3 })
+	testkit.Eventually(t, "both servers have joined", func() bool { return first.Group(nil).Count() == 3 })
 	wantStream(t, js, "S", created)
 }
 

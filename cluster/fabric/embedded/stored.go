@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -12,6 +13,9 @@ import (
 // replica as current as soon as the replica has the Raft log, which does not contain the messages
 // that the stream stored while it had one replica.
 func (e *Server) StoredThrough(ctx context.Context, node string) (map[string]uint64, error) {
+	if e == nil {
+		return nil, errors.New("fabric: this node runs no NATS server")
+	}
 	system, err := e.connectSystem()
 	if err != nil {
 		return nil, fmt.Errorf("fabric: cannot connect to the embedded NATS server: %w", err)
@@ -40,12 +44,11 @@ func (e *Server) StoredThrough(ctx context.Context, node string) (map[string]uin
 // TagsToAvoidFailed returns the placement tag of each running server if another server is down,
 // and otherwise nil. NATS places new streams on a failed server until it notices the failure,
 // which takes minutes.
-func (e *Server) TagsToAvoidFailed() (tags []string) {
-	group := e.Group(nil)
-	if group == nil || group.Up() == len(group.Servers) {
+func (g *Group) TagsToAvoidFailed() (tags []string) {
+	if g == nil || g.Up() == len(g.Servers) {
 		return nil
 	}
-	for _, s := range group.Servers {
+	for _, s := range g.Servers {
 		if s.Up && s.Node != "" {
 			tags = append(tags, serverTag(s.Node))
 		}

@@ -120,9 +120,9 @@ func (e *Server) clientAddr() net.Addr {
 	return e.server.Addr()
 }
 
-// scheme returns the start of the URL that backends connect to.
-func (e *Server) scheme() string {
-	if e.cfg.TLS.Clients.RequireTLS {
+// Scheme returns the start of the URL that backends connect to.
+func (t TLS) Scheme() string {
+	if t.Clients.RequireTLS {
 		return "tls://"
 	}
 	return "nats://"

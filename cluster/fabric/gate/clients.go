@@ -27,7 +27,8 @@ const MaxTenantConnections = 64
 
 // ClientConfig configures a Clients gate.
 type ClientConfig struct {
-	// TLS holds the certificate that the gate presents.
+	// TLS holds the certificate that the gate presents. If it is nil, the gate passes all connections on
+	// unchanged, and no tenant can log in.
 	TLS *tls.Config
 	// RequireTLS makes the gate refuse clients that do not use TLS.
 	RequireTLS bool
@@ -82,9 +83,12 @@ func NewClients(socket net.Listener, cfg ClientConfig, log *conditions.Log) *Cli
 }
 
 // Serve starts to pass connections on to the server's client listener at the given address.
-func (g *Clients) Serve(backend string) {
+func (g *Clients) Serve(backend string) { g.ServeThrough(DialAddress(backend)) }
+
+// ServeThrough is like Serve, for a server on another node.
+func (g *Clients) ServeThrough(dial Dialer) {
 	g.cfg.Tenants.Watch(func(_, next *tenants.Set) { g.disconnectRevoked(next) })
-	g.serve(backend, g.handle)
+	g.serve(dial, g.handle)
 }
 
 // Stats returns the gate's counters.
@@ -106,6 +110,11 @@ func (g *Clients) handle(raw net.Conn) {
 		return
 	}
 	defer hangUp()
+	if g.cfg.TLS == nil {
+		g.endHandshake(raw) // the server limits the time for the login
+		passThrough(raw, raw, server, server)
+		return
+	}
 	fromServer := bufio.NewReaderSize(server, bufferBytes)
 	maxPayload, err := g.forwardInfo(fromServer, raw)
 	if err != nil {

@@ -12,6 +12,8 @@
 // [Clients] terminates TLS for backends and authenticates the credentials of tenants. A
 // connection with any other credentials is passed on unchanged, and the server authenticates it.
 //
+// A node that runs no NATS server has this gate too, and passes the connections on to a core node.
+//
 // NATS permissions cannot confine a tenant, because they apply to neither reply subjects nor
 // headers. For example, JetStream would publish an acknowledgement to a reply subject in another
 // tenant's channel. The gate therefore parses each operation of a tenant's connection, and writes

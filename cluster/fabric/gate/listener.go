@@ -27,6 +27,26 @@ const (
 	tlsHandshakeRecord = 0x16
 )
 
+// A ServerConn is a connection to the NATS server behind a gate.
+type ServerConn interface {
+	net.Conn
+	CloseWrite() error
+}
+
+// A Dialer connects to the NATS server behind a gate.
+type Dialer func(context.Context) (ServerConn, error)
+
+// DialAddress returns a Dialer for a TCP address.
+func DialAddress(address string) Dialer {
+	return func(ctx context.Context) (ServerConn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		if err != nil {
+			return nil, err
+		}
+		return conn.(*net.TCPConn), nil
+	}
+}
+
 // listener accepts connections and owns their goroutines.
 type listener struct {
 	// Immutable after newListener.
@@ -34,16 +54,17 @@ type listener struct {
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 
-	backend string // address of the server's own listener; immutable after serve
+	dial    Dialer // immutable after serve
 	running sync.WaitGroup
 
 	mu         sync.Mutex
-	handshakes []net.Conn // oldest first; guarded by mu
+	handshakes []net.Conn        // oldest first; guarded by mu
+	conns      map[net.Conn]bool // all accepted connections; guarded by mu
 }
 
 func newListener(socket net.Listener) *listener {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &listener{socket: socket, ctx: ctx, cancel: cancel}
+	return &listener{socket: socket, ctx: ctx, cancel: cancel, conns: make(map[net.Conn]bool)}
 }
 
 // Addr returns the address that the gate listens on.
@@ -58,8 +79,8 @@ func (l *listener) Close() {
 
 // serve starts the accept loop. The handle function must call endHandshake when the client has
 // identified itself. The connection is closed when handle returns.
-func (l *listener) serve(backend string, handle func(net.Conn)) {
-	l.backend = backend
+func (l *listener) serve(dial Dialer, handle func(net.Conn)) {
+	l.dial = dial
 	l.running.Go(func() {
 		for {
 			conn, err := l.socket.Accept()
@@ -72,7 +93,7 @@ func (l *listener) serve(backend string, handle func(net.Conn)) {
 			}
 			l.beginHandshake(conn)
 			l.running.Go(func() {
-				defer conn.Close()
+				defer l.forget(conn)
 				defer context.AfterFunc(l.ctx, func() { _ = conn.Close() })()
 				defer l.endHandshake(conn)
 				handle(conn)
@@ -92,6 +113,31 @@ func (l *listener) beginHandshake(conn net.Conn) {
 		l.handshakes = slices.Delete(l.handshakes, 0, 1)
 	}
 	l.handshakes = append(l.handshakes, conn)
+	l.conns[conn] = true
+}
+
+func (l *listener) forget(conn net.Conn) {
+	_ = conn.Close()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.conns, conn)
+}
+
+// Release closes all connections and returns their number. New connections are still accepted.
+func (l *listener) Release() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for conn := range l.conns {
+		_ = conn.Close()
+	}
+	return len(l.conns)
+}
+
+// Conns returns the number of open connections.
+func (l *listener) Conns() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.conns)
 }
 
 func (l *listener) endHandshake(conn net.Conn) {
@@ -104,14 +150,15 @@ func (l *listener) endHandshake(conn net.Conn) {
 }
 
 // dialBackend connects to the server. The caller must call hangUp.
-func (l *listener) dialBackend() (conn *net.TCPConn, hangUp func(), err error) {
-	dialer := net.Dialer{Timeout: HandshakeTimeout}
-	c, err := dialer.DialContext(l.ctx, "tcp", l.backend)
+func (l *listener) dialBackend() (conn ServerConn, hangUp func(), err error) {
+	ctx, cancel := context.WithTimeout(l.ctx, HandshakeTimeout)
+	defer cancel()
+	c, err := l.dial(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	stop := context.AfterFunc(l.ctx, func() { _ = c.Close() })
-	return c.(*net.TCPConn), func() { stop(); _ = c.Close() }, nil
+	return c, func() { stop(); _ = c.Close() }, nil
 }
 
 // peekedConn is a connection whose first bytes have been read into a buffer.
@@ -135,7 +182,7 @@ func detectTLS(conn net.Conn) (_ net.Conn, isTLS bool, err error) {
 
 // runBothWays runs the two directions of a connection and waits for both. If the client stops
 // sending, the server still processes everything that it has been sent.
-func runBothWays(client net.Conn, server *net.TCPConn, toServer, toClient func()) {
+func runBothWays(client net.Conn, server ServerConn, toServer, toClient func()) {
 	var sending sync.WaitGroup
 	sending.Go(func() {
 		toServer()
@@ -149,7 +196,7 @@ func runBothWays(client net.Conn, server *net.TCPConn, toServer, toClient func()
 }
 
 // passThrough copies bytes in both directions until either side closes its connection.
-func passThrough(client net.Conn, fromClient io.Reader, server *net.TCPConn, fromServer io.Reader) {
+func passThrough(client net.Conn, fromClient io.Reader, server ServerConn, fromServer io.Reader) {
 	runBothWays(client, server,
 		func() { _, _ = io.Copy(server, fromClient) },
 		func() { _, _ = io.Copy(timedWriter{client}, fromServer) })

@@ -25,7 +25,7 @@ func NewRoutes(socket net.Listener, config *tls.Config, log *conditions.Log) *Ro
 }
 
 // Serve starts to pass connections on to the server's route listener at the given address.
-func (g *Routes) Serve(backend string) { g.serve(backend, g.handle) }
+func (g *Routes) Serve(backend string) { g.serve(DialAddress(backend), g.handle) }
 
 // IsVerified reports whether the route that the server sees at the given remote address has
 // presented a valid certificate.

@@ -22,7 +22,7 @@ type tenantConn struct {
 	hash       tenants.Secret // of the password
 	created    int64          // Tenant.Created at the time of the login
 	client     net.Conn
-	server     *net.TCPConn
+	server     ServerConn
 	maxPayload int
 	pacer      pacer
 
@@ -33,7 +33,7 @@ type tenantConn struct {
 	toClient *bufio.Writer // guarded by mu
 }
 
-func newTenantConn(g *Clients, login connectOptions, client net.Conn, server *net.TCPConn, maxPayload int) *tenantConn {
+func newTenantConn(g *Clients, login connectOptions, client net.Conn, server ServerConn, maxPayload int) *tenantConn {
 	return &tenantConn{scope: newScope(g.cfg.Prefix, login.User), gate: g, hash: tenants.HashNATSPassword(login.Password),
 		client: client, server: server, maxPayload: maxPayload, toClient: bufio.NewWriterSize(timedWriter{client}, bufferBytes)}
 }

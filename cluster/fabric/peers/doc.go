@@ -22,6 +22,13 @@
 //  3. If the link between two accepting nodes is broken, the node with fewer links stops accepting.
 //     If they have equally many, the node with the higher ID stops.
 //
+// A client is a node that uses the NATS server of a core node. Rules 2 and 3 apply only among the
+// core nodes, and only they must know of a subscription. For a client:
+//
+//  4. It accepts only while its core node does.
+//  5. It takes on what its core node notices: the loss of contact with another core node, and
+//     the publications that a route has lost.
+//
 // Nodes of release 7398eeef and earlier send heartbeats without any content. They count toward the
 // majority, and a starting node waits until it hears them, but they are never linked.
 //

@@ -24,7 +24,9 @@ type Status struct {
 	// Uptime is the age of the process when it sent the heartbeat.
 	Uptime    time.Duration `json:"uptime,omitempty"`
 	Accepting bool          `json:"accepting,omitempty"`
-	// Links is the number of peers that the process is linked with.
+	// IsClient is true if the process runs no NATS server, and uses that of a core node.
+	IsClient bool `json:"client,omitempty"`
+	// Links is the number of peers that the process is linked with, apart from clients.
 	Links int `json:"links,omitempty"`
 	// Unlinked lists the nodes that are still running but have lost their link with the process.
 	Unlinked []string `json:"unlinked,omitempty"`
@@ -50,6 +52,12 @@ type Heartbeat struct {
 	Hears  []Heard `json:"hears,omitempty"`
 	// Leaving is set in the last heartbeat of a process, which follows its last publication.
 	Leaving bool `json:"leaving,omitempty"`
+	// Breaks counts the sender's disconnects from NATS, if it is a client. Each may have lost publications.
+	Breaks uint64 `json:"breaks,omitempty"`
+	// RouteLosses counts the times that a route of the sender's server has lost publications.
+	RouteLosses uint64 `json:"route_losses,omitempty"`
+	// TurnsAway is true if clients should use the server of another node.
+	TurnsAway bool `json:"turns_away,omitempty"`
 	// Announcement is opaque to this package.
 	Announcement []byte `json:"announcement,omitempty"`
 }

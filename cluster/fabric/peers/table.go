@@ -23,7 +23,7 @@ type Config struct {
 	Interval time.Duration
 	// Timeout is how long a peer counts as heard after a heartbeat. It must exceed Interval.
 	Timeout time.Duration
-	// Clustered is true if the node runs one of several embedded NATS servers.
+	// Clustered is true if the node runs or uses one of several embedded NATS servers.
 	Clustered bool
 	// Standalone is true if the node runs the only NATS server, from which it cannot be cut off.
 	Standalone bool
@@ -31,14 +31,19 @@ type Config struct {
 
 // Surroundings holds what a node knows from other sources than heartbeats.
 type Surroundings struct {
-	// Members holds the other nodes in the placement ring. The value is false for a node that has
-	// left or was evicted. The map is nil if the ring is not known yet.
+	// Members holds the other nodes in the placement ring, apart from clients. The value is false for a
+	// node that has left or was evicted. The map is nil if the ring is not known yet.
 	Members map[string]bool
 	// Routes identifies the connection from the embedded server to each other node's server.
 	Routes map[string]uint64
 	// Connected is true if the node is connected to NATS, and Breaks counts its disconnects.
 	Connected bool
 	Breaks    uint64
+	// Core is the other node whose server this node uses, or "". While a node changes its role, it can
+	// use a core node without being a client.
+	Core string
+	// IsClient and TurnsAway are repeated in the node's heartbeats.
+	IsClient, TurnsAway bool
 }
 
 // State is a Table's verdict.
@@ -61,10 +66,17 @@ type State struct {
 	// accepting. It does not count the failure of another node, which can lose only the
 	// publications that the failed node accepted in its last moments.
 	Losses uint64
+	// Cores describes the linked peers that are not clients, by node. The map must not be modified.
+	Cores map[string]Core
 	// Delayed holds the processes that have recently missed heartbeats, and whose publications may
 	// therefore arrive late. Each value is an upper bound for the process's start time on the local clock.
 	// The map must not be modified.
 	Delayed map[string]time.Time
+}
+
+// Core describes a peer whose server the node could use.
+type Core struct {
+	Accepting, TurnsAway bool
 }
 
 // A peer is a Table's entry for another process. All times are read from the local clock.
@@ -98,13 +110,14 @@ type Table struct {
 	cfg   Config
 	start time.Time
 
-	peers    []*peer // ordered by ID
-	around   Surroundings
-	state    State
-	number   uint64
-	returned time.Duration // Uptime of this node's latest heartbeat that has come back, or 0
-	since    time.Time     // when the node last connected to NATS
-	changed  bool
+	peers       []*peer // ordered by ID
+	around      Surroundings
+	state       State
+	number      uint64
+	routeLosses uint64        // see Heartbeat.RouteLosses
+	returned    time.Duration // Uptime of this node's latest heartbeat that has come back, or 0
+	since       time.Time     // when the node last connected to NATS
+	changed     bool
 }
 
 // NewTable returns the Table of a process that is not accepting yet.
@@ -118,10 +131,11 @@ func (t *Table) State() State { return t.state }
 // HasNews reports whether peers are waiting for the next heartbeat, which should then be sent at once.
 func (t *Table) HasNews() bool { return t.changed }
 
-// Linked returns the peers that must know of a subscription before it is confirmed.
+// Linked returns the peers that must know of a subscription before it is confirmed. A client is not among
+// them, because it publishes only through the server of an accepting peer.
 func (t *Table) Linked() (ids []ID) {
 	for _, p := range t.peers {
-		if p.linked {
+		if p.linked && !p.last.IsClient {
 			ids = append(ids, p.id)
 		}
 	}
@@ -142,7 +156,10 @@ func (t *Table) Announcements() map[string][]byte {
 
 // NextHeartbeat returns a heartbeat, which the caller must send.
 func (t *Table) NextHeartbeat(now time.Time) Heartbeat {
-	h := Heartbeat{Status: t.status(now)}
+	h := Heartbeat{Status: t.status(now), RouteLosses: t.routeLosses, TurnsAway: t.around.TurnsAway}
+	if h.IsClient {
+		h.Breaks = t.around.Breaks
+	}
 	if h.Accepting {
 		t.number++
 	}
@@ -157,6 +174,7 @@ func (t *Table) NextHeartbeat(now time.Time) Heartbeat {
 
 func (t *Table) status(now time.Time) Status {
 	s := Status{ID: t.cfg.Self, Uptime: t.uptime(now), Accepting: t.state.Err == nil, Links: len(t.Linked())}
+	s.IsClient = t.around.IsClient
 	for _, p := range t.peers {
 		if p.everLinked && !p.unlinkedAt.IsZero() {
 			s.Unlinked = append(s.Unlinked, p.id.Node)
@@ -198,13 +216,17 @@ func (t *Table) Receive(h Heartbeat, now time.Time) {
 			p.echo = other.Uptime
 		}
 	}
+	t.receiveRoles(p, h, now)
 	h.Hears = nil
 	p.last, p.heardAt, p.heard, p.expired = h, now, true, false
 	if h.Leaving || p.interrupted && p.route == 0 { // the second case is a heartbeat that was queued when the route closed
 		p.heard, p.linked, p.echo = false, false, 0
 	}
 	if p.linked {
-		hasGap = hasGap || p.interrupted && !p.excused && p.last.Number > 0
+		if p.interrupted && !p.excused && p.last.Number > 0 {
+			hasGap, t.changed = true, true
+			t.routeLosses++
+		}
 		p.interrupted, p.excused, p.everLinked = false, false, true
 	}
 	if hasGap {
@@ -243,13 +265,18 @@ func (t *Table) Observe(s Surroundings, now time.Time) {
 		t.setErr(errNoNATS, now)
 	}
 	if s.Breaks != t.around.Breaks || !t.around.Connected {
-		t.since = now
+		t.since, t.changed = now, t.changed || s.IsClient && s.Connected
 	}
+	t.changed = t.changed || s.IsClient != t.around.IsClient || s.TurnsAway != t.around.TurnsAway
 	t.around = s
 	for _, p := range t.peers {
+		if s.IsClient || p.last.IsClient { // the route is closed deliberately when a node becomes a client
+			p.route, p.interrupted = 0, false
+			continue
+		}
 		route := s.Routes[p.id.Node]
 		if p.route != 0 && route != p.route {
-			p.interrupted = true
+			p.interrupted, t.changed = true, t.changed || p.heard // clients wait for the news
 			t.loseContact(p, now)
 		}
 		if p.heard || p.interrupted {

@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -26,6 +27,9 @@ type mesh struct {
 	routes  map[[2]string]uint64
 	flight  []message
 	counter uint64
+
+	coreOf map[string]string // the server that each client uses
+	breaks map[string]uint64
 
 	hasNoRoutes bool                 // the nodes cannot see the routes, as with external NATS
 	lateness    func() time.Duration // if it is set, it delays each heartbeat, as a busy machine does
@@ -97,9 +101,11 @@ func (m *mesh) heal(a, b string) {
 	}
 }
 
+func (m *mesh) serverOf(name string) string { return cmp.Or(m.coreOf[name], name) }
+
 func (m *mesh) send(h Heartbeat) {
 	for _, to := range m.names {
-		if link := pair(h.Node, to); m.routes[link] != 0 && !m.cut[link] {
+		if link := pair(m.serverOf(h.Node), m.serverOf(to)); m.routes[link] != 0 && !m.cut[link] {
 			m.flight = append(m.flight, message{to, h})
 		}
 	}
@@ -124,9 +130,12 @@ func (m *mesh) run(d time.Duration) {
 			}
 			s := Surroundings{Members: map[string]bool{}, Routes: map[string]uint64{}, Connected: true}
 			for _, other := range m.names {
-				if other != name {
+				if other != name && m.coreOf[other] == "" {
 					s.Members[other], s.Routes[other] = true, m.routes[pair(name, other)]
 				}
+			}
+			if core := m.coreOf[name]; core != "" {
+				s.IsClient, s.Core, s.Routes, s.Connected, s.Breaks = true, core, nil, m.tables[core] != nil, m.breaks[name]
 			}
 			if m.hasNoRoutes {
 				s.Routes = nil

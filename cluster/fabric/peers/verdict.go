@@ -17,10 +17,11 @@ var (
 func (t *Table) evaluate(now time.Time) {
 	t.expire(now)
 	t.state.Delayed = t.findDelayed(now)
+	t.state.Cores = t.findCores()
 	t.state.Broken = nil
 	var broken []*peer
 	for _, p := range t.peers {
-		if t.checkLink(p, now) {
+		if t.checkLink(p, now) && !t.around.IsClient && !p.latest().IsClient { // a client follows its core node
 			broken, t.state.Broken = append(broken, p), append(t.state.Broken, p.id.Node)
 		}
 	}
@@ -40,7 +41,8 @@ func (t *Table) evaluate(now time.Time) {
 		err = t.brokenError(winner)
 	}
 	t.setErr(err, now)
-	t.state.Exchanging = !t.state.Started && len(t.around.Routes) > 0 && t.state.Broken == nil && t.uptime(now) < maxExchange
+	hasServers := len(t.around.Routes) > 0 || t.around.IsClient && t.around.Connected
+	t.state.Exchanging = !t.state.Started && hasServers && t.state.Broken == nil && t.uptime(now) < maxExchange
 	t.state.Lease = time.Time{}
 	if t.needsLease() {
 		t.state.Lease = t.leaseEnd()
@@ -104,11 +106,11 @@ func (t *Table) loseContact(p *peer, now time.Time) {
 }
 
 // count returns the number of nodes that are heard, and the number of all nodes that may be
-// running. Both include this node.
+// running. Both include this node, but no clients.
 func (t *Table) count() (heard, all int) {
 	isHeard, hasLeft := make(map[string]bool), make(map[string]time.Time)
 	for _, p := range t.peers {
-		if p.heard && p.id.Node != t.cfg.Self.Node {
+		if p.heard && p.id.Node != t.cfg.Self.Node && !p.last.IsClient {
 			isHeard[p.id.Node] = true
 		}
 		if p.last.Leaving && p.heardAt.After(hasLeft[p.id.Node]) {
@@ -120,7 +122,9 @@ func (t *Table) count() (heard, all int) {
 			delete(hasLeft, p.id.Node) // a later process of that node may be running
 		}
 	}
-	heard = len(isHeard) + 1
+	if heard = len(isHeard); !t.around.IsClient {
+		heard++
+	}
 	all = heard
 	for node, isActive := range t.around.Members {
 		if _, left := hasLeft[node]; isActive && !isHeard[node] && !left {
@@ -179,7 +183,7 @@ func (t *Table) checkLink(p *peer, now time.Time) (broken bool) {
 // needsLease reports whether the node must stop accepting when its own heartbeats stop returning. By
 // then, its peers have stopped waiting for it to learn of their subscriptions.
 func (t *Table) needsLease() bool {
-	return !t.cfg.Standalone && (!t.cfg.Clustered || len(t.around.Members) > 0)
+	return !t.cfg.Standalone && (!t.cfg.Clustered || t.around.IsClient || len(t.around.Members) > 0)
 }
 
 func (t *Table) leaseEnd() time.Time {
@@ -194,6 +198,9 @@ func (t *Table) leaseEnd() time.Time {
 func (t *Table) checkConnection(now time.Time) error {
 	if !t.around.Connected || t.needsLease() && now.After(t.leaseEnd()) {
 		return errNoNATS
+	}
+	if t.around.IsClient {
+		return t.checkCore()
 	}
 	if heard, all := t.count(); t.cfg.Clustered && 2*heard < all {
 		return fmt.Errorf("only %d of %d nodes are reachable through NATS (including this node); check the other nodes and the network", heard, all)

@@ -3,11 +3,12 @@ package bus
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"math/rand/v2"
 	"net"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
-	"hawser/cluster/fabric/embedded"
 	"hawser/proto/textfile"
 )
 
@@ -15,7 +16,7 @@ import (
 // external URL.
 type Access struct {
 	NodeID string
-	Server *embedded.Server // nil if NATS is external
+	Server Embedded // nil if NATS is external
 
 	URL             string // comma-separated list of servers
 	CredentialsFile string
@@ -23,6 +24,14 @@ type Access struct {
 	Token           string
 	TLS             TLS
 	Dialer          nats.CustomDialer // if nil, a net.Dialer is used
+}
+
+// Embedded provides connections to the node's embedded server, or to that of a core node.
+type Embedded interface {
+	nats.InProcessConnProvider
+	// AddClient registers a connection that has failed at first, so that it is retried as soon as a server
+	// becomes available.
+	AddClient(*nats.Conn)
 }
 
 // TLS specifies the PEM files used to connect to an external NATS server. If all fields are
@@ -60,7 +69,7 @@ func (a Access) natsOptions() []nats.Option {
 		// for two reasons: the server's read loop never writes (see flushClients(0) in
 		// nats-server 2.15.2), and data links publish only barriers, which the server delays
 		// by at most milliseconds (stalledWait). Verify both assumptions when upgrading NATS.
-		return append(options, nats.InProcessServer(a.Server))
+		return append(options, nats.InProcessServer(a.Server), nats.CustomReconnectDelay(embeddedReconnectDelay))
 	}
 	if textfile.IsPEM(a.CredentialsFile) {
 		text, _ := textfile.Read(a.CredentialsFile) // cannot fail for PEM text
@@ -76,6 +85,14 @@ func (a Access) natsOptions() []nats.Option {
 		dialer = a.Dialer
 	}
 	return append(options, nats.SetCustomDialer(abortingDialer{dialer}))
+}
+
+// embeddedReconnectDelay lets the first attempt start at once, because another core node is usually available.
+func embeddedReconnectDelay(attempt int) time.Duration {
+	if attempt <= 1 {
+		return time.Millisecond
+	}
+	return reconnectWait + rand.N(reconnectJitter)
 }
 
 // option returns a NATS option that reads the files for each connection, so that renewed

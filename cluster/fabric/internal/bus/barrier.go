@@ -2,7 +2,6 @@ package bus
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,9 +17,9 @@ import (
 // barrierRetry is how long Pass waits for the answers before it repeats its request.
 const barrierRetry = 100 * time.Millisecond
 
-// A Barrier sends requests that every node answers. NATS keeps the order of one connection's
-// operations on each route. When a node has answered, its NATS server has therefore processed
-// everything that the connection sent before the request.
+// A Barrier sends requests that every node answers, except for the clients of core nodes. NATS keeps the
+// order of one connection's operations on each route. When a node has answered, its NATS server has
+// therefore processed everything that the connection sent before the request.
 type Barrier struct {
 	// Immutable after Open.
 	nodes   *Nodes
@@ -49,14 +48,26 @@ func NewBarrier(nodes *Nodes, process string, onSlow func()) *Barrier {
 	return &Barrier{nodes: nodes, process: process, onSlow: onSlow, passages: make(map[uint64]*passage)}
 }
 
-func (b *Barrier) subject() string { return b.nodes.prefix + "barrier" }
+// Subject returns the subject of the requests.
+func (b *Barrier) Subject() string { return b.nodes.prefix + "barrier" }
 
-// Open subscribes to the requests of other nodes and to their answers.
+// Open subscribes to the answers of other nodes.
 func (b *Barrier) Open() error {
 	b.inbox = b.nodes.link.Connection.NewInbox() + "."
-	_, requests := b.nodes.Subscribe(b.subject(), "", b.answer)
-	_, answers := b.nodes.Subscribe(b.inbox+"*", "", b.recordAnswer)
-	return errors.Join(requests, answers)
+	_, err := b.nodes.Subscribe(b.inbox+"*", "", b.recordAnswer)
+	return err
+}
+
+// Serve answers the requests of other nodes until stop is called.
+func (b *Barrier) Serve() (stop func(), err error) {
+	return b.nodes.Subscribe(b.Subject(), "", b.answer)
+}
+
+// Awaited returns the processes that must answer. The caller must not modify the result.
+func (b *Barrier) Awaited() []string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.awaited
 }
 
 func (b *Barrier) answer(m *nats.Msg) {
@@ -113,7 +124,7 @@ func (b *Barrier) Pass(ctx context.Context, l *Link) error {
 	retry := time.NewTicker(barrierRetry)
 	defer retry.Stop()
 	for {
-		_ = l.Connection.PublishRequest(b.subject(), b.inbox+strconv.FormatUint(id, 36), []byte(b.process)) // a failure is retried
+		_ = l.Connection.PublishRequest(b.Subject(), b.inbox+strconv.FormatUint(id, 36), []byte(b.process)) // a failure is retried
 		select {
 		case <-p.done:
 			b.Passed.Add(1)

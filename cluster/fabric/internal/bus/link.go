@@ -72,11 +72,12 @@ func (l *Link) Open(access Access) error {
 		return fmt.Errorf("fabric: cannot open NATS link %s: %w", l.Name, err)
 	}
 	l.Connection = connection
-	access.Server.AddClient(connection)
 	if connection.IsConnected() {
 		// The connect handler runs asynchronously, but the caller may publish as soon as
 		// Open returns.
 		l.markConnected(connection, false)
+	} else if access.Server != nil {
+		access.Server.AddClient(connection)
 	}
 	return nil
 }

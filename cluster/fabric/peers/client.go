@@ -1,0 +1,68 @@
+package peers
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+var errNoCore = errors.New("this node is not connected to a core node")
+
+// receiveRoles handles the parts of a heartbeat that concern clients. It must be called before the
+// heartbeat replaces p.last.
+func (t *Table) receiveRoles(p *peer, h Heartbeat, now time.Time) {
+	if h.IsClient && h.Breaks != p.last.Breaks && !p.heardAt.IsZero() {
+		t.changed = true // the client waits for this node's heartbeat before it accepts again
+		if p.last.Accepting {
+			t.recordRisk(now)
+		}
+	}
+	if h.Node != t.around.Core || h.Leaving {
+		return
+	}
+	if h.RouteLosses != p.last.RouteLosses && !p.heardAt.IsZero() {
+		t.recordLoss(now)
+	}
+	for _, other := range t.peers {
+		isHeard := func(s Heard) bool { return s.ID == other.id }
+		if other != p && other.linked && !other.last.IsClient && !slices.ContainsFunc(h.Hears, isHeard) {
+			t.loseContact(other, now)
+		}
+	}
+}
+
+// checkCore returns an error unless the core node of this client is accepting.
+func (t *Table) checkCore() error {
+	core, isLinked := t.state.Cores[t.around.Core]
+	switch {
+	case t.around.Core == "":
+		return errNoCore
+	case !isLinked:
+		return fmt.Errorf("this node's core node %s is not sending heartbeats", t.around.Core)
+	case !core.Accepting:
+		return fmt.Errorf("this node's core node %s cannot deliver publications", t.around.Core)
+	}
+	return nil
+}
+
+// findCores returns the value of State.Cores. It allocates only if that value has changed.
+func (t *Table) findCores() map[string]Core {
+	each := func(yield func(string, Core) bool) {
+		for _, p := range t.peers {
+			if p.linked && !p.last.IsClient && !yield(p.id.Node, Core{Accepting: p.last.Accepting, TurnsAway: p.last.TurnsAway}) {
+				return
+			}
+		}
+	}
+	count, isSame := 0, true
+	for node, core := range each {
+		known, exists := t.state.Cores[node]
+		count, isSame = count+1, isSame && exists && known == core
+	}
+	if isSame && count == len(t.state.Cores) {
+		return t.state.Cores
+	}
+	return maps.Collect(each)
+}

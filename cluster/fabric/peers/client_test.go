@@ -1,0 +1,89 @@
+package peers
+
+import (
+	"testing"
+	"time"
+)
+
+// newCoreMesh returns the core nodes n1 to n3, and one client for each: n4, n5 and n6.
+func newCoreMesh(t *testing.T) *mesh {
+	return newMesh(t, 6, func(m *mesh) {
+		m.coreOf, m.breaks = map[string]string{"n4": "n1", "n5": "n2", "n6": "n3"}, map[string]uint64{}
+	})
+}
+
+// failOver reconnects a client to another core node.
+func (m *mesh) failOver(client, core string) {
+	m.coreOf[client], m.due[client] = core, m.now
+	m.breaks[client]++
+}
+
+func TestOnlyCoreNodesAreAwaited(t *testing.T) {
+	m := newCoreMesh(t)
+	for name, want := range map[string][]string{"n1": {"n2", "n3"}, "n4": {"n1", "n2", "n3"}} {
+		var got []string
+		for _, id := range m.tables[name].Linked() {
+			got = append(got, id.Node)
+		}
+		m.want("awaited by "+name, got, want...)
+	}
+}
+
+func TestClientsDoNotCountTowardTheMajority(t *testing.T) {
+	m := newCoreMesh(t)
+	for _, name := range []string{"n3", "n4", "n5", "n6"} {
+		m.kill(name)
+	}
+	m.run(2 * timeout)
+	m.wantAccepting("n1", "n2")
+
+	m = newCoreMesh(t)
+	m.coreOf["n5"], m.coreOf["n6"] = "n1", "n1"
+	m.run(interval)
+	m.cut[pair("n1", "n2")], m.cut[pair("n1", "n3")] = true, true
+	m.run(2 * timeout)
+	m.wantAccepting("n2", "n3")
+}
+
+func TestPlannedMoveIsNotReported(t *testing.T) {
+	m := newCoreMesh(t)
+	m.coreOf["n4"] = "n2"
+	m.run(interval)
+	m.stop("n1")
+	m.run(2 * timeout)
+	m.start("n1")
+	m.run(interval)
+	m.wantAccepting(m.names...)
+	m.wantAtRisk()
+	m.wantLosses()
+}
+
+// TestClientRecoversBeforeTheTimeout verifies that no client waits for the silence of a core node that has
+// crashed. A node that stays unready for that long would start moving its clients away.
+func TestClientRecoversBeforeTheTimeout(t *testing.T) {
+	m := newCoreMesh(t)
+	m.kill("n1")
+	m.failOver("n4", "n2")
+	m.run(interval + 500*time.Millisecond)
+	m.wantAccepting("n2", "n3", "n4", "n5", "n6")
+	m.wantAtRisk("n2", "n3", "n4", "n5", "n6")
+	m.wantLosses("n4")
+}
+
+func TestClientFollowsItsCoreNode(t *testing.T) {
+	m := newCoreMesh(t)
+	m.cut[pair("n2", "n3")] = true
+	m.run(4 * timeout)
+	m.wantAccepting("n1", "n2", "n4", "n5")
+	m.want("with a broken link", m.where(func(s State) bool { return s.Broken != nil }), "n2", "n3")
+	m.failOver("n6", "n1")
+	m.run(interval)
+	m.wantAccepting("n1", "n2", "n4", "n5", "n6")
+}
+
+func TestClientLearnsOfAResetRoute(t *testing.T) {
+	m := newCoreMesh(t)
+	m.connect("n1", "n2")
+	m.run(timeout)
+	m.wantLosses("n1", "n2", "n4", "n5")
+}
