@@ -27,6 +27,7 @@ type Config struct {
 	Voters          int // target number of voters
 	LeaderTimeout   time.Duration
 	HasNATSRoutes   bool // whether nats.routes is set
+	HasJetStream    bool // whether the embedded NATS server stores streams
 	// Continues is true if this process replaces one that has paused (see Member.Pause). It
 	// keeps the incarnation, and it numbers its heartbeats from HeartbeatSeq.
 	Continues    bool

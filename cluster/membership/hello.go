@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 
+	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
@@ -30,9 +31,23 @@ type hello struct {
 	ModifyIndex uint64 `json:"modify_index"`
 	// HasSettings is true if the cluster has ever stored settings.
 	HasSettings bool `json:"has_settings,omitempty"`
+	// Cores lists the core nodes, starting with the one that the requesting node should use. It is empty
+	// if some member runs a release without core nodes.
+	Cores []helloCore `json:"cores,omitempty"`
+	// HasCore is true if the cluster already has a set number of core nodes.
+	HasCore bool `json:"has_core,omitempty"`
+	// JoinsAsClient is true if the requesting node should not run a NATS server.
+	JoinsAsClient bool `json:"joins_as_client,omitempty"`
 	// You describes the node named in the "node" query parameter. It is nil if that node is
 	// not in the ring.
 	You *earlierStart `json:"you,omitempty"`
+}
+
+// helloCore describes a core node.
+type helloCore struct {
+	Node      string `json:"node"`
+	PeerAddr  string `json:"peer_addr"`
+	NATSRoute string `json:"nats_route"`
 }
 
 // earlierStart describes an earlier incarnation of a node, as recorded by the cluster.
@@ -58,7 +73,17 @@ func (m *Member) ServeHello(w http.ResponseWriter, r *http.Request) {
 		NATSRoute: m.record.GetNatsRoute(), Term: view.State.GetTerm(), ModifyIndex: view.State.GetModifyIndex()}
 	h.HasJetStream = m.fabric.CountServers() > 0
 	h.HasSettings = m.NewestState().GetSettingsHash() != 0
-	h.You = startOf(view.Node(r.URL.Query().Get("node")))
+	asking := r.URL.Query().Get("node")
+	h.You = startOf(view.Node(asking))
+	if ring.SupportsCore(view.State) {
+		h.HasCore, h.JoinsAsClient = view.State.GetCore() != nil, ring.JoinsAsClient(view.State, asking)
+		for _, id := range rankCores(view.State, asking) {
+			h.Cores = append(h.Cores, helloCore{id, view.Node(id).GetPeerAddr(), view.Node(id).GetNatsRoute()})
+		}
+	}
+	if m.fabric.IsClient() {
+		h.NATSRoute = ""
+	}
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(h) // if the write fails, the requesting node retries
 }

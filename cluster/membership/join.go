@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -206,7 +207,7 @@ func (m *Member) join(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if m.fabric.Held() {
+	if m.fabric.Held() || m.fabric.IsClient() { // a client repeats this, because the core nodes may have changed
 		if _, err := m.requestJoin(ctx, seeds, adminclient.DryRun()); err != nil {
 			return err
 		}
@@ -235,39 +236,86 @@ func (m *Member) requestJoin(ctx context.Context, client *adminclient.Client, ho
 	weight := record.GetWeight()
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(1+len(seeds))*requestTimeout) // allow extra time, because some seed nodes may be unreachable
 	defer cancel()
-	joined, err := client.Join(ctx, api.Join{Token: m.cfg.JoinToken, Voter: record.GetVoterEligible(), Cluster: m.cfg.Peer.ClusterID, Node: api.JoinNode{
-		ID: record.GetId(), Incarnation: record.GetIncarnation(), PublicURL: record.GetPublicUrl(), PeerAddr: record.GetPeerAddr(),
-		AdminURL: record.GetAdminUrl(), Zone: record.GetZone(), Pool: record.GetPool(), Program: record.GetProgram(), Weight: &weight,
-		MaxSessions: record.GetMaxSessions(), CommandSet: record.GetCommandSet(), NATSRoute: record.GetNatsRoute(),
-	}}, how...)
+	joined, err := client.Join(ctx, api.Join{
+		Token:    m.cfg.JoinToken,
+		Voter:    record.GetVoterEligible(),
+		Cluster:  m.cfg.Peer.ClusterID,
+		NATSRole: m.joinRole(),
+		Node: api.JoinNode{
+			ID:          record.GetId(),
+			Incarnation: record.GetIncarnation(),
+			PublicURL:   record.GetPublicUrl(),
+			PeerAddr:    record.GetPeerAddr(),
+			AdminURL:    record.GetAdminUrl(),
+			Zone:        record.GetZone(),
+			Pool:        record.GetPool(),
+			Program:     record.GetProgram(),
+			Weight:      &weight,
+			MaxSessions: record.GetMaxSessions(),
+			CommandSet:  record.GetCommandSet(),
+			NATSRoute:   record.GetNatsRoute(),
+		},
+	}, how...)
 	if err != nil {
 		return nil, fmt.Errorf("node: cannot join the cluster through %s: %w", strings.Join(seeds, ", "), err)
 	}
 	return joined, nil
 }
 
-// startNATS starts the embedded NATS server with a route to the NATS server of a seed node.
-// It waits until this node is connected to NATS, because the NATS check runs immediately
-// afterward.
+// joinRole returns the value of api.Join.NATSRole. It is empty if the leader may run a release that would reject it.
+func (m *Member) joinRole() string {
+	switch {
+	case m.fabric.IsClient():
+		return api.RoleClient
+	case m.hasCoreSupport.Load():
+		return api.RoleCore
+	}
+	return ""
+}
+
+// startNATS connects this node to the NATS servers of the cluster, in the role that a seed node names. It
+// waits until this node is connected, because the NATS check runs immediately afterward.
 func (m *Member) startNATS(ctx context.Context) error {
-	var routes []string
-	for _, seed := range m.seedURLs() {
-		if h, err := m.requestHello(ctx, seed); err == nil && h.NATSRoute != "" {
-			if h.HasJetStream || !m.cfg.HasNATSRoutes { // otherwise the seed may be waiting for this node to form the JetStream cluster
-				if err := m.fabric.Follow(h.Node); err != nil {
-					return err
-				}
+	var seed hello
+	for _, url := range m.seedURLs() {
+		if h, err := m.requestHello(ctx, url); err == nil && h.Node != m.Self && (h.NATSRoute != "" || len(h.Cores) > 0) {
+			if seed = h; h.Cluster != "" {
+				break
 			}
-			routes = append(routes, "nats://"+h.NATSRoute)
-			break // one route is enough, because NATS discovers the other servers through it
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*requestTimeout)
 	defer cancel()
-	if err := m.fabric.Admit(ctx, routes...); err != nil {
-		return err
+	// An operator who lists nats.routes has asked for a full mesh.
+	m.hasCoreSupport.Store(len(seed.Cores) > 0 && m.record.GetNatsRoute() != "" && (seed.HasCore || !m.cfg.HasNATSRoutes))
+	var err error
+	if m.fabric.IsClient() || m.hasCoreSupport.Load() && seed.JoinsAsClient {
+		err = m.useCoresOf(ctx, seed)
+	} else {
+		err = m.joinServerOf(ctx, seed)
 	}
-	return ticks.Await(ctx, 10*time.Millisecond, m.fabric.Connected)
+	if err == nil && ticks.Await(ctx, 10*time.Millisecond, m.fabric.Connected) != nil {
+		err = fmt.Errorf("node: cannot connect to the cluster's NATS servers: %w", cmp.Or(m.fabric.Ready(), context.Cause(ctx)))
+	}
+	return err
+}
+
+// joinServerOf starts the embedded NATS server with a route to the server of a seed node, or to that of a core
+// node if the seed node has none. One route is enough, because NATS discovers the other servers through it.
+func (m *Member) joinServerOf(ctx context.Context, seed hello) error {
+	member, route := seed.Node, seed.NATSRoute
+	if route == "" && len(seed.Cores) > 0 {
+		member, route = seed.Cores[0].Node, seed.Cores[0].NATSRoute
+	}
+	if route == "" {
+		return m.fabric.Admit(ctx)
+	}
+	if seed.HasJetStream || !m.cfg.HasNATSRoutes { // otherwise the seed may be waiting for this node to form the JetStream cluster
+		if err := m.fabric.Follow(member); err != nil {
+			return err
+		}
+	}
+	return m.fabric.Admit(ctx, "nats://"+route)
 }
 
 // fetchFirstRing records the ID of the cluster that accepted this node. It then fetches the

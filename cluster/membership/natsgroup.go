@@ -20,6 +20,7 @@ import (
 	"hawser/cluster/fabric/streams"
 	"hawser/cluster/placement"
 	"hawser/cluster/ring"
+	"hawser/proto/support/conditions"
 	"hawser/proto/support/ticks"
 	"hawser/proto/textfile"
 )
@@ -91,22 +92,32 @@ const (
 )
 
 // Run tracks the nodes that are removed from the ring. While this node is the leader, Run
-// also expels the NATS servers of those nodes. It returns when ctx is done.
+// also expels the NATS servers of those nodes, and changes the roles of the nodes. It returns when
+// ctx is done.
 func (g *NATSGroup) Run(ctx context.Context) {
+	stuck := g.member.log.New(conditions.Kind{
+		Began: "the leader is waiting to change the set of core nodes",
+		Over:  "the change of the core nodes is no longer blocked",
+		Grace: time.Minute,
+	})
 	for now := range ticks.Each(ctx, expelInterval) {
 		g.fabric.SetClusterID(g.member.ClusterID())
 		ids := ring.NodeIDs(g.member.View())
 		g.trackRemoved(ids)
-		g.fabric.Readmit(&g.readmitter, ids, now)
+		g.fabric.Readmit(&g.readmitter, slices.DeleteFunc(slices.Clone(ids), g.isClient), now)
 		if !g.member.leader.IsLocal() {
 			g.clearOrphans()
+			stuck.Report(nil)
 			continue
 		}
 		for _, s := range g.dueForExpulsion(ids, now) {
 			g.removeServer(ctx, s)
 		}
+		stuck.Report(g.adjustCore(ctx, now))
 	}
 }
+
+func (g *NATSGroup) isClient(node string) bool { return g.member.View().Node(node).GetNatsClient() }
 
 // clearOrphans stops tracking the NATS servers of non-members, because only the leader
 // expels those servers.

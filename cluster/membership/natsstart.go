@@ -1,12 +1,15 @@
 package membership
 
-import "hawser/cluster/ring"
+import (
+	"hawser/cluster/fabric"
+	"hawser/cluster/ring"
+)
 
-// NATSRoutes returns the route URLs of the embedded NATS servers of all nodes except self.
+// NATSRoutes returns the route URLs of the embedded NATS servers of all core nodes except self.
 func NATSRoutes(view *ring.View, self string) (routes []string) {
-	for _, n := range view.State.GetNodes() {
-		if at := n.GetNatsRoute(); at != "" && n.GetId() != self {
-			routes = append(routes, "nats://"+at)
+	for _, n := range ring.CoreNodes(view.State) {
+		if n.GetId() != self {
+			routes = append(routes, "nats://"+n.GetNatsRoute())
 		}
 	}
 	return routes
@@ -27,4 +30,17 @@ func (s *StartupStatus) IsAlone(cfg Config) bool {
 // which it creates the cluster.
 func (s *StartupStatus) HoldsNATS(cfg Config) bool {
 	return s.Outside || cfg.BootstrapExpect > 1 && !cfg.HasNATSRoutes && len(s.Last.State.GetNodes()) == 0
+}
+
+// Role returns the role in which the node starts. If it turns out to be outdated, FollowRole changes it.
+func (s *StartupStatus) Role(cfg Config) fabric.Role {
+	switch {
+	case s.Outside || cfg.Record.GetNatsRoute() == "":
+		return fabric.Core // the server is held until the role is known
+	case s.isClient:
+		return fabric.Client
+	case len(ring.CoreNodes(s.Last.State)) > int(max(s.Last.State.GetCore().GetSize(), ring.DefaultCoreSize)):
+		return fabric.Mesh
+	}
+	return fabric.Core
 }

@@ -92,20 +92,23 @@ func HasGone(record *clusterv1.Node) bool {
 
 // Forwarder returns the node that forwards publications between a channel's two NATS
 // subjects. The forwarder is the active node with the lowest ID or, if no node is active,
-// the draining node with the lowest ID. The choice depends only on the ring, so it does not
-// require a quorum.
-func Forwarder(v *ring.View) (first string) {
-	for _, state := range []clusterv1.NodeState{clusterv1.NodeState_NODE_STATE_ACTIVE, clusterv1.NodeState_NODE_STATE_DRAINING} {
-		for _, r := range v.State.GetNodes() {
-			if r.GetState() == state && (first == "" || r.GetId() < first) {
-				first = r.GetId()
+// the draining node with the lowest ID. Clients of core nodes come last. The choice depends only
+// on the ring, so it does not require a quorum.
+func Forwarder(v *ring.View) string {
+	for _, isClient := range []bool{false, true} {
+		for _, state := range []clusterv1.NodeState{clusterv1.NodeState_NODE_STATE_ACTIVE, clusterv1.NodeState_NODE_STATE_DRAINING} {
+			first := ""
+			for _, r := range v.State.GetNodes() {
+				if r.GetState() == state && r.GetNatsClient() == isClient && (first == "" || r.GetId() < first) {
+					first = r.GetId()
+				}
+			}
+			if first != "" {
+				return first
 			}
 		}
-		if first != "" {
-			break
-		}
 	}
-	return first
+	return ""
 }
 
 // mayPropose reports whether the given node is allowed to submit c. A node may only submit

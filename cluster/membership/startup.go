@@ -33,6 +33,7 @@ type StartupStatus struct {
 	Outside     bool          // the node must join the cluster before it starts its NATS server
 	HasSettings bool          // the last ring or another node shows that the cluster has stored settings
 	removed     bool          // the node was a member but has been removed
+	isClient    bool          // the newest known ring shows the node as a client of the core nodes
 	earlier     *earlierStart // the node's previous incarnation according to other nodes; nil if unknown
 }
 
@@ -51,6 +52,7 @@ func CheckMembership(ctx context.Context, cfg Config, web *http.Client) (*Startu
 	follower.Close()
 	s.HasSettings = s.Last.State.GetSettingsHash() != 0
 	cluster, self := s.Last.State.GetClusterId(), cfg.Record.GetId()
+	s.isClient = s.Last.Node(self).GetNatsClient()
 	if cfg.Continues {
 		return s, nil // the previous process was a member a moment ago
 	}
@@ -66,6 +68,9 @@ func CheckMembership(ctx context.Context, cfg Config, web *http.Client) (*Startu
 		s.HasSettings = s.HasSettings || h.HasSettings
 		if h.Cluster == cluster && h.You != nil {
 			s.earlier = h.You
+			if h.ModifyIndex > s.Last.State.GetModifyIndex() {
+				s.isClient = h.JoinsAsClient
+			}
 		}
 	}
 	if cluster == "" {

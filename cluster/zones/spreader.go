@@ -116,7 +116,7 @@ func (s *Spreader) step(ctx context.Context, now time.Time) {
 	case s.current != nil:
 		s.followMove(ctx, nats, now)
 	case now.Sub(s.stableSince) >= stableFor:
-		s.startMove(ctx, zonesByNode(view), nats, now)
+		s.startMove(ctx, zonesByServer(view), nats, now)
 	}
 }
 
@@ -125,7 +125,9 @@ func (s *Spreader) step(ctx context.Context, now time.Time) {
 func (s *Spreader) trackStability(view *ring.View, nats *api.NATS, now time.Time) {
 	nodes := map[string]nodeState{}
 	for _, n := range view.State.GetNodes() {
-		nodes[n.GetId()] = nodeState{n.GetZone(), n.GetIncarnation()}
+		if !n.GetNatsClient() {
+			nodes[n.GetId()] = nodeState{n.GetZone(), n.GetIncarnation()}
+		}
 	}
 	if !maps.Equal(nodes, s.nodes) || !isHealthy(view, nats) {
 		s.stableSince = now
@@ -137,14 +139,21 @@ func (s *Spreader) trackStability(view *ring.View, nats *api.NATS, now time.Time
 	s.nodes = nodes
 }
 
-// isHealthy reports whether every node is active and is running an embedded NATS server. It
-// returns false during a rolling restart, during a node removal, and while the ring is
-// frozen.
+// isHealthy reports whether every core node is active and is running an embedded NATS server. It
+// returns false during a rolling restart, during a node removal or a change of roles, and while the
+// ring is frozen.
 func isHealthy(view *ring.View, nats *api.NATS) bool {
-	nodes := view.State.GetNodes()
+	nodes := slices.DeleteFunc(slices.Clone(view.State.GetNodes()), (*clusterv1.Node).GetNatsClient)
 	return nats != nil && nats.Leader != "" && len(nats.Servers) == len(nodes) && !view.State.GetFrozen() &&
 		!slices.ContainsFunc(nats.Servers, func(s api.NATSServer) bool { return !s.Up || !s.Member }) &&
 		!slices.ContainsFunc(nodes, func(n *clusterv1.Node) bool { return n.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE })
+}
+
+// zonesByServer returns the zones of the nodes that can store replicas.
+func zonesByServer(view *ring.View) map[string]string {
+	zoneOf := zonesByNode(view)
+	maps.DeleteFunc(zoneOf, func(node, _ string) bool { return view.Node(node).GetNatsClient() })
+	return zoneOf
 }
 
 // startMove starts moving the next replica, if necessary. It uses the cached NATS state

@@ -78,7 +78,7 @@ func (m *Member) Removed() <-chan error { return m.removed }
 
 // Run implements component.Runner.
 func (m *Member) Run(ctx context.Context) {
-	component.RunAll(ctx, m.member.FollowRing, func(ctx context.Context) { m.removed <- m.member.AwaitRemoval(ctx) })
+	component.RunAll(ctx, m.member.FollowRing, m.member.FollowRole, func(ctx context.Context) { m.removed <- m.member.AwaitRemoval(ctx) })
 }
 
 // RunUntilStop implements component.ServingRunner.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"hawser/cluster/fabric"
 	"hawser/cluster/membership"
 	"hawser/cluster/peer"
 	"hawser/cluster/ring"
@@ -29,6 +30,7 @@ func LoadStanding(ctx context.Context, env component.Env, addrs machine.Addrs, i
 	cfg := env.Config()
 	s.config = membershipConfig(cfg, addrs, env.Version)
 	s.config.HasNATSRoutes = len(cfg.NATS.Routes) > 0
+	s.config.HasJetStream = cfg.NATS.JetStream
 	s.config.Continues, s.config.HeartbeatSeq = inherited != nil, inherited.GetHeartbeatSeq()
 	s.status, err = membership.CheckMembership(ctx, s.config, web)
 	return s, err
@@ -42,6 +44,9 @@ func (s Standing) HasSettings() bool { return s.status.HasSettings }
 
 // HoldsNATS reports whether the embedded NATS server must not start until the node has entered its cluster.
 func (s Standing) HoldsNATS() bool { return s.status.HoldsNATS(s.config) }
+
+// Role returns the role in which the node starts.
+func (s Standing) Role() fabric.Role { return s.status.Role(s.config) }
 
 // IsAlone reports whether the node was the only member when it last ran, or is about to create a cluster by itself.
 func (s Standing) IsAlone() bool { return s.status.IsAlone(s.config) }

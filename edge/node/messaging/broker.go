@@ -61,6 +61,7 @@ type Broker struct {
 
 var (
 	_ component.Runner            = (*Broker)(nil)
+	_ component.ServingRunner     = (*Broker)(nil)
 	_ component.Closer            = (*Broker)(nil)
 	_ component.TroubleReporter   = (*Broker)(nil)
 	_ component.HeartbeatReporter = (*Broker)(nil)
@@ -91,6 +92,7 @@ func (br *Broker) configure(cfg config.Config) (f fabric.Config, err error) {
 	f = FabricConfig(cfg, br.env.Log, br.env.Metrics)
 	f.RecoveryLimits = func() (int, int) { return recoveryLimits(br.env.Config().Edge) }
 	f.Embedded.Held, f.Embedded.Alone = d.Standing.HoldsNATS(), d.Standing.IsAlone()
+	f.Role = d.Standing.Role()
 	f.Embedded.Cluster.Routes = clustering.NATSRoutes(cfg, d.Standing.LastRing())
 	f.Embedded.Cluster.Listen = cmp.Or(d.Host.RouteListen, f.Embedded.Cluster.Listen)
 	f.Conditions, f.Inherited = br.env.Conditions, d.Inherited.GetServer()
@@ -118,6 +120,13 @@ func (br *Broker) PresenceSink() presence.Sink { return br.inbox }
 // Run implements component.Runner.
 func (br *Broker) Run(ctx context.Context) {
 	component.RunAll(ctx, br.history.Run, br.lossLoop, br.standAsideLoop)
+}
+
+// RunUntilStop implements component.ServingRunner. When the node begins to stop, the nodes that use its
+// NATS server move to another core node.
+func (br *Broker) RunUntilStop(ctx context.Context) {
+	<-ctx.Done()
+	br.fabric.HandOffClients(br.env.Life.Killed())
 }
 
 // Troubles implements component.TroubleReporter.

@@ -46,7 +46,7 @@ func (br *Broker) otherMembers(startsAlone bool) map[string]bool {
 	}
 	others := make(map[string]bool, len(nodes))
 	for _, record := range nodes {
-		if record.GetId() != br.env.Node {
+		if record.GetId() != br.env.Node && !record.GetNatsClient() {
 			others[record.GetId()] = !membership.HasGone(record)
 		}
 	}

@@ -73,6 +73,7 @@ func (up *Upgrader) depart(ctx context.Context, d *departure) (err error) {
 	if err := up.keepForNextProcess(d); err != nil {
 		return err
 	}
+	up.deps.Fabric.HandOffClients(ctx)
 	d.report.Moved = up.moveUncarriable(ctx, d.carrier)
 	if err := errors.Join(context.Cause(ctx), d.checked.Unchanged()); err != nil {
 		return err
