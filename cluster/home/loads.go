@@ -20,6 +20,8 @@ type Loads struct {
 	// served counts the clients that this node has served itself since the last report.
 	// servedBefore is the same count for the previous reporting interval.
 	served, servedBefore int
+
+	drain drainCounts
 }
 
 // Update stores a load report from the leader. It ignores reports from an earlier term, which
@@ -35,6 +37,7 @@ func (l *Loads) Update(m *clusterv1.Loads) {
 		l.recent[n.GetNode()] = !n.GetLate()
 	}
 	l.served, l.servedBefore = 0, l.served
+	l.drain.recordReport()
 }
 
 // Of returns the estimated session count of a node. It can be used as a ring.Load.
