@@ -11,6 +11,7 @@
 //   - snapshots copies streams to and from backups.
 //   - embedded runs a NATS server inside the node.
 //   - gate adds TLS and credentials for tenants to the ports of that server.
+//   - uplink connects a node without a server to that of a core node.
 //   - leaf runs the separate NATS server that carries a link between two regions.
 //   - streams contains the code that all JetStream streams share.
 //   - status defines the errors.
@@ -21,6 +22,7 @@
 //
 //   - A link is one NATS connection. The control link sends messages, and the data links
 //     receive them. A lane is a data link together with its queue and its dispatch goroutine.
+//   - A core node runs an embedded server. A client is a node that uses the server of a core node.
 //   - An interest is the NATS subscription for one channel, shared by all local
 //     subscribers.
 //   - A direct message is addressed to a user or a session. Every node receives it through
@@ -61,7 +63,7 @@
 //	_hw.store.<name>.<tenant>.<channel> into an indirect stream, which cannot listen on hw.pub
 //	_hw.server.<node>                   heartbeat of a node with a clustered embedded server
 //	_hw.peer.<node>                     heartbeat of any other node
-//	_hw.barrier                         request that every node answers
+//	_hw.barrier                         request that every node answers, except for clients
 //	_hw.<other>                         between nodes; see Fabric.Tell
 //
 // Messages on hw.in and hw.rpc carry the Hw-User and Hw-Session headers, and messages on
@@ -94,9 +96,11 @@
 //   - changeLoop applies new channel rules. strayLoop then resumes the held writes.
 //   - canaryLoop sends the canary.
 //   - heartbeatLoop sends the node's heartbeats. The table of peers has its own mutex.
+//   - coreLoop keeps a client on the best core node, and groupLoop fetches the members of JetStream
+//     for it. They run only if the embedded servers are clustered.
 //   - history.Retirer.Loop removes the subjects from streams that no channel class uses any
 //     more.
-//   - history.History, state.Store and embedded.Server.Watch run further goroutines, which are
+//   - history.History, state.Store, package uplink and embedded.Server.Watch run further goroutines, which are
 //     described in their own packages.
 //
 // nats.go and nats-server also run goroutines, which Close stops.

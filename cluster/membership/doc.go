@@ -18,6 +18,7 @@
 //     NATS.
 //   - NATSGroup: the set of NATS servers embedded in the nodes. When a node is removed, its
 //     server is expelled from the set.
+//   - Core node: a node that runs one of those servers. Any other node is a client of the core nodes.
 //
 // The functions in rules.go are pure, so the simulator can use them too.
 //
@@ -25,7 +26,7 @@
 //
 // Open starts the HTTP server on the peer port, and Close waits for it to exit. The caller
 // is responsible for running the following loops: Member.Enter, Member.FollowRing,
-// Member.SealJournal, Member.AwaitRemoval and NATSGroup.Run.
+// Member.FollowRole, Member.SealJournal, Member.AwaitRemoval and NATSGroup.Run.
 //
 // The only queue is Member.behind, which has capacity 1. A request to fetch the ring is
 // dropped if another request is already pending.

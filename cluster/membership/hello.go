@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
+	"time"
 
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
@@ -38,6 +40,8 @@ type hello struct {
 	HasCore bool `json:"has_core,omitempty"`
 	// JoinsAsClient is true if the requesting node should not run a NATS server.
 	JoinsAsClient bool `json:"joins_as_client,omitempty"`
+	// IsForming is true while some of the nodes that created the cluster together are not in the ring yet.
+	IsForming bool `json:"is_forming,omitempty"`
 	// You describes the node named in the "node" query parameter. It is nil if that node is
 	// not in the ring.
 	You *earlierStart `json:"you,omitempty"`
@@ -81,11 +85,22 @@ func (m *Member) ServeHello(w http.ResponseWriter, r *http.Request) {
 			h.Cores = append(h.Cores, helloCore{id, view.Node(id).GetPeerAddr(), view.Node(id).GetNatsRoute()})
 		}
 	}
+	h.IsForming = m.isForming(view)
 	if m.fabric.IsClient() {
 		h.NATSRoute = ""
 	}
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(h) // if the write fails, the requesting node retries
+}
+
+// formingTime limits how long joins wait for a founding node, which may have failed before it registered.
+const formingTime = 30 * time.Second
+
+// isForming returns the value of hello.IsForming.
+func (m *Member) isForming(view *ring.View) bool {
+	nodes := view.State.GetNodes()
+	isOld := func(n *clusterv1.Node) bool { return time.Since(time.UnixMilli(n.GetJoinedMs())) > formingTime }
+	return m.cfg.BootstrapExpect > 1 && len(nodes) < m.cfg.BootstrapExpect && !slices.ContainsFunc(nodes, isOld)
 }
 
 func (m *Member) requestHello(ctx context.Context, seed string) (hello, error) {

@@ -284,6 +284,9 @@ func (m *Member) startNATS(ctx context.Context) error {
 			}
 		}
 	}
+	if seed.IsForming && !m.cfg.HasNATSRoutes { // the role depends on the number of core nodes
+		return errors.New("node: waiting for the nodes that are creating the cluster")
+	}
 	ctx, cancel := context.WithTimeout(ctx, 2*requestTimeout)
 	defer cancel()
 	// An operator who lists nats.routes has asked for a full mesh.

@@ -19,7 +19,7 @@
 // Once a server has connected over a route, JetStream counts it toward the quorum. A new
 // node's server therefore does not start until Admit is called. When a node is removed from
 // the placement ring, the leader node calls RemoveServer to remove that node's server from
-// JetStream.
+// JetStream. The same happens when a core node is demoted, which then calls RetireStore.
 //
 // # TLS
 //

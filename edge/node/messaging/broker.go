@@ -40,6 +40,8 @@ type Deps struct {
 	Usage     *usage.Meter
 	Telemetry *otlp.Telemetry
 	Hold      *backup.Hold // active while a restore replaces the streams
+	// IsHandingOver reports whether the node is stopping for an in-place upgrade.
+	IsHandingOver func() bool
 	// Share adds the channels that are shared with other regions to the fabric's configuration. It
 	// returns nil outside a named region.
 	Share func(*fabric.Config, homes.Receiver) *homes.Service
@@ -126,7 +128,9 @@ func (br *Broker) Run(ctx context.Context) {
 // NATS server move to another core node.
 func (br *Broker) RunUntilStop(ctx context.Context) {
 	<-ctx.Done()
-	br.fabric.HandOffClients(br.env.Life.Killed())
+	if !br.deps.IsHandingOver() { // an upgrade has done this before it paused the connections
+		br.fabric.HandOffClients(br.env.Life.Killed())
+	}
 }
 
 // Troubles implements component.TroubleReporter.

@@ -75,6 +75,7 @@ func (up *Upgrader) depart(ctx context.Context, d *departure) (err error) {
 	}
 	up.deps.Fabric.HandOffClients(ctx)
 	d.report.Moved = up.moveUncarriable(ctx, d.carrier)
+	up.deps.Fabric.HandOffClients(ctx) // some may have returned if the previous step took minutes
 	if err := errors.Join(context.Cause(ctx), d.checked.Unchanged()); err != nil {
 		return err
 	}
