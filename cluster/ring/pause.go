@@ -1,6 +1,7 @@
 package ring
 
 import (
+	"cmp"
 	"time"
 
 	clusterv1 "hawser/proto/cluster/v1"
@@ -16,4 +17,12 @@ const MaxPause = 15 * time.Second
 // answer depends on the node's clock, so the failure detector measures the pause itself.
 func IsPaused(n *clusterv1.Node, now time.Time) bool {
 	return IsUp(n) && n.GetPausedAtMs() != 0 && now.Sub(time.UnixMilli(n.GetPausedAtMs())).Abs() < MaxPause
+}
+
+// MaxAbsent returns how many nodes may be paused or restarted together in a cluster of the given size.
+// Even if none of them returns, the leader evicts them instead of freezing the ring.
+func MaxAbsent(nodes int, freezePermille uint32) int {
+	const neverFreeze = 2 // nodes; see health.Gate.TooMany
+	permille := min(cmp.Or(freezePermille, DefaultFreezePermille), DefaultFreezePermille)
+	return max(neverFreeze, nodes*int(permille)/1000)
 }
