@@ -89,7 +89,7 @@ func (s *Server) toAPINode(v *ring.View, n *clusterv1.Node, leader string) api.N
 		Zone: n.GetZone(), Pool: n.GetPool(), Program: n.GetProgram(), CommandSet: n.GetCommandSet(), VoterEligible: n.GetVoterEligible(),
 		Leader: n.GetId() == leader, Joined: timeFromMillis(n.GetJoinedMs()), ModifyIndex: n.GetModifyIndex(), Drain: drainOf(n.GetDrain()),
 		PausedSince: pausedSince(n, s.deps.Now()),
-		NATSRole:    natsRoleOf(n),
+		NATSRole:    natsRoleOf(v.State, n),
 	}
 }
 

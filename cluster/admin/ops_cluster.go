@@ -114,7 +114,7 @@ func (s *Server) getCheckup(c *call) (any, error) {
 		return nil, err
 	}
 	found := state.Findings()
-	return api.Checkup{OK: len(found) == 0, Findings: append([]api.Finding{}, found...), Unsure: state.Unsure()}, nil
+	return api.Checkup{OK: len(found) == 0, Findings: append([]api.Finding{}, found...), Unsure: state.Unsure(), Advice: state.Advice()}, nil
 }
 
 // checkupState uses only the view and the source of c.

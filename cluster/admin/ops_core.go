@@ -2,6 +2,9 @@ package admin
 
 import (
 	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
 
 	"hawser/cluster/admin/api"
 	"hawser/cluster/ring"
@@ -16,35 +19,50 @@ func (s *Server) setCore(c *call) (any, error) {
 		return nil, err
 	}
 	cmd := setCoreCommand(input)
-	if err := c.checkBeforeRaise(cmd); err != nil {
-		return nil, err
+	if c.view.State.GetCommandSet() >= ring.CoreSet {
+		return c.submitCommand(cmd)
 	}
-	raised, err := c.raiseCommandSet(ring.CoreSet, coreFeature)
+	index, err := c.ifMatch()
 	if err != nil {
 		return nil, err
 	}
+	if have := c.view.State.GetModifyIndex(); index != 0 && index != have {
+		return nil, api.Errorf(api.ReasonPreconditionFailed, "the cluster's modify_index is %d, not %d", have, index)
+	}
+	c.r.Header.Del("If-Match") // raising the command set changes the index
+	if err := c.enableCoreSet(cmd); err != nil {
+		return nil, err
+	}
 	outcome, err := c.submitCommand(cmd)
-	if err == nil && raised {
+	if err == nil {
 		outcome.Message = fmt.Sprintf("core nodes enable Raft command set %d, so nodes cannot be downgraded to a release without them", ring.CoreSet)
 	}
 	return outcome, err
 }
 
-// checkBeforeRaise returns the error with which cmd would fail even with its command set. An invalid
-// request must not raise the command set, because that cannot be undone.
-func (c *call) checkBeforeRaise(cmd *clusterv1.Command) error {
-	raised := ring.Public(c.view.State)
-	raised.CommandSet = max(raised.CommandSet, cmd.GetCommandSet())
-	_, result, err := c.applyToState(raised, cmd)
-	if err == nil {
-		_, err = c.toOutcome(cmd, result)
+// enableCoreSet raises the command set for core nodes, unless one of the commands that follow would
+// fail even then. A refused request must not raise the command set, because that cannot be undone.
+func (c *call) enableCoreSet(following ...*clusterv1.Command) error {
+	state := proto.CloneOf(c.view.State)
+	state.CommandSet = max(state.CommandSet, ring.CoreSet)
+	for _, cmd := range following {
+		next, result, err := c.applyToState(state, proto.CloneOf(cmd))
+		if err == nil {
+			_, err = c.toOutcome(cmd, result)
+		}
+		c.result = nil // the result was only simulated
+		if err != nil {
+			return err
+		}
+		state = next
 	}
-	c.result = nil // the result was only simulated
+	_, err := c.raiseCommandSet(ring.CoreSet, coreFeature)
 	return err
 }
 
 // enableCoreForJoin switches a cluster with three NATS servers to core nodes when a fourth node joins.
-func (c *call) enableCoreForJoin(input *api.Join) error {
+// The register parameter is the command that will add the node.
+func (c *call) enableCoreForJoin(input *api.Join, register *clusterv1.Command) error {
 	state := c.view.State
 	if input.NATSRole == "" || state.GetCore() != nil {
 		return nil
@@ -52,10 +70,11 @@ func (c *call) enableCoreForJoin(input *api.Join) error {
 	if input.NATSRole != api.RoleClient && !ring.JoinsAsClient(state, input.Node.ID) {
 		return nil
 	}
-	if _, err := c.raiseCommandSet(ring.CoreSet, coreFeature); err != nil {
+	cmd := setCoreCommand(api.Core{Size: ring.DefaultCoreSize})
+	if err := c.enableCoreSet(cmd, register); err != nil {
 		return err
 	}
-	return c.prepare(setCoreCommand(api.Core{Size: ring.DefaultCoreSize}))
+	return c.prepare(cmd)
 }
 
 func setCoreCommand(core api.Core) *clusterv1.Command {
@@ -65,19 +84,32 @@ func setCoreCommand(core api.Core) *clusterv1.Command {
 	}
 }
 
+// hasCoreNodes is false after a cluster has moved to external NATS, although its state keeps the roles.
+func hasCoreNodes(state *clusterv1.State) bool {
+	return slices.ContainsFunc(state.GetNodes(), ring.IsCore)
+}
+
 func coreOf(state *clusterv1.State) *api.Core {
-	if state.GetCore() == nil {
+	if state.GetCore() == nil || !hasCoreNodes(state) {
 		return nil
 	}
 	return &api.Core{Size: state.GetCore().GetSize(), Preferred: state.GetCore().GetPreferred()}
 }
 
-func natsRoleOf(n *clusterv1.Node) string {
+func natsRoleOf(state *clusterv1.State, n *clusterv1.Node) string {
 	switch {
 	case ring.IsCore(n):
 		return api.RoleCore
-	case n.GetNatsClient():
+	case n.GetNatsClient() && hasCoreNodes(state):
 		return api.RoleClient
 	}
 	return ""
+}
+
+// openRouteOf returns the address of a node's NATS route port, or "" if the node does not open one.
+func openRouteOf(n *clusterv1.Node) string {
+	if !ring.IsCore(n) {
+		return ""
+	}
+	return n.GetNatsRoute()
 }

@@ -81,7 +81,7 @@ func (s *Server) enroll(c *call) (any, error) {
 	out.Voter = token.GetVoter()
 	for _, n := range c.view.State.GetNodes() {
 		out.Members = append(out.Members, api.EnrollmentMember{ID: n.GetId(), Up: ring.IsUp(n),
-			AdminURL: n.GetAdminUrl(), PeerAddr: n.GetPeerAddr(), NATSRoute: n.GetNatsRoute()})
+			AdminURL: n.GetAdminUrl(), PeerAddr: n.GetPeerAddr(), NATSRoute: openRouteOf(n)})
 	}
 	return out, nil
 }

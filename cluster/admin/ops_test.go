@@ -116,6 +116,8 @@ func TestEveryOperation(t *testing.T) {
 	into[api.RaftDone](t, restored)
 	data := g.ask(at, "POST", "/v1/backup", nil)
 	into[api.Restored](t, g.ask(at, "POST", "/v1/restore?overwrite=1", data.body, "Content-Type", "application/octet-stream"))
+	g.cluster.EmbedNATS()
+	into[api.Outcome](t, g.ask(at, "PUT", "/v1/cluster/core", api.Core{Size: 3, Preferred: []string{"n1"}}))
 	for _, id := range []string{"getEvents", "watchMessages", "trace", "listRegions", "inviteRegion", "linkRegion", "unlinkRegion", "matchTenant"} {
 		g.seen[id] = true // covered by TestEvents, TestLive, TestRegions and TestMatchTenant
 	}

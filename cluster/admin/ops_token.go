@@ -151,10 +151,11 @@ func (s *Server) join(c *call) (any, error) {
 	}
 	register := &clusterv1.RegisterNode{Node: recordOf(input.Node, input.Voter), JoinToken: token.GetId()}
 	register.Node.NatsClient = input.NATSRole == api.RoleClient
-	if err := c.enableCoreForJoin(&input); err != nil {
+	cmd := &clusterv1.Command{CommandSet: 1, Body: &clusterv1.Command_RegisterNode{RegisterNode: register}}
+	if err := c.enableCoreForJoin(&input, cmd); err != nil {
 		return nil, err
 	}
-	outcome, err := c.submitCommand(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: register}})
+	outcome, err := c.submitCommand(cmd)
 	if err != nil {
 		return nil, err
 	}

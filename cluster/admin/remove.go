@@ -66,6 +66,9 @@ func (s *Server) removeNode(c *call) (any, error) {
 		return outcome, err
 	}
 	said := []string{"the node needs a new join token to rejoin"}
+	if ring.IsCore(n) && slices.ContainsFunc(c.view.State.GetNodes(), (*clusterv1.Node).GetNatsClient) {
+		said = append(said, "the leader will make another node a core node")
+	}
 	if err := s.removeVoter(c, id); err != nil {
 		said = append(said, fmt.Sprintf("the node is still in the Raft group, and the autopilot will remove it: %v", err))
 	}

@@ -188,6 +188,7 @@ func (c *Cluster) Follower(id string) *Member { return &Member{c, id, false} }
 // Deps returns the dependencies for the member's admin server.
 func (m *Member) Deps() admin.Deps {
 	deps := admin.Deps{Feed: m, Leader: m.Leader, Restart: m.restart, Upgrader: m, Overview: m, Forecast: exampleForecast}
+	deps.Servers = natsServers{m.cluster}
 	clients := &m.cluster.clients
 	deps.Sessions, deps.Channels, deps.Messages, deps.Tracer = clients, clients, clients, clients
 	if m.votes {

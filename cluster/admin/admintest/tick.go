@@ -7,7 +7,7 @@ import (
 
 // Tick simulates one second of activity. Draining nodes move sessions to an active node at
 // their drain rate. An empty node leaves the cluster if its drain has the leave option set.
-// A running rebalance also advances at its rate.
+// A running rebalance also advances at its rate, and one node may change its role.
 func (c *Cluster) Tick() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -19,6 +19,7 @@ func (c *Cluster) Tick() {
 	if r := c.view.State.GetRebalance(); r.GetState() == clusterv1.RebalanceState_REBALANCE_STATE_RUNNING {
 		c.advanceRebalance(r)
 	}
+	c.advanceRoles()
 }
 
 func (c *Cluster) advanceDrain(n *clusterv1.Node) {

@@ -9,6 +9,9 @@ type Checkup struct {
 	// Unsure lists the results of inconclusive checks, which may or may not indicate
 	// problems. These results do not affect the "ok" field.
 	Unsure []Finding `json:"unsure,omitempty"`
+	// Advice lists recommended changes to a cluster that works as it is. They do not affect the "ok"
+	// field.
+	Advice []Finding `json:"advice,omitempty"`
 }
 
 // Finding is one problem found by a health check.

@@ -50,7 +50,7 @@ type EnrollmentMember struct {
 	AdminURL string `json:"admin_url"`
 	// PeerAddr is the host:port of the node's peer port.
 	PeerAddr string `json:"peer_addr"`
-	// NATSRoute is the host:port for NATS routes. It is absent if NATS is external.
+	// NATSRoute is the host:port for NATS routes. It is absent if the node runs no NATS server.
 	NATSRoute string `json:"nats_route,omitempty"`
 }
 

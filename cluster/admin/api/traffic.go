@@ -88,6 +88,8 @@ type Part struct {
 	Name string `json:"name"`
 	// State is "ok", "warning" or "failed".
 	State string `json:"state" enum:"ok,warning,failed"`
+	// Core is true for a core node, provided that the cluster also has client nodes.
+	Core bool `json:"core,omitempty"`
 	// Count is the number of client connections on the component.
 	Count uint64 `json:"count,omitempty"`
 	// Text describes the component's status, including the reason for a warning or failure.

@@ -53,6 +53,7 @@ type State struct {
 func (s State) Findings() []api.Finding {
 	all := new(findings)
 	s.checkStreams(all)
+	s.checkCore(all)
 	s.checkZones(all)
 	s.checkCluster(all)
 	s.checkReleases(all)
@@ -131,6 +132,8 @@ func (s State) checkStreams(all *findings) {
 	}
 	for _, server := range nats.Servers {
 		switch {
+		case s.isClientNode(server.Node):
+			all.add(server.Node, CoreRunbook, "the node is no longer a core node, but its NATS server is still a member of JetStream: %s", cmp.Or(server.Reason, "removal is pending"))
 		case !server.Member:
 			all.add(server.Node, "remove-a-node", "the node was removed, but its NATS server is still a member of JetStream: %s", cmp.Or(server.Reason, "removal is pending"))
 		case !server.Up:

@@ -19,6 +19,7 @@ var causalOrder = [][]string{
 	{"lost-quorum"},
 	{"frozen-ring", "nats-loss", "leadership-flaps", ReleaseRunbook},
 	{"a-node-is-not-ready"},
+	{CoreRunbook},
 	{"what-survives", "grow-and-shrink", "a-node-is-unwell"},
 	{"clients-are-turned-away", "api-calls-fail", "messages-were-lost", "slow-clients"},
 	{"clients-are-lost"},

@@ -14,7 +14,7 @@ const UnsureRunbook = "the-doctor-is-unsure"
 // Unsure returns the results of the health checks on running nodes that were inconclusive.
 func (s State) Unsure() (all []api.Finding) {
 	for _, n := range s.Nodes.Nodes {
-		if n.Status == nil || n.State == "down" || n.State == "left" {
+		if n.Status == nil || !isRunning(n) {
 			continue
 		}
 		for _, t := range slices.Concat(n.Status.Unsure, n.Status.Troubles) { // an older leader lists inconclusive observations under Troubles
@@ -28,14 +28,14 @@ func (s State) Unsure() (all []api.Finding) {
 
 // findMissingServers reports active nodes whose NATS server is not a member of JetStream. A
 // node may legitimately use another node's server, so a missing server is reported only as
-// a possible cause of reduced fault tolerance.
+// a possible cause of reduced fault tolerance. In a cluster with core nodes, checkCore applies instead.
 func (s State) findMissingServers() (all []api.Finding) {
 	nats := s.Cluster.NATS
-	if nats == nil || nats.Leader == "" || !slices.ContainsFunc(s.Findings(), func(f api.Finding) bool { return f.Runbook == "what-survives" }) {
+	if s.Cluster.Core != nil || nats == nil || nats.Leader == "" || !slices.ContainsFunc(s.Findings(), func(f api.Finding) bool { return f.Runbook == "what-survives" }) {
 		return nil
 	}
 	for _, n := range s.Nodes.Nodes {
-		if n.State == "active" && !slices.ContainsFunc(nats.Servers, func(server api.NATSServer) bool { return server.Node == n.ID }) {
+		if n.State == "active" && s.Server(n.ID) == nil {
 			all = append(all, api.Finding{Where: n.ID, Runbook: UnsureRunbook,
 				What: "the node's NATS server is not a member of JetStream; if a node with this ID was recently removed, NATS may ignore the server for up to five minutes"})
 		}

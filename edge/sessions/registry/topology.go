@@ -97,6 +97,7 @@ func (t *topology) describeProtocols() string {
 func (t *topology) addNode(n *clusterv1.Node) {
 	id, a := n.GetId(), t.answers[n.GetId()]
 	part := api.Part{ID: nodePart(id), Kind: "node", Name: id, State: api.StateOK, Count: a.GetConnections()}
+	part.Core = ring.IsCore(n) && slices.ContainsFunc(t.nodes, (*clusterv1.Node).GetNatsClient)
 	switch {
 	case n.GetState() == clusterv1.NodeState_NODE_STATE_DOWN:
 		part.State, part.Text = api.StateFailed, "down: "+cmp.Or(n.GetReason(), "no reason given")

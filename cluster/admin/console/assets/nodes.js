@@ -41,11 +41,11 @@ function makeRow(node) {
   return row;
 }
 
-function updateRow(row, node) {
+function updateRow(row, node, showsRole) {
   row.node = node;
   const [name, state, weight, ...rest] = row.children;
   put(name.children[1], node.leader ? "leader" : "");
-  put(name.children[2], node.zone);
+  put(name.children[2], [node.zone, showsRole && node.nats_role === "core" && "core node"].filter(Boolean).join(", "));
   put(state.children[0], node.status?.suspect && node.state === "active" ? "suspect" : node.paused_since ? "paused" : node.state);
   state.children[0].dataset.state = state.children[0].textContent;
   state.children[0].title = escapeInvisible(node.status?.suspect || (node.paused_since && "replacing its process for an upgrade; connections stay open") || node.reason || "");
@@ -76,7 +76,8 @@ function showProgress(target, node) {
 
 /** Shows the nodes; each may have the progress of its drain. */
 export function showNodes(nodes) {
-  reconcile($("nodes"), nodes, (n) => n.id, makeRow, updateRow);
+  const hasClientNodes = nodes.some((n) => n.nats_role === "client");
+  reconcile($("nodes"), nodes, (n) => n.id, makeRow, (row, node) => updateRow(row, node, hasClientNodes));
 }
 
 async function openDrain(node) {

@@ -11,11 +11,11 @@ const words = { failed: "failed", warning: "needs attention", ok: "healthy" };
 
 let links = [];
 
-/** Many nodes become the ones to look at, the largest, and one part for all others. */
+/** In a large cluster, keeps the unhealthy nodes, the core nodes and the largest nodes, and merges the others. */
 function condense(topology) {
   const nodes = topology.parts.filter((p) => p.kind === "node");
   if (nodes.length <= MOST) return topology;
-  const shown = new Set([...nodes].sort((a, b) => worst[a.state] - worst[b.state] || (b.count ?? 0) - (a.count ?? 0)).slice(0, MOST - 1).map((n) => n.id));
+  const shown = new Set([...nodes].sort((a, b) => worst[a.state] - worst[b.state] || (b.core ?? false) - (a.core ?? false) || (b.count ?? 0) - (a.count ?? 0)).slice(0, MOST - 1).map((n) => n.id));
   const others = nodes.filter((n) => !shown.has(n.id));
   const rest = { id: "others", kind: "node", name: `${others.length} more nodes`, state: others.reduce((s, n) => (worst[n.state] < worst[s] ? n.state : s), "ok"), count: others.reduce((sum, n) => sum + (n.count ?? 0), 0) };
   const place = new Map(others.map((n) => [n.id, rest.id]));
@@ -41,7 +41,8 @@ function updatePart(item, part) {
   const [name, count, text] = item.children;
   put(name, part.name, true);
   put(count, part.kind === "node" || part.kind === "clients" ? number(part.count ?? 0) : "");
-  put(text, part.state === "ok" && part.kind === "node" ? "" : part.text ?? "");
+  const status = part.state === "ok" && part.kind === "node" ? "" : part.text;
+  put(text, [part.core && "core node", status].filter(Boolean).join(", "));
   item.title = escapeInvisible(part.text ?? words[part.state]);
 }
 

@@ -27,7 +27,8 @@ export async function refreshVerdict() {
   const spare = cluster.survives === undefined || all < 2 ? "" : ` The cluster ${cluster.survives ? `can survive the loss of ${count(cluster.survives, "node")}` : "cannot survive the loss of a node"}.`;
   put($("verdict-figures"), `${cluster.nodes.active ?? 0} of ${all} nodes active, ${count(cluster.sessions, "session")}.${spare}`);
   sessions = cluster.sessions;
-  reconcile($("findings"), found.slice(0, 20), (f) => `${f.where} ${f.runbook} ${f.what}`, makeFinding, (item, f) => {
+  const advice = (checkup.advice ?? []).map((f) => ({ ...f, what: `Advice: ${f.what}` }));
+  reconcile($("findings"), [...found, ...advice].slice(0, 20), (f) => `${f.where} ${f.runbook} ${f.what}`, makeFinding, (item, f) => {
     put(item.children[0], f.where);
     put(item.children[1], f.what);
     put(item.children[2], "Open the runbook");

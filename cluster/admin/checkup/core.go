@@ -1,0 +1,133 @@
+package checkup
+
+import (
+	"fmt"
+	"slices"
+
+	"hawser/cluster/admin/api"
+)
+
+// CoreRunbook is the anchor of the runbook section about core nodes.
+const CoreRunbook = "core-nodes"
+
+// maxMeshNodes is the size of the largest full mesh that needs no conversion. It equals the largest
+// number of core nodes.
+const maxMeshNodes = 5
+
+// CoreNodes returns the nodes that run a clustered NATS server, including those that are down.
+func (s State) CoreNodes() (cores []api.Node) {
+	reportsRoles := slices.ContainsFunc(s.Nodes.Nodes, func(n api.Node) bool { return n.NATSRole != "" }) // older releases do not
+	for _, n := range s.Nodes.Nodes {
+		if n.NATSRole == api.RoleCore || !reportsRoles && s.Server(n.ID) != nil {
+			cores = append(cores, n)
+		}
+	}
+	return cores
+}
+
+// Server returns a node's NATS server, or nil if the node is not a member of JetStream.
+func (s State) Server(id string) *api.NATSServer {
+	if s.Cluster.NATS == nil {
+		return nil
+	}
+	servers := s.Cluster.NATS.Servers
+	if i := slices.IndexFunc(servers, func(server api.NATSServer) bool { return server.Node == id }); i >= 0 {
+		return &servers[i]
+	}
+	return nil
+}
+
+// PendingRoleChange describes the next difference between the requested and the actual core nodes. It
+// returns "" if there is none.
+func (s State) PendingRoleChange() string {
+	if s.Cluster.Core == nil {
+		return ""
+	}
+	if s.Cluster.NATS == nil {
+		return "the state of the NATS servers is unknown"
+	}
+	cores := s.CoreNodes()
+	for _, n := range cores {
+		switch server := s.Server(n.ID); {
+		case server == nil:
+			return fmt.Sprintf("the NATS server of %s is not a member of JetStream", n.ID)
+		case !server.Up:
+			return fmt.Sprintf("the NATS server of %s is not responding", n.ID)
+		}
+	}
+	for _, server := range s.Cluster.NATS.Servers {
+		if !slices.ContainsFunc(cores, func(n api.Node) bool { return n.ID == server.Node }) {
+			return fmt.Sprintf("the NATS server of %s has not left JetStream yet", server.Node)
+		}
+	}
+	if want := s.wantedCoreNodes(); len(cores) != want {
+		return fmt.Sprintf("the number of core nodes is %d instead of %d", len(cores), want)
+	}
+	for _, n := range s.Nodes.Nodes {
+		if n.NATSRole == api.RoleClient && isRunning(n) && slices.Contains(s.Cluster.Core.Preferred, n.ID) {
+			return fmt.Sprintf("%s is not a core node yet", n.ID)
+		}
+	}
+	return ""
+}
+
+func (s State) wantedCoreNodes() int { return min(int(s.Cluster.Core.Size), len(s.Nodes.Nodes)) }
+
+func (s State) isClientNode(id string) bool {
+	return slices.ContainsFunc(s.Nodes.Nodes, func(n api.Node) bool { return n.ID == id && n.NATSRole == api.RoleClient })
+}
+
+func isRunning(n api.Node) bool { return n.State != "down" && n.State != "left" }
+
+// checkCore reports core nodes that are missing, or that are not members of JetStream.
+func (s State) checkCore(all *findings) {
+	if s.Cluster.Core == nil {
+		return
+	}
+	running := slices.DeleteFunc(s.CoreNodes(), func(n api.Node) bool { return !isRunning(n) })
+	if want := s.wantedCoreNodes(); len(running) < want {
+		all.add(wholeCluster, CoreRunbook, "only %d of %d core nodes are running", len(running), want)
+	}
+	if nats := s.Cluster.NATS; nats == nil || nats.Leader == "" {
+		return // the members of JetStream are unknown
+	}
+	for _, n := range running {
+		if s.Server(n.ID) == nil {
+			all.add(n.ID, CoreRunbook, "the node is a core node, but its NATS server is not a member of JetStream")
+		}
+	}
+}
+
+// Advice returns recommended changes to a cluster that works as it is.
+func (s State) Advice() []api.Finding {
+	all, cores := new(findings), s.CoreNodes()
+	switch {
+	case s.Cluster.Core == nil && len(cores) > maxMeshNodes:
+		all.add(wholeCluster, CoreRunbook, "%d nodes run NATS servers, and each one processes every subscription; to gain capacity, run hawser cluster core 3", len(cores))
+	case s.Cluster.Core == nil:
+	case len(cores) > s.wantedCoreNodes():
+		all.add(wholeCluster, CoreRunbook, "the cluster has %d core nodes instead of %d; the leader demotes one at a time", len(cores), s.wantedCoreNodes())
+	default:
+		s.checkCoreZones(cores, all)
+	}
+	return *all
+}
+
+// checkCoreZones reports a zone that should give one of its core nodes to another zone.
+func (s State) checkCoreZones(cores []api.Node, all *findings) {
+	perZone, fullest := map[string]int{}, ""
+	for _, n := range cores {
+		if n.Zone == "" {
+			continue
+		}
+		if perZone[n.Zone]++; perZone[n.Zone] > perZone[fullest] {
+			fullest = n.Zone
+		}
+	}
+	for _, n := range s.Nodes.Nodes {
+		if n.NATSRole == api.RoleClient && isRunning(n) && n.Zone != "" && perZone[n.Zone]+1 < perZone[fullest] {
+			all.add(wholeCluster, CoreRunbook, "the core nodes are not spread over the zones: zone %s has %d, and zone %s has %d", fullest, perZone[fullest], n.Zone, perZone[n.Zone])
+			return
+		}
+	}
+}

@@ -1,0 +1,129 @@
+package admin_test
+
+import (
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"hawser/cluster/admin"
+	"hawser/cluster/admin/api"
+	"hawser/cluster/ring"
+	clusterv1 "hawser/proto/cluster/v1"
+)
+
+func newMeshRig(t *testing.T, ids ...string) *rig {
+	g := newRig(t, func(_ *admin.Config, deps *admin.Deps) { deps.Enrollment = fixedEnrollment{} }, ids...)
+	g.cluster.EmbedNATS()
+	return g
+}
+
+// reregister changes the record of a node.
+func (g *rig) reregister(id string, change func(*clusterv1.Node)) {
+	n := proto.CloneOf(g.cluster.View().Node(id))
+	change(n)
+	g.cluster.Apply(&clusterv1.Command{Body: &clusterv1.Command_RegisterNode{RegisterNode: &clusterv1.RegisterNode{Node: n}}})
+}
+
+func wantMesh(t *testing.T, g *rig) {
+	t.Helper()
+	if s := g.cluster.View().State; s.GetCore() != nil || s.GetCommandSet() >= ring.CoreSet {
+		t.Errorf("got the core %v and command set %d, want an unchanged cluster", s.GetCore(), s.GetCommandSet())
+	}
+}
+
+func joinAs(id, role string) api.Join {
+	n := joinNode(id)
+	n.CommandSet, n.NATSRoute = ring.CommandSet, id+".invalid:6222"
+	return api.Join{Node: n, NATSRole: role}
+}
+
+func TestSetCore(t *testing.T) {
+	const path = "/v1/cluster/core"
+	g := newMeshRig(t, "n1", "n2", "n3", "n4")
+	index := g.cluster.View().State.GetModifyIndex()
+	wantReason(t, g.ask("n2", "PUT", path, api.Core{Size: 4}), api.ReasonInvalid)
+	wantReason(t, g.ask("n2", "PUT", path, api.Core{Size: 3, Preferred: []string{"n9"}}), api.ReasonNotFound)
+	wantReason(t, g.ask("n2", "PUT", path, api.Core{Size: 3}, "If-Match", text(index-1)), api.ReasonPreconditionFailed)
+	if o := into[api.Outcome](t, g.ask("n2", "PUT", path+"?dry_run=1", api.Core{Size: 3})); !o.DryRun || !strings.Contains(o.Message, "downgraded") {
+		t.Errorf("dry run: got %+v, want a warning about downgrades", o)
+	}
+	wantMesh(t, g)
+
+	core := api.Core{Size: 3, Preferred: []string{"n4"}}
+	if o := into[api.Outcome](t, g.ask("n2", "PUT", path, core, "If-Match", text(index))); !strings.Contains(o.Message, "downgraded") {
+		t.Errorf("got %+v, want a warning about downgrades", o)
+	}
+	if o := into[api.Outcome](t, g.ask("n2", "PUT", path, core)); o.Outcome != "unchanged" {
+		t.Errorf("repeat: got %+v, want no change", o)
+	}
+	g.cluster.Tick()
+	if c := into[api.Cluster](t, g.ask("n2", "GET", "/v1/cluster", nil)); c.Core == nil || c.Core.Size != 3 || c.CommandSet != ring.CoreSet {
+		t.Errorf("got %+v, want three core nodes", c)
+	}
+	for id, want := range map[string]string{"n3": api.RoleClient, "n4": api.RoleCore} {
+		if got := into[api.Node](t, g.ask("n1", "GET", "/v1/nodes/"+id, nil)).NATSRole; got != want {
+			t.Errorf("%s: got the role %q, want %q", id, got, want)
+		}
+	}
+	if o := into[api.Outcome](t, g.ask("n1", "POST", "/v1/nodes/n4/remove", api.RemoveNode{Force: true})); !strings.Contains(o.Message, "another node a core node") {
+		t.Errorf("removal of a core node: got %+v", o)
+	}
+}
+
+func TestSetCoreIsRefused(t *testing.T) {
+	external := newRig(t, nil, "n1")
+	wantReason(t, external.ask("n1", "PUT", "/v1/cluster/core", api.Core{Size: 3}), api.ReasonConflict)
+	wantMesh(t, external)
+
+	mixed := newMeshRig(t, "n1", "n2")
+	mixed.reregister("n2", func(n *clusterv1.Node) { n.CommandSet = ring.CoreSet - 1 })
+	if e := wantReason(t, mixed.ask("n1", "PUT", "/v1/cluster/core", api.Core{Size: 3}), api.ReasonUnsupported); !strings.Contains(e.Message, "n2") {
+		t.Errorf("got %q, want the older node", e.Message)
+	}
+	wantMesh(t, mixed)
+}
+
+func TestFourthNodeEnablesCoreNodes(t *testing.T) {
+	const path = "/v1/raft/join"
+	g := newMeshRig(t, "n1", "n2")
+	into[api.Joined](t, g.ask("n1", "POST", path, joinAs("n3", api.RoleCore)))
+	into[api.Joined](t, g.ask("n1", "POST", path+"?dry_run=1", joinAs("n4", api.RoleClient)))
+	wantReason(t, g.ask("n1", "POST", path, joinAs("n 4", api.RoleClient)), api.ReasonInvalid)
+	wantMesh(t, g)
+
+	token := into[api.CreatedToken](t, g.ask("n1", "POST", "/v1/tokens", api.CreateToken{Uses: weight(2)})).Secret
+	join := joinAs("n4", api.RoleClient)
+	join.Token = token
+	into[api.Joined](t, g.ask("n2", "POST", path, join))
+	if v := g.cluster.View(); v.State.GetCore().GetSize() != 3 || !v.Node("n4").GetNatsClient() {
+		t.Errorf("got %v, want three core nodes and the client node n4", v.State)
+	}
+	// The next machine checks that it can reach each of these ports.
+	for _, m := range into[api.Enrollment](t, g.ask("n1", "POST", "/v1/enroll", api.Enroll{Token: token, Node: "n5"})).Members {
+		if (m.NATSRoute == "") != (m.ID == "n4") {
+			t.Errorf("got the member %+v, want a route port only on core nodes", m)
+		}
+	}
+}
+
+func TestJoinKeepsFullMesh(t *testing.T) {
+	g := newMeshRig(t, "n1", "n2", "n3")
+	into[api.Joined](t, g.ask("n1", "POST", "/v1/raft/join", joinAs("n4", ""))) // an older release
+	into[api.Joined](t, g.ask("n1", "POST", "/v1/raft/join", joinAs("n5", api.RoleCore)))
+	wantMesh(t, g)
+}
+
+func TestExternalNATSHasNoRoles(t *testing.T) {
+	g := newMeshRig(t, "n1", "n2", "n3")
+	into[api.Joined](t, g.ask("n1", "POST", "/v1/raft/join", joinAs("n4", api.RoleClient)))
+	for _, id := range []string{"n1", "n2", "n3", "n4"} {
+		g.reregister(id, func(n *clusterv1.Node) { n.NatsRoute = "" })
+	}
+	if c := into[api.Cluster](t, g.ask("n1", "GET", "/v1/cluster", nil)); c.Core != nil {
+		t.Errorf("got the core %+v, want none", c.Core)
+	}
+	if n := into[api.Node](t, g.ask("n1", "GET", "/v1/nodes/n4", nil)); n.NATSRole != "" {
+		t.Errorf("got the role %q, want none", n.NATSRole)
+	}
+}
