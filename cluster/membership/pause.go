@@ -43,9 +43,10 @@ func (m *Member) AwaitRegistration(ctx context.Context) {
 }
 
 // Pause tells the cluster that this node is about to be silent for up to ring.MaxPause. If
-// this node is the leader, Pause first transfers the leadership. Only one node pauses at a
-// time, so Pause waits for any other pause to end. The next process ends the pause when it
-// registers (see Config.Continues). If Pause fails, the caller must call CancelPause.
+// this node is the leader, Pause first transfers the leadership. Pause waits for the pauses of
+// other nodes to end, except that several client nodes may pause together unless they are voters.
+// The next process ends the pause when it registers (see Config.Continues). If Pause fails, the
+// caller must call CancelPause.
 func (m *Member) Pause(ctx context.Context) error {
 	if err := m.CheckPause(); err != nil {
 		return err
@@ -61,7 +62,7 @@ func (m *Member) Pause(ctx context.Context) error {
 	return nil
 }
 
-// announceInTurn announces the pause as soon as no other node is paused.
+// announceInTurn announces the pause as soon as no other pause prevents it.
 func (m *Member) announceInTurn(ctx context.Context) error {
 	// A registration that is still in progress would withdraw the announcement.
 	if ticks.Await(ctx, pausePoll, m.entering.TryLock) != nil {
@@ -103,15 +104,36 @@ func (m *Member) hasRunningPeers() bool {
 	return slices.ContainsFunc(m.View().State.GetNodes(), func(n *clusterv1.Node) bool { return n.GetId() != m.Self && ring.IsUp(n) })
 }
 
-// earlierPause returns another node whose pause takes precedence over this node's, or nil.
+// earlierPause returns another node whose pause must end before this node's can begin, or nil.
 func (m *Member) earlierPause() *clusterv1.Node {
 	view := m.View()
+	self := view.Node(m.Self)
+	var earlier []*clusterv1.Node
 	for _, n := range view.State.GetNodes() {
-		if n.GetId() != m.Self && ring.IsPaused(n, time.Now()) && (m.pausedAtMs.Load() == 0 || n.GetModifyIndex() < view.Node(m.Self).GetModifyIndex()) {
-			return n
+		if n.GetId() != m.Self && ring.IsPaused(n, time.Now()) && (m.pausedAtMs.Load() == 0 || n.GetModifyIndex() < self.GetModifyIndex()) {
+			earlier = append(earlier, n)
 		}
 	}
-	return nil
+	if len(earlier) == 0 {
+		return nil
+	}
+	var voters []string
+	if m.Group != nil {
+		voters = raftPlacement{m.Group}.Voters()
+	}
+	if mayPauseTogether(view.State, append(earlier, self), voters) {
+		return nil
+	}
+	return earlier[0]
+}
+
+// mayPauseTogether reports whether the cluster can spare all the given nodes, because none of them counts
+// toward a quorum. If the voters are unknown, every eligible node may be one.
+func mayPauseTogether(state *clusterv1.State, nodes []*clusterv1.Node, voters []string) bool {
+	isInQuorum := func(n *clusterv1.Node) bool {
+		return !n.GetNatsClient() || slices.Contains(voters, n.GetId()) || len(voters) == 0 && n.GetVoterEligible()
+	}
+	return len(nodes) <= ring.MaxAbsent(len(state.GetNodes()), state.GetHealth().GetFreezePermille()) && !slices.ContainsFunc(nodes, isInQuorum)
 }
 
 // ResignLeadership transfers the leadership, if this node has it, to a node that is not excluded.

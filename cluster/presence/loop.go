@@ -97,6 +97,7 @@ func (s *Service) tick(now time.Time) {
 		s.registry.renewLeases(now)
 	}
 	s.requestMissingClaims()
+	s.awaitPausedNodes(now)
 	s.followRegions(now)
 	s.markSilent(s.registry.tick(now))
 	if s.suspended {

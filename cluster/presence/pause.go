@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 	pausev1 "hawser/proto/support/pause/v1"
 )
@@ -89,6 +90,19 @@ func (s *Service) requestMissingClaims() {
 	for _, node := range s.registry.owners.live {
 		if node != s.config.NodeID && s.registry.nodes[node] == nil {
 			s.sendRoll(envelope[*clusterv1.Roll]{node, &clusterv1.Roll{Again: true}})
+		}
+	}
+}
+
+// awaitPausedNodes extends the wait for the sessions of other nodes while one of them is paused too.
+// Its members would otherwise appear to have left once Config.Settle has elapsed.
+func (s *Service) awaitPausedNodes(now time.Time) {
+	if s.deps.Inherited == nil || s.registry.stable {
+		return
+	}
+	for _, node := range s.registry.owners.live {
+		if ring.IsPaused(s.view.Node(node), now) && !s.registry.haveReported([]string{node}) {
+			s.registry.pausedAt = now
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"hawser/cluster/ring"
 	clientv1 "hawser/proto/client/v1"
+	clusterv1 "hawser/proto/cluster/v1"
 )
 
 // After a handover, unsignedSession turns out to have chosen its own member data.
@@ -82,6 +83,35 @@ func TestHandover(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestOverlappingHandovers verifies that no member appears to leave if a node resumes long before
+// another node that paused at the same time.
+func TestOverlappingHandovers(t *testing.T) {
+	bubble(t, func(w *world) { w.grace = 0 }, func(w *world) {
+		var channels []key
+		for i := range 12 {
+			k := key{tenant: "t", channel: fmt.Sprint("room", i)}
+			channels = append(channels, k)
+			for _, id := range w.live() {
+				w.watch(id, k)
+				w.enter(id, entry{k, "stays-" + id})
+			}
+		}
+		pass(time.Second)
+		w.change(func(n *clusterv1.Node) {
+			if n.Id == "n2" {
+				n.PausedAtMs = time.Now().UnixMilli()
+			}
+		})
+		w.handOver("n2", func() {
+			w.handOver("n1", func() {})
+			pass(3 * DefaultSettle)
+		})
+		w.change(func(*clusterv1.Node) {})
+		pass(time.Minute)
+		w.check(channels)
+	})
 }
 
 // TestHandoverLearnsOfUnsignedData starts from the state of release 7398eeef, which does not record

@@ -23,6 +23,7 @@ type registry struct {
 	views       []*ownership // the last fully reported ring view (nil at first), followed by all later views
 	index       uint64       // index of the first ring version that assigned the lists to their current owners
 	changedAt   time.Time    // when the assignment of lists to nodes last changed
+	pausedAt    time.Time    // when a node that had not reported its sessions was last seen to be paused
 	stable      bool         // true once all nodes have reported their sessions or Config.Settle has elapsed
 	dirty       map[key]*roll
 	losses      []loss // memberships in their grace period, oldest first, which is also the order of expiry
@@ -435,7 +436,7 @@ const maxViews = 8
 // isSettled reports whether every live node has reported its sessions for the current ring,
 // or Config.Settle has elapsed.
 func (r *registry) isSettled(now time.Time) bool {
-	return now.Sub(r.changedAt) >= r.config.Settle || r.haveReported(r.owners.live)
+	return min(now.Sub(r.changedAt), now.Sub(r.pausedAt)) >= r.config.Settle || r.haveReported(r.owners.live)
 }
 
 // haveReported reports whether the given nodes have reported their sessions for the current ring.
