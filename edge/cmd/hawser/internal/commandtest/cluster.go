@@ -2,6 +2,7 @@ package commandtest
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -30,6 +31,25 @@ func (p Program) Cluster(t *testing.T, change func(*admin.Config)) *Cluster {
 	for _, id := range []string{"n1", "n2"} {
 		f.URLs = append(f.URLs, f.serve(t, id, change))
 	}
+	return f
+}
+
+// Mesh starts a fake deployment of the nodes n1, n2 and so on, each of which runs a NATS server. The first
+// three nodes are the voters, and n1 is the leader. URLs has an entry for every node.
+func (p Program) Mesh(t *testing.T, nodes int) *Cluster {
+	t.Helper()
+	var ids []string
+	for i := range nodes {
+		ids = append(ids, fmt.Sprint("n", i+1))
+	}
+	f := &Cluster{Cluster: admintest.New(ids...), program: p}
+	for i, id := range ids {
+		f.URLs = append(f.URLs, f.serve(t, id, nil))
+		if i >= 3 {
+			_ = f.Member("n1").Demote(t.Context(), id, 0) // cannot fail on the leader
+		}
+	}
+	f.EmbedNATS()
 	return f
 }
 

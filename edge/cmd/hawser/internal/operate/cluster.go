@@ -24,7 +24,7 @@ func newCluster(p command.Process) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "cluster",
 		Short: "Set up, inspect, freeze or restart a cluster",
-	}, newClusterInit(p), newClusterJoin(p), newClusterEnv(p), newClusterStatus(p), newClusterFreeze(p), newClusterUnfreeze(p), newClusterEvents(p), newClusterRestart(p))
+	}, newClusterInit(p), newClusterJoin(p), newClusterEnv(p), newClusterStatus(p), newClusterCore(p), newClusterFreeze(p), newClusterUnfreeze(p), newClusterEvents(p), newClusterRestart(p))
 }
 
 func newClusterStatus(p command.Process) *cobra.Command {
@@ -48,6 +48,9 @@ func clusterTable(w io.Writer, c *api.Cluster) {
 	command.Row(w, "ring hash", c.RingHash)
 	command.Row(w, "modify index", fmt.Sprint(c.ModifyIndex))
 	command.Row(w, "nodes", formatStateCounts(c.Nodes))
+	if c.Core != nil {
+		command.Row(w, "core nodes", formatCore(c.Core))
+	}
 	if len(c.Paused) > 0 {
 		command.Row(w, "paused for an upgrade", strings.Join(c.Paused, ", "))
 	}

@@ -34,8 +34,9 @@ func newDoctor(p command.Process) *cobra.Command {
 			"listed before their effects. Each finding refers to the relevant section of deploy/RUNBOOK.md. The\n" +
 			"command does not change anything.\n\n" +
 			"The exit code is 1 if a problem is found, and 0 otherwise. Lines marked \"unsure\" report\n" +
-			"inconclusive checks and do not affect the exit code. If the cluster is linked to other regions,\n" +
-			"the command lists them too. A broken link affects the exit code, but another region's problems do not.",
+			"inconclusive checks, and lines marked \"advice\" recommend a change. Neither affects the exit code.\n" +
+			"If the cluster is linked to other regions, the command lists them too. A broken link affects the\n" +
+			"exit code, but another region's problems do not.",
 		Example: "  hawser doctor\n" +
 			"  hawser doctor --admin http://10.0.0.1:8090,http://10.0.0.2:8090 -o json",
 		Args: cobra.NoArgs,
@@ -49,7 +50,7 @@ func newDoctor(p command.Process) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		c := &api.Checkup{Findings: append([]api.Finding{}, state.diagnose()...), Unsure: state.Unsure()}
+		c := &api.Checkup{Findings: append([]api.Finding{}, state.diagnose()...), Unsure: state.Unsure(), Advice: state.Advice()}
 		c.OK = len(c.Findings) == 0
 		report := doctorReport{Checkup: c, Regions: fetchRegions(cmd.Context(), r, state)}
 		if err := r.Out.Write(cmd.OutOrStdout(), report, func(w io.Writer) { report.table(w, state) }); err != nil || c.OK {
@@ -68,6 +69,9 @@ type doctorReport struct {
 
 func (d doctorReport) table(w io.Writer, s *clusterReport) {
 	checkupTable(w, d.Checkup, s)
+	for _, f := range d.Advice {
+		fmt.Fprintf(w, "advice: %s; see %s\n", command.Printable(f.What), runbookLink(f.Runbook))
+	}
 	if len(d.Regions) > 0 {
 		fmt.Fprintln(w)
 		regionsTable(w, d.Regions)

@@ -33,20 +33,26 @@ func newNodeList(p command.Process) *cobra.Command {
 }
 
 func nodesTable(w io.Writer, all *api.Nodes) {
-	poolColumn := func(string) string { return "" }
-	if slices.ContainsFunc(all.Nodes, func(n api.Node) bool { return n.Pool != "" }) {
-		poolColumn = func(text string) string { return "\t" + command.Dash(text) }
-	}
-	fmt.Fprintln(w, "NODE\tSTATE\tWEIGHT\tHEALTH\tSHARE\tSESSIONS\tREADY\tZONE"+poolColumn("POOL")+"\tVERSION\tREASON")
+	poolColumn := optionalColumn(slices.ContainsFunc(all.Nodes, func(n api.Node) bool { return n.Pool != "" }))
+	roleColumn := optionalColumn(hasClientNodes(all))
+	fmt.Fprintln(w, "NODE\tSTATE\tWEIGHT\tHEALTH\tSHARE\tSESSIONS\tREADY\tZONE"+poolColumn("POOL")+roleColumn("ROLE")+"\tVERSION\tREASON")
 	for _, n := range all.Nodes {
 		fmt.Fprintf(w, "%s%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", n.ID, leaderMark(n.Leader), n.State, n.Weight, formatHealth(n),
 			command.Percent(n.SharePercent), formatStatusField(n, func(s *api.NodeStatus) string { return strconv.Itoa(int(s.Sessions)) }),
-			formatReadiness(n), command.Dash(n.Zone)+poolColumn(n.Pool), command.Dash(n.Program), command.Dash(n.Reason))
+			formatReadiness(n), command.Dash(n.Zone)+poolColumn(n.Pool)+roleColumn(n.NATSRole), command.Dash(n.Program), command.Dash(n.Reason))
 	}
 	if found := (checkup.State{Nodes: all}).SettingsFindings(); len(found) > 0 {
 		fmt.Fprintln(w)
 		printFindings(w, found)
 	}
+}
+
+// optionalColumn returns a function that formats a cell of a column, including its separator.
+func optionalColumn(isShown bool) func(text string) string {
+	if !isShown {
+		return func(string) string { return "" }
+	}
+	return func(text string) string { return "\t" + command.Dash(text) }
 }
 
 // leaderMark returns the suffix that marks the leader in tables.
@@ -114,6 +120,7 @@ func nodeTable(w io.Writer, n *api.Node) {
 	command.Row(w, "admin URL", n.AdminURL)
 	command.Row(w, "zone", n.Zone)
 	command.Row(w, "pool", n.Pool)
+	command.Row(w, "role", n.NATSRole)
 	command.Row(w, "version", n.Program)
 	command.Row(w, "may vote", strconv.FormatBool(n.VoterEligible))
 	command.Row(w, "joined", command.Instant(n.Joined))
@@ -217,11 +224,11 @@ func newNodeRemove(p command.Process) *cobra.Command {
 		Use:   "remove ID",
 		Short: "Remove a node from the cluster permanently",
 		Long: "Remove a node from the placement ring, and unpin any sessions that were pinned to that node. The\n" +
-			"command also removes the node from the Raft group and removes its NATS server from the JetStream\n" +
-			"cluster. The stream replicas that the node held are rebuilt on other nodes. Drain the node before\n" +
-			"you remove it. A removed node needs a new join token to rejoin.\n\n" +
+			"command also removes the node from the Raft group. If it is a core node, its NATS server leaves the\n" +
+			"JetStream cluster, its stream replicas are rebuilt on other nodes, and a client node takes its role.\n" +
+			"Drain the node before you remove it. A removed node needs a new join token to rejoin.\n\n" +
 			"If the node is the leader, leadership is transferred first. You cannot remove the only node of a\n" +
-			"cluster.",
+			"cluster, or the last core node of a cluster that has client nodes.",
 		Example: "  hawser node drain node-3 --wait\n" +
 			"  hawser node remove node-3",
 		Args: cobra.ExactArgs(1),

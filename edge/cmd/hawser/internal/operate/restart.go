@@ -37,12 +37,15 @@ func newClusterRestart(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restart [ID...]",
 		Short: "Perform a rolling restart or upgrade",
-		Long: "Restart the nodes one at a time, with the leader last. If you specify IDs, only those nodes are\n" +
+		Long: "Restart the nodes in turn, with the leader last. If you specify IDs, only those nodes are\n" +
 			"restarted. The command drains and stops each node, and the node's supervisor starts it again. The\n" +
 			"command moves on to the next node once the restarted node is ready and all JetStream replicas are\n" +
 			"up to date. After the last node has restarted, the command rebalances the sessions. Clients that\n" +
 			"use a hawser SDK switch nodes without interruption. To upgrade, first install the new binary on\n" +
 			"all nodes.\n\n" +
+			"Client nodes that are not Raft voters restart in batches. A batch has at most a fifth of the total\n" +
+			"weight, so that the other nodes can take its sessions. --batch sets the number of nodes instead,\n" +
+			"up to a third of the cluster.\n\n" +
 			"The nodes must run under systemd or have node.supervised enabled. The restart begins only if the\n" +
 			"cluster can survive the loss of any one node. The restart stops at the first problem, for example\n" +
 			"if the new release makes client round-trip times erratic. You can also stop the restart with\n" +
@@ -58,15 +61,19 @@ func newClusterRestart(p command.Process) *cobra.Command {
 	cmd.Flags().BoolVar(&x.dryRun, "dry-run", false, "run the checks and print the restart order without restarting any nodes")
 	cmd.Flags().BoolVar(&x.force, "force", false, "continue even if another node is down or the cluster cannot survive the loss of a node; this may disconnect clients")
 	cmd.Flags().BoolVar(&x.upgrade, "upgrade", false, "replace each node's binary in place, without draining the node or closing its connections")
+	cmd.Flags().IntVar(&x.limits.size, "batch", 0, "maximum `number` of client nodes to restart at the same time (0 means a fifth of the total weight)")
 	cmd.Flags().DurationVar(&x.wait, "wait", restartWait, "time limit for each node to restart")
 	x.remote = remote.New(p, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if x.remote.Out.Format != command.Formats[0] {
 			return command.Usage(errors.New("-o: this command supports only text output; to list the node versions as JSON, run hawser node ls -o json"))
 		}
+		if x.limits.size < 0 {
+			return command.Usagef("--batch %d: must not be negative", x.limits.size)
+		}
 		ctx, stop := p.Interruptible(cmd.Context())
 		defer stop()
-		x.w = command.Lines(cmd.OutOrStdout())
+		x.w = &sharedWriter{w: command.Lines(cmd.OutOrStdout())}
 		return x.run(ctx, args)
 	}
 	return cmd
@@ -79,13 +86,15 @@ type restart struct {
 	dryRun, force bool
 	upgrade       bool
 	wait          time.Duration
+	limits        batchLimits
 
 	announced   map[string]bool // the messages of canUpgrade that have been printed
 	drained     bool            // whether any node has been drained, so that the sessions must be rebalanced
-	inPlace     bool            // whether the node being handled is upgraded in place
-	streams     bool            // whether any JetStream streams are replicated, so that replicas must catch up
-	restarted   bool            // whether the process of the node being handled has been restarted
-	rollingBack bool            // whether the node being handled is rolling back from a release that causes jitter
+	batch       []string        // the nodes being handled, which is usually a single node
+	inPlace     bool            // whether the batch is upgraded in place
+	streams     bool            // whether the batch may store stream replicas, which must catch up
+	restarted   bool            // whether all processes of the batch have been restarted
+	rollingBack bool            // whether the batch is rolling back from a release that causes jitter
 	apiFailed   bool            // whether API calls were failing before the first restart, for example because of a revoked key
 	lastLine    string          // last progress line printed
 }
@@ -95,32 +104,32 @@ func (x *restart) run(ctx context.Context, ids []string) error {
 	if err != nil {
 		return err
 	}
-	order, err := restartOrder(state.Nodes.Nodes, ids)
+	left, err := selectNodes(state.Nodes.Nodes, ids)
 	if err != nil {
 		return err
 	}
+	if err := x.fetchBatchLimits(ctx, state); err != nil {
+		return err
+	}
+	x.limits.sort(state, left)
 	x.inPlace = x.upgrade
 	x.apiFailed = slices.ContainsFunc(state.diagnose(), func(f api.Finding) bool { return f.Runbook == apiRunbook })
-	if err := x.check(state, order[0].ID); err != nil {
+	if err := x.check(state, x.limits.nextBatch(state, left)...); err != nil {
 		return err // report that the node is down instead of sending it a request
 	}
-	for _, n := range order { // check all nodes before restarting any
-		if err := x.checkNode(ctx, state, n); err != nil {
+	for _, id := range left { // check all nodes before restarting any
+		if err := x.checkNode(ctx, state, *state.node(id)); err != nil {
 			return err
 		}
 	}
-	left := make([]string, len(order))
-	for i, n := range order {
-		left[i] = n.ID
-	}
-	fmt.Fprintf(x.w, "restart order: %s\n", strings.Join(left, ", "))
+	fmt.Fprintf(x.w, "restart order: %s\n", x.limits.formatOrder(state, left))
 	if x.dryRun {
 		fmt.Fprintln(x.w, "dry run: nothing was restarted")
 		return nil
 	}
-	for i, n := range order {
-		if err := x.restartNode(ctx, n.ID); err != nil {
-			return x.withResumeAdvice(err, left[i:])
+	for ; len(left) > 0; left = without(left, x.batch) {
+		if err := x.restartNext(ctx, left); err != nil {
+			return x.withResumeAdvice(err, left)
 		}
 	}
 	if x.drained && len(state.Nodes.Nodes) > 1 {
@@ -167,43 +176,49 @@ func (x *restart) checkNode(ctx context.Context, state *clusterReport, n api.Nod
 }
 
 // withResumeAdvice extends err with instructions for resuming the rolling restart. The
-// "left" argument lists the nodes that still have to be restarted, starting with the
-// current node.
+// "left" argument lists the nodes that still have to be restarted, including the
+// current batch.
 func (x *restart) withResumeAdvice(err error, left []string) error {
 	again := "hawser cluster restart"
 	if x.upgrade {
 		again += " --upgrade"
 	}
+	if x.limits.size > 0 {
+		again += fmt.Sprintf(" --batch %d", x.limits.size)
+	}
+	current, undrain, running := left[:1], "hawser node undrain "+left[0], "the node is running again"
+	if len(x.batch) > 1 {
+		current, undrain, running = x.batch, "hawser node undrain ID for each of "+strings.Join(x.batch, ", "), "the nodes are running again"
+	}
+	if x.restarted {
+		left = without(left, current)
+	}
+	stoppedAt, rest := strings.Join(current, ", "), strings.Join(left, " ")
 	mayBeDraining := !x.restarted && !x.inPlace
-	err = fmt.Errorf("stopped at %s: %w", left[0], err)
+	err = fmt.Errorf("stopped at %s: %w", stoppedAt, err)
 	if errors.Is(err, errJitters) {
-		if x.restarted {
-			left = left[1:]
-		}
 		err = fmt.Errorf("%w\nto roll back: install the previous binary on the nodes listed above, then run %s with their IDs", err, again)
 		if len(left) > 0 {
-			err = fmt.Errorf("%w\nto continue anyway: %s --force %s", err, again, strings.Join(left, " "))
+			err = fmt.Errorf("%w\nto continue anyway: %s --force %s", err, again, rest)
 		}
 		if mayBeDraining {
-			err = fmt.Errorf("%w\nif hawser node ls shows %s as draining, run: hawser node undrain %[2]s", err, left[0])
+			err = fmt.Errorf("%w\nif hawser node ls shows %s as draining, run: %s", err, stoppedAt, undrain)
 		}
 		return err
 	}
 	switch {
 	case mayBeDraining:
-		return fmt.Errorf("%w\nto continue: %s %s\nto abort: hawser node undrain %s (if hawser node ls shows it as draining)",
-			err, again, strings.Join(left, " "), left[0])
+		return fmt.Errorf("%w\nto continue: %s %s\nto abort: %s (if hawser node ls shows it as draining)", err, again, rest, undrain)
 	case !x.restarted:
-		return fmt.Errorf("%w\nto continue: %s %s", err, again, strings.Join(left, " "))
-	case len(left) > 1:
-		return fmt.Errorf("%w\nthe node is running again; once hawser doctor finds no problems, continue with: %s %s", err, again, strings.Join(left[1:], " "))
+		return fmt.Errorf("%w\nto continue: %s %s", err, again, rest)
+	case len(left) > 0:
+		return fmt.Errorf("%w\n%s; once hawser doctor finds no problems, continue with: %s %s", err, running, again, rest)
 	}
-	return fmt.Errorf("%w\nthe node is running again, and no other nodes remain to be restarted", err)
+	return fmt.Errorf("%w\n%s, and no other nodes remain to be restarted", err, running)
 }
 
-// restartOrder returns the nodes with the given IDs, or all nodes if ids is empty. The
-// leader comes last.
-func restartOrder(nodes []api.Node, ids []string) (order []api.Node, err error) {
+// selectNodes returns the given IDs in the order of nodes, or all IDs if ids is empty.
+func selectNodes(nodes []api.Node, ids []string) (selected []string, err error) {
 	for _, id := range ids {
 		if !slices.ContainsFunc(nodes, func(n api.Node) bool { return n.ID == id }) {
 			return nil, command.Usagef("unknown node %q; see hawser node ls", id)
@@ -211,22 +226,13 @@ func restartOrder(nodes []api.Node, ids []string) (order []api.Node, err error) 
 	}
 	for _, n := range nodes {
 		if len(ids) == 0 || slices.Contains(ids, n.ID) {
-			order = append(order, n)
+			selected = append(selected, n.ID)
 		}
 	}
-	if len(order) == 0 {
+	if len(selected) == 0 {
 		return nil, errors.New("the cluster has no nodes")
 	}
-	slices.SortStableFunc(order, func(a, b api.Node) int {
-		switch {
-		case a.Leader:
-			return 1
-		case b.Leader:
-			return -1
-		}
-		return 0
-	})
-	return order, nil
+	return selected, nil
 }
 
 // requestRestart asks a node to restart itself. With the dry-run option, it only checks
@@ -262,24 +268,24 @@ var harmless = []string{"certificates", "a-clock-is-wrong", "rolling-upgrade", "
 // the release is not deployed to more nodes.
 var errJitters = errors.New("the new release degrades client latency")
 
-// check returns an error if it is unsafe to restart the node with the given ID. For a safe
+// check returns an error if it is unsafe to restart the nodes with the given IDs. For a safe
 // restart, the cluster must be able to tolerate a failure, and the other nodes must have no
 // problems.
-func (x *restart) check(state *clusterReport, next string) error {
+func (x *restart) check(state *clusterReport, next ...string) error {
 	if x.force {
 		return nil
 	}
-	if err := x.checkSize(state, next); err != nil {
+	if err := x.checkSize(state, strings.Join(next, ", ")); err != nil {
 		return err
 	}
 	all := state.diagnose()
-	rollingBack := x.rollingBack || state.hasReleaseJitter(next) // restarting a node whose release causes jitter is treated as a rollback
+	rollingBack := x.rollingBack || len(next) > 0 && state.hasReleaseJitter(next[0]) // restarting a node whose release causes jitter is treated as a rollback
 	if i := slices.IndexFunc(all, func(f api.Finding) bool { return f.Runbook == checkup.ReleaseRunbook }); i >= 0 && !rollingBack {
 		return fmt.Errorf("%w: %s: see %s", errJitters, all[i].What, runbookLink(all[i].Runbook))
 	}
 	for _, f := range all {
 		switch {
-		case f.Where == next || f.Runbook == checkup.ReleaseRunbook || slices.Contains(harmless, f.Runbook):
+		case slices.Contains(next, f.Where) || f.Runbook == checkup.ReleaseRunbook || slices.Contains(harmless, f.Runbook):
 		case x.apiFailed && f.Runbook == apiRunbook: // the restart is not the cause, and an outage has its own findings
 		case rollingBack && f.Runbook == "a-node-is-unwell" && state.hasReleaseJitter(f.Where):
 		default:
@@ -305,82 +311,6 @@ func (s *clusterReport) hasReleaseJitter(id string) bool {
 	return n != nil && n.Status != nil && n.Status.ReleaseJitter != ""
 }
 
-// restartNode restarts one node and waits until the cluster is healthy again.
-func (x *restart) restartNode(ctx context.Context, id string) (err error) {
-	x.restarted, x.rollingBack = false, false
-	if x.inPlace, err = x.canUpgrade(ctx, id); err != nil { // the answer can change once older nodes have been restarted
-		return err
-	}
-	state, err := x.fetchSettledReport(ctx)
-	if err != nil {
-		return err
-	}
-	if err := x.check(state, id); err != nil {
-		return err
-	}
-	x.rollingBack = state.hasReleaseJitter(id)
-	x.streams = state.Cluster.NATS != nil && slices.ContainsFunc(state.Cluster.NATS.Streams, func(s api.NATSStream) bool {
-		return s.Replicas > 1 || len(s.Copies) > 1
-	})
-	before := state.node(id)
-	if before == nil {
-		return errors.New("the node is no longer a cluster member")
-	}
-	if x.inPlace {
-		return x.upgradeNode(ctx, before)
-	}
-	x.drained = true
-	return x.drainAndRestart(ctx, state, before)
-}
-
-// drainAndRestart drains a node, restarts its process and waits until the cluster is healthy.
-func (x *restart) drainAndRestart(ctx context.Context, state *clusterReport, before *api.Node) error {
-	id, began := before.ID, time.Now()
-	// The cluster refuses to drain the last node that still accepts sessions. Such a node
-	// is restarted without a drain, so its clients are disconnected when it stops.
-	drains := slices.ContainsFunc(state.Nodes.Nodes, func(n api.Node) bool {
-		return n.ID != id && n.State == "active" && n.Weight > 0 && n.HealthPermille > 0
-	})
-	if !drains && !x.force {
-		return errors.New("no other node can take over the sessions; use --force to restart the node and disconnect its clients")
-	}
-	err := x.remote.Call(ctx, func(ctx context.Context, c *adminclient.Client) error {
-		if before.Leader && len(state.Nodes.Nodes) > 1 {
-			_, _ = c.TransferLeadership(ctx, "") // if this fails, the node still transfers leadership when it stops
-		}
-		if !drains {
-			return nil
-		}
-		_, err := c.StartDrain(ctx, id, api.StartDrain{Reason: restartNote})
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	if drains {
-		if err := (&drainWatcher{remote: x.remote, w: x.w, id: id}).run(ctx); err != nil {
-			return err
-		}
-		// The drain has moved clients to the nodes that were already restarted, so check
-		// again whether those nodes cause jitter in round-trip times.
-		if state, err = fetchClusterReport(ctx, x.remote); err != nil {
-			return err
-		}
-		if err := x.check(state, id); errors.Is(err, errJitters) {
-			return err
-		}
-	}
-	if err := x.requestRestart(ctx, *before); err != nil {
-		return err
-	}
-	after, err := x.awaitRestart(ctx, before)
-	if err != nil {
-		return err
-	}
-	fmt.Fprintf(x.w, "%s restarted in %v: %s\n", id, time.Since(began).Round(time.Second), versionChange(before.Program, after.Program))
-	return nil
-}
-
 func (s *clusterReport) node(id string) *api.Node {
 	for i, n := range s.Nodes.Nodes {
 		if n.ID == id {
@@ -388,59 +318,4 @@ func (s *clusterReport) node(id string) *api.Node {
 		}
 	}
 	return nil
-}
-
-// awaitRestart waits until the node is running as a new process and the
-// cluster is healthy.
-func (x *restart) awaitRestart(ctx context.Context, before *api.Node) (*api.Node, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, x.wait, fmt.Errorf("the node did not become ready within %v; check its log with journalctl -u hawser", x.wait))
-	defer cancel()
-	ticker := time.NewTicker(pollInterval)
-	defer ticker.Stop()
-	var healthySince time.Time // when the cluster became healthy; zero while it is unhealthy
-	for {
-		n, why := x.pollNode(ctx, before)
-		if errors.Is(why, errJitters) {
-			return nil, why
-		}
-		switch {
-		case why != nil:
-			healthySince = time.Time{}
-		case healthySince.IsZero():
-			healthySince = time.Now()
-		}
-		if why == nil && (!x.streams || time.Since(healthySince) >= replicaSettleTime) {
-			return n, nil
-		}
-		if why == nil {
-			why = fmt.Errorf("the node is ready; monitoring the stream replicas for %v", replicaSettleTime)
-		}
-		if line := before.ID + ": waiting: " + why.Error(); ctx.Err() == nil && line != x.lastLine {
-			x.lastLine = line
-			fmt.Fprintln(x.w, line)
-		}
-		select {
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		case <-ticker.C:
-		}
-	}
-}
-
-// pollNode returns the node's new record once its restart is complete. Until then, it
-// returns an error that describes what is still pending.
-func (x *restart) pollNode(ctx context.Context, before *api.Node) (*api.Node, error) {
-	state, err := fetchClusterReport(ctx, x.remote)
-	if err != nil {
-		return nil, errors.New("the cluster is not responding")
-	}
-	n := state.node(before.ID)
-	if n == nil || n.Incarnation == before.Incarnation && !x.inPlace {
-		return nil, errors.New("the process has not restarted yet")
-	}
-	x.restarted = true
-	if n.State != "active" || n.PausedSince != nil || n.Status == nil || !n.Status.Ready {
-		return nil, errors.New("the node is not ready yet")
-	}
-	return n, x.check(state, "")
 }

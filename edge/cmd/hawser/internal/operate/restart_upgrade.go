@@ -42,23 +42,27 @@ func whyNotUpgrade(err error) string {
 	return "either that node or the node that received the request runs an older release"
 }
 
-// upgradeNode replaces the binary of one node in place and waits until the cluster is healthy
-// again. The node hands over its leader roles itself.
-func (x *restart) upgradeNode(ctx context.Context, before *api.Node) error {
-	began := time.Now()
-	u, err := x.runUpgrade(ctx, before.ID)
+// upgradeBatch replaces the binaries of a batch in place and waits until the cluster is healthy
+// again. A node hands over its leader roles itself.
+func (x *restart) upgradeBatch(ctx context.Context, batch []api.Node) error {
+	began, results := time.Now(), make([]*api.Upgrade, len(batch))
+	err := runForEach(batch, func(i int, n api.Node) (err error) {
+		if results[i], err = x.runUpgrade(ctx, n.ID); err == nil && results[i].State != api.UpgradeDone {
+			return fmt.Errorf("the upgrade failed, and the old binary is still serving: %s", results[i].Error)
+		}
+		return err
+	})
 	if err != nil {
 		return err
 	}
-	if u.State != api.UpgradeDone {
-		return fmt.Errorf("the upgrade failed, and the old binary is still serving: %s", u.Error)
-	}
 	x.restarted = true
-	if _, err := x.awaitRestart(ctx, before); err != nil {
+	if _, err := x.awaitRestart(ctx, batch); err != nil {
 		return err
 	}
-	fmt.Fprintf(x.w, "%s upgraded in %v: %s; paused for %d ms; connections: %d kept open, %d moved, %d closed\n",
-		before.ID, time.Since(began).Round(time.Second), versionChange(u.From, u.To), u.PauseMs, u.Carried, u.Moved, u.Closed)
+	for i, u := range results {
+		fmt.Fprintf(x.w, "%s upgraded in %v: %s; paused for %d ms; connections: %d kept open, %d moved, %d closed\n",
+			batch[i].ID, time.Since(began).Round(time.Second), versionChange(u.From, u.To), u.PauseMs, u.Carried, u.Moved, u.Closed)
+	}
 	return nil
 }
 

@@ -1,0 +1,180 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"hawser/cluster/admin/adminclient"
+	"hawser/cluster/admin/api"
+	"hawser/cluster/admin/checkup"
+	"hawser/cluster/ring"
+	"hawser/edge/cmd/hawser/internal/command"
+	"hawser/edge/cmd/hawser/internal/remote"
+)
+
+// coreWait is the default time limit for all role changes. Each one may copy all streams.
+const coreWait = 30 * time.Minute
+
+func newClusterCore(p command.Process) *cobra.Command {
+	x := new(coreChange)
+	cmd := &cobra.Command{
+		Use:   "core [SIZE] [ID...]",
+		Short: "Show or choose the core nodes, which run NATS and store the streams",
+		Long: "Without arguments, list the core nodes. The other nodes are client nodes, which connect to a core\n" +
+			"node instead of running a NATS server.\n\n" +
+			"With arguments, set the number of core nodes to SIZE, which must be 3 or 5, and give the role to the\n" +
+			"nodes that you name. The names replace any earlier ones. The leader chooses the remaining core\n" +
+			"nodes and spreads them over the zones. Without SIZE, the number stays the same unless you name\n" +
+			"more nodes. The roles change one at a time, and clients stay connected. The command shows the\n" +
+			"progress and waits until the change is complete. Interrupting it does not cancel the change.\n\n" +
+			"If every node runs a NATS server, the command converts the cluster. The conversion requires --yes,\n" +
+			"because it cannot be undone and prevents a rollback to releases without core nodes.\n\n" +
+			"See deploy/manual/operate/core-nodes.md.",
+		Example: "  hawser cluster core\n" +
+			"  hawser cluster core 5\n" +
+			"  hawser cluster core node-1 node-2 node-3 --dry-run",
+	}
+	x.when.AddFlags(cmd)
+	cmd.Flags().BoolVar(&x.yes, "yes", false, "confirm the conversion of a cluster in which every node runs a NATS server")
+	cmd.Flags().DurationVar(&x.wait, "wait-limit", coreWait, "how long to wait for the roles to change; the change continues if the limit expires (0 means do not wait)")
+	x.remote = remote.New(p, cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := x.remote.Out.Check(); err != nil {
+			return err
+		}
+		ctx, stop := p.Interruptible(cmd.Context())
+		defer stop()
+		x.w = cmd.OutOrStdout()
+		return x.run(ctx, args)
+	}
+	return cmd
+}
+
+// coreChange holds the state of one run of "hawser cluster core".
+type coreChange struct {
+	remote *remote.Access
+	w      io.Writer
+	when   remote.Condition
+	yes    bool
+	wait   time.Duration
+
+	lastLine string // last progress line printed
+}
+
+func (x *coreChange) run(ctx context.Context, args []string) error {
+	state, err := x.fetchState(ctx)
+	if err != nil {
+		return err
+	}
+	var outcome *api.Outcome
+	if len(args) > 0 {
+		if outcome, err = x.request(ctx, state, args); err != nil {
+			return err
+		}
+		if outcome.DryRun {
+			outcome.Effect = nil // roles do not affect the placement of sessions
+			return x.remote.Out.Write(x.w, outcome, func(w io.Writer) { remote.OutcomeTable(w, outcome) })
+		}
+		x.printProgress(outcome.Message)
+		if state, err = x.awaitRoles(ctx, outcome.ModifyIndex); err != nil {
+			return err
+		}
+	}
+	report := newCoreReport(state, outcome)
+	return x.remote.Out.Write(x.w, report, report.table)
+}
+
+func (x *coreChange) fetchState(ctx context.Context) (s checkup.State, err error) {
+	err = x.remote.Call(ctx, func(ctx context.Context, c *adminclient.Client) (err error) {
+		if s.Cluster, err = c.Cluster(ctx); err == nil {
+			s.Nodes, err = c.Nodes(ctx)
+		}
+		return err
+	})
+	return s, err
+}
+
+// request sends the change. An unconfirmed conversion is sent as a dry run, so that the user learns of
+// any other obstacle first.
+func (x *coreChange) request(ctx context.Context, state checkup.State, args []string) (outcome *api.Outcome, err error) {
+	core, err := parseCore(args, state.Cluster.Core)
+	if err != nil {
+		return nil, err
+	}
+	unconfirmed := state.Cluster.Core == nil && !x.yes && !x.when.DryRun
+	err = x.remote.Call(ctx, func(ctx context.Context, c *adminclient.Client) (err error) {
+		outcome, err = c.SetCore(ctx, core, append(x.when.Options(), remote.DryRun(unconfirmed)...)...)
+		return err
+	})
+	if err == nil && unconfirmed {
+		return nil, command.Usagef("the switch to core nodes cannot be undone, and prevents a rollback to releases without them; add --yes to confirm it")
+	}
+	return outcome, err
+}
+
+// parseCore converts the arguments to a request. The current parameter is nil for a full mesh.
+func parseCore(args []string, current *api.Core) (api.Core, error) {
+	if size, err := strconv.Atoi(args[0]); err == nil {
+		if size != ring.DefaultCoreSize && size != ring.LargeCoreSize {
+			return api.Core{}, command.Usagef("the number of core nodes must be %d or %d, not %d", ring.DefaultCoreSize, ring.LargeCoreSize, size)
+		}
+		return api.Core{Size: uint32(size), Preferred: args[1:]}, nil
+	}
+	core := api.Core{Size: ring.DefaultCoreSize, Preferred: slices.Compact(slices.Sorted(slices.Values(args)))}
+	if len(core.Preferred) > ring.DefaultCoreSize || current != nil && current.Size == ring.LargeCoreSize {
+		core.Size = ring.LargeCoreSize
+	}
+	return core, nil
+}
+
+// awaitRoles waits until the cluster has carried out the request with the given index.
+func (x *coreChange) awaitRoles(ctx context.Context, index uint64) (checkup.State, error) {
+	if x.wait <= 0 {
+		return x.fetchState(ctx)
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, x.wait, fmt.Errorf("the roles did not match within --wait-limit %v", x.wait))
+	defer cancel()
+	for {
+		state, err := x.fetchState(ctx)
+		pending := "the cluster is not responding"
+		if err == nil && state.Cluster.ModifyIndex >= index {
+			pending = describePendingChange(state)
+		}
+		if pending == "" {
+			return state, nil
+		}
+		if ctx.Err() == nil {
+			x.printProgress("waiting: " + pending)
+		}
+		if err := pause(ctx, pollInterval); err != nil {
+			return state, errors.Join(err, errors.New("the change continues; check it with hawser cluster core, and see "+runbookLink(checkup.CoreRunbook)))
+		}
+	}
+}
+
+// describePendingChange returns "" if the roles match the request and the streams have all their replicas.
+func describePendingChange(s checkup.State) string {
+	switch pending := s.PendingRoleChange(); {
+	case pending != "" && s.Cluster.Frozen:
+		return pending + ", and no role changes until the ring is unfrozen"
+	case pending == "" && s.Cluster.Core != nil && isCatchingUp(s.Cluster.NATS):
+		return "stream replicas are catching up"
+	default:
+		return pending
+	}
+}
+
+// printProgress prints a line in the table format, unless it repeats the previous line.
+func (x *coreChange) printProgress(line string) {
+	if x.remote.Out.Format == command.Formats[0] && line != x.lastLine {
+		x.lastLine = line
+		fmt.Fprintln(command.Lines(x.w), line)
+	}
+}
