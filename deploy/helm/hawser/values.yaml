@@ -8,7 +8,8 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# The number of nodes: 1, or 3 and more. Read the manual before you lower it.
+# The number of nodes: 1, or 3 and more. Three of them are core nodes, which run NATS. Read the
+# manual before you lower it.
 replicas: 3
 
 # How long a node may take to move its clients away when it stops. The pod's grace period is 45

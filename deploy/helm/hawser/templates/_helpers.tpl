@@ -80,7 +80,10 @@ cluster:
 {{- end }}
 {{- end }}
 
-{{/* The settings that the value "config" can override. */}}
+{{/*
+The settings that the value "config" can override. They omit nats.routes, because a pod with routes
+cannot join as a client node.
+*/}}
 {{- define "hawser.defaultConfig" -}}
 edge:
   stream_secret: required
@@ -99,12 +102,6 @@ nats:
   tls: required
   user: hawser
   password_file: secrets/nats.secret
-{{- if gt (int .Values.replicas) 1 }}
-  routes:
-{{- range until 3 }}
-    - nats://{{ include "hawser.name" $ }}-{{ . }}.{{ include "hawser.domain" $ }}:6222
-{{- end }}
-{{- end }}
 {{- end }}
 {{- end }}
 

@@ -4,7 +4,7 @@ metadata:
   name: {{ include "hawser.name" . }}
   labels: {{- include "hawser.labels" . | nindent 4 }}
 spec:
-  # The Raft group and each stream have three members, whatever the number of pods.
+  # The voters, the core nodes and the replicas of a stream are groups of three, and can be any pods.
   maxUnavailable: 1
   selector:
     matchLabels: {{- include "hawser.selector" . | nindent 6 }}
