@@ -77,7 +77,8 @@ nats:
   listen: :4222
   user: hawser
   password_file: /etc/hawser/secrets/nats.secret
-  # The embedded NATS servers connect to each other on port 6222.
+  # The embedded NATS servers connect to each other on port 6222. Remove "routes" on the fourth and
+  # later nodes, so that they join as client nodes (see manual/operate/core-nodes.md).
   cluster_name: hawser
   cluster_listen: :6222
   routes: [nats://10.0.0.1:6222, nats://10.0.0.2:6222, nats://10.0.0.3:6222]
