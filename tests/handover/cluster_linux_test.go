@@ -121,10 +121,20 @@ type site struct {
 }
 
 func startSite(t *testing.T, nodes int, storage string) *site {
+	routes := harness.FreeAddresses(t, nodes)
+	return startSiteWith(t, nodes, storage, func(index int, _ *harness.Node) []string {
+		if nodes == 1 {
+			return nil
+		}
+		return []string{"--nats.cluster_name=tests", "--nats.cluster_listen=" + routes[index], "--nats.routes=nats://" + strings.Join(routes, ",nats://")}
+	})
+}
+
+// startSiteWith starts a site in which ownArgs returns the extra arguments of each node.
+func startSiteWith(t *testing.T, nodes int, storage string, ownArgs func(index int, n *harness.Node) []string) *site {
 	s := &site{witness: &witness{ids: map[string]bool{}, counts: map[string]int{}}, programs: map[string]*node{}}
 	receiver := httptest.NewServer(s.witness)
 	t.Cleanup(receiver.Close)
-	routes := harness.FreeAddresses(t, nodes)
 	s.Cluster = harness.StartCluster(t, harness.ClusterSetup{Nodes: nodes, Errors: slices.Concat(harness.EvictionErrors, []string{"nats server", "nats error"}),
 		Config: fmt.Sprintf(clusterConfig, receiver.URL, webhook.NewSecret(), storage), Args: []string{"--edge.ebpf=off"},
 		Binary: func(n *harness.Node) string {
@@ -133,12 +143,7 @@ func startSite(t *testing.T, nodes int, storage string) *site {
 			s.programs[n.ID] = p
 			return p.program
 		},
-		Own: func(*harness.Node) []string {
-			if nodes == 1 {
-				return nil
-			}
-			return []string{"--nats.cluster_name=tests", "--nats.cluster_listen=" + routes[len(s.programs)], "--nats.routes=nats://" + strings.Join(routes, ",nats://")}
-		}})
+		Own: func(n *harness.Node) []string { return ownArgs(len(s.programs), n) }})
 	testkit.Within(t, harness.DrainTime, "the streams are replicated and the webhook has begun", func() bool {
 		c, err := s.Admin().Cluster(t.Context())
 		return err == nil && c.NATS != nil && len(c.NATS.Streams) == 4 &&
