@@ -20,9 +20,10 @@ import (
 const maxInternal = 8192
 
 // maxNodeRequests is the maximum number of Ask calls that can wait for a response. Further
-// calls fail with code 503. In practice, only a node that calls Ask in a loop has this many
-// pending calls.
-const maxNodeRequests = 1024
+// calls fail with code 503, including the failure detector's heartbeats. Each client that
+// resumes its session from an unresponsive node holds a call for half a second, and the
+// default accept limits admit 3000 clients in that time.
+const maxNodeRequests = 4096
 
 // Nodes carries messages between the members of a cluster. Its subjects start with an
 // underscore followed by the configured prefix, as in "_hw". It uses the control link,

@@ -93,6 +93,18 @@ func TestAsksAreBounded(t *testing.T) {
 	}
 }
 
+// A mass reconnect from an unresponsive node must leave room for heartbeats. See maxNodeRequests.
+func TestAsksSurviveAMassReconnect(t *testing.T) {
+	const resumes, heartbeats = 3000, 1
+	l := &Link{InOrder: true, connected: true}
+	n := NewNodes(t.Context(), "hw", l, NewPublisher(l, 1, 1))
+	for i := range resumes + heartbeats {
+		if _, err := n.Requests.register(&call{method: "x", done: func([]byte, error) {}}, time.Now()); err != nil {
+			t.Fatalf("request %d: %v", i+1, err)
+		}
+	}
+}
+
 // Requests that follow each other must not each wake the goroutine that expires them.
 func TestRequestsWakeOnlyWithoutDeadline(t *testing.T) {
 	wakes, now := 0, time.Unix(0, 0)
