@@ -11,9 +11,11 @@ import (
 )
 
 // tick runs the channel checks that are due. It skips channels that have received a message
-// recently, because the sequence numbers in that message would have revealed any gap.
+// recently, because the sequence numbers in that message would have revealed any gap. It also
+// skips channels that a recent digest has verified.
 func (l *tracker) tick(now time.Time) {
 	l.now = now
+	l.updateFeeds()
 	if !l.recheckAt.IsZero() && !l.recheckAt.After(now) {
 		l.recheckAt = time.Time{}
 		l.checkAgainstLeaders()
@@ -21,7 +23,7 @@ func (l *tracker) tick(now time.Time) {
 	for len(l.firstChecks) > 0 && !l.firstChecks[0].due.After(now) {
 		c := l.firstChecks[0].channel
 		l.firstChecks = l.firstChecks[1:]
-		l.checkChannel(c)
+		l.checkOrDefer(c)
 		l.idleChecks = append(l.idleChecks, dueCheck{c, now.Add(idleCheckInterval)})
 	}
 	for len(l.idleChecks) > 0 && !l.idleChecks[0].due.After(now) {
@@ -36,6 +38,7 @@ func (l *tracker) tick(now time.Time) {
 		}
 		l.idleChecks = append(l.idleChecks, dueCheck{c, now.Add(idleCheckInterval)})
 	}
+	l.readDigests()
 }
 
 // checkChannels compares every channel with history or state against its stream.
@@ -52,9 +55,15 @@ func (f *Fabric) checkChannels() {
 // immediately, because most such messages have reached every replica by now. It repeats the
 // check shortly afterward, for two reasons: the subscriptions may not have reached all
 // servers yet, and the responding replica may lag.
+//
+// A full lane calls CheckAll once for each channel that drops messages. With many channels, further
+// calls therefore rely on the repetition.
 func (l *tracker) CheckAll() {
-	for _, c := range l.sortedChannels() {
-		l.checkChannel(c)
+	if l.recheckAt.IsZero() || len(l.channels) < l.digestThreshold {
+		for _, c := range l.sortedChannels() {
+			l.checkOrDefer(c)
+		}
+		l.readDigests()
 	}
 	l.recheckAt = l.now.Add(firstCheckDelay)
 }
@@ -79,8 +88,9 @@ func (l *tracker) checkAgainstLeaders() {
 					return
 				}
 				for _, c := range byStream[s] {
-					l.checkChannel(c)
+					l.checkOrDefer(c)
 				}
+				l.readDigests()
 			})
 		})
 	}
@@ -106,7 +116,7 @@ func (l *tracker) checkChannel(c *channel) {
 		c.recheck = true
 		return
 	}
-	c.checking, c.recheck = true, false
+	c.checking, c.recheck, c.isCovered = true, false, true
 	l.count.checks.Add(1)
 	s, known, breaks := c.stream, c.chain.last, l.lane.Link.Breaks.Load()
 	asked := l.reader.Do(func() {
@@ -160,6 +170,7 @@ func (l *tracker) handleCheck(c *channel, asked, breaks uint64, a history.End, e
 
 // checkLater schedules another check of the channel after repairRetry.
 func (l *tracker) checkLater(c *channel) {
+	c.isCovered = false
 	l.reader.Do(func() {
 		l.reader.After(repairRetry, func() { l.lane.Post(func() { l.checkChannel(c) }) })
 	})

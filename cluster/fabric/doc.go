@@ -128,6 +128,8 @@
 //	read responses      replyBacklog             messages are dropped and the read is retried; Stats.StreamReadErrors
 //	history index       maxLiveMessages,         messages are read from their stream instead; Stats.HistoryIndex.Dropped
 //	                    maxLiveBytes, maxTallies
+//	digest logs         maxDigestEntries,        the oldest entries are dropped, and nodes check each channel;
+//	                    digestLogAge             Stats.HistoryChecks
 //	size of an index    indexBudget              the quietest channels are evicted; Stats.HistoryIndex.Evicted
 //	acknowledgements    Config.PendingPublishes  error 503
 //	outbox of a tenant  PendingPublishBytes,     error 503, or 429 for a backend on NATS; Stats.PublishQueueFull

@@ -1,6 +1,7 @@
 package fabric
 
 import (
+	"math"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -52,6 +53,7 @@ func NewManual(cfg Config, receiver Receiver, wire Wire, now func() time.Time) (
 	cfg.DataConns, cfg.PendingMessages, cfg.now = 1, 1, now
 	f := newFabric(cfg, receiver)
 	if f.historyClient != nil {
+		f.historyClient.trackers[0].digestThreshold = math.MaxInt // a simulation has no indexer
 		f.history.Reader.Do(f.historyClient.tick)
 	}
 	return &Manual{fabric: f, lane: bus.NewManualLane(f.lanes[0], wire), history: history.NewManual(f.history, wire), wire: wire}, nil

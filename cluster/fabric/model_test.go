@@ -290,6 +290,7 @@ func newModel(t *testing.T, seed uint64, keep int) *model {
 		eventuallyStored(t, m.nodes[i])
 	}
 	sweepAlways(m.nodes[1])
+	onTracker(m.nodes[0], func(l *tracker) { l.digestThreshold = 1 })
 	for i := range m.nodes {
 		for _, channel := range m.channels {
 			m.subscribe(i, channel)

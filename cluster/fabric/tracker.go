@@ -50,6 +50,12 @@ type tracker struct {
 	now                     time.Time           // time of the last tick
 	firstChecks, idleChecks []dueCheck          // scheduled channel checks, oldest first
 	recheckAt               time.Time           // when to check all channels again; zero if not scheduled
+
+	// Owned by dispatchLoop; see digest.go.
+	feeds           map[*history.Stream]*digestFeed
+	digestThreshold int       // defaultDigestThreshold, except in tests and simulations
+	counted         int       // number of channels when updateFeeds last counted them
+	countedAt       time.Time // when it did so
 }
 
 // trackerCounters holds the counters that all trackers share.
@@ -72,12 +78,15 @@ type channel struct {
 	joins           []func(*clientv1.Position, *status.Error) // subscribers waiting for a position
 	held            heldQueue                                 // messages buffered while the channel is not live
 	request         uint32                                    // ID of the current request; responses to older requests are ignored
+	key             history.DigestKey                         // 0 until the first digest
 	breaksAtRequest uint64                                    // value of Link.Breaks when the request was sent
 	hasPosition     bool                                      // true once subscribers have received a starting position
 	checking        bool                                      // true while the channel is being compared with its stream
 	recheck         bool                                      // true if a comparison with the stream has been postponed
 	awaiting        bool                                      // true if a call to repairIfOverdue is scheduled
 	scheduled       bool                                      // true if the channel is queued in firstChecks or idleChecks
+	isDeferred      bool                                      // true if the channel is queued in a digestFeed
+	isCovered       bool                                      // true if the channel has been compared with its stream since the last incomplete digest
 	target          uint64                                    // newest sequence number known to be in the stream
 	clientSeq       uint64                                    // highest position that a client reached through recovery
 	shortReads      int                                       // consecutive reads or stream checks that ended too early
@@ -108,8 +117,16 @@ type dueCheck struct {
 }
 
 func newTracker(n *bus.Lane, r *history.Reader, receiver Receiver, count *trackerCounters) *tracker {
-	return &tracker{lane: n, reader: r, receiver: receiver, count: count,
-		channels: make(map[string]*channel), now: r.Now()}
+	return &tracker{
+		lane:            n,
+		reader:          r,
+		receiver:        receiver,
+		count:           count,
+		channels:        make(map[string]*channel),
+		now:             r.Now(),
+		feeds:           make(map[*history.Stream]*digestFeed),
+		digestThreshold: defaultDigestThreshold,
+	}
 }
 
 // Track implements bus.HistoryChannel.
@@ -301,6 +318,7 @@ func (l *tracker) verifyLastMessage(c *channel) {
 // channel's initial position, or as its new position after messages were lost.
 func (l *tracker) requestPosition(c *channel) {
 	request, s := c.nextRequest(), c.stream
+	c.isCovered = true
 	l.reader.Do(func() {
 		l.reader.Last(s, c.storedSubject, func(a history.End, err *status.Error) {
 			l.lane.Post(func() {

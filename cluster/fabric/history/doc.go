@@ -26,6 +26,8 @@
 //     messages first, so the usual proof is that the message at the position still exists.
 //   - The index records the sequence numbers that each channel has had. It provides the proof
 //     when the message at the position has been removed. Package index defines its contents.
+//   - A digest lists the channel of each message in a range of a stream. The leader node serves it
+//     from a log in memory. A cursor marks the end of one digest and the start of the next.
 //
 // # Goroutines
 //
@@ -34,7 +36,7 @@
 //   - readLoop reads streams with direct get requests, and owns the state of all reads.
 //   - streamLoop (one per stream) runs the stream checks.
 //   - indexLoop maintains the index on the leader node. It starts one goroutine per update and
-//     review, and waits for them. nats.go runs the handlers of its two subscriptions.
+//     review, and waits for them. nats.go runs the handlers of its three subscriptions.
 //   - tenantLoop (only if the cluster has tenants) finds and deletes the streams of tenants on
 //     the leader node, and announces their usage.
 //

@@ -69,6 +69,7 @@ type indexer struct {
 type indexedStream struct {
 	stream   *Stream
 	tally    *index.Tally
+	digests  digestLog
 	requests []*nats.Msg // requests that the next update answers
 	updating bool
 	since    time.Time // when this node began to tally
@@ -174,15 +175,16 @@ func (x *indexer) follow(s *Stream) {
 	}
 	live, liveErr := h.Link.Connection.Subscribe(x.liveSubject(), x.observe)
 	requests, err := h.Link.Connection.Subscribe(x.store.request, x.handleRequest)
-	if liveErr == nil && err == nil { // these calls fail only if the link is closed
+	digests, digestErr := h.Link.Connection.Subscribe(x.store.digest, x.handleDigestRequest)
+	if liveErr == nil && err == nil && digestErr == nil { // these calls fail only if the link is closed
 		_ = live.SetPendingLimits(maxLiveMessages, maxLiveBytes)
-		x.subscriptions = []*nats.Subscription{live, requests}
+		x.subscriptions = []*nats.Subscription{live, requests, digests}
 	}
 }
 
 func (x *indexer) liveSubject() string { return x.history.cfg.Prefix + ".live.>" }
 
-// observe adds a live message to the tally of its stream.
+// observe adds a live message to the tally and the digest log of its stream.
 func (x *indexer) observe(m *nats.Msg) {
 	p, ok := streams.ReadMessage(m)
 	stored := storedAt(p.Time)
@@ -197,6 +199,7 @@ func (x *indexer) observe(m *nats.Msg) {
 	if e == nil {
 		return
 	}
+	e.digests.add(p.Seq, key, stored)
 	e.tally.Observe(key, p.Seq, stored, len(m.Subject)+len(m.Data)+messageFraming)
 	if e.tally.Runs[0].First == p.Seq {
 		e.tally.Epoch, _ = e.stream.Current()
@@ -258,6 +261,7 @@ func (x *indexer) startUpdates(ctx context.Context, work *sync.WaitGroup) time.D
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	large := x.trimTallies()
+	x.trimDigestLogs(now)
 	for _, e := range x.streams {
 		if e.updating || !e.isDue(now, large) || x.running == maxIndexUpdates {
 			continue

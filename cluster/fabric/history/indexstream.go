@@ -37,6 +37,7 @@ type indexNames struct {
 	root    string
 	read    string // the subject for direct get requests
 	request string // the subject on which the leader node is asked to update the index of a stream
+	digest  string // the subject on which the leader node is asked for a page of a digest
 }
 
 func newIndexNames(cfg Config) indexNames {
@@ -46,6 +47,7 @@ func newIndexNames(cfg Config) indexNames {
 		root:    "_" + cfg.Prefix + ".mark.index.",
 		read:    streams.APIPrefix(cfg.JetStreamDomain) + "DIRECT.GET." + stream,
 		request: "_" + cfg.Prefix + ".index.update",
+		digest:  "_" + cfg.Prefix + ".index.digest",
 	}
 }
 

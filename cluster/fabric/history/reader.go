@@ -300,7 +300,7 @@ func (r *Reader) handleReply(m *nats.Msg) {
 		return // the request has already timed out
 	}
 	if g.plain != nil && len(m.Header) == 0 {
-		r.finishGet(g, streams.Response{})
+		r.finishGet(g, streams.Response{Messages: []streams.Message{{Data: m.Data}}})
 	} else if a, whole := g.reply.Add(m); whole {
 		r.finishGet(g, a)
 	}
