@@ -43,10 +43,26 @@ func (s State) PendingRoleChange() string {
 	if s.Cluster.Core == nil {
 		return ""
 	}
-	if s.Cluster.NATS == nil {
-		return "the state of the NATS servers is unknown"
-	}
 	cores := s.CoreNodes()
+	if pending := s.pendingServerChange(cores); pending != "" {
+		return pending
+	}
+	if want := s.wantedCoreNodes(); len(cores) != want {
+		return fmt.Sprintf("the number of core nodes is %d instead of %d", len(cores), want)
+	}
+	for _, n := range s.Nodes.Nodes {
+		if n.NATSRole == api.RoleClient && isRunning(n) && slices.Contains(s.Cluster.Core.Preferred, n.ID) {
+			return fmt.Sprintf("%s is not a core node yet", n.ID)
+		}
+	}
+	return ""
+}
+
+// pendingServerChange describes the next difference between the core nodes and the members of JetStream.
+func (s State) pendingServerChange(cores []api.Node) string {
+	if s.Cluster.NATS == nil {
+		return "" // JetStream is disabled
+	}
 	for _, n := range cores {
 		switch server := s.Server(n.ID); {
 		case server == nil:
@@ -58,14 +74,6 @@ func (s State) PendingRoleChange() string {
 	for _, server := range s.Cluster.NATS.Servers {
 		if !slices.ContainsFunc(cores, func(n api.Node) bool { return n.ID == server.Node }) {
 			return fmt.Sprintf("the NATS server of %s has not left JetStream yet", server.Node)
-		}
-	}
-	if want := s.wantedCoreNodes(); len(cores) != want {
-		return fmt.Sprintf("the number of core nodes is %d instead of %d", len(cores), want)
-	}
-	for _, n := range s.Nodes.Nodes {
-		if n.NATSRole == api.RoleClient && isRunning(n) && slices.Contains(s.Cluster.Core.Preferred, n.ID) {
-			return fmt.Sprintf("%s is not a core node yet", n.ID)
 		}
 	}
 	return ""
