@@ -169,6 +169,8 @@ func TestInterestLimit(t *testing.T) {
 func TestManyInterestsTakeFewGoroutines(t *testing.T) {
 	f := openFabric(t, testConfig(), newRecorder())
 	const channels = 5000
+	eventuallyReady(t, f)
+	before := natstest.StacksWith("fabric.") // includes the parallel tests that are waiting for their turn
 	ready := make(chan error, channels)
 	for i := range channels {
 		f.Subscribe("acme", fmt.Sprintf("c%d", i), func(_ *clientv1.Position, err error) { ready <- err })
@@ -178,8 +180,8 @@ func TestManyInterestsTakeFewGoroutines(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if n := natstest.StacksWith("fabric."); n > 30 { // the fabric has about 22 loops, regardless of the channels
-		t.Errorf("got %d goroutines in this package for %d channels", n, channels)
+	if n := natstest.StacksWith("fabric.") - before; n > 8 { // the loops that have just been started may not have been counted
+		t.Errorf("got %d more goroutines in this package for %d channels", n, channels)
 	}
 }
 
