@@ -36,11 +36,18 @@ type Deliveries struct {
 	Missed   uint64 `json:"missed"`   // not received after a reported gap, or while a Pusher client was offline
 	Lost     uint64 `json:"lost"`     // not received, without the client's knowledge
 	Repeated uint64 `json:"repeated"` // received twice or out of order
+	// Excused counts the confirmed publications without history that were not received, although no guarantee
+	// was violated: the client was notified or was moving, or an exception applied. A Checkpoint counts them.
+	Excused uint64 `json:"excused,omitempty"`
 }
 
 // Add adds other to d.
 func (d *Deliveries) Add(other Deliveries) {
-	*d = Deliveries{d.Received + other.Received, d.Missed + other.Missed, d.Lost + other.Lost, d.Repeated + other.Repeated}
+	d.Received += other.Received
+	d.Missed += other.Missed
+	d.Lost += other.Lost
+	d.Repeated += other.Repeated
+	d.Excused += other.Excused
 }
 
 // Account records what one client receives from one feed. Call its methods in the order of the client's events.

@@ -48,7 +48,8 @@ func (c *Checkpoint) Close() {
 			guarantee := map[Class]string{History: "P1", State: "P14"}[a.feed.Class]
 			a.report(guarantee, "stopped at number %d of %d (subscribed: %v)", a.sequence.Last, confirmed, a.subscribed)
 		}
-		if lost := a.unexplainedLosses(confirmed); len(lost) > 0 {
+		lost := a.unexplainedLosses(confirmed)
+		if len(lost) > 0 {
 			a.counts.Lost += uint64(len(lost))
 			a.report("P15", "missed %d confirmed publications without a notice, first number %d through %q at %s",
 				len(lost), lost[0].n, lost[0].node, lost[0].from.Format(timeFormat))
@@ -57,9 +58,13 @@ func (c *Checkpoint) Close() {
 			a.counts.Repeated += uint64(len(repeats))
 			a.report("P15", "received %d publications twice without a move, first at %s", len(repeats), repeats[0].Format(timeFormat))
 		}
-		for a.repeats = nil; a.judged < len(a.feed.publications) && a.feed.publications[a.judged].n <= confirmed; {
-			a.judged++
+		missing := 0
+		for a.repeats = nil; a.judged < len(a.feed.publications) && a.feed.publications[a.judged].n <= confirmed; a.judged++ {
+			if !a.sequence.Has(a.feed.publications[a.judged].n) {
+				missing++
+			}
 		}
+		a.counts.Excused += uint64(missing - len(lost))
 	}
 }
 

@@ -156,3 +156,10 @@ func TestDeliveries(t *testing.T) {
 		}
 	}
 }
+
+func TestExcusedDeliveries(t *testing.T) {
+	script, want := "sub p 1 end p p sub p", Deliveries{Received: 1, Lost: 1, Excused: 2}
+	if _, got := play(Feed{Class: Fire}, Client{Warned: true}, script); got != want {
+		t.Errorf("%s: got %+v, want %+v", script, got, want)
+	}
+}
