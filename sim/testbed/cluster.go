@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"hawser/cluster/admin/api"
+	"hawser/edge/node/setup"
 	"hawser/proto/support/ticks"
 	"hawser/sim/testbed/proxy"
 )
@@ -21,7 +22,7 @@ const checkInterval = 500 * time.Millisecond
 
 // Config describes a Cluster.
 type Config struct {
-	Name     string // Bootstrap and Join call the nodes Name-1, Name-2 and so on
+	Name     string // Bootstrap, Join and SetUp call the nodes Name-1, Name-2 and so on
 	Launch   Launcher
 	Settings Settings // for every node; the cluster overrides the ID, the data directory and the addresses
 	// Network, if set, carries the traffic between the nodes and to the external NATS servers. Nodes that embed
@@ -30,6 +31,9 @@ type Config struct {
 	// DirectRoutes connects the embedded NATS servers directly instead of through Network. The nodes then
 	// run "hawser serve" instead of ServeNode.
 	DirectRoutes bool
+	// CoreNodes omits nats.routes on the nodes that join. Once the cluster has three nodes, further nodes
+	// then become NATS clients of those core nodes.
+	CoreNodes bool
 	// SmallDisks gives each node a Disk.
 	SmallDisks bool
 	// OnLog, if set, receives each line that a node prints. It may be called concurrently.
@@ -43,9 +47,10 @@ type Cluster struct {
 	NATS  []*NATSServer // the external servers; empty if the nodes embed NATS
 
 	config     Config
-	secret     string   // signs resume tokens
-	standalone bool     // the cluster has a single node, whose NATS server needs no routes
-	routes     []string // the URLs of the embedded NATS servers' route ports
+	secret     string        // signs resume tokens
+	standalone bool          // the cluster has a single node, whose NATS server needs no routes
+	routes     []string      // the URLs of the embedded NATS servers' route ports
+	invitation *setup.Result // the output of "hawser cluster init"; nil unless SetUp has run
 
 	mu    sync.Mutex
 	nodes []*Node // guarded by mu
@@ -114,6 +119,14 @@ func (c *Cluster) Join(ctx context.Context) (*Node, error) {
 
 func (c *Cluster) nodeID(number int) string { return c.config.Name + "-" + strconv.Itoa(number) }
 
+// newLog returns the destination for the output of a node.
+func (c *Cluster) newLog(id string) *Tail {
+	if c.config.OnLog == nil {
+		return NewTail(nil)
+	}
+	return NewTail(func(line []byte) { c.config.OnLog(id, line) })
+}
+
 // Start starts the given nodes and waits until the whole cluster is healthy.
 func (c *Cluster) Start(ctx context.Context, nodes ...*Node) error {
 	for _, n := range nodes {
@@ -134,7 +147,7 @@ func (c *Cluster) AwaitHealthy(ctx context.Context) error {
 	}
 	for _, n := range nodes {
 		err := n.Await(ctx, func(m Metrics) error {
-			if n.file == "" {
+			if n.file == "" && n.credentials == nil {
 				return nil
 			}
 			if m.Sum("hawser_journal_usable") != 1 {

@@ -5,7 +5,8 @@
 //
 //   - A [Process] is a child process. On Linux, it never outlives its parent.
 //   - A [Node] runs successive processes on the same addresses and the same data.
-//   - A [Cluster] is a group of nodes that form one hawser cluster.
+//   - A [Cluster] is a group of nodes that form one hawser cluster. Its nodes are configured either
+//     with files or, by [Cluster.SetUp], with "hawser cluster init" and "hawser cluster join".
 //   - A [NATSServer] is an external NATS server, which can be killed without killing a node.
 //   - A [Balancer] is a load balancer inside the calling process.
 //   - A [Disk] is a small file system that can be filled.

@@ -57,7 +57,9 @@ type Node struct {
 	NATS             string // the URL of the node's NATS server
 	Health           string // the path under Admin that reports readiness; the default is /readyz
 	Log              *Tail
-	Disk             *Disk // nil unless Config.SmallDisks is set
+	Disk             *Disk        // nil unless Config.SmallDisks is set
+	Dir              string       // the configuration directory; empty unless Cluster.SetUp has configured the node
+	credentials      *credentials // nil unless Cluster.SetUp has configured the node
 
 	Launch Launcher // builds the command for the next start
 	// Settings take effect when Configure writes them and the node reads its file. Start calls Configure.
@@ -170,15 +172,25 @@ func (n *Node) Upgrade(ctx context.Context) (*api.Upgrade, error) {
 
 // Admin returns a client for the admin API of the given nodes. At least one node is required.
 func Admin(nodes ...*Node) *adminclient.Client {
-	cfg := adminclient.Config{HTTP: web}
+	var cfg adminclient.Config
 	for _, n := range nodes {
-		cfg.URLs = append(cfg.URLs, "http://"+n.Admin)
+		var url string
+		url, cfg.HTTP, cfg.Token = n.adminAccess()
+		cfg.URLs = append(cfg.URLs, url)
 	}
 	c, err := adminclient.New(cfg)
 	if err != nil {
 		panic(fmt.Sprintf("testbed: invalid admin URLs %v: %v", cfg.URLs, err))
 	}
 	return c
+}
+
+// adminAccess returns the URL of the admin port, a client for it, and a token if the port requires one.
+func (n *Node) adminAccess() (url string, client *http.Client, token string) {
+	if c := n.credentials; c != nil {
+		return "https://" + n.Admin, c.web, c.token
+	}
+	return "http://" + n.Admin, web, ""
 }
 
 // CheckReady returns an error unless the node's health check succeeds.
@@ -191,6 +203,14 @@ func (n *Node) CheckReady(ctx context.Context) error {
 func (n *Node) Metrics(ctx context.Context) (Metrics, error) {
 	text, err := n.get(ctx, "/metrics")
 	return ParseMetrics(text), err
+}
+
+// CollectGarbage makes the node run a garbage collection, which requires admin.pprof.
+func (n *Node) CollectGarbage(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, StepTimeout)
+	defer cancel()
+	_, err := n.request(ctx, "/debug/pprof/heap?gc=1")
+	return err
 }
 
 // Await waits until the node is ready and the check accepts its metrics. It fails if the node exits.
@@ -220,15 +240,24 @@ func (n *Node) Await(ctx context.Context, check func(Metrics) error) error {
 	}
 }
 
-// get returns the body of a successful response from the admin port.
+// get is like request, but waits for at most requestTimeout.
 func (n *Node) get(ctx context.Context, path string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Admin+path, nil)
+	return n.request(ctx, path)
+}
+
+// request returns the body of a successful response from the admin port.
+func (n *Node) request(ctx context.Context, path string) (string, error) {
+	url, client, token := n.adminAccess()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url+path, nil)
 	if err != nil {
 		return "", err
 	}
-	response, err := web.Do(request)
+	if token != "" {
+		request.Header.Set("Authorization", "Bearer "+token)
+	}
+	response, err := client.Do(request)
 	if err != nil {
 		return "", err
 	}

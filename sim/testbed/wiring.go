@@ -34,7 +34,7 @@ func (c *Cluster) NewNodes(founders int, ids ...string) (added []*Node, err erro
 		admins = append(admins, "http://"+n.Admin)
 	}
 	for _, n := range added {
-		if c.routes != nil {
+		if c.routes != nil && (!c.config.CoreNodes || slices.Contains(seeds, n)) {
 			n.Settings["nats.routes"] = slices.Clip(c.routes)
 		}
 		switch {
@@ -58,11 +58,8 @@ func (c *Cluster) Twin(n *Node) (*Node, error) {
 
 // place gives a node its log, its files with the given name, and its listeners for clients, backends and peers.
 func (c *Cluster) place(n *Node, name string, free *freeport.Reservation) (err error) {
-	n.Host, n.Log, n.file = Loopback(), NewTail(nil), filepath.Join(c.Dir, name+".yml")
+	n.Host, n.Log, n.file = Loopback(), c.newLog(n.ID), filepath.Join(c.Dir, name+".yml")
 	n.Args = serveArgs(n.file, "")
-	if c.config.OnLog != nil {
-		n.Log = NewTail(func(line []byte) { c.config.OnLog(n.ID, line) })
-	}
 	data := filepath.Join(c.Dir, name)
 	if c.config.SmallDisks {
 		if n.Disk, err = NewDisk(data); err != nil {
