@@ -17,11 +17,11 @@ func TestCombinations(t *testing.T) {
 	for _, c := range []struct {
 		seed  uint64
 		steps int
-	}{{7, 2}, {37, 1}, {29, 3}} {
+	}{{7, 2}, {37, 1}, {29, 3}, {176, 2}} { // seed 176 kills a core node that has client nodes
 		t.Run(fmt.Sprint("seed ", c.seed), func(t *testing.T) {
 			cfg, log := soak.Combine(c.seed, c.steps), new(harness.Log)
 			cfg.Program, cfg.Log = harness.HawserBinary(t), log
-			defer testkit.CountNodes(t, cfg.Nodes+1)() // a second region has one node
+			defer testkit.CountNodes(t, cfg.InitialNodes()+1)() // a second region has one node
 			t.Log(cfg.Describe())
 			r, err := soak.Run(t.Context(), cfg)
 			if err == nil && (!r.OK() || r.Received() == 0) {

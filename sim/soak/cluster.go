@@ -64,6 +64,9 @@ func (r *run) open(ctx context.Context) (err error) {
 	if err := r.awaitHealthy(ctx); err != nil || r.config.Combination == nil {
 		return err
 	}
+	if err := r.addClientNodes(ctx); err != nil {
+		return err
+	}
 	for _, g := range r.regions {
 		if err := retry(ctx, func() error { return testbed.DisableJitterDetector(ctx, testbed.Admin(g.Nodes()...)) }); err != nil {
 			return err
@@ -95,6 +98,7 @@ func (r *run) startRegion(name string) (err error) {
 			cfg.Network = r.network
 		}
 		nodes, cfg.SmallDisks = r.config.Nodes, r.needsDisks()
+		cfg.CoreNodes = r.config.has(CoreNodes)
 	}
 	if g.Cluster, err = testbed.NewCluster(cfg); err != nil {
 		return err
@@ -111,6 +115,31 @@ func (r *run) startRegion(name string) (err error) {
 	for _, n := range g.Nodes() {
 		if err := r.startNode(g, n); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// addClientNodes lets the remaining nodes of the first region join, and checks that they run no NATS server.
+func (r *run) addClientNodes(ctx context.Context) error {
+	g := r.regions[0]
+	for len(g.Nodes()) < r.config.InitialNodes() {
+		n, err := g.Join(ctx)
+		if err != nil {
+			return err
+		}
+		if err := r.startNode(g, n); err != nil {
+			return err
+		}
+		if err := g.AwaitHealthy(ctx); err != nil {
+			return err
+		}
+		all, err := testbed.Admin(n).Nodes(ctx)
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(all.Nodes, func(x api.Node) bool { return x.ID == n.ID && x.NATSRole == api.RoleClient }) {
+			return fmt.Errorf("%s has not joined as a client of the core nodes", n.ID)
 		}
 	}
 	return nil

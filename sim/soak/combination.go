@@ -27,7 +27,12 @@ const (
 	Proxies Feature = "proxies"
 	// StoredSettings makes the first region change its settings with "hawser config" instead of its files.
 	StoredSettings Feature = "stored-settings"
+	// CoreNodes adds two nodes to the first region, which become NATS clients of its three other nodes.
+	CoreNodes Feature = "core-nodes"
 )
+
+// clientNodes is the number of nodes that the feature CoreNodes adds.
+const clientNodes = 2
 
 // The actions that only a Combination performs. The methods perform and operation describe them.
 const (
@@ -113,7 +118,25 @@ func Combine(seed uint64, steps int) Config {
 		c.Steps = append(c.Steps, s)
 	}
 	cfg.drawSettingsChanges()
+	cfg.drawCoreNodes()
 	return cfg
+}
+
+// drawCoreNodes decides whether the cluster has non-core nodes. Like drawSettingsChanges, it has its own
+// random numbers.
+func (c Config) drawCoreNodes() {
+	random := rand.New(rand.NewPCG(c.Combination.Seed, 3))
+	if c.Nodes > 1 && !c.has(ExternalNATS) && random.IntN(3) == 0 {
+		c.Combination.Features = append(c.Combination.Features, CoreNodes)
+	}
+}
+
+// InitialNodes returns the number of nodes that the first region has before the first step.
+func (c Config) InitialNodes() int {
+	if c.has(CoreNodes) {
+		return c.Nodes + clientNodes
+	}
+	return c.Nodes
 }
 
 // settingsChanges lists the operations that need stored settings.
@@ -195,5 +218,5 @@ func (c Config) Describe() string {
 		steps = append(steps, s.String())
 	}
 	return fmt.Sprintf("seed %d: nodes %d, features %v, clients %v, steps [%s]",
-		c.Combination.Seed, c.Nodes, c.Combination.Features, c.Kinds, strings.Join(steps, ", "))
+		c.Combination.Seed, c.InitialNodes(), c.Combination.Features, c.Kinds, strings.Join(steps, ", "))
 }
