@@ -18,6 +18,7 @@ type roamer struct {
 	all     *roamers
 	loop    *loop
 	channel string
+	audit   *audit // nil except in the scale benchmark
 
 	// Guarded by loop.mu.
 	token      string          // latest resume token, or "" if the client has never connected
@@ -37,8 +38,9 @@ type roamer struct {
 // hold loop.mu. The methods accept a nil receiver, because only connections in the cluster
 // benchmark have a visit.
 type visit struct {
-	client *roamer
-	to     netip.AddrPort
+	client        *roamer
+	to            netip.AddrPort
+	subscriptions subscriptions // used only in the scale benchmark
 }
 
 // address returns the address that the peer should dial.
@@ -167,13 +169,14 @@ func (r *roamer) dial() {
 	if !to.IsValid() {
 		to = r.all.nextNode()
 	}
-	r.next = &peer{loop: l, index: r.all.nextDialIndex(), channel: r.channel, began: l.swarm.now(), visit: &visit{r, to}}
+	r.next = &peer{loop: l, index: r.all.nextDialIndex(), channel: r.channel, began: l.swarm.now(), visit: &visit{client: r, to: to}}
 	l.open(r.next)
 }
 
 // recordDisconnect records that the active connection has ended. The caller must hold mu.
 func (r *roamer) recordDisconnect() {
 	r.order = r.active.order
+	r.audit.recordInterruption()
 	r.active, r.lost = nil, r.all.swarm.now()
 }
 

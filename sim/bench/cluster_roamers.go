@@ -25,6 +25,7 @@ type roamers struct {
 	loops sync.WaitGroup // waits for dialLoop and expireLoop
 
 	turns  atomic.Int64  // number of connections assigned by the load balancer
+	spare  atomic.Int64  // number of nodes, at the end of the list, to which the load balancer sends no clients
 	dialed atomic.Int64  // total connections dialed
 	window atomic.Int64  // limit on concurrent connection attempts
 	wake   chan struct{} // capacity 1; signaled when the earliest scheduled dial changes; never closed
@@ -65,7 +66,7 @@ func (r *roamers) close() {
 
 // nextNode returns the address of the next node in round-robin order.
 func (r *roamers) nextNode() netip.AddrPort {
-	return r.nodes[int(r.turns.Add(1)-1)%len(r.nodes)]
+	return r.nodes[int(r.turns.Add(1)-1)%(len(r.nodes)-int(r.spare.Load()))]
 }
 
 // nextDialIndex returns the index of the next connection. The index determines the
@@ -88,13 +89,16 @@ func (r *roamers) nodeAt(raw string) (at netip.AddrPort, ours bool) {
 }
 
 // connect schedules the first connection of every client.
-func (r *roamers) connect() {
+func (r *roamers) connect() { r.connectEvery(0) }
+
+// connectEvery is like connect, but leaves the given interval between two clients.
+func (r *roamers) connectEvery(interval time.Duration) {
 	now := r.swarm.now()
-	for _, client := range r.all {
+	for i, client := range r.all {
 		client.loop.mu.Lock()
 		client.lost = now
 		client.loop.mu.Unlock()
-		r.scheduleDial(client, 0)
+		r.scheduleDial(client, time.Duration(i)*interval)
 	}
 }
 
@@ -156,13 +160,28 @@ func (r *roamers) dialLoop(ctx context.Context) {
 			}
 			continue
 		}
-		for len(r.swarm.slots) >= int(r.window.Load()) {
-			if pause(ctx, windowPollInterval) != nil {
-				return
-			}
+		if r.acquireSlot(ctx) {
+			client.dial()
 		}
-		r.swarm.slots <- struct{}{} // a slot is still free, because only this goroutine acquires slots
-		client.dial()
+	}
+}
+
+// acquireSlot waits until another connection attempt may start. It returns false if ctx ends
+// first. It polls only while the window is smaller than the swarm's semaphore.
+func (r *roamers) acquireSlot(ctx context.Context) bool {
+	for {
+		if window := int(r.window.Load()); window >= cap(r.swarm.slots) || len(r.swarm.slots) < window {
+			break
+		}
+		if pause(ctx, windowPollInterval) != nil {
+			return false
+		}
+	}
+	select {
+	case r.swarm.slots <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }
 

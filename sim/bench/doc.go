@@ -16,6 +16,9 @@
 //   - The cluster benchmark runs three servers through a series of phases, each reported as
 //     a Run (cluster_phases.go). Its clients, called roamers, reconnect and follow move
 //     requests. A visit is one connection of a roamer.
+//   - The scale benchmark forms a cluster of any size and checks it through failures and an
+//     upgrade (scale.go). Each of its worker processes has a population: roamers, their
+//     publishers and their ledger. An audit connects one roamer to that ledger.
 //   - A dialect is the client protocol of another product: Centrifugo (dialect.go and
 //     dialect_json.go), Pusher (dialect_json.go) or the Bun server (product_bun.go). With
 //     --dialects, the same clients also measure hawser (target_dialects.go).
@@ -64,6 +67,8 @@
 //   - A TLS handshake is a coroutine of its loop. It ends at the latest when its peer closes.
 //   - Each child process has the goroutines of a testbed.Process, which server.Process.Stop waits for.
 //   - The dialLoop and expireLoop goroutines run until roamers.close is called.
+//   - A population has two publishLoop goroutines and one goroutine for each unconfirmed
+//     publication. population.close waits for them.
 //   - A bare server's goroutines end with its process. A crowd client reads commands on its
 //     main goroutine and exits at the end of its input.
 //
@@ -72,11 +77,12 @@
 //   - crowdClient.reports holds one report. Unsolicited reports are dropped if it is full.
 //   - roamers.calls holds scheduled dials. It is bounded by the number of clients and the
 //     move requests that they receive.
+//   - A population skips publications while maxPublishing of the same class are unconfirmed.
 //
 // # Limits
 //
 // A target with a non-loopback address requires --i-own-this-target. Every scenario is
 // bounded in connections, time and messages. Only TLS 1.3 is supported, and the cluster and
 // API benchmarks do not use TLS. The tool rejects a connection count above
-// the process's file descriptor limit.
+// the process's file descriptor limit, unless it can divide the connections among processes.
 package bench

@@ -149,8 +149,11 @@ func (r *Report) write(w io.Writer, format string) error {
 // writeTable prints one table per scenario. Each table has a row for each measurement and a
 // column for each combination of test case and server.
 func (r *Report) writeTable(w io.Writer) error {
-	fmt.Fprintf(w, "%s/%s, %d CPUs, %s; %s, payload %d bytes\n",
-		r.Machine.OS, r.Machine.Arch, r.Machine.CPUs, r.Machine.Go, r.Protocol, r.Payload)
+	fmt.Fprintf(w, "%s/%s, %d CPUs, %s; %s", r.Machine.OS, r.Machine.Arch, r.Machine.CPUs, r.Machine.Go, r.Protocol)
+	if r.Payload > 0 {
+		fmt.Fprintf(w, ", payload %d bytes", r.Payload)
+	}
+	fmt.Fprintln(w)
 	for _, name := range distinctNames(r.Runs, func(run Run) string { return run.Scenario }) {
 		columns := r.columnRuns(name)
 		fmt.Fprintf(w, "\n%s, %d connections\n", name, columns[0].Conns)

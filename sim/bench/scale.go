@@ -1,0 +1,183 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os/exec"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"hawser/sim/bench/server"
+	"hawser/sim/testbed"
+)
+
+// Limits of the `hawser bench scale` command.
+const (
+	minScaleNodes = 3 // a smaller cluster cannot survive the loss of a node
+	maxScaleNodes = 200
+	maxScaleConns = 10_000_000
+	// scaleBytes is the memory budget for one connection with two channels, and channelBytes is the
+	// budget for each additional channel. Both cover all processes and the kernel.
+	scaleBytes   = 16 << 10
+	channelBytes = 2 << 10
+)
+
+// scalePhases lists the optional phases in the order in which they run.
+var scalePhases = []string{"costs", "kill-node", "kill-core", "upgrade"}
+
+// scaleOptions are the flags of `hawser bench scale`.
+type scaleOptions struct {
+	options
+	nodes        int
+	conns        int
+	channels     int
+	roomSize     int
+	workerConns  int
+	publishRate  float64
+	roomRate     float64
+	duration     time.Duration
+	timeout      time.Duration
+	phases       []string
+	nodeSettings []string
+	log          string
+}
+
+// newScaleCommand returns `hawser bench scale`.
+func newScaleCommand(shared *options, launch server.Launcher) *cobra.Command {
+	o := new(scaleOptions)
+	cmd := &cobra.Command{
+		Use:   "scale",
+		Short: "Check and measure a large cluster through node failures and an upgrade",
+		Long: "Form a cluster on loopback addresses with \"hawser cluster init\" and \"hawser cluster join\", and connect\n" +
+			"--conns clients with TLS. Each client has a personal channel with history and a shared room without history.\n" +
+			"Under steady traffic, kill and restart a non-core node and a core node, and then upgrade all nodes in place.\n" +
+			"After each step, check that every confirmed publication has arrived or that its subscriber was notified.\n\n" +
+			"--window and --rate pace the connection attempts. The command requires Linux, and stops every process that\n" +
+			"it starts. The exit code is 1 if a step fails or a delivery guarantee is violated.",
+		Example: "  hawser bench scale\n" +
+			"  hawser bench scale --nodes 32 --conns 320000\n" +
+			"  hawser bench scale --nodes 32 --conns 12700 --channels 99",
+		Args: cobra.NoArgs,
+		PreRunE: func(*cobra.Command, []string) error {
+			o.options = *shared
+			return o.validate()
+		},
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return runScale(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), *o, withoutHawserVariables(launch))
+		},
+	}
+	f := cmd.Flags()
+	f.IntVar(&o.nodes, "nodes", 5, "number of nodes")
+	f.IntVar(&o.conns, "conns", 5000, "total number of clients")
+	f.IntVar(&o.channels, "channels", 0, "number of additional idle channels with history for each client")
+	f.IntVar(&o.roomSize, "room-size", 100, "number of clients that share a room")
+	f.IntVar(&o.workerConns, "worker-conns", 16_000, "maximum number of clients in one worker process")
+	f.Float64Var(&o.publishRate, "publish-rate", 200, "total publications per second to personal channels")
+	f.Float64Var(&o.roomRate, "room-rate", 10, "total publications per second to rooms")
+	f.DurationVar(&o.duration, "duration", 10*time.Second, "minimum duration of each step")
+	f.DurationVar(&o.timeout, "timeout", time.Hour, "time limit for the whole command")
+	f.StringSliceVar(&o.phases, "phases", scalePhases, "phases to run in addition to connecting and steady traffic; the order of the list is ignored")
+	f.StringArrayVar(&o.nodeSettings, "set", nil, "setting for every node, in the form `KEY=VALUE` (repeatable)")
+	f.StringVar(&o.log, "log", "", "write the output of all nodes to this `file`")
+	return cmd
+}
+
+// validate returns an error for the first invalid flag.
+func (o scaleOptions) validate() error {
+	if err := o.options.validate(); err != nil {
+		return err
+	}
+	for _, n := range []struct {
+		flag               string
+		value, least, most float64
+	}{
+		{"nodes", float64(o.nodes), minScaleNodes, maxScaleNodes},
+		{"conns", float64(o.conns), 1, maxScaleConns},
+		{"channels", float64(o.channels), 0, maxPrivateChannels},
+		{"room-size", float64(o.roomSize), 1, maxConns},
+		{"worker-conns", float64(o.workerConns), 1, maxConns},
+		{"publish-rate", o.publishRate, 1, maxRate},
+		{"room-rate", o.roomRate, 1, maxRate},
+	} {
+		if !(n.value >= n.least && n.value <= n.most) {
+			return fmt.Errorf("--%s %v: must be between %.0f and %.0f", n.flag, formatNumber(n.value), n.least, n.most)
+		}
+	}
+	switch {
+	case o.duration <= 0 || o.duration > maxDuration:
+		return fmt.Errorf("--duration %v: must be greater than 0 and at most %v", o.duration, maxDuration)
+	case o.timeout <= 0:
+		return fmt.Errorf("--timeout %v: must be greater than 0", o.timeout)
+	case o.protocol != "proto" || o.other != "":
+		return errors.New("--protocol and --compare are not supported by the scale command")
+	}
+	for _, name := range o.phases {
+		if !slices.Contains(scalePhases, name) {
+			return fmt.Errorf("--phases %q: must be one of %s", name, strings.Join(scalePhases, ", "))
+		}
+	}
+	for _, entry := range o.nodeSettings {
+		if key, value, _ := strings.Cut(entry, "="); key == "" || value == "" {
+			return fmt.Errorf("--set %s: must have the form KEY=VALUE", key)
+		}
+	}
+	return o.checkMachine()
+}
+
+// checkMachine returns an error if this machine cannot hold the clients.
+func (o scaleOptions) checkMachine() error {
+	if runtime.GOOS != "linux" {
+		return errors.New("the scale command requires Linux, because each node needs its own loopback address")
+	}
+	if err := checkFiles(min(o.conns, o.workerConns)); err != nil {
+		return fmt.Errorf("a worker process cannot hold its clients, so reduce --worker-conns: %w", err)
+	}
+	if err := checkFiles(o.conns / (o.nodes - 2)); err != nil { // one node starts empty, and another is killed
+		return fmt.Errorf("a node cannot hold its share of the clients, so increase --nodes: %w", err)
+	}
+	m, ok := server.ReadMemory()
+	if fit := m.Available / int64(scaleBytes+o.channels*channelBytes); ok && int64(o.conns) > fit {
+		return fmt.Errorf("--conns %d: this machine has enough memory for at most %d connections", o.conns, fit)
+	}
+	return nil
+}
+
+// withoutHawserVariables keeps the user's HAWSER_ variables, which may refer to another cluster, from
+// the child processes.
+func withoutHawserVariables(launch server.Launcher) server.Launcher {
+	return func(args ...string) (*exec.Cmd, error) {
+		command, err := launch(args...)
+		if err == nil {
+			command.Env = testbed.Environ()
+		}
+		return command, err
+	}
+}
+
+// runScale runs the benchmark and prints the report. After an error, it prints the results so far.
+func runScale(ctx context.Context, out, progress io.Writer, o scaleOptions, launch server.Launcher) error {
+	ctx, stop := withInterrupt(ctx)
+	defer stop()
+	ctx, cancel := context.WithTimeoutCause(ctx, o.timeout, fmt.Errorf("timed out after --timeout %v", o.timeout))
+	defer cancel()
+	s := &scaleRun{
+		options: o,
+		launch:  launch,
+		output:  progress,
+		began:   time.Now(),
+		report:  newReport(o.options),
+	}
+	s.report.Payload = 0 // the ledger chooses the payloads
+	defer s.close()
+	err := s.run(ctx)
+	if len(s.report.Runs) == 0 {
+		return err
+	}
+	return errors.Join(err, s.report.write(out, o.format))
+}

@@ -1,0 +1,194 @@
+package bench
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"hawser/cluster/admin/api"
+	"hawser/edge/node/config"
+	"hawser/sim/testbed"
+)
+
+const (
+	// pingsPerSecond limits the WebSocket pings of all nodes together, because they share one machine.
+	pingsPerSecond  = 1000
+	maxPingInterval = 10 * time.Minute // the limit of edge.ping_interval
+	// minRemoteChannels is the number of channels below which a few megabytes dominate the heap per channel.
+	minRemoteChannels = 100_000
+)
+
+// form sets up and starts the nodes one at a time, and waits until the cluster is healthy.
+func (s *scaleRun) form(ctx context.Context) (err error) {
+	cfg, err := s.clusterConfig()
+	if err != nil {
+		return err
+	}
+	if s.cluster, err = testbed.NewCluster(cfg); err != nil {
+		return err
+	}
+	certificate, err := testbed.WriteCertificate(s.cluster.Dir)
+	if err != nil {
+		return err
+	}
+	s.progress("forming a cluster of %d nodes", s.options.nodes)
+	began := time.Now()
+	for range s.options.nodes {
+		if err := s.addNode(ctx, certificate); err != nil {
+			return err
+		}
+	}
+	if err := s.cluster.AwaitHealthy(ctx); err != nil {
+		return err
+	}
+	took := time.Since(began)
+	cores, others, err := s.roles(ctx)
+	if err != nil {
+		return err
+	}
+	var r Run
+	r.add("form_seconds", took.Seconds())
+	r.add("core_nodes_count", float64(len(cores)))
+	r.add("non_core_nodes_count", float64(len(others)))
+	s.record("cluster", r)
+	s.plan.CAFile, s.plan.ConfigDir = certificate.CertFile, cores[0].Dir
+	s.plan.RoomSize, s.plan.Engine = s.options.roomSize, s.options.engine
+	s.plan.SpareNodes = min(1, len(others))
+	s.report.addNote("the nodes' detection of network jitter is disabled, because they compete for CPU time")
+	return testbed.DisableJitterDetector(ctx, testbed.Admin(cores...))
+}
+
+// clusterConfig returns the settings in which the nodes differ from those of "hawser cluster init".
+func (s *scaleRun) clusterConfig() (cfg testbed.Config, err error) {
+	cfg = testbed.Config{Name: "node", Launch: s.launch, Settings: testbed.Settings{"admin.pprof": true}}
+	if interval := time.Duration(s.options.conns/pingsPerSecond) * time.Second; interval > time.Duration(config.Default().Edge.PingInterval) {
+		cfg.Settings["edge.ping_interval"] = min(interval, maxPingInterval)
+	}
+	for _, entry := range s.options.nodeSettings {
+		key, value, _ := strings.Cut(entry, "=")
+		cfg.Settings[key] = value
+	}
+	if interval, ok := cfg.Settings["edge.ping_interval"]; ok {
+		s.report.addNote(fmt.Sprintf("edge.ping_interval is %v", interval))
+	}
+	if s.options.log != "" {
+		cfg.OnLog = func(node string, line []byte) { fmt.Fprintf(s.log, "%s %s\n", node, line) }
+		s.log, err = os.Create(s.options.log)
+	}
+	return cfg, err
+}
+
+// addNode sets up a node, starts it and waits until it is ready.
+func (s *scaleRun) addNode(ctx context.Context, certificate testbed.Certificate) error {
+	n, err := s.cluster.SetUp(ctx, func(n *testbed.Node) testbed.Settings {
+		return testbed.Settings{
+			"edge.tls_cert_file": certificate.CertFile,
+			"edge.tls_key_file":  certificate.KeyFile,
+			"cluster.public_url": "wss://" + n.Edge,
+		}
+	})
+	if err != nil {
+		return err
+	}
+	s.plan.Edges = append(s.plan.Edges, netip.MustParseAddrPort(n.Edge))
+	s.plan.APIs = append(s.plan.APIs, "http://"+n.API)
+	if err := n.Start(); err != nil {
+		return err
+	}
+	return n.Await(ctx, nil)
+}
+
+// roles returns the core nodes and the other nodes, in the order in which they joined.
+func (s *scaleRun) roles(ctx context.Context) (cores, others []*testbed.Node, err error) {
+	all, err := testbed.Admin(s.cluster.Nodes()...).Nodes(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, n := range s.cluster.Nodes() {
+		if slices.ContainsFunc(all.Nodes, func(x api.Node) bool { return x.ID == n.ID && x.NATSRole == api.RoleClient }) {
+			others = append(others, n)
+		} else {
+			cores = append(cores, n)
+		}
+	}
+	return cores, others, nil
+}
+
+// nodeUsage is the memory of one node after a garbage collection.
+type nodeUsage struct {
+	rss, heap float64 // bytes
+	channels  float64 // the channels that have a subscriber on the node
+}
+
+// measureNodes returns the memory of each node, in the order of Cluster.Nodes.
+func (s *scaleRun) measureNodes(ctx context.Context) (all []nodeUsage, err error) {
+	for _, n := range s.cluster.Nodes() {
+		for range 2 { // the second collection frees the objects in pools
+			if err := n.CollectGarbage(ctx); err != nil {
+				return nil, fmt.Errorf("measure %s: %w", n.ID, err)
+			}
+		}
+		m, err := n.Metrics(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("measure %s: %w", n.ID, err)
+		}
+		all = append(all, nodeUsage{
+			rss:      m["process_resident_memory_bytes"],
+			heap:     m["go_memstats_heap_alloc_bytes"],
+			channels: m["hawser_actors_channels"],
+		})
+	}
+	return all, nil
+}
+
+// recordMemory records the mean memory for each role. The last node is a spare if it is not a core node.
+// The load balancer has sent it no clients, so the growth of its heap is due to the channels of other nodes.
+func (s *scaleRun) recordMemory(ctx context.Context, empty []nodeUsage) error {
+	full, err := s.measureNodes(ctx)
+	if err != nil {
+		return err
+	}
+	cores, others, err := s.roles(ctx)
+	if err != nil {
+		return err
+	}
+	channels := 0
+	for _, p := range s.workerPlans() {
+		channels += p.Clients*(1+p.Channels) + p.rooms()
+	}
+	nodes, loaded := s.cluster.Nodes(), len(others)-min(s.plan.SpareNodes, len(others))
+	for _, group := range []struct {
+		name  string
+		nodes []*testbed.Node
+	}{{"core", cores}, {"non-core", others[:loaded]}, {"spare", others[loaded:]}} {
+		if len(group.nodes) == 0 {
+			continue
+		}
+		var mean nodeUsage
+		growth, count := 0.0, float64(len(group.nodes))
+		for _, n := range group.nodes {
+			i := slices.Index(nodes, n)
+			mean.rss += full[i].rss / count
+			mean.heap += full[i].heap / count
+			mean.channels += full[i].channels / count
+			growth += (full[i].heap - empty[i].heap) / count
+		}
+		r := Run{Case: group.name}
+		r.add("rss_megabytes", mean.rss/1e6)
+		r.add("heap_megabytes", mean.heap/1e6)
+		r.add("own_channels_count", mean.channels)
+		r.add("cluster_channels_count", float64(channels))
+		if group.name == "spare" {
+			r.add("heap_bytes_per_remote_channel", growth/max(1, float64(channels)-mean.channels))
+		}
+		s.record("memory per node", r)
+	}
+	if channels < minRemoteChannels && s.plan.SpareNodes > 0 {
+		s.report.addNote(fmt.Sprintf("heap_bytes_per_remote_channel is too high with fewer than %d channels, because it includes a fixed amount", minRemoteChannels))
+	}
+	return nil
+}

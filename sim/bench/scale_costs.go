@@ -1,0 +1,216 @@
+package bench
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	appv1 "hawser/proto/app/v1"
+	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/codec"
+	"hawser/proto/support/ticks"
+	"hawser/sim/bench/server"
+	"hawser/sim/testbed"
+)
+
+// The workload of the phase "costs". It does not depend on the number of nodes, so that clusters of
+// different sizes can be compared.
+const (
+	costClients      = 960
+	costFireChannels = 20 // per client
+	costHistories    = 5  // per client
+	costMessages     = 10 // per client, in batches of apiBatch
+)
+
+// cpuUse is the CPU time of all nodes and of the core nodes at one moment.
+type cpuUse struct {
+	at         time.Time
+	all, cores time.Duration
+}
+
+// runCosts runs the phase "costs" before the workers connect. It then waits until the nodes have dropped
+// the channels of that phase, which would otherwise distort the measurement of their memory.
+func (s *scaleRun) runCosts(ctx context.Context) error {
+	if err := s.measureCosts(ctx); err != nil {
+		return err
+	}
+	for _, n := range s.cluster.Nodes() {
+		err := n.Await(ctx, func(m testbed.Metrics) error {
+			if left := m["hawser_actors_channels"]; left > 0 {
+				return fmt.Errorf("%v channels remain after their clients have left", left)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// measureCosts measures the nodes' CPU time per operation, less the CPU time that they use while idle.
+func (s *scaleRun) measureCosts(ctx context.Context) error {
+	cores, _, err := s.roles(ctx)
+	if err != nil {
+		return err
+	}
+	plan := s.plan
+	plan.First, plan.Clients, plan.Window, plan.SpareNodes = s.options.conns, min(costClients, s.options.conns), s.options.window, 0
+	s.progress("measuring the cost of operations with %d clients", plan.Clients)
+	p, err := newPopulation(plan)
+	if err != nil {
+		return err
+	}
+	defer p.close()
+	ctx, cancel := context.WithTimeoutCause(ctx, maxDuration+2*s.options.duration, fmt.Errorf("timed out after %v", maxDuration))
+	defer cancel()
+	if err := p.clients.awaitAll(ctx, s.options.duration); err != nil {
+		return err
+	}
+	idle, idleCores, err := s.measureCPU(ctx, cores, func() error { return pause(ctx, s.options.duration) })
+	if err != nil {
+		return err
+	}
+	for _, op := range []struct {
+		name string
+		each int // operations per client
+		run  func(context.Context, int) error
+	}{
+		{"subscribe", costFireChannels, p.subscriber("fire.cost")},
+		{"subscribe with history", costHistories, p.subscriber("cost")},
+		{"publish", costMessages, p.sender(publishCommand("fire.cost"))},
+		{"publish with history", costMessages, p.sender(publishCommand("cost"))},
+		{"direct message", costMessages, p.sender(directCommand)},
+	} {
+		began := time.Now()
+		all, ofCores, err := s.measureCPU(ctx, cores, func() error {
+			if err := op.run(ctx, op.each); err != nil {
+				return err
+			}
+			return pause(ctx, s.options.duration/5) // the nodes finish some of the work after they have responded
+		})
+		if err != nil {
+			return fmt.Errorf("%s: %w", op.name, err)
+		}
+		each := float64(time.Since(began).Microseconds()) / float64(op.each*plan.Clients)
+		r := Run{Case: op.name}
+		r.add("cpu_us", (all-idle)*each)
+		r.add("of_which_on_core_nodes_us", (ofCores-idleCores)*each)
+		s.record("cost per operation", r)
+	}
+	return nil
+}
+
+// measureCPU returns how many CPUs all nodes and the core nodes have used on average during the work.
+func (s *scaleRun) measureCPU(ctx context.Context, cores []*testbed.Node, work func() error) (all, ofCores float64, err error) {
+	before, err := s.readCPU(ctx, cores)
+	if err == nil {
+		err = work()
+	}
+	if err != nil {
+		return 0, 0, err
+	}
+	after, err := s.readCPU(ctx, cores)
+	elapsed := float64(after.at.Sub(before.at))
+	return float64(after.all-before.all) / elapsed, float64(after.cores-before.cores) / elapsed, err
+}
+
+// readCPU reads /proc, because a request for metrics would itself cost the nodes CPU time.
+func (s *scaleRun) readCPU(ctx context.Context, cores []*testbed.Node) (use cpuUse, err error) {
+	read := func(nodes []*testbed.Node) (time.Duration, error) {
+		var meters server.Meters
+		for _, n := range nodes {
+			meters = append(meters, server.NewMeter("", n.Process().Pid()))
+		}
+		u, err := meters.Read(ctx)
+		return u.CPU, err
+	}
+	use.at = time.Now()
+	if use.all, err = read(s.cluster.Nodes()); err == nil {
+		use.cores, err = read(cores)
+	}
+	return use, err
+}
+
+func costChannel(prefix string, client *roamer, number int) string {
+	return prefix + "." + client.channel + "." + strconv.Itoa(number)
+}
+
+// subscriber returns an operation in which every client subscribes to new channels at once.
+func (p *population) subscriber(prefix string) func(context.Context, int) error {
+	return func(ctx context.Context, each int) error {
+		p.swarm.takeCounts()
+		for _, client := range p.clients.all {
+			var b []byte
+			for i := range each {
+				b = appendSubscribe(b, &clientv1.Subscribe{Channel: costChannel(prefix, client, i)})
+			}
+			client.loop.mu.Lock()
+			if client.active != nil {
+				client.loop.send(client.active, client.loop.opcode, b)
+			}
+			client.loop.mu.Unlock()
+		}
+		return p.awaitTally(ctx, each, func(t *tally) int { return t.answered })
+	}
+}
+
+func appendSubscribe(b []byte, s *clientv1.Subscribe) []byte {
+	const id = 2 // the clients match the responses by their channel
+	return codec.AppendClient(b, codec.Proto, &clientv1.ClientMessage{Id: id, Body: &clientv1.ClientMessage_Subscribe{Subscribe: s}})
+}
+
+// sender returns an operation that sends messages to every client, in batches through one node after another.
+func (p *population) sender(command func(*roamer) *appv1.BatchRequest_Command) func(context.Context, int) error {
+	return func(ctx context.Context, each int) error {
+		p.swarm.takeCounts()
+		all := p.clients.all
+		for first, total := 0, each*len(all); first < total; first += apiBatch {
+			var request appv1.BatchRequest
+			for i := first; i < min(first+apiBatch, total); i++ {
+				request.Commands = append(request.Commands, command(all[i%len(all)]))
+			}
+			var response appv1.BatchResponse
+			if err := p.traffic.nextAPI().Call(ctx, "batch", &request, &response); err != nil {
+				return err
+			}
+			for _, answer := range response.Answers {
+				if e := answer.GetError(); e != nil {
+					return fmt.Errorf("%d commands of a batch failed; first error: %d %s", response.Failed, e.Code, e.Message)
+				}
+			}
+		}
+		return p.awaitTally(ctx, each, func(t *tally) int { return t.received })
+	}
+}
+
+func publishCommand(prefix string) func(*roamer) *appv1.BatchRequest_Command {
+	return func(client *roamer) *appv1.BatchRequest_Command {
+		request := &appv1.PublishRequest{Tenant: scaleTenant, Channel: costChannel(prefix, client, 0), Data: []byte("1")}
+		return &appv1.BatchRequest_Command{Body: &appv1.BatchRequest_Command_Publish{Publish: request}}
+	}
+}
+
+func directCommand(client *roamer) *appv1.BatchRequest_Command {
+	client.loop.mu.Lock()
+	defer client.loop.mu.Unlock()
+	request := &appv1.SendRequest{Tenant: scaleTenant, Session: client.audit.session, Data: []byte("1")}
+	return &appv1.BatchRequest_Command{Body: &appv1.BatchRequest_Command_Send{Send: request}}
+}
+
+// awaitTally waits until a counter has reached the given number per client. It fails if a connection ends.
+func (p *population) awaitTally(ctx context.Context, each int, counter func(*tally) int) (failure error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, stallTimeout, fmt.Errorf("timed out after %v", stallTimeout))
+	defer cancel()
+	got, want := 0, each*len(p.clients.all)
+	err := ticks.Await(ctx, 20*time.Millisecond, func() bool {
+		t := p.swarm.takeCounts()
+		got, failure = got+counter(t), t.firstError
+		return got >= want || failure != nil
+	})
+	if err != nil {
+		return fmt.Errorf("%d of %d messages have arrived: %w", got, want, err)
+	}
+	return failure
+}

@@ -1,0 +1,201 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"net/url"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"hawser/edge/node/config"
+	"hawser/proto/codec"
+	"hawser/proto/support/ticks"
+	"hawser/proto/textfile"
+	"hawser/sim/testbed/ledger"
+)
+
+const (
+	scaleTenant = "demo"
+	// ledgerTimeout is how long a check waits for outstanding publications. It exceeds the 45 seconds
+	// within which a node verifies an idle channel with history.
+	ledgerTimeout = 90 * time.Second
+	checkInterval = 500 * time.Millisecond
+)
+
+// populationPlan describes the clients of one process.
+type populationPlan struct {
+	Edges      []netip.AddrPort
+	APIs       []string
+	SpareNodes int    // the last nodes, which receive no clients until the traffic starts
+	CAFile     string // the root for the nodes' client ports
+	ConfigDir  string // the directory of a node, which contains the cluster's secrets
+	Engine     string
+
+	First, Clients int // the number of the first client, and how many there are
+	RoomSize       int
+	Channels       int // additional channels per client
+	Window         int // the limit on concurrent connection attempts
+
+	// Rates per second. A ConnectRate of 0 means no limit.
+	ConnectRate, PublishRate, RoomRate float64
+}
+
+func (p populationPlan) rooms() int { return (p.Clients + p.RoomSize - 1) / p.RoomSize }
+
+// population is a group of clients with their publishers and their ledger. No room has members in
+// two populations, so each ledger is complete by itself.
+type population struct {
+	// Immutable after newPopulation.
+	plan    populationPlan
+	secret  string // signs the clients' tokens
+	ledger  ledger.Ledger
+	swarm   *swarm
+	clients *roamers
+	traffic *scaleTraffic
+
+	// Owned by the goroutine that calls follow.
+	endException func()
+	deliveries   ledger.Deliveries // the totals at the previous check
+	violations   int
+
+	mu     sync.Mutex  // if a loop's mu is also needed, lock the loop's mu first
+	counts scaleCounts // guarded by mu; the events since the previous check
+}
+
+// newPopulation starts to connect the clients. The caller must call close unless there is an error.
+func newPopulation(plan populationPlan) (*population, error) {
+	secret, secretErr := textfile.Read(filepath.Join(plan.ConfigDir, "secrets", "hmac.secret"))
+	key, keyErr := textfile.Read(filepath.Join(plan.ConfigDir, config.APIKeyFile))
+	u := &url.URL{Scheme: "wss", Host: "127.0.0.1", Path: "/ws/" + scaleTenant} // the name in the certificate
+	secure, tlsErr := tlsOptions{keyExchange: "x25519", caFile: plan.CAFile}.clientConfig(u)
+	if err := errors.Join(secretErr, keyErr, tlsErr); err != nil {
+		return nil, err
+	}
+	p := &population{plan: plan, secret: strings.TrimSpace(secret), endException: func() {}}
+	var err error
+	if p.traffic, err = newScaleTraffic(plan.APIs, key); err != nil {
+		return nil, err
+	}
+	p.swarm, err = newSwarm(swarmConfig{
+		url:     u,
+		codec:   codec.Proto,
+		dialect: audited{},
+		engine:  plan.Engine,
+		window:  plan.Window,
+		source:  1 + plan.First/sourcePorts, // the nodes use the first address
+		tls:     secure,
+	})
+	if err != nil {
+		return nil, err
+	}
+	p.clients = newRoamers(p.swarm, plan.Edges, plan.Clients, func(i int) string { return "user." + strconv.Itoa(plan.First+i) })
+	p.clients.spare.Store(int64(plan.SpareNodes))
+	p.clients.turns.Store(int64(plan.First))
+	p.openAccounts()
+	p.clients.connectEvery(intervalOf(plan.ConnectRate))
+	return p, nil
+}
+
+// intervalOf converts a rate per second. It returns 0 for a rate of 0.
+func intervalOf(rate float64) time.Duration {
+	if rate == 0 {
+		return 0
+	}
+	return time.Duration(float64(time.Second) / rate)
+}
+
+// openAccounts adds the channels and their subscribers to the ledger.
+func (p *population) openAccounts() {
+	var room *scaleFeed
+	for i, client := range p.clients.all {
+		if i%p.plan.RoomSize == 0 {
+			room = &scaleFeed{Feed: p.ledger.AddFeed(ledger.Feed{Name: "fire.room." + strconv.Itoa(p.plan.First+i), Class: ledger.Fire})}
+			p.traffic.rooms = append(p.traffic.rooms, room)
+		}
+		personal := &scaleFeed{Feed: p.ledger.AddFeed(ledger.Feed{Name: client.channel, Class: ledger.History}), owner: client}
+		p.traffic.personal = append(p.traffic.personal, personal)
+		owner := ledger.Client{Name: client.channel, Recovers: true, Warned: true}
+		client.loop.mu.Lock()
+		client.audit = &audit{population: p, personal: personal.Open(owner), room: room.Open(owner)}
+		client.loop.mu.Unlock()
+	}
+}
+
+func (p *population) close() {
+	p.traffic.close()
+	p.clients.close()
+	p.swarm.close()
+}
+
+// count records an event for the next check.
+func (p *population) count(change func(*scaleCounts)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	change(&p.counts)
+}
+
+// follow carries out an order.
+func (p *population) follow(ctx context.Context, o order) scaleCounts {
+	switch o {
+	case orderCheck:
+		return p.check(ctx)
+	case orderPublish:
+		p.clients.spare.Store(0)
+		p.traffic.start(ctx, p.plan)
+	case orderUpgrade: // P15 does not cover the pause of the subscriber's node
+		p.endException = p.ledger.Except(ledger.Exception{Loss: func(ledger.Client, *ledger.Feed, string) bool { return true }})
+	}
+	p.clients.mu.Lock()
+	defer p.clients.mu.Unlock()
+	return scaleCounts{Up: p.clients.count.up}
+}
+
+// check waits until the clients have received the publications that are confirmed now, or have been told
+// of their loss. It returns the events since the previous check.
+func (p *population) check(ctx context.Context) scaleCounts {
+	p.endException()
+	p.endException = func() {}
+	checkpoint := p.ledger.Checkpoint(func(*ledger.Feed) bool { return true })
+	ctx, cancel := context.WithTimeout(ctx, ledgerTimeout)
+	defer cancel()
+	_ = ticks.Await(ctx, checkInterval, func() bool { return checkpoint.Outstanding() == 0 }) // Close reports the rest
+	checkpoint.Close()
+
+	var counts scaleCounts
+	p.count(func(c *scaleCounts) { counts, *c = *c, scaleCounts{} })
+	connections, clients := p.swarm.takeCounts(), p.clients.takeCounts()
+	counts.Up, counts.Moves, counts.Cuts = clients.up, clients.moves, clients.cuts
+	counts.Failed, counts.LongestReconnect = connections.failed, clients.back.Max()
+	if connections.firstError != nil {
+		counts.FirstError = connections.firstError.Error()
+	}
+	counts.Confirmed = int(p.traffic.confirmed.Swap(0))
+	p.addLedgerCounts(&counts)
+	return counts
+}
+
+// addLedgerCounts adds what the ledger has recorded since the previous call.
+func (p *population) addLedgerCounts(c *scaleCounts) {
+	var sum ledger.Deliveries
+	for _, client := range p.clients.all {
+		sum.Add(client.audit.personal.Deliveries())
+		sum.Add(client.audit.room.Deliveries())
+	}
+	c.Deliveries = ledger.Deliveries{
+		Received: sum.Received - p.deliveries.Received,
+		Missed:   sum.Missed - p.deliveries.Missed,
+		Lost:     sum.Lost - p.deliveries.Lost,
+		Repeated: sum.Repeated - p.deliveries.Repeated,
+		Excused:  sum.Excused - p.deliveries.Excused,
+	}
+	first, total := p.ledger.Violations()
+	for _, v := range first[min(p.violations, len(first)):] {
+		c.Examples = append(c.Examples, v.String())
+	}
+	c.Violations = total - p.violations
+	p.deliveries, p.violations = sum, total
+}

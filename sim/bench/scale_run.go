@@ -1,0 +1,169 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"hawser/sim/bench/server"
+	"hawser/sim/testbed"
+)
+
+const (
+	// stallTimeout is how long the number of connected clients may fail to grow.
+	stallTimeout     = 2 * time.Minute
+	statusInterval   = 250 * time.Millisecond
+	progressInterval = 10 * time.Second
+)
+
+// scaleRun holds the cluster and the workers of `hawser bench scale`. Only the goroutine that runs
+// the command may use it.
+type scaleRun struct {
+	// Immutable.
+	options scaleOptions
+	launch  server.Launcher
+	began   time.Time
+	report  *Report
+
+	mu     sync.Mutex // serializes the progress lines, which a child's output can cause
+	output io.Writer  // guarded by mu
+
+	log     *os.File // nil without --log
+	cluster *testbed.Cluster
+	plan    populationPlan // the fields that all workers share
+	workers scaleWorkers
+	broken  error // describes the violated guarantees
+}
+
+// run performs all phases. A violated guarantee does not stop the later phases.
+func (s *scaleRun) run(ctx context.Context) error {
+	if err := s.form(ctx); err != nil {
+		return fmt.Errorf("form the cluster: %w", err)
+	}
+	empty, err := s.measureNodes(ctx)
+	if err != nil {
+		return err
+	}
+	for _, phase := range []struct {
+		name string
+		run  func(context.Context) error
+	}{
+		{"costs", s.runCosts},
+		{"connect", func(ctx context.Context) error { return s.connect(ctx, empty) }},
+		{"steady", s.startTraffic},
+		{"kill-node", s.killNode},
+		{"kill-core", s.killCore},
+		{"upgrade", s.upgrade},
+	} {
+		if slices.Contains(scalePhases, phase.name) && !slices.Contains(s.options.phases, phase.name) {
+			continue
+		}
+		if err := phase.run(ctx); err != nil {
+			return errors.Join(s.broken, fmt.Errorf("%s: %w", phase.name, err))
+		}
+	}
+	return s.broken
+}
+
+// close stops the nodes before the workers, so that they do not spend time on closing connections.
+func (s *scaleRun) close() {
+	if s.cluster != nil {
+		s.cluster.Close()
+	}
+	s.workers.close()
+	if s.log != nil {
+		_ = s.log.Close() // the log does not affect the results
+	}
+}
+
+func (s *scaleRun) progress(format string, args ...any) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	fmt.Fprintf(s.output, "scale: %v: %s\n", time.Since(s.began).Round(time.Second), fmt.Sprintf(format, args...))
+}
+
+// record adds results to the report, and prints them as progress.
+func (s *scaleRun) record(scenario string, r Run) {
+	r.Target, r.Scenario, r.Conns = "hawser", "scale "+scenario, s.options.conns
+	s.report.Runs = append(s.report.Runs, r)
+	var values []string
+	for _, v := range r.Values {
+		values = append(values, v.Name+" "+formatNumber(v.Value))
+	}
+	s.progress("%s: %s", strings.TrimSpace(scenario+" "+r.Case), strings.Join(values, ", "))
+}
+
+// connect starts the workers, waits until all clients have subscribed, and measures the nodes' memory.
+func (s *scaleRun) connect(ctx context.Context, empty []nodeUsage) (err error) {
+	o := s.options
+	s.progress("connecting %d clients", o.conns)
+	began := time.Now()
+	if err := s.workers.start(s.launch, s.workerPlans()); err != nil {
+		return err
+	}
+	if err := s.awaitClients(ctx); err != nil {
+		return err
+	}
+	took := time.Since(began)
+	counts, err := s.workers.call(ctx, orderCheck)
+	if err != nil {
+		return err
+	}
+	var r Run
+	r.add("connect_seconds", took.Seconds())
+	r.add("connections_per_second", float64(o.conns)/took.Seconds())
+	r.add("failed_attempts_count", float64(counts.Failed))
+	if counts.FirstError != "" {
+		s.progress("first connection error: %s", counts.FirstError)
+	}
+	s.record("connect", r)
+	return s.recordMemory(ctx, empty)
+}
+
+// workerPlans divides the clients, the connection attempts and the traffic among the workers.
+func (s *scaleRun) workerPlans() (plans []populationPlan) {
+	o := s.options
+	count := (o.conns + o.workerConns - 1) / o.workerConns
+	for i := range count {
+		p := s.plan
+		p.First = o.conns * i / count
+		p.Clients = o.conns*(i+1)/count - p.First
+		share := float64(p.Clients) / float64(o.conns)
+		p.Window = (o.window + count - 1) / count
+		p.ConnectRate, p.PublishRate, p.RoomRate = share*float64(o.rate), share*o.publishRate, share*o.roomRate
+		p.Channels = o.channels
+		plans = append(plans, p)
+	}
+	return plans
+}
+
+// awaitClients waits until all clients are connected. It fails if their number stops growing.
+func (s *scaleRun) awaitClients(ctx context.Context) error {
+	previous, grew, printed := 0, time.Now(), time.Now()
+	for {
+		counts, err := s.workers.call(ctx, orderStatus)
+		if err != nil || counts.Up == s.options.conns {
+			return err
+		}
+		if counts.Up > previous {
+			grew = time.Now()
+		}
+		if previous = counts.Up; time.Since(grew) > stallTimeout {
+			counts, err = s.workers.call(ctx, orderCheck)
+			return errors.Join(fmt.Errorf("only %d of %d clients have connected; first error: %s", previous, s.options.conns, counts.FirstError), err)
+		}
+		if time.Since(printed) > progressInterval {
+			s.progress("%d of %d clients are connected", counts.Up, s.options.conns)
+			printed = time.Now()
+		}
+		if err := pause(ctx, statusInterval); err != nil {
+			return err
+		}
+	}
+}

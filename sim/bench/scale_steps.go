@@ -1,0 +1,150 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"hawser/cluster/admin/api"
+	"hawser/proto/latency"
+	"hawser/sim/testbed"
+)
+
+// historyStream is the stream for the history rule that "hawser cluster init" creates.
+const historyStream = "HW_hw_all"
+
+// startTraffic starts the publishers, and checks the deliveries without a fault.
+func (s *scaleRun) startTraffic(ctx context.Context) error {
+	return s.step(ctx, "steady", func(*Run) error {
+		_, err := s.workers.call(ctx, orderPublish)
+		return err
+	})
+}
+
+// killNode kills and restarts a non-core node.
+func (s *scaleRun) killNode(ctx context.Context) error {
+	_, others, err := s.roles(ctx)
+	if err != nil {
+		return err
+	}
+	if len(others) == 0 {
+		s.report.addNote("the phase kill-node was skipped, because all nodes are core nodes")
+		return nil
+	}
+	return s.killAndRestart(ctx, "node", others[0])
+}
+
+// killCore kills and restarts the core node that leads the stream of the personal channels.
+func (s *scaleRun) killCore(ctx context.Context) error {
+	nodes := s.cluster.Nodes()
+	status, err := testbed.Admin(nodes...).Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	if status.NATS != nil {
+		for _, n := range nodes {
+			leads := func(stream api.NATSStream) bool {
+				return stream.Leader == n.ID && stream.Name == historyStream
+			}
+			if slices.ContainsFunc(status.NATS.Streams, leads) {
+				return s.killAndRestart(ctx, "core", n)
+			}
+		}
+	}
+	return fmt.Errorf("no node leads the stream %s", historyStream)
+}
+
+func (s *scaleRun) killAndRestart(ctx context.Context, role string, n *testbed.Node) error {
+	s.progress("killing %s", n.ID)
+	err := s.step(ctx, "kill "+role, func(*Run) error {
+		n.Kill()
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return s.step(ctx, "restart "+role, func(r *Run) error {
+		began := time.Now()
+		if err := n.Start(); err != nil {
+			return err
+		}
+		if err := n.Await(ctx, nil); err != nil {
+			return err
+		}
+		r.add("ready_seconds", time.Since(began).Seconds())
+		return s.cluster.AwaitHealthy(ctx)
+	})
+}
+
+// upgrade replaces the binary of every node with the operator's command.
+func (s *scaleRun) upgrade(ctx context.Context) error {
+	return s.step(ctx, "upgrade", func(r *Run) error {
+		if _, err := s.workers.call(ctx, orderUpgrade); err != nil {
+			return err
+		}
+		began := time.Now()
+		output := testbed.NewTail(func(line []byte) { s.progress("%s", line) })
+		if err := s.cluster.Nodes()[0].Run(ctx, output, "cluster", "restart", "--upgrade"); err != nil {
+			return err
+		}
+		r.add("upgrade_seconds", time.Since(began).Seconds())
+		return s.cluster.AwaitHealthy(ctx)
+	})
+}
+
+// step performs an action and lets the traffic continue for --duration. When all clients are connected,
+// it checks the ledgers. Checking after every step keeps a later fault's notices from hiding a loss.
+func (s *scaleRun) step(ctx context.Context, name string, action func(*Run) error) error {
+	var own Run
+	if err := errors.Join(action(&own), pause(ctx, s.options.duration)); err != nil {
+		return err
+	}
+	if err := s.awaitClients(ctx); err != nil {
+		return err
+	}
+	counts, err := s.workers.call(ctx, orderCheck)
+	if err != nil {
+		return err
+	}
+	r := Run{Case: name}
+	r.addCounts(counts)
+	r.Values = append(r.Values, own.Values...)
+	s.record("traffic", r)
+	if counts.FirstError != "" {
+		s.progress("first connection error: %s", counts.FirstError)
+	}
+	if counts.Violations > 0 {
+		s.broken = errors.Join(s.broken, fmt.Errorf("%s: %d violations of the delivery guarantees, including:\n%s",
+			name, counts.Violations, strings.Join(counts.Examples, "\n")))
+	}
+	if counts.Confirmed == 0 {
+		return fmt.Errorf("%s: the cluster has not confirmed any publication", name)
+	}
+	return nil
+}
+
+// addCounts adds the results of one step.
+func (r *Run) addCounts(c scaleCounts) {
+	var delays latency.Histogram
+	for _, d := range c.Delays {
+		delays.Add(d, 1)
+	}
+	r.add("confirmed_count", float64(c.Confirmed))
+	r.add("deliveries_count", float64(c.Deliveries.Received))
+	r.add("violations_count", float64(c.Violations))
+	r.add("lost_silently_count", float64(c.Deliveries.Lost))
+	r.add("repeated_count", float64(c.Deliveries.Repeated))
+	r.add("history_gaps_count", float64(c.Gaps))
+	r.add("room_misses_excused_count", float64(c.Deliveries.Excused))
+	r.add("delay_p50_seconds", delays.Quantile(0.5).Seconds())
+	r.add("delay_p99_seconds", delays.Quantile(0.99).Seconds())
+	r.add("delay_max_seconds", delays.Max().Seconds())
+	r.add("degraded_count", float64(c.Degraded))
+	r.add("degraded_max_seconds", c.LongestDegraded.Seconds())
+	r.add("moved_count", float64(c.Moves))
+	r.add("disconnected_count", float64(c.Cuts))
+	r.add("reconnect_max_seconds", c.LongestReconnect.Seconds())
+}
