@@ -10,11 +10,16 @@ import (
 
 var errNoCore = errors.New("this node is not connected to a core node")
 
+// isFellowClient reports whether both this node and the peer are clients. Such nodes do not list each other in
+// their heartbeats, because every node would then read a number of entries that grows with the square of the
+// cluster's size. They are linked if they hear each other, since their core nodes are linked.
+func (t *Table) isFellowClient(p *peer) bool { return t.around.IsClient && p.last.IsClient }
+
 // receiveRoles handles the parts of a heartbeat that concern clients. It must be called before the
 // heartbeat replaces p.last.
 func (t *Table) receiveRoles(p *peer, h Heartbeat, now time.Time) {
 	if h.IsClient && h.Breaks != p.last.Breaks && !p.heardAt.IsZero() {
-		t.changed = true // the client waits for this node's heartbeat before it accepts again
+		t.changed = t.changed || !t.around.IsClient // the client waits for the core nodes before it accepts again
 		if p.last.Accepting {
 			t.recordRisk(now)
 		}

@@ -87,3 +87,15 @@ func TestClientLearnsOfAResetRoute(t *testing.T) {
 	m.run(timeout)
 	m.wantLosses("n1", "n2", "n4", "n5")
 }
+
+func TestClientsListOnlyCoreNodes(t *testing.T) {
+	m := newCoreMesh(t)
+	var got []string
+	for _, heard := range m.tables["n4"].NextHeartbeat(m.now).Hears {
+		got = append(got, heard.Node)
+	}
+	m.want("listed by n4", got, "n1", "n2", "n3")
+	if all := m.tables["n4"].Announcements(); len(all) != 5 {
+		t.Errorf("n4 has the announcements of %d nodes, want 5", len(all))
+	}
+}

@@ -165,7 +165,7 @@ func (t *Table) NextHeartbeat(now time.Time) Heartbeat {
 	}
 	h.Number, t.changed = t.number, false
 	for _, p := range t.peers {
-		if p.heard {
+		if p.heard && !t.isFellowClient(p) {
 			h.Hears = append(h.Hears, Heard{Status: p.last.Status, Linked: p.linked})
 		}
 	}
@@ -176,7 +176,7 @@ func (t *Table) status(now time.Time) Status {
 	s := Status{ID: t.cfg.Self, Uptime: t.uptime(now), Accepting: t.state.Err == nil, Links: len(t.Linked())}
 	s.IsClient = t.around.IsClient
 	for _, p := range t.peers {
-		if p.everLinked && !p.unlinkedAt.IsZero() {
+		if p.everLinked && !p.unlinkedAt.IsZero() && !p.last.IsClient {
 			s.Unlinked = append(s.Unlinked, p.id.Node)
 		}
 	}
@@ -202,6 +202,7 @@ func (t *Table) Receive(h Heartbeat, now time.Time) {
 	// peer fell silent.
 	hasGap := h.Number > p.last.Number+1 && (h.Accepting || !p.excused && !p.heardAt.IsZero())
 	wasHeard, wasLinked := p.heard, p.linked
+	wasPrompt := now.Sub(p.startedBy)-h.Uptime < t.cfg.Interval // only then may h correct the drift between the clocks
 	p.linked, p.echo = false, 0
 	for _, other := range h.Hears {
 		if other.ID != t.cfg.Self {
@@ -218,7 +219,14 @@ func (t *Table) Receive(h Heartbeat, now time.Time) {
 	}
 	t.receiveRoles(p, h, now)
 	h.Hears = nil
+	isNew := p.heardAt.IsZero()
 	p.last, p.heardAt, p.heard, p.expired = h, now, true, false
+	if t.isFellowClient(p) {
+		p.linked, wasHeard, wasLinked = true, !isNew, !isNew
+		if bound := now.Add(-h.Uptime); p.startedBy.IsZero() || bound.Before(p.startedBy) || wasPrompt {
+			p.startedBy = bound
+		}
+	}
 	if h.Leaving || p.interrupted && p.route == 0 { // the second case is a heartbeat that was queued when the route closed
 		p.heard, p.linked, p.echo = false, false, 0
 	}

@@ -157,7 +157,7 @@ func (t *Table) checkLink(p *peer, now time.Time) (broken bool) {
 	if p.linked || p.id.isLegacy() || !t.isRunning(p, now) {
 		p.unlinkedAt = time.Time{}
 	} else if p.unlinkedAt.IsZero() {
-		p.unlinkedAt, t.changed = now, t.changed || p.everLinked
+		p.unlinkedAt, t.changed = now, t.changed || p.everLinked && !t.around.IsClient && !p.last.IsClient
 	}
 	isUnlinked := !p.unlinkedAt.IsZero()
 	wait := t.cfg.Timeout * 2 / 3
@@ -217,7 +217,7 @@ func (t *Table) checkPeers(now time.Time) error {
 		switch {
 		case p.echo != 0 && now.Sub(sentAt) <= t.cfg.Timeout && !sentAt.Before(t.since):
 			hasWitness = hasWitness || p.last.Accepting
-		case p.id.isLegacy() && p.heard:
+		case (p.id.isLegacy() || t.isFellowClient(p)) && p.heard:
 		case !t.isRunning(p, now) && (!p.heardAt.IsZero() || now.Sub(p.relayedAt) > t.cfg.Timeout): // it has failed, as far as any node knows
 		case p.latest().Accepting && slices.Contains(t.state.Broken, p.id.Node):
 			return t.brokenError(p)
