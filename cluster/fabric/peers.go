@@ -29,6 +29,9 @@ const (
 	headerHeartbeat = "Hw-Heartbeat"
 	// newsRate limits the heartbeats per second that are sent early because peers are waiting for them.
 	newsRate = 20
+	// newsBudget limits those heartbeats for all nodes together, down to minNewsRate for each. An overload makes
+	// links flap, and the news of that must not prolong the overload.
+	newsBudget, minNewsRate = 60, 1
 	// A starting node repeats its heartbeat after an eighth of its age, within these limits.
 	minStartPoll, maxStartPoll = 2 * time.Millisecond, 100 * time.Millisecond
 	// leaveWait limits how long Close waits for the peers to receive the node's last publications.
@@ -204,10 +207,16 @@ func (w *peerWatch) heartbeatLoop(ctx context.Context) {
 func (w *peerWatch) sendHeartbeat(isDue bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.news.SetLimit(newsLimit(w.table.Size()))
 	if isDue || w.table.HasNews() && w.news.Allow() {
 		m := w.encode(w.table.NextHeartbeat(time.Now()))
 		_ = w.f.publisher.Push(bus.Outgoing{Subject: m.Subject, Header: m.Header, Data: m.Data, Urgent: true}) // a missing heartbeat is the intended result if NATS is down
 	}
+}
+
+// newsLimit returns the rate of early heartbeats for one of the given number of nodes.
+func newsLimit(nodes int) rate.Limit {
+	return min(newsRate, max(minNewsRate, newsBudget/rate.Limit(nodes)))
 }
 
 func (w *peerWatch) encode(h peers.Heartbeat) *nats.Msg {

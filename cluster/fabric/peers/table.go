@@ -131,6 +131,17 @@ func (t *Table) State() State { return t.state }
 // HasNews reports whether peers are waiting for the next heartbeat, which should then be sent at once.
 func (t *Table) HasNews() bool { return t.changed }
 
+// Size returns the number of running nodes that this node knows of, including itself.
+func (t *Table) Size() int {
+	size := 1
+	for _, p := range t.peers {
+		if !p.last.Leaving {
+			size++
+		}
+	}
+	return size
+}
+
 // Linked returns the peers that must know of a subscription before it is confirmed. A client is not among
 // them, because it publishes only through the server of an accepting peer.
 func (t *Table) Linked() (ids []ID) {
