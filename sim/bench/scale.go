@@ -69,7 +69,7 @@ func newScaleCommand(shared *options, launch server.Launcher) *cobra.Command {
 			return o.validate()
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return runScale(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), *o, withoutHawserVariables(launch))
+			return runScale(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), *o, withEnvironment(launch))
 		},
 	}
 	f := cmd.Flags()
@@ -148,13 +148,13 @@ func (o scaleOptions) checkMachine() error {
 	return nil
 }
 
-// withoutHawserVariables keeps the user's HAWSER_ variables, which may refer to another cluster, from
-// the child processes.
-func withoutHawserVariables(launch server.Launcher) server.Launcher {
+// withEnvironment gives the child processes additional variables. It removes the user's HAWSER_ variables,
+// which may refer to another cluster.
+func withEnvironment(launch server.Launcher, variables ...string) server.Launcher {
 	return func(args ...string) (*exec.Cmd, error) {
 		command, err := launch(args...)
 		if err == nil {
-			command.Env = testbed.Environ()
+			command.Env = append(testbed.Environ(), variables...)
 		}
 		return command, err
 	}

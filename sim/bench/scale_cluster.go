@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
 
 	"hawser/cluster/admin/api"
+	"hawser/cluster/ring"
 	"hawser/edge/node/config"
 	"hawser/sim/testbed"
 )
@@ -20,6 +22,9 @@ const (
 	maxPingInterval = 10 * time.Minute // the limit of edge.ping_interval
 	// minRemoteChannels is the number of channels below which a few megabytes dominate the heap per channel.
 	minRemoteChannels = 100_000
+	// With more than nodesPerCPU, a node may wait for a CPU for longer than the default cluster.leader_timeout.
+	nodesPerCPU          = 4
+	crowdedLeaderTimeout = 5 * time.Second
 )
 
 // form sets up and starts the nodes one at a time, and waits until the cluster is healthy.
@@ -68,12 +73,18 @@ func (s *scaleRun) clusterConfig() (cfg testbed.Config, err error) {
 	if interval := time.Duration(s.options.conns/pingsPerSecond) * time.Second; interval > time.Duration(config.Default().Edge.PingInterval) {
 		cfg.Settings["edge.ping_interval"] = min(interval, maxPingInterval)
 	}
+	if s.options.isCrowded() {
+		cfg.Settings["cluster.leader_timeout"] = crowdedLeaderTimeout
+		s.report.addNote("the machine has few CPUs, so non-core nodes and workers have a lower priority, and non-core nodes have GOMAXPROCS=1")
+	}
 	for _, entry := range s.options.nodeSettings {
 		key, value, _ := strings.Cut(entry, "=")
 		cfg.Settings[key] = value
 	}
-	if interval, ok := cfg.Settings["edge.ping_interval"]; ok {
-		s.report.addNote(fmt.Sprintf("edge.ping_interval is %v", interval))
+	for _, key := range []string{"edge.ping_interval", "cluster.leader_timeout"} {
+		if value, ok := cfg.Settings[key]; ok {
+			s.report.addNote(fmt.Sprintf("%s is %v", key, value))
+		}
 	}
 	if s.options.log != "" {
 		cfg.OnLog = func(node string, line []byte) { fmt.Fprintf(s.log, "%s %s\n", node, line) }
@@ -96,7 +107,24 @@ func (s *scaleRun) addNode(ctx context.Context, certificate testbed.Certificate)
 	}
 	s.plan.Edges = append(s.plan.Edges, netip.MustParseAddrPort(n.Edge))
 	s.plan.APIs = append(s.plan.APIs, "http://"+n.API)
-	if err := n.Start(); err != nil {
+	return s.startNode(ctx, n)
+}
+
+// isCrowded reports whether the machine has so few CPUs that the idle nodes alone use much of them.
+func (o scaleOptions) isCrowded() bool { return o.nodes > nodesPerCPU*runtime.NumCPU() }
+
+// startNode starts a node and waits until it is ready. On a crowded machine, the nodes after the first three
+// get one thread and a lower priority. An equal share would starve the core nodes, which work for all others.
+func (s *scaleRun) startNode(ctx context.Context, n *testbed.Node) error {
+	yields := s.options.isCrowded() && slices.Index(s.cluster.Nodes(), n) >= ring.DefaultCoreSize
+	if yields {
+		n.Launch = withEnvironment(s.launch, "GOMAXPROCS=1")
+	}
+	err := n.Start()
+	if err == nil && yields {
+		err = n.Process().LowerPriority()
+	}
+	if err != nil {
 		return err
 	}
 	return n.Await(ctx, nil)

@@ -107,6 +107,14 @@ func (s *scaleRun) connect(ctx context.Context, empty []nodeUsage) (err error) {
 	if err := s.workers.start(s.launch, s.workerPlans()); err != nil {
 		return err
 	}
+	for _, w := range s.workers {
+		if o.isCrowded() {
+			err = errors.Join(err, w.process.LowerPriority())
+		}
+	}
+	if err != nil {
+		return err
+	}
 	if err := s.awaitClients(ctx); err != nil {
 		return err
 	}

@@ -68,10 +68,7 @@ func (s *scaleRun) killAndRestart(ctx context.Context, role string, n *testbed.N
 	}
 	return s.step(ctx, "restart "+role, func(r *Run) error {
 		began := time.Now()
-		if err := n.Start(); err != nil {
-			return err
-		}
-		if err := n.Await(ctx, nil); err != nil {
+		if err := s.startNode(ctx, n); err != nil {
 			return err
 		}
 		r.add("ready_seconds", time.Since(began).Seconds())

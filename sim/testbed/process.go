@@ -83,6 +83,13 @@ func (p *Process) Signal(s os.Signal) error {
 // Pause stops the process with SIGSTOP. Send SIGCONT to resume it.
 func (p *Process) Pause() error { return p.Signal(syscall.SIGSTOP) }
 
+// LowerPriority makes the process yield the CPU to processes with the normal priority. It affects all threads,
+// but only if the process has its own process group.
+func (p *Process) LowerPriority() error {
+	const niceness = 10 // about a ninth of the normal share; see sched(7)
+	return os.NewSyscallError("setpriority", syscall.Setpriority(syscall.PRIO_PGRP, p.Pid(), niceness))
+}
+
 // Exited returns a channel that is closed when the process has exited and all its output has been copied.
 func (p *Process) Exited() <-chan struct{} { return p.exited }
 
