@@ -8,7 +8,7 @@ import (
 
 // Assumptions describes the model's main inputs, with one entry per topic.
 func (c Config) Assumptions() []string {
-	all := append(c.describeFaults(), c.describeDeploys())
+	all := append(c.describeFaults(), c.describeDeploys(), c.describeCore())
 	for _, k := range c.Clients.Kinds {
 		all = append(all, k.describe())
 	}
@@ -36,6 +36,16 @@ func (c Config) describeFaults() []string {
 		fmt.Sprintf("Other faults per node: pause of %s %s; slowdown of %s %s, during which a connection times out %s.",
 			formatDuration(f.PauseMean), formatInterval(f.PauseMTBF), formatDuration(f.JitterLength), formatInterval(f.JitterMTBF), formatInterval(f.JitterHazard)),
 		others}
+}
+
+func (c Config) describeCore() string {
+	text := fmt.Sprintf("Each client has %d subscriptions. A subscription takes %v of CPU on the client's node", c.Subscriptions, c.Costs.Subscribe)
+	if c.CoreNodes == 0 {
+		return text + ". NATS is external, and its capacity is not modeled."
+	}
+	return text + fmt.Sprintf(" and %v on each of the %d core nodes. If a core node crashes, the nodes that use it are degraded for at least %v, "+
+		"plus %v if its machine has failed, and they close the clients that cannot move.",
+		c.Costs.SubscribeOnCore, c.coreNodes(), c.Costs.CoreFailover, c.Costs.CoreTimeout)
 }
 
 func (c Config) describeDeploys() string {

@@ -29,6 +29,11 @@ type Config struct {
 	Weights []uint32 `json:"weights"`
 	// Cores is the number of CPUs per node. The default is 4.
 	Cores float64 `json:"cores"`
+	// CoreNodes is the number of nodes that run a NATS server: 3 (the default), 5, or 0 if NATS
+	// is external.
+	CoreNodes int `json:"core_nodes"`
+	// Subscriptions is the number of channels of each client. The default is 2.
+	Subscriptions int `json:"subscriptions"`
 
 	Edge       Edge       `json:"edge"`
 	Operations Operations `json:"operations"`
@@ -125,6 +130,7 @@ func DefaultConfig() Config {
 	mixed, _ := PopulationOf("mixed")
 	return Config{
 		Seed: 1, Conns: 1_270_000, Nodes: 32, Length: week, Swing: 0.3, Clients: mixed, Cores: 4,
+		CoreNodes: 3, Subscriptions: 2,
 		Edge: Edge{
 			AcceptRate: 2000, AcceptBurst: 2000, MaxConnections: 100_000,
 			PingInterval: 25 * time.Second, PongTimeout: 10 * time.Second,
@@ -162,6 +168,7 @@ func (c Config) Validate() error {
 		{"Length (days)", c.Length.Hours() / 24, 1.0 / 24, maxDays},
 		{"Swing", c.Swing, 0, 0.95},
 		{"Cores", c.Cores, 0.1, 1024},
+		{"Subscriptions", float64(c.Subscriptions), 1, 10_000},
 		{"Edge.AcceptRate", float64(c.Edge.AcceptRate), 0, 1_000_000},
 		{"Edge.AcceptBurst", float64(c.Edge.AcceptBurst), 1, 1_000_000},
 		{"Edge.MaxConnections", float64(c.Edge.MaxConnections), 0, 10_000_000},
@@ -183,6 +190,9 @@ func (c Config) Validate() error {
 			return fmt.Errorf("fleet: %s is %v, but must be between %v and %v", f.field, f.value, f.least, f.top)
 		}
 	}
+	if c.CoreNodes != 0 && c.CoreNodes != 3 && c.CoreNodes != 5 {
+		return fmt.Errorf("fleet: CoreNodes is %d, but must be 0, 3 or 5", c.CoreNodes)
+	}
 	if len(c.Weights) > c.Nodes {
 		return fmt.Errorf("fleet: Weights has %d entries, but there are only %d nodes", len(c.Weights), c.Nodes)
 	}
@@ -197,7 +207,7 @@ func (c Config) Validate() error {
 const maxFull = 0.99
 
 // checkCapacity returns an error if the load exceeds the nodes' connection limit or accept
-// rate.
+// rate, or the CPU time of the core nodes.
 func (c Config) checkCapacity() error {
 	if most := int(maxFull * float64(c.Nodes) * float64(c.Edge.MaxConnections)); most > 0 && c.Conns > most {
 		return fmt.Errorf("fleet: Conns is %d, but must be at most %d (99%% of the capacity of %d nodes with Edge.MaxConnections %d); add nodes or raise the limit",
@@ -207,6 +217,10 @@ func (c Config) checkCapacity() error {
 	if most := float64(c.Nodes) * float64(c.Edge.AcceptRate); most > 0 && coming > maxFull*most {
 		return fmt.Errorf("fleet: Edge.AcceptRate %d is too low: %.0f clients connect per second at the busiest hour, but %d nodes accept only %.0f; set it to at least %.0f",
 			c.Edge.AcceptRate, coming, c.Nodes, most, math.Ceil(coming/maxFull/float64(c.Nodes)))
+	}
+	if load := coming * c.coreTime().Seconds(); load > maxFull {
+		return fmt.Errorf("fleet: the subscriptions of %.0f new clients per second need %.0f%% of a core node's spare CPU time; raise Cores, or set CoreNodes to 0",
+			coming, 100*load)
 	}
 	return nil
 }

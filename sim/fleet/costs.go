@@ -17,6 +17,16 @@ type Costs struct {
 	// difference between a reconnect and a new connection in the Cluster section of the
 	// benchmarks. That benchmark does not use TLS, but the difference involves no TLS work.
 	Resume time.Duration `json:"resume_ns"`
+	// Subscribe is the CPU time of a subscription on the client's node, and
+	// SubscribeOnCore is its CPU time on each core node. CoreFailover is the time until delivery
+	// resumes after the process of a core node has died. The defaults come from the section
+	// "Large cluster" of the benchmarks. Each CPU time is the higher of those with and without history.
+	Subscribe       time.Duration `json:"subscribe_ns"`
+	SubscribeOnCore time.Duration `json:"subscribe_on_core_ns"`
+	CoreFailover    time.Duration `json:"core_failover_ns"`
+	// CoreTimeout is how long a node takes to notice that the machine of its core node has failed.
+	// The default of 15 s is an estimate.
+	CoreTimeout time.Duration `json:"core_timeout_ns"`
 	// Busy is the fraction of a node's CPU time spent delivering publications to
 	// subscribers. The default of 0.3 is an estimate.
 	Busy float64 `json:"busy"`
@@ -61,32 +71,41 @@ type Costs struct {
 // DefaultCosts returns the costs for this version of hawser.
 func DefaultCosts() Costs {
 	return Costs{
-		Handshake:    1078 * time.Microsecond,
-		Resume:       67 * time.Microsecond,
-		Busy:         0.3,
-		RoundTrips:   4,
-		PeerRTT:      500 * time.Microsecond,
-		RelayTimeout: 2 * time.Second,
-		ProbeTimeout: 500 * time.Millisecond,
-		Vote:         900 * time.Millisecond,
-		Restart:      5 * time.Second,
-		Repair:       10 * time.Minute,
-		EchoRTT:      time.Millisecond,
-		EchoSpread:   0.3,
-		BackoffFirst: machine.BackoffFirst,
-		BackoffMost:  machine.BackoffMost,
-		AtOnce:       machine.AtOnce,
-		RetryAfter:   time.Second,
+		Handshake:       1078 * time.Microsecond,
+		Resume:          67 * time.Microsecond,
+		Subscribe:       66 * time.Microsecond,
+		SubscribeOnCore: 39 * time.Microsecond,
+		CoreFailover:    6800 * time.Millisecond,
+		CoreTimeout:     15 * time.Second,
+		Busy:            0.3,
+		RoundTrips:      4,
+		PeerRTT:         500 * time.Microsecond,
+		RelayTimeout:    2 * time.Second,
+		ProbeTimeout:    500 * time.Millisecond,
+		Vote:            900 * time.Millisecond,
+		Restart:         5 * time.Second,
+		Repair:          10 * time.Minute,
+		EchoRTT:         time.Millisecond,
+		EchoSpread:      0.3,
+		BackoffFirst:    machine.BackoffFirst,
+		BackoffMost:     machine.BackoffMost,
+		AtOnce:          machine.AtOnce,
+		RetryAfter:      time.Second,
 	}
 }
 
 // handshakeTime returns the interval at which a node completes queued handshakes.
 func (c *Config) handshakeTime(resumes bool) time.Duration {
-	each := c.Costs.Handshake
+	each := c.Costs.Handshake + time.Duration(c.Subscriptions-1)*c.Costs.Subscribe // Handshake includes one subscription
 	if resumes {
 		each += c.Costs.Resume
 	}
-	return time.Duration(float64(each) / (c.Cores * (1 - c.Costs.Busy)))
+	return c.elapsed(each)
+}
+
+// elapsed returns how long a node needs for the given CPU time, besides delivering publications.
+func (c *Config) elapsed(cpu time.Duration) time.Duration {
+	return time.Duration(float64(cpu) / (c.Cores * (1 - c.Costs.Busy)))
 }
 
 // backoff returns the maximum time that a client waits after n consecutive failed attempts.

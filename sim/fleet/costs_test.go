@@ -28,6 +28,12 @@ func TestCostsMatchBenchmarks(t *testing.T) {
 	if want := measured("TLS", "hawser", "CPU per connect"); costs.Handshake != want {
 		t.Errorf("Costs.Handshake is %v, but benchmarks.md has %v", costs.Handshake, want)
 	}
+	if want := measured("Large cluster", "Subscribe", "On non-core nodes"); costs.Subscribe != want {
+		t.Errorf("Costs.Subscribe is %v, but benchmarks.md has %v", costs.Subscribe, want)
+	}
+	if want := measured("Large cluster", "Subscribe with history", "On each core node"); costs.SubscribeOnCore != want {
+		t.Errorf("Costs.SubscribeOnCore is %v, but benchmarks.md has %v", costs.SubscribeOnCore, want)
+	}
 	want := measured("Cluster", "Server CPU per reconnect", "hawser") - measured("Cluster", "Server CPU per new connection", "hawser")
 	if costs.Resume != want {
 		t.Errorf("Costs.Resume is %v, but benchmarks.md has a difference of %v", costs.Resume, want)

@@ -44,6 +44,9 @@
 //   - Sockets, kernels, file descriptors, memory and publications are not modeled.
 //   - Load balancers never route to a dead node. There are no partial partitions, and
 //     voters always agree.
+//   - The first nodes are the core nodes, and each serves a fixed share of the other nodes.
+//     Only their crashes affect those nodes. All clients that cannot move are then closed,
+//     although a real node closes only Pusher and Centrifugo clients.
 //   - Leader elections are not modeled. In a real cluster, losing the leader delays an
 //     eviction by 0.9 to 1.8 s.
 //   - In a drain, a client that does not move is disconnected immediately instead of after

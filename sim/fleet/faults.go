@@ -60,6 +60,7 @@ func (f *fleet) fail(i int, cause Cause, back time.Duration) {
 	f.watchUntil(f.now + back)
 	f.stop(n)
 	f.cutAll(i, cause, f.beginStorm(cause, n.id))
+	f.loseCore(i, cause == MachineLost)
 	f.events.schedule(f.now+back, func() { f.start(i) })
 	f.events.schedule(f.now+back+rebalanceAfter, f.startRebalance)
 }

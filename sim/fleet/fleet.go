@@ -20,9 +20,10 @@ type fleet struct {
 	rtt [maxKinds][rttStrata]time.Duration
 
 	// Nodes and outages.
-	nodes   []*node
-	byID    map[string]int
-	natsEnd time.Duration // end of the current NATS outage
+	nodes    []*node
+	byID     map[string]int
+	natsEnd  time.Duration // end of the current NATS outage
+	coreBusy time.Duration // when the core nodes will finish their queued subscriptions
 
 	pathBack  time.Duration // end of the latest network outage
 	pauseEnd  time.Duration // end of the most recent node pause that caused clients to time out

@@ -249,10 +249,12 @@ func (f *fleet) establishSessions(c cohort, entry, count int) {
 	})
 }
 
-// queueHandshakes adds the given number of handshakes to the entry node's CPU queue and
-// returns the delays of the first and last handshakes.
+// queueHandshakes adds the given number of handshakes to the entry node's CPU queue, and
+// their subscriptions to that of the core nodes. It returns the delays of the first and last clients.
 func (f *fleet) queueHandshakes(entry, count int, resumes bool) (first, last time.Duration) {
-	return f.nodes[entry].queueHandshakes(f.now, f.cfg.handshakeTime(resumes), count)
+	first, last = f.nodes[entry].queueHandshakes(f.now, f.cfg.handshakeTime(resumes), count)
+	coreFirst, coreLast := f.queueSubscriptions(count)
+	return max(first, coreFirst), max(last, coreLast)
 }
 
 // relay returns the node that will host a session and the delay that relaying adds. If the

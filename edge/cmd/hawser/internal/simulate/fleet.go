@@ -19,28 +19,30 @@ import (
 type fleetFlags struct {
 	sources command.Sources
 
-	seed         uint64
-	seeds        int
-	conns        amount
-	nodes        int
-	days         float64
-	cores        float64
-	clients      string
-	weights      string
-	deploys      float64
-	batch        int
-	upgrade      onOff
-	upgradeCrash float64
-	cannotMove   float64
-	notCarried   float64
-	moves        onOff
-	detector     onOff
-	rebalance    onOff
-	acceptRate   int
-	crashMTBF    longDuration
-	machineShare float64
-	storm        float64
-	format       string
+	seed          uint64
+	seeds         int
+	conns         amount
+	nodes         int
+	days          float64
+	cores         float64
+	coreNodes     int
+	subscriptions int
+	clients       string
+	weights       string
+	deploys       float64
+	batch         int
+	upgrade       onOff
+	upgradeCrash  float64
+	cannotMove    float64
+	notCarried    float64
+	moves         onOff
+	detector      onOff
+	rebalance     onOff
+	acceptRate    int
+	crashMTBF     longDuration
+	machineShare  float64
+	storm         float64
+	format        string
 }
 
 func newFleet(p command.Process) *cobra.Command {
@@ -78,6 +80,8 @@ func (f *fleetFlags) add(cmd *cobra.Command) {
 	flags.IntVar(&f.nodes, "nodes", d.Nodes, "number of nodes")
 	flags.Float64Var(&f.days, "days", d.Length.Hours()/24, "number of days to simulate")
 	flags.Float64Var(&f.cores, "cores", d.Cores, "CPU cores per node")
+	flags.IntVar(&f.coreNodes, "core-nodes", d.CoreNodes, "number of nodes that run a NATS server: 3, 5, or 0 for external NATS")
+	flags.IntVar(&f.subscriptions, "subscriptions", d.Subscriptions, "number of channels of each client")
 	flags.StringVar(&f.clients, "clients", d.Clients.Name, "mix of clients to simulate: \"lab\", \"mixed\", \"web\", \"mobile\", \"service\", or the path of a JSON file")
 	flags.Float64Var(&f.cannotMove, "cannot-move", d.Clients.Kinds[0].CannotMove, "fraction of clients that have no SDK or use the Pusher or Centrifugo protocol; if set, it overrides --clients")
 	flags.Float64Var(&f.notCarried, "not-carried", d.Clients.Kinds[0].NotCarried, "fraction of connections that an in-place upgrade cannot carry; if set, it overrides --clients")
@@ -153,6 +157,7 @@ func (f *fleetFlags) config(cmd *cobra.Command) (fleet.Config, error) {
 		cfg.Edge.AcceptBurst = max(f.acceptRate, 1)
 	}
 	cfg.Seed, cfg.Conns, cfg.Nodes, cfg.Cores = f.seed, int(f.conns), f.nodes, f.cores
+	cfg.CoreNodes, cfg.Subscriptions = f.coreNodes, f.subscriptions
 	cfg.Length = time.Duration(f.days * float64(24*time.Hour))
 	o := &cfg.Operations
 	o.DeploysPerDay, o.DeployBatch, o.Moves, o.Detector, o.Rebalance = f.deploys, f.batch, bool(f.moves), bool(f.detector), bool(f.rebalance)

@@ -1,0 +1,43 @@
+package fleet
+
+import (
+	"testing"
+	"time"
+)
+
+// TestCoreFailure verifies that the crash of a core node interrupts a third of the non-core nodes, and
+// closes only their clients that cannot move.
+func TestCoreFailure(t *testing.T) {
+	for _, c := range []struct {
+		name            string
+		coreNodes, node int
+		machine         bool
+		interrupted     float64
+	}{
+		{"process of a core node", 3, 0, false, 30_000},
+		{"machine of a core node", 3, 2, true, 30_000},
+		{"non-core node", 3, 3, false, 0},
+		{"external NATS", 0, 0, false, 0},
+	} {
+		cfg := calm(120_000, 12, time.Hour)
+		cfg.CoreNodes, cfg.Clients.Kinds[0].CannotMove = c.coreNodes, 0.25
+		f := newFleet(cfg)
+		f.events.schedule(time.Minute, func() { f.crash(c.node, c.machine) })
+		r := f.run()
+		outage := cfg.Costs.CoreFailover
+		if c.machine {
+			outage += cfg.Costs.CoreTimeout
+		}
+		near(t, c.name+": closed", float64(row(r.Causes, "core_lost").Closes), c.interrupted/4, 0.1)
+		near(t, c.name+": degraded hours", r.DegradedHours, c.interrupted*outage.Hours(), 0.1)
+	}
+}
+
+// TestSubscriptionsQueueOnCoreNodes verifies that the core nodes limit a mass reconnect, however many
+// nodes share the handshakes.
+func TestSubscriptionsQueueOnCoreNodes(t *testing.T) {
+	c := calm(200_000, 64, time.Hour)
+	c.Subscriptions, c.Faults.Storm, c.Edge.AcceptRate = 20, 1, 0
+	got := row(run(t, c).Causes, "storm_cut").Reconnect.P99
+	near(t, "p99 reconnect", got.Seconds(), 0.99*200_000*c.coreTime().Seconds(), 0.05)
+}
