@@ -171,9 +171,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 			return 0, err
 		}
 		sent, c.unpaced = end, 0
-		ctx, cancel := context.WithTimeout(context.Background(), paceWait)
-		_ = c.current.pass(ctx) // if the leg has failed, so does the next write
-		cancel()
+		_ = c.current.passWithin(context.Background(), paceWait) // if the leg has failed, so does the next write
 	}
 	if err := c.current.write(data[sent:end], deadline); err != nil {
 		return 0, err

@@ -153,6 +153,12 @@ func (l *leg) pass(ctx context.Context) error {
 	return err
 }
 
+func (l *leg) passWithin(ctx context.Context, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return l.pass(ctx)
+}
+
 func (l *leg) isAnswered() bool {
 	awaited := l.barrier.Awaited()
 	l.mu.Lock()

@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// holdLimit limits how long a move holds the client's writes. nats.go gives up on a write after 5s, and
-// the other nodes miss this node's heartbeats after 3s.
-const holdLimit = 2 * time.Second
+// These timeouts limit the two barriers during which a move holds the client's writes, because nats.go gives
+// up on a write after 5s. The first is short, so that an overloaded node gives up while that is still harmless.
+const newLegTimeout, oldLegTimeout = time.Second, 3500 * time.Millisecond
 
 var (
 	errNotLoggedIn = errors.New("uplink: the connection has not logged in yet")
@@ -84,8 +84,6 @@ func (c *Conn) move(ctx context.Context, next *leg) error {
 		return err
 	}
 	old.abort()
-	ctx, cancel := context.WithTimeout(ctx, holdLimit)
-	defer cancel()
 	if err := next.pass(ctx); err != nil {
 		c.fail(err) // later messages could be duplicates
 		return err
@@ -151,8 +149,6 @@ func (c *Conn) subscribeAll(ctx context.Context, next *leg) error {
 func (c *Conn) switchLegs(ctx context.Context, old, next *leg) error {
 	c.writeMu.Lock()
 	defer c.writeMu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, holdLimit)
-	defer cancel()
 
 	var toNext, toOld []byte
 	for sid := range c.changed {
@@ -171,7 +167,7 @@ func (c *Conn) switchLegs(ctx context.Context, old, next *leg) error {
 	if err := next.send(toNext); err != nil {
 		return err
 	}
-	if err := next.pass(ctx); err != nil {
+	if err := next.passWithin(ctx, newLegTimeout); err != nil {
 		return err
 	}
 
@@ -180,7 +176,7 @@ func (c *Conn) switchLegs(ctx context.Context, old, next *leg) error {
 	c.mu.Unlock()
 	err := old.send(toOld)
 	if err == nil {
-		err = old.pass(ctx)
+		err = old.passWithin(ctx, oldLegTimeout)
 	}
 	if err != nil {
 		c.fail(err) // the old leg has left its queue groups

@@ -242,7 +242,7 @@ func (l *Link) handleError(_ *nats.Conn, sub *nats.Subscription, err error) {
 		return
 	}
 	var broken *net.OpError
-	if errors.As(err, &broken) { // handleDisconnect reports this failure
+	if errors.As(err, &broken) || errors.Is(err, net.ErrClosed) { // handleDisconnect reports this failure
 		l.Log.Debug("network error on NATS link", "link", l.Name, "err", err)
 		return
 	}
