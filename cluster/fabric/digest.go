@@ -16,6 +16,9 @@ const (
 	// defaultDigestThreshold is the number of channels from which a lane reads a digest. A digest needs
 	// at least three requests, whereas one request checks up to 1000 channels.
 	defaultDigestThreshold = 256
+	// A digest visits every channel of its lane, so it replaces deferred checks only if they concern at least
+	// 1/digestShare of them. A long burst of subscriptions would otherwise take quadratic time.
+	digestShare = 4
 )
 
 // A digestFeed is the sequence of digests that one lane reads from one stream.
@@ -83,12 +86,16 @@ func (l *tracker) readDigests() {
 	for s, feed := range l.feeds {
 		switch {
 		case feed.isBusy:
-		case len(feed.deferred) >= l.digestThreshold || !feed.due.After(l.now):
+		case l.isWorthADigest(len(feed.deferred)) || !feed.due.After(l.now):
 			l.readDigest(s, feed)
 		default:
 			l.checkDeferred(feed)
 		}
 	}
+}
+
+func (l *tracker) isWorthADigest(checks int) bool {
+	return checks >= max(l.digestThreshold, len(l.channels)/digestShare)
 }
 
 func (l *tracker) readDigest(s *history.Stream, feed *digestFeed) {

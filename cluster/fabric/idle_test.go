@@ -2,6 +2,7 @@ package fabric
 
 import (
 	"fmt"
+	"strconv"
 	"testing"
 	"time"
 
@@ -163,6 +164,19 @@ func TestBurstOfSubscriptionsSharesItsFirstCheck(t *testing.T) {
 	subscribeMany(t, r.other, idleChannels, idleChannels+burst)
 	if checks := r.settle() - before; checks > burst/2 {
 		t.Errorf("got %d checks for %d new channels, want few", checks, burst)
+	}
+}
+
+// TestSmallBurstOnALargeLaneNeedsNoDigest verifies that the cost of a subscription does not grow with the
+// number of channels, all of which a digest visits.
+func TestSmallBurstOnALargeLaneNeedsNoDigest(t *testing.T) {
+	const channels = 100_000
+	l := &tracker{channels: make(map[string]*channel, channels), digestThreshold: defaultDigestThreshold}
+	for i := range channels {
+		l.channels[strconv.Itoa(i)] = nil
+	}
+	if l.isWorthADigest(4*defaultDigestThreshold) || !l.isWorthADigest(channels/2) {
+		t.Errorf("with %d channels, want a digest only for a large part of them", channels)
 	}
 }
 
