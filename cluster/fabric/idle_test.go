@@ -161,8 +161,19 @@ func TestBurstOfSubscriptionsSharesItsFirstCheck(t *testing.T) {
 	r := newDigestRig(t)
 	const burst = 16 * defaultDigestThreshold
 	before := r.settle()
+	// A busy machine spreads the subscriptions over many ticks. An entry that is not yet due holds back
+	// the first checks behind it, so that they become due together.
+	onTracker(r.other, func(l *tracker) {
+		l.firstChecks = append(l.firstChecks, dueCheck{l.channels["hw.live.acme.h.room"], l.now.Add(time.Hour)})
+	})
 	subscribeMany(t, r.other, idleChannels, idleChannels+burst)
-	if checks := r.settle() - before; checks > burst/2 {
+	onTracker(r.other, func(l *tracker) {
+		l.firstChecks = l.firstChecks[1:]
+		for i := range l.firstChecks {
+			l.firstChecks[i].due = l.now
+		}
+	})
+	if checks := r.settle() - before; checks > burst/10 {
 		t.Errorf("got %d checks for %d new channels, want few", checks, burst)
 	}
 }

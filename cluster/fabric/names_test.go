@@ -153,10 +153,13 @@ func TestCatchAllKeepsHistory(t *testing.T) {
 			t.Errorf("%v: got epoch %s after %s, want a change: %v", classes, now, epoch, returned)
 		}
 		epoch = now
+		if i >= 2 { // streams are retired in the background
+			nc := natstest.Connect(t, url)
+			natstest.Eventually(t, "the stream of the removed class is retired", func() bool {
+				return natstest.StreamOf(t, nc, prefix.StreamName("hw")).CachedInfo().Config.RePublish == nil
+			})
+		}
 		_ = f.Close(t.Context())
-	}
-	if c := natstest.StreamOf(t, natstest.Connect(t, url), prefix.StreamName("hw")).CachedInfo().Config; c.RePublish != nil {
-		t.Errorf("the stream of the removed class was not retired: %+v", c)
 	}
 }
 
