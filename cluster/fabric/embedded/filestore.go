@@ -109,6 +109,7 @@ type storeFields struct {
 	storeType, groupType reflect.Type // nil until the fields below have been found
 
 	mu      field[sync.RWMutex]
+	indexMu field[sync.Mutex]            // held by writeFullState
 	config  field[server.FileStreamInfo] // guarded by mu
 	timer   field[*time.Timer]           // guarded by mu; runs syncBlocks
 	syncing field[sync.Mutex]            // held by syncBlocks
@@ -124,6 +125,7 @@ func (s *storeFields) findInStore(store reflect.Type) error {
 	var f fieldFinder
 	s.mu, s.config = findField[sync.RWMutex](&f, store, "mu"), findField[server.FileStreamInfo](&f, store, "cfg")
 	s.timer, s.syncing = findField[*time.Timer](&f, store, "syncTmr"), findField[sync.Mutex](&f, store, "syncMu")
+	s.indexMu = findField[sync.Mutex](&f, store, "wfsmu")
 	if f.err == nil {
 		s.storeType = store
 	}
@@ -190,9 +192,20 @@ func (f *fileStores) measureStore(store server.StreamStore) (measuredStore, erro
 	f.mu.of(v).RUnlock()
 	var state server.StreamState
 	store.FastState(&state)
-	files, stored, _ := store.Utilization() // never fails
-	m.FileBytes, m.StoredBytes, m.oldest, m.newest = int64(files), int64(stored), state.FirstTime, state.LastTime
+	m.FileBytes, m.StoredBytes = f.utilization(store)
+	m.oldest, m.newest = state.FirstTime, state.LastTime
 	return m, nil
+}
+
+// utilization returns the size of a store's files and of the messages in them. It waits while the server
+// writes the index of a file store, because the server then updates the size of an empty file under a read lock.
+func (f *fileStores) utilization(store server.StreamStore) (fileBytes, storedBytes int64) {
+	if v := reflect.ValueOf(store); v.Type() == f.storeType {
+		f.indexMu.of(v).Lock()
+		defer f.indexMu.of(v).Unlock()
+	}
+	files, stored, _ := store.Utilization() // never fails
+	return int64(files), int64(stored)
 }
 
 // measureLog returns the size of the files of a stream's Raft log.
@@ -212,8 +225,8 @@ func (f *fileStores) measureLog(stream reflect.Value) (int64, error) {
 	if !ok {
 		return 0, nil
 	}
-	files, _, _ := log.Utilization() // never fails
-	return int64(files), nil
+	fileBytes, _ := f.utilization(log)
+	return fileBytes, nil
 }
 
 // compact makes the server start the periodic sync of a store now. The sync rewrites each file,
