@@ -373,14 +373,18 @@ func (j *Log) Count(message string) (n int) {
 // Complaints returns the log lines that should fail a test: race reports, runtime crashes,
 // and ERROR records whose message is not in the allowed list.
 func (j *Log) Complaints(allowed []string) (all []string) {
-	for _, line := range j.lines() {
+	lines := j.lines()
+	for i, line := range lines {
 		var fields map[string]any
 		isJSON := json.Unmarshal([]byte(line), &fields) == nil
 		message, _ := fields["msg"].(string)
 		switch {
+		case !isJSON && strings.Contains(line, "DATA RACE"): // the report may be older than the part that String returns
+			report, _, _ := strings.Cut(strings.Join(lines[i:], "\n"), "\n==================")
+			all = append(all, report)
 		case isJSON && fields["level"] == "ERROR" && !slices.Contains(allowed, message):
 			all = append(all, line)
-		case !isJSON && (strings.Contains(line, "DATA RACE") || strings.HasPrefix(line, "panic:") || strings.HasPrefix(line, "fatal error:")):
+		case !isJSON && (strings.HasPrefix(line, "panic:") || strings.HasPrefix(line, "fatal error:")):
 			all = append(all, line)
 		}
 	}
