@@ -38,7 +38,8 @@ func newIndexRig(t *testing.T, change func(*Config)) *indexRig {
 	t.Parallel()
 	s := natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() })
 	r := &indexRig{t: t, cfg: externalConfig(s.ClientURL()), nc: natstest.Connect(t, s.ClientURL())}
-	r.js, _ = jetstream.New(r.nc) // fails only for invalid options
+	// An acknowledgement can wait behind thousands of publications. New fails only for invalid options.
+	r.js, _ = jetstream.New(r.nc, jetstream.WithDefaultTimeout(testkit.Patience))
 	r.cfg.Classes = history.Classes{{Rule: channelrule.Rule{
 		Pattern:         "h.>",
 		Class:           channelrule.History,
