@@ -73,6 +73,7 @@ func (f *Fabric) newUplink() *uplink.Uplink {
 			Process: f.nonce,
 			Awaited: f.peers.barrier.Awaited,
 		},
+		OnMove: f.peers.observe, // otherwise, the node would refuse publications when the previous core node stops
 	})
 }
 
@@ -240,7 +241,6 @@ func (w *coreWatch) check(ctx context.Context, now time.Time) {
 		w.retryAt = time.Now().Add(time.Second)
 		return
 	}
-	w.peers.observe()
 	w.log.Info("moved the NATS connections to another core node", "node", w.cfg.NodeID, "from", current, "core", target)
 }
 

@@ -69,8 +69,9 @@ func (c *Conn) receiveInMove(l *leg, sid, message []byte) {
 }
 
 // move replaces the current leg with next, and takes ownership of next. After an error, the Conn either
-// still works on its old leg or has ended. Only one move may run at a time.
-func (c *Conn) move(ctx context.Context, next *leg) error {
+// still works on its old leg or has ended. Only one move may run at a time. The function switched is
+// called when next has become the current leg, before the old leg is closed.
+func (c *Conn) move(ctx context.Context, next *leg, switched func()) error {
 	old, err := c.beginMove(next)
 	if err != nil {
 		next.abort()
@@ -83,6 +84,7 @@ func (c *Conn) move(ctx context.Context, next *leg) error {
 	if err := c.switchLegs(ctx, old, next); err != nil {
 		return err
 	}
+	switched()
 	old.abort()
 	if err := next.pass(ctx); err != nil {
 		c.fail(err) // later messages could be duplicates

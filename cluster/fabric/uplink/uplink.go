@@ -27,6 +27,9 @@ type Config struct {
 	// Dial connects to the NATS server of a core node.
 	Dial    func(ctx context.Context, core string) (net.Conn, error)
 	Barrier Barrier
+	// OnMove is called when Move has changed the result of Core. The previous core node has not noticed
+	// yet, so it cannot have begun to stop because of the move. OnMove may be nil.
+	OnMove func()
 }
 
 // An Uplink keeps a node's NATS connections on one core node. Its methods are safe for concurrent
@@ -160,23 +163,35 @@ func (u *Uplink) IsOn(core string) bool { return u.Core() == core && len(u.elsew
 // them may have moved, and the caller must call Move again.
 func (u *Uplink) Move(ctx context.Context, core string) error {
 	for {
-		u.dialMu.Lock()
-		remaining := u.elsewhere(core)
+		remaining := u.advance(core)
 		if len(remaining) == 0 {
-			u.setCore(core)
-			u.dialMu.Unlock()
 			u.Moves.Add(1)
 			return nil
 		}
-		u.dialMu.Unlock()
 		next, err := u.dial(ctx, core)
 		if err != nil {
 			return err
 		}
-		if err := remaining[0].move(ctx, next); err != nil {
+		if err := remaining[0].move(ctx, next, func() { u.advance(core) }); err != nil {
 			return err
 		}
 	}
+}
+
+// advance returns the connections that have yet to move to core. If there are none, it makes core the
+// core node in use.
+func (u *Uplink) advance(core string) (remaining []*Conn) {
+	u.dialMu.Lock()
+	remaining = u.elsewhere(core)
+	isNew := len(remaining) == 0 && u.core != core
+	if isNew {
+		u.setCore(core)
+	}
+	u.dialMu.Unlock()
+	if isNew && u.cfg.OnMove != nil {
+		u.cfg.OnMove()
+	}
+	return remaining
 }
 
 // Silence returns the time since any connection last received data. It is 0 without connections.

@@ -282,3 +282,24 @@ func FuzzCutOperation(f *testing.F) {
 		}
 	})
 }
+
+// TestMoveIsReportedBeforeTheOldCoreIsLeft matters because a core node stops as soon as its last client has left.
+func TestMoveIsReportedBeforeTheOldCoreIsLeft(t *testing.T) {
+	cores := startCores(t)
+	c := newClient(t, cores)
+	c.open()
+	c.open()
+	var reports []string
+	c.cfg.OnMove = func() {
+		reports = append(reports, c.Core())
+		if cores["a"].host.Nodes() == 0 {
+			t.Error("the old core node was left before the move was reported")
+		}
+	}
+	if err := c.Move(testkit.Context(t), "b"); err != nil {
+		t.Fatal(err)
+	}
+	if !slices.Equal(reports, []string{"b"}) {
+		t.Errorf("got the reports %v, want one of b", reports)
+	}
+}
