@@ -15,8 +15,9 @@ import (
 )
 
 // TestBatch upgrades two client nodes in place at the same time, and then drains and restarts both.
+//
+// The test is not parallel, because its nodes would make those of other tests exceed the time limits of an upgrade.
 func TestBatch(t *testing.T) {
-	t.Parallel()
 	s := startSiteWith(t, 3, "file", func(_ int, n *harness.Node) []string {
 		return []string{"--nats.listen=" + n.Host + ":4222", "--nats.cluster_listen=" + n.Host + ":6222", "--node.supervised"}
 	})
