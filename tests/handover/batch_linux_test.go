@@ -62,6 +62,9 @@ func (s *site) restartBatch(isAbsent func(*clusterv1.Node) bool, flags ...string
 		overlapped = overlapped || isAbsent(view.Node("n4")) && isAbsent(view.Node("n5"))
 		for _, n := range s.Nodes[3:] {
 			if n.Gone() {
+				if code := n.Exit(); code != 75 {
+					s.T.Errorf("%s: got exit code %d, want 75, which asks for a restart", n.ID, code)
+				}
 				s.Start(n)
 			}
 			if view.Node(n.ID).GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE {
