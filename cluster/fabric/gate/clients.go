@@ -85,7 +85,7 @@ func NewClients(socket net.Listener, cfg ClientConfig, log *conditions.Log) *Cli
 // Serve starts to pass connections on to the server's client listener at the given address.
 func (g *Clients) Serve(backend string) { g.ServeThrough(DialAddress(backend)) }
 
-// ServeThrough is like Serve, for a server on another node.
+// ServeThrough is like Serve, but forwards the connections to a server on another node.
 func (g *Clients) ServeThrough(dial Dialer) {
 	g.cfg.Tenants.Watch(func(_, next *tenants.Set) { g.disconnectRevoked(next) })
 	g.serve(dial, g.handle)

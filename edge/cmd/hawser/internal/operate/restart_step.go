@@ -45,7 +45,7 @@ func (x *restart) restartNext(ctx context.Context, left []string) (err error) {
 	return x.drainAndRestart(ctx, state, batch)
 }
 
-// chooseBatch returns the next batch. It omits the nodes that need a different treatment than the first one.
+// chooseBatch returns the next batch. It omits the nodes that cannot be restarted in the same way as the first one.
 func (x *restart) chooseBatch(ctx context.Context, state *clusterReport, left []string) ([]api.Node, error) {
 	batch := []api.Node{*state.node(left[0])}
 	for _, id := range x.limits.nextBatch(state, left)[1:] {
