@@ -42,6 +42,11 @@ func openTenantNode(t *testing.T, cfg Config, registered ...*tenants.Tenant) *te
 // external server that has 64 MiB of storage.
 func openTenantPair(t *testing.T, registered ...*tenants.Tenant) (leader, other *tenantNode) {
 	t.Parallel()
+	return openSerialTenantPair(t, registered...)
+}
+
+// openSerialTenantPair is like openTenantPair, but does not make the test parallel.
+func openSerialTenantPair(t *testing.T, registered ...*tenants.Tenant) (leader, other *tenantNode) {
 	cfg := storedConfig(t)
 	cfg.PendingMessages = DefaultPendingMessages
 	cfg.URL = natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir, o.JetStreamMaxStore = true, t.TempDir(), 64<<20 }).ClientURL()
@@ -120,8 +125,10 @@ func tenantStreams(t *testing.T, js jetstream.JetStream) (all []*jetstream.Strea
 
 func padded(text string, bytes int) []byte { return fmt.Appendf(nil, "%-*s", bytes, text) }
 
+// TestFloodDoesNotAffectAnotherTenant is not parallel. A publication must be stored within 5s, and the
+// other tests of this process could delay it for longer than the flood does.
 func TestFloodDoesNotAffectAnotherTenant(t *testing.T) {
-	leader, other := openTenantPair(t, tenantOf("acme", 0), tenantOf("noisy", 256<<10))
+	leader, other := openSerialTenantPair(t, tenantOf("acme", 0), tenantOf("noisy", 256<<10))
 	js := leader.backend()
 	start := follow(t, other.Fabric, other.story, "h.room")
 
@@ -131,6 +138,8 @@ func TestFloodDoesNotAffectAnotherTenant(t *testing.T) {
 		size = 10
 	}
 	data := padded("flood", 8<<10)
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience) // replaces the short default of nats.go
+	defer cancel()
 	var pending, refused atomic.Int64
 	for i := range 20 {
 		for j := range size {
@@ -150,7 +159,7 @@ func TestFloodDoesNotAffectAnotherTenant(t *testing.T) {
 		if text := []byte(fmt.Sprint(i + 1)); i%2 == 0 {
 			err = publish(other.Fabric, "acme", "h.room", text)
 		} else {
-			_, err = js.Publish(t.Context(), "hw.pub.acme.h.room", text, jetstream.WithExpectStream("HW_hw_h_all"))
+			_, err = js.Publish(ctx, "hw.pub.acme.h.room", text, jetstream.WithExpectStream("HW_hw_h_all"))
 		}
 		if err != nil {
 			t.Fatalf("publication %d of the quiet tenant: %v", i+1, err)
