@@ -159,7 +159,7 @@ func (w *peerWatch) update(change func(*peers.Table)) {
 	change(w.table)
 	s := w.table.State()
 	if s.Started {
-		if all := w.table.Announcements(); w.announcements == nil || !maps.EqualFunc(all, w.announcements, bytes.Equal) {
+		if all, isNew := w.table.Announcements(); isNew && (w.announcements == nil || !maps.EqualFunc(all, w.announcements, bytes.Equal)) {
 			w.announcements = all
 			w.f.handleAnnouncements(all)
 		}
@@ -301,12 +301,21 @@ func (w *peerWatch) admit(subject string) *status.Error {
 // BrokenLinks returns the IDs of the running nodes that this node cannot reach through NATS.
 func (f *Fabric) BrokenLinks() []string { return f.peers.state.Load().Broken }
 
+// IsSilent reports whether another node's heartbeats have stopped.
+func (f *Fabric) IsSilent(node string) bool {
+	f.peers.mu.Lock()
+	defer f.peers.mu.Unlock()
+	return f.peers.table.IsSilent(node, time.Now())
+}
+
 // StandsAside reports whether the node has a broken link and does not accept publications.
 func (f *Fabric) StandsAside() bool {
 	s := f.peers.state.Load()
 	return s.Err != nil && len(s.Broken) > 0
 }
 
-// IsExchanging reports whether the node is still learning the subscriptions of the other nodes
-// after its start. It is then not ready, but will be soon.
-func (f *Fabric) IsExchanging() bool { return f.peers.state.Load().Exchanging }
+// IsExchanging reports whether the node is still learning the subscriptions of the other nodes after its
+// start, or is sending its own to a core node. If it is not ready then, it will be soon.
+func (f *Fabric) IsExchanging() bool {
+	return f.peers.state.Load().Exchanging || f.cores.uplink != nil && f.cores.uplink.HasSubscribedSince(time.Now().Add(-f.cfg.CanaryTimeout))
+}

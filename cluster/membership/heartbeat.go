@@ -112,7 +112,7 @@ func (m *Member) StartDetector(figures func() HeartbeatStats, show func(*cluster
 	deps.Gossip, deps.Prober, deps.View, deps.Conditions = m.fabric, m.Port, m.View, m.log
 	deps.Self = func() *clusterv1.Heartbeat { return m.heartbeat(figures) }
 	deps.Placement = func() detector.Placement {
-		if m.Group == nil {
+		if m.Group == nil || m.Group.IsReserve() { // otherwise the heartbeats' cost would grow with the square of the cluster's size
 			return nil
 		}
 		return raftPlacement{m.Group}

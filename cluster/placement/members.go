@@ -51,6 +51,21 @@ func (g *Group) membersIndex() (uint64, error) {
 	return list[0].ConfigurationIndex, nil
 }
 
+// IsReserve reports whether this node does not vote, and Autopilot.Standbys other standbys precede it in ID
+// order. Such a node is not expected to become a voter soon.
+func (g *Group) IsReserve() bool {
+	ahead := 0
+	for _, s := range g.raft.GetConfiguration().Configuration().Servers {
+		switch id := string(s.ID); {
+		case s.Suffrage == raft.Voter && id == g.cfg.NodeID:
+			return false
+		case s.Suffrage != raft.Voter && id < g.cfg.NodeID:
+			ahead++
+		}
+	}
+	return ahead >= g.cfg.Autopilot.Standbys
+}
+
 func (g *Group) servers() (servers []Server) {
 	for _, s := range g.raft.GetConfiguration().Configuration().Servers { // the configuration is read from memory, so this never fails
 		server := Server{ID: string(s.ID), Voter: s.Suffrage == raft.Voter}

@@ -306,7 +306,6 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 		Recount:       protocols.Recount,
 		NATS:          func() *api.NATS { return later.replicas.Load().State() },
 		Webhooks:      func(ctx context.Context) (*api.Webhooks, error) { return later.webhooks.Load().States(ctx) },
-		IsSilent:      func(node string) bool { return env.Life.HasStarted() && later.control.Load().IsSilent(node) },
 		DescribeLinks: list.DescribeLinks,
 	})
 	list.Add("directory", lookup)

@@ -95,7 +95,26 @@ func TestClientsListOnlyCoreNodes(t *testing.T) {
 		got = append(got, heard.Node)
 	}
 	m.want("listed by n4", got, "n1", "n2", "n3")
-	if all := m.tables["n4"].Announcements(); len(all) != 5 {
+	if all, _ := m.tables["n4"].Announcements(); len(all) != 5 {
 		t.Errorf("n4 has the announcements of %d nodes, want 5", len(all))
 	}
+}
+
+func TestIsSilent(t *testing.T) {
+	m := newCoreMesh(t)
+	want := func(node string, want bool) {
+		t.Helper()
+		if got := m.tables["n4"].IsSilent(node, m.now); got != want {
+			t.Errorf("IsSilent(%s) = %v, want %v", node, got, want)
+		}
+	}
+	m.kill("n5")
+	want("n5", false)
+	m.run(timeout + interval)
+	want("n5", true)
+	want("n6", false)
+	want("unknown", false)
+	m.start("n5")
+	m.run(interval)
+	want("n5", false)
 }

@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"bytes"
 	"slices"
 	"time"
 )
@@ -90,6 +91,7 @@ type peer struct {
 	expired    bool // Config.Timeout has passed since heardAt
 	linked     bool
 	everLinked bool
+	announces  bool          // the peer was considered for Table.announcements
 	echo       time.Duration // this node's Uptime as of which the peer is linked with it, or 0
 
 	startedBy time.Time // the peer's start according to its latest prompt heartbeat, which is never too early
@@ -118,6 +120,8 @@ type Table struct {
 	returned    time.Duration // Uptime of this node's latest heartbeat that has come back, or 0
 	since       time.Time     // when the node last connected to NATS
 	changed     bool
+
+	announcements map[string][]byte // nil if outdated
 }
 
 // NewTable returns the Table of a process that is not accepting yet.
@@ -142,6 +146,20 @@ func (t *Table) Size() int {
 	return size
 }
 
+// IsSilent reports whether a node has sent heartbeats, but none within Config.Timeout.
+func (t *Table) IsSilent(node string, now time.Time) (isSilent bool) {
+	for _, p := range t.peers {
+		if p.id.Node != node || p.heardAt.IsZero() {
+			continue
+		}
+		if now.Sub(p.heardAt) <= t.cfg.Timeout {
+			return false
+		}
+		isSilent = true
+	}
+	return isSilent
+}
+
 // Linked returns the peers that must know of a subscription before it is confirmed. A client is not among
 // them, because it publishes only through the server of an accepting peer.
 func (t *Table) Linked() (ids []ID) {
@@ -153,16 +171,25 @@ func (t *Table) Linked() (ids []ID) {
 	return ids
 }
 
-// Announcements returns the announcement of each node that is heard or is known to be running.
-func (t *Table) Announcements() map[string][]byte {
-	all := make(map[string][]byte)
-	newest := make(map[string]time.Time)
+// Announcements returns the announcement of each node that is heard or is known to be running. The
+// map must not be modified. The second result is true if it may differ from that of the previous call.
+func (t *Table) Announcements() (all map[string][]byte, isNew bool) {
 	for _, p := range t.peers {
-		if (p.heard || !p.unlinkedAt.IsZero()) && !p.heardAt.IsZero() && !p.foundAt.Before(newest[p.id.Node]) {
-			all[p.id.Node], newest[p.id.Node] = p.last.Announcement, p.foundAt
+		if announces := (p.heard || !p.unlinkedAt.IsZero()) && !p.heardAt.IsZero(); announces != p.announces {
+			p.announces, t.announcements = announces, nil
 		}
 	}
-	return all
+	if t.announcements != nil {
+		return t.announcements, false
+	}
+	t.announcements = make(map[string][]byte)
+	newest := make(map[string]time.Time)
+	for _, p := range t.peers {
+		if p.announces && !p.foundAt.Before(newest[p.id.Node]) {
+			t.announcements[p.id.Node], newest[p.id.Node] = p.last.Announcement, p.foundAt
+		}
+	}
+	return t.announcements, true
 }
 
 // NextHeartbeat returns a heartbeat, which the caller must send.
@@ -230,6 +257,9 @@ func (t *Table) Receive(h Heartbeat, now time.Time) {
 	}
 	t.receiveRoles(p, h, now)
 	h.Hears = nil
+	if !bytes.Equal(h.Announcement, p.last.Announcement) {
+		t.announcements = nil
+	}
 	isNew := p.heardAt.IsZero()
 	p.last, p.heardAt, p.heard, p.expired = h, now, true, false
 	if t.isFellowClient(p) {
@@ -302,7 +332,11 @@ func (t *Table) Observe(s Surroundings, now time.Time) {
 			p.route = route
 		}
 	}
+	known := len(t.peers)
 	t.peers = slices.DeleteFunc(t.peers, func(p *peer) bool { return min(now.Sub(p.heardAt), now.Sub(p.relayedAt)) > forgetAfter })
+	if len(t.peers) < known {
+		t.announcements = nil
+	}
 	t.evaluate(now)
 }
 

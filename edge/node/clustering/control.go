@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"hawser/actors"
@@ -61,7 +60,7 @@ func (m *Member) StartControl(deps ControlDeps) (ct *Control, err error) {
 	return ct, nil
 }
 
-// Fleet returns the failure detector's status of each node. It returns nil on a node that is not a voter,
+// Fleet returns the failure detector's status of each node. It returns nil on a node that does not run the detector,
 // and if ct is nil, because the first heartbeat can precede the return of StartControl.
 func (ct *Control) Fleet() []health.Status {
 	if ct == nil {
@@ -102,17 +101,6 @@ func (ct *Control) onReplaced(incarnation uint64) {
 		"node", ct.env.Node, "incarnation", ct.member.Incarnation(), "theirs", incarnation)
 	ct.member.StopHeartbeats()
 	ct.env.Life.Fail(errors.New("another process has the same node ID"))
-}
-
-// silentAfter is how long a node can go without sending a heartbeat before other nodes stop
-// waiting for its responses.
-const silentAfter = 2500 * time.Millisecond
-
-// IsSilent reports whether the given node has stopped sending heartbeats. Only voters
-// receive heartbeats, so IsSilent always returns false on a node that is not a voter.
-func (ct *Control) IsSilent(node string) bool {
-
-	return slices.ContainsFunc(ct.monitor.Fleet(), func(s health.Status) bool { return s.Node == node && s.Heartbeat != nil && s.Silence > silentAfter })
 }
 
 // ReadMetrics returns the values of the cluster's metrics, except those of the stream replicas.

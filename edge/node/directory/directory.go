@@ -40,7 +40,6 @@ type Deps struct {
 	Recount  func(tenant, channel string)
 	NATS     func() *api.NATS
 	Webhooks func(context.Context) (*api.Webhooks, error)
-	IsSilent func(node string) bool
 	// DescribeLinks adds the node's connections for the console's topology view.
 	DescribeLinks func(*clusterv1.LinksAnswer)
 }
@@ -97,7 +96,7 @@ func New(env component.Env, deps Deps) *Directory {
 			NATS:     deps.NATS,
 			Webhooks: deps.Webhooks,
 			Tracer:   dr.tracer,
-			IsSilent: deps.IsSilent,
+			IsSilent: deps.Broker.Fabric().IsSilent,
 		},
 		Rule: deps.Rule,
 		Subject: func(tenant, channel string) string {
