@@ -33,6 +33,7 @@ type Conn struct {
 
 	readDeadline, writeDeadline atomic.Pointer[time.Time]
 	heardAt                     atomic.Int64 // when the current leg last received data, in Unix nanoseconds
+	subscribedAt                atomic.Int64 // when the core nodes last confirmed subsPerBarrier subscriptions
 
 	// writeMu is held by Write, and by a move while it holds the client's writes.
 	writeMu sync.Mutex
@@ -154,7 +155,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 	if len(c.partial) > 0 {
 		data = append(c.partial, p...)
 	}
-	sent, end := 0, 0
+	sent, end, onlySubs := 0, 0, true
 	for {
 		o, err := cutOperation(data[end:])
 		if err != nil {
@@ -163,7 +164,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 		if o.raw == nil {
 			break
 		}
-		end += len(o.raw)
+		end, onlySubs = end+len(o.raw), onlySubs && o.is("SUB")
 		if c.record(o); c.unpaced < subsPerBarrier {
 			continue
 		}
@@ -171,9 +172,13 @@ func (c *Conn) Write(p []byte) (int, error) {
 			return 0, err
 		}
 		sent, c.unpaced = end, 0
-		_ = c.current.passWithin(context.Background(), paceWait) // if the leg has failed, so does the next write
+		if c.current.passWithin(context.Background(), paceWait) == nil { // if the leg has failed, so does the next write
+			c.subscribedAt.Store(time.Now().UnixNano())
+		}
 	}
-	if err := c.current.write(data[sent:end], deadline); err != nil {
+	if onlySubs { // after a reconnect, nats.go writes each subscription separately
+		c.current.writeSoon(data[sent:end])
+	} else if err := c.current.write(data[sent:end], deadline); err != nil {
 		return 0, err
 	}
 	c.partial = slices.Clone(data[end:])

@@ -21,6 +21,8 @@ const (
 	barrierRetry = 100 * time.Millisecond
 	// ownWriteTimeout limits the writes that do not come from nats.go, which sets its own deadlines.
 	ownWriteTimeout = 5 * time.Second
+	// writeDelay is how long a subscription may wait for others, so that they need only one system call.
+	writeDelay = time.Millisecond
 )
 
 var errLegClosed = errors.New("uplink: the connection to the core node was closed")
@@ -46,7 +48,9 @@ type leg struct {
 
 	mode mode // guarded by Conn.mu
 
-	writeMu sync.Mutex // held during a write
+	writeMu sync.Mutex  // held during a write
+	unsent  []byte      // see writeSoon; guarded by writeMu
+	flusher *time.Timer // sends unsent; guarded by writeMu
 
 	passMu   sync.Mutex // held during a barrier
 	hasInbox bool       // guarded by passMu
@@ -91,17 +95,31 @@ func (l *leg) readLoop(receive func(data []byte) (used int, err error)) error {
 
 // write sends whole operations. A failure closes the leg, because an operation may be incomplete.
 func (l *leg) write(data []byte, deadline time.Time) error {
+	l.writeMu.Lock()
+	defer l.writeMu.Unlock()
+	if len(l.unsent) > 0 {
+		data, l.unsent = append(l.unsent, data...), nil
+		l.flusher.Stop()
+	}
 	if len(data) == 0 {
 		return nil
 	}
-	l.writeMu.Lock()
-	defer l.writeMu.Unlock()
 	_ = l.socket.SetWriteDeadline(deadline) // fails only if the write does too
 	_, err := l.socket.Write(data)
 	if err != nil {
 		l.abort()
 	}
 	return err
+}
+
+// writeSoon sends whole operations together with the next write, or after writeDelay. The caller must limit their size.
+func (l *leg) writeSoon(data []byte) {
+	l.writeMu.Lock()
+	defer l.writeMu.Unlock()
+	if len(l.unsent) == 0 && len(data) > 0 {
+		l.flusher = time.AfterFunc(writeDelay, func() { _ = l.send(nil) }) // a failure closes the leg
+	}
+	l.unsent = append(l.unsent, data...)
 }
 
 // send is like write, for operations that do not come from nats.go.

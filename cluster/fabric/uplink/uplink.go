@@ -205,3 +205,9 @@ func (u *Uplink) Silence() time.Duration {
 	}
 	return time.Since(time.Unix(0, latest))
 }
+
+// HasSubscribedSince reports whether the core nodes have confirmed a full batch of subscriptions since the given
+// time. After a reconnect, this shows that the node is making progress.
+func (u *Uplink) HasSubscribedSince(t time.Time) bool {
+	return slices.ContainsFunc(u.open(), func(c *Conn) bool { return c.subscribedAt.Load() > t.UnixNano() })
+}

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
@@ -67,20 +68,33 @@ type client struct {
 	*Uplink
 	t      *testing.T
 	breaks atomic.Int64
+	writes atomic.Int64 // to all sockets
+}
+
+type countingConn struct {
+	net.Conn
+	writes *atomic.Int64
+}
+
+func (c countingConn) Write(p []byte) (int, error) {
+	c.writes.Add(1)
+	return c.Conn.Write(p)
 }
 
 func newClient(t *testing.T, cores map[string]*core) *client {
-	return &client{t: t, Uplink: New(Config{
+	c := &client{t: t}
+	c.Uplink = New(Config{
 		Cores: func() []string { return coreNames },
 		Dial: func(ctx context.Context, name string) (net.Conn, error) {
 			conn, err := new(net.Dialer).DialContext(ctx, "tcp", cores[name].address)
 			if err != nil {
 				return nil, err
 			}
-			return conn, Greet(ctx, conn, ForNode)
+			return countingConn{conn, &c.writes}, Greet(ctx, conn, ForNode)
 		},
 		Barrier: Barrier{Subject: "barrier", Inbox: "_INBOX.test", Process: "self", Awaited: func() []string { return coreNames }},
-	})}
+	})
+	return c
 }
 
 func (c *client) InProcessConn() (net.Conn, error) { return c.Connect(c.t.Context()) }
@@ -301,5 +315,48 @@ func TestMoveIsReportedBeforeTheOldCoreIsLeft(t *testing.T) {
 	}
 	if !slices.Equal(reports, []string{"b"}) {
 		t.Errorf("got the reports %v, want one of b", reports)
+	}
+}
+
+// TestResubscribingIsBatched verifies that a reconnect does not cost a write for each subscription, and that
+// it counts as progress.
+func TestResubscribingIsBatched(t *testing.T) {
+	const subscriptions = 5*subsPerBarrier + 7
+	cores := startCores(t)
+	c := newClient(t, cores)
+	nc := c.open()
+	subscribe := func(subject string) {
+		if _, err := nc.ChanSubscribe(subject, make(chan *nats.Msg)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	wantKnown := func(name string, subjects ...string) {
+		t.Helper()
+		account := cores[name].server.GlobalAccount()
+		natstest.Eventually(t, "server "+name+" knows the subscriptions", func() bool {
+			return nc.ConnectedServerName() == name && !slices.ContainsFunc(subjects, func(s string) bool { return account.Interest(s) == 0 })
+		})
+	}
+	subjects := []string{"single"}
+	subscribe("single")
+	wantKnown("a", "single")
+	for i := range subscriptions {
+		subjects = append(subjects, fmt.Sprint("idle.", i))
+		subscribe(subjects[i+1])
+	}
+	natstest.Flush(t, nc)
+
+	began, before := time.Now(), c.writes.Load()
+	if c.HasSubscribedSince(began) {
+		t.Error("an idle client reports progress")
+	}
+	if err := c.FailOver(testkit.Context(t)); err != nil {
+		t.Fatal(err)
+	}
+	natstest.Eventually(t, "the client reports progress", func() bool { return c.HasSubscribedSince(began) })
+	natstest.StopServer(cores["a"].server) // its subscriptions must not count
+	wantKnown("b", subjects...)
+	if writes := c.writes.Load() - before; writes > subscriptions/2 {
+		t.Errorf("%d subscriptions took %d writes", subscriptions, writes)
 	}
 }

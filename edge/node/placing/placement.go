@@ -187,8 +187,8 @@ func (pl *Placement) newEvacuator() *evacuate.Evacuator {
 }
 
 // servesClients reports whether this node can use NATS and has not been evicted from the
-// cluster. A node that has just been upgraded keeps its clients while it learns the subscriptions of
-// the other nodes, which takes longer in a large cluster than an evacuation waits.
+// cluster. A node keeps its clients while it exchanges subscriptions after an upgrade or the loss of
+// its core node, which takes longer in a large cluster than an evacuation waits.
 func (pl *Placement) servesClients() bool {
 	return (pl.deps.Broker.Err() == nil || pl.deps.Broker.Fabric().IsExchanging()) && !pl.deps.Member.IsEvicted() && !pl.env.IsCatchingUp()
 }
