@@ -66,7 +66,7 @@ func (s *clusterRun) newDroppable(ctx context.Context, channel string) (*droppab
 		URL: "ws://balancer/ws/demo",
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			if _, ours := s.clients.nodeAt("ws://" + address); !ours { // after a redirect, bypass the load balancer and dial the specified node
-				address = s.clients.nextNode().String()
+				address = s.clients.nextNode(0).String()
 			}
 			conn, err := new(net.Dialer).DialContext(ctx, network, address)
 			if err == nil {

@@ -167,7 +167,7 @@ func (r *roamer) dial() {
 	to := r.redirect
 	r.moving, r.redirect = false, netip.AddrPort{}
 	if !to.IsValid() {
-		to = r.all.nextNode()
+		to = r.all.nextNode(r.refusals)
 	}
 	r.next = &peer{loop: l, index: r.all.nextDialIndex(), channel: r.channel, began: l.swarm.now(), visit: &visit{client: r, to: to}}
 	l.open(r.next)

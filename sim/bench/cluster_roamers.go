@@ -30,6 +30,9 @@ type roamers struct {
 	window atomic.Int64  // limit on concurrent connection attempts
 	wake   chan struct{} // capacity 1; signaled when the earliest scheduled dial changes; never closed
 
+	inSeries atomic.Bool  // see nextNode
+	withheld atomic.Int64 // the slots that narrowWindow has taken
+
 	mu    sync.Mutex  // if a loop's mu is also needed, lock the loop's mu first
 	calls callQueue   // guarded by mu; at most a few entries per client
 	count clientStats // guarded by mu
@@ -64,9 +67,25 @@ func (r *roamers) close() {
 	r.loops.Wait()
 }
 
-// nextNode returns the address of the next node in round-robin order.
-func (r *roamers) nextNode() netip.AddrPort {
-	return r.nodes[int(r.turns.Add(1)-1)%(len(r.nodes)-int(r.spare.Load()))]
+// A series is a number of consecutive connections that go to the same node.
+const (
+	maxSeries = 256
+	// A series is at most 1/seriesShare of a node's connections, so that the nodes stay balanced.
+	seriesShare = 8
+)
+
+// nextNode returns the address of the next node in round-robin order. If inSeries is set, each node gets
+// a series of connections. Its work is then batched, as it would be at the rate that a node with its own CPUs sees.
+// A client that the node of a series has refused tries the following nodes.
+func (r *roamers) nextNode(refusals int) netip.AddrPort {
+	turn, nodes, series := int(r.turns.Add(1)-1), len(r.nodes)-int(r.spare.Load()), 1
+	for r.inSeries.Load() && series < maxSeries && turn >= 2*series*seriesShare*nodes {
+		series *= 2 // at the end of a round
+	}
+	if series > 1 {
+		turn = turn/series + refusals
+	}
+	return r.nodes[turn%nodes]
 }
 
 // nextDialIndex returns the index of the next connection. The index determines the
@@ -195,10 +214,24 @@ func (r *roamers) expireLoop(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
+			if r.isSettled() {
+				continue
+			}
 			for _, client := range r.all {
 				client.expire()
 			}
 		}
+	}
+}
+
+// isSettled reports whether no connection attempt is in progress.
+func (r *roamers) isSettled() bool { return len(r.swarm.slots) <= int(r.withheld.Load()) }
+
+// narrowWindow lowers the limit on concurrent connection attempts by n. It waits for attempts in progress.
+func (r *roamers) narrowWindow(n int) {
+	for range n {
+		r.swarm.slots <- struct{}{}
+		r.withheld.Add(1)
 	}
 }
 

@@ -75,7 +75,7 @@ func (s *scaleRun) clusterConfig() (cfg testbed.Config, err error) {
 	}
 	if s.options.isCrowded() {
 		cfg.Settings["cluster.leader_timeout"] = crowdedLeaderTimeout
-		s.report.addNote("the machine has few CPUs, so non-core nodes and workers have a lower priority, and non-core nodes have GOMAXPROCS=1")
+		s.report.addNote("the machine has few CPUs, so all processes use SCHED_BATCH, and non-core nodes and workers have a lower priority and GOMAXPROCS=1")
 	}
 	for _, entry := range s.options.nodeSettings {
 		key, value, _ := strings.Cut(entry, "=")
@@ -113,6 +113,14 @@ func (s *scaleRun) addNode(ctx context.Context, certificate testbed.Certificate)
 // isCrowded reports whether the machine has so few CPUs that the idle nodes alone use much of them.
 func (o scaleOptions) isCrowded() bool { return o.nodes > nodesPerCPU*runtime.NumCPU() }
 
+// schedule calls a function that starts child processes. On a crowded machine, they run as batch processes.
+func (o scaleOptions) schedule(start func() error) error {
+	if o.isCrowded() {
+		return testbed.StartAsBatch(start)
+	}
+	return start()
+}
+
 // startNode starts a node and waits until it is ready. On a crowded machine, the nodes after the first three
 // get one thread and a lower priority. An equal share would starve the core nodes, which work for all others.
 func (s *scaleRun) startNode(ctx context.Context, n *testbed.Node) error {
@@ -120,7 +128,7 @@ func (s *scaleRun) startNode(ctx context.Context, n *testbed.Node) error {
 	if yields {
 		n.Launch = withEnvironment(s.launch, "GOMAXPROCS=1")
 	}
-	err := n.Start()
+	err := s.options.schedule(n.Start)
 	if err == nil && yields {
 		err = n.Process().LowerPriority()
 	}

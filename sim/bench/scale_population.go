@@ -38,7 +38,9 @@ type populationPlan struct {
 	First, Clients int // the number of the first client, and how many there are
 	RoomSize       int
 	Channels       int // additional channels per client
-	Window         int // the limit on concurrent connection attempts
+	// Window limits the concurrent connection attempts, and ReconnectWindow replaces it when the traffic starts.
+	Window, ReconnectWindow int
+	InSeries                bool // see roamers.nextNode
 
 	// Rates per second. A ConnectRate of 0 means no limit.
 	ConnectRate, PublishRate, RoomRate float64
@@ -95,6 +97,7 @@ func newPopulation(plan populationPlan) (*population, error) {
 	p.clients = newRoamers(p.swarm, plan.Edges, plan.Clients, func(i int) string { return "user." + strconv.Itoa(plan.First+i) })
 	p.clients.spare.Store(int64(plan.SpareNodes))
 	p.clients.turns.Store(int64(plan.First))
+	p.clients.inSeries.Store(plan.InSeries)
 	p.openAccounts()
 	p.clients.connectEvery(intervalOf(plan.ConnectRate))
 	return p, nil
@@ -145,6 +148,7 @@ func (p *population) follow(ctx context.Context, o order) scaleCounts {
 		return p.check(ctx)
 	case orderPublish:
 		p.clients.spare.Store(0)
+		p.clients.narrowWindow(p.plan.Window - p.plan.ReconnectWindow)
 		p.traffic.start(ctx, p.plan)
 	case orderUpgrade: // P15 does not cover the pause of the subscriber's node
 		p.endException = p.ledger.Except(ledger.Exception{Loss: func(ledger.Client, *ledger.Feed, string) bool { return true }})

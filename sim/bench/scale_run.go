@@ -18,7 +18,7 @@ import (
 const (
 	// stallTimeout is how long the number of connected clients may fail to grow.
 	stallTimeout     = 2 * time.Minute
-	statusInterval   = 250 * time.Millisecond
+	statusInterval   = 500 * time.Millisecond
 	progressInterval = 10 * time.Second
 )
 
@@ -99,24 +99,18 @@ func (s *scaleRun) record(scenario string, r Run) {
 	s.progress("%s: %s", strings.TrimSpace(scenario+" "+r.Case), strings.Join(values, ", "))
 }
 
-// connect starts the workers, waits until all clients have subscribed, and measures the nodes' memory.
-func (s *scaleRun) connect(ctx context.Context, empty []nodeUsage) (err error) {
+// connect starts one worker after another, waits until all clients have subscribed, and measures the nodes' memory.
+func (s *scaleRun) connect(ctx context.Context, empty []nodeUsage) error {
 	o := s.options
 	s.progress("connecting %d clients", o.conns)
 	began := time.Now()
-	if err := s.workers.start(s.launch, s.workerPlans()); err != nil {
-		return err
-	}
-	for _, w := range s.workers {
-		if o.isCrowded() {
-			err = errors.Join(err, w.process.LowerPriority())
+	for _, plan := range s.workerPlans() {
+		if err := s.startWorker(plan); err != nil {
+			return err
 		}
-	}
-	if err != nil {
-		return err
-	}
-	if err := s.awaitClients(ctx); err != nil {
-		return err
+		if err := s.awaitClients(ctx, plan.First+plan.Clients); err != nil {
+			return err
+		}
 	}
 	took := time.Since(began)
 	counts, err := s.workers.call(ctx, orderCheck)
@@ -134,7 +128,17 @@ func (s *scaleRun) connect(ctx context.Context, empty []nodeUsage) (err error) {
 	return s.recordMemory(ctx, empty)
 }
 
-// workerPlans divides the clients, the connection attempts and the traffic among the workers.
+func (s *scaleRun) startWorker(plan populationPlan) error {
+	if !s.options.isCrowded() {
+		return s.workers.start(s.launch, plan)
+	}
+	if err := s.options.schedule(func() error { return s.workers.start(withEnvironment(s.launch, "GOMAXPROCS=1"), plan) }); err != nil {
+		return err
+	}
+	return s.workers[len(s.workers)-1].process.LowerPriority()
+}
+
+// workerPlans divides the clients, the reconnects and the traffic among the workers.
 func (s *scaleRun) workerPlans() (plans []populationPlan) {
 	o := s.options
 	count := (o.conns + o.workerConns - 1) / o.workerConns
@@ -143,20 +147,21 @@ func (s *scaleRun) workerPlans() (plans []populationPlan) {
 		p.First = o.conns * i / count
 		p.Clients = o.conns*(i+1)/count - p.First
 		share := float64(p.Clients) / float64(o.conns)
-		p.Window = (o.window + count - 1) / count
-		p.ConnectRate, p.PublishRate, p.RoomRate = share*float64(o.rate), share*o.publishRate, share*o.roomRate
+		p.Window, p.ReconnectWindow = o.window, (o.window+count-1)/count
+		p.ConnectRate, p.PublishRate, p.RoomRate = float64(o.rate), share*o.publishRate, share*o.roomRate
+		p.InSeries = o.isCrowded()
 		p.Channels = o.channels
 		plans = append(plans, p)
 	}
 	return plans
 }
 
-// awaitClients waits until all clients are connected. It fails if their number stops growing.
-func (s *scaleRun) awaitClients(ctx context.Context) error {
+// awaitClients waits until the given number of clients is connected. It fails if the number stops growing.
+func (s *scaleRun) awaitClients(ctx context.Context, want int) error {
 	previous, grew, printed := 0, time.Now(), time.Now()
 	for {
 		counts, err := s.workers.call(ctx, orderStatus)
-		if err != nil || counts.Up == s.options.conns {
+		if err != nil || counts.Up == want {
 			return err
 		}
 		if counts.Up > previous {

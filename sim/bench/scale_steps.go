@@ -99,7 +99,7 @@ func (s *scaleRun) step(ctx context.Context, name string, action func(*Run) erro
 	if err := errors.Join(action(&own), pause(ctx, s.options.duration)); err != nil {
 		return err
 	}
-	if err := s.awaitClients(ctx); err != nil {
+	if err := s.awaitClients(ctx, s.options.conns); err != nil {
 		return err
 	}
 	counts, err := s.workers.call(ctx, orderCheck)

@@ -118,26 +118,24 @@ type scaleWorker struct {
 // scaleWorkers holds all worker processes of a run.
 type scaleWorkers []*scaleWorker
 
-// start starts one worker for each plan. The caller must call close even after an error.
-func (all *scaleWorkers) start(launch server.Launcher, plans []populationPlan) error {
-	for _, plan := range plans {
-		command, err := launch("bench", "scale-worker")
-		if err != nil {
-			return err
-		}
-		in, inErr := command.StdinPipe()
-		out, outErr := command.StdoutPipe()
-		if err := errors.Join(inErr, outErr); err != nil {
-			return err
-		}
-		w := &scaleWorker{log: testbed.NewTail(nil), orders: json.NewEncoder(in), responses: json.NewDecoder(out)}
-		if w.process, err = testbed.Start(command, w.log); err != nil {
-			return fmt.Errorf("start a worker: %w", err)
-		}
-		*all = append(*all, w)
-		if err := w.orders.Encode(plan); err != nil {
-			return w.explain(err)
-		}
+// start adds a worker. The caller must call close even after an error.
+func (all *scaleWorkers) start(launch server.Launcher, plan populationPlan) error {
+	command, err := launch("bench", "scale-worker")
+	if err != nil {
+		return err
+	}
+	in, inErr := command.StdinPipe()
+	out, outErr := command.StdoutPipe()
+	if err := errors.Join(inErr, outErr); err != nil {
+		return err
+	}
+	w := &scaleWorker{log: testbed.NewTail(nil), orders: json.NewEncoder(in), responses: json.NewDecoder(out)}
+	if w.process, err = testbed.Start(command, w.log); err != nil {
+		return fmt.Errorf("start a worker: %w", err)
+	}
+	*all = append(*all, w)
+	if err := w.orders.Encode(plan); err != nil {
+		return w.explain(err)
 	}
 	return nil
 }

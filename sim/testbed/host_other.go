@@ -12,3 +12,6 @@ func Tie(command *exec.Cmd) { command.SysProcAttr = new(syscall.SysProcAttr) }
 
 // Loopback returns 127.0.0.1, the only loopback address that systems other than Linux configure by default.
 func Loopback() string { return "127.0.0.1" }
+
+// StartAsBatch calls start. Only Linux has a scheduling policy for batch processes.
+func StartAsBatch(start func() error) error { return start() }
