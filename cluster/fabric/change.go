@@ -25,7 +25,7 @@ const (
 	catchUpPoll      = 20 * time.Millisecond
 )
 
-// flushMessage is passed through a lane to find out when the earlier messages have been dispatched.
+// flushMessage is passed through a queue to find out when the earlier messages have been dispatched.
 var flushMessage = new(nats.Msg)
 
 var (
@@ -105,10 +105,7 @@ func (c *change) drain() {
 	}
 	c.awaitTrue(drainWait, errDraining, func() bool { return !h.outboxes.hasOlder(since) })
 	since = time.Now()
-	c.awaitTrue(drainWait, errDraining, func() bool {
-		due, isPending := h.expire(time.Now())
-		return !isPending || due.After(since.Add(ackTimeout))
-	})
+	c.awaitTrue(drainWait, errDraining, func() bool { return !h.hasOlderWrite(since) })
 }
 
 // switchClasses delivers the last publications on the old routes and starts to use the new ones.

@@ -77,6 +77,8 @@ type liveCluster struct {
 	nodes   []*liveNode
 	leader  atomic.Int64 // index in nodes
 	version uint64
+
+	hasNoForwarder atomic.Bool
 }
 
 func newLiveCluster(t *testing.T, size int, url string, classes history.Classes, registered ...*tenants.Tenant) *liveCluster {
@@ -86,7 +88,7 @@ func newLiveCluster(t *testing.T, size int, url string, classes history.Classes,
 		configure := func(cfg *Config) {
 			cfg.NodeID, cfg.URL, cfg.Classes, cfg.Tenants = fmt.Sprint("n", i), url, classes, tenants.NewRegistry(registered...)
 			cfg.Subscribers, cfg.IsCatchingUp, cfg.CanaryInterval, cfg.CanaryTimeout = n, n.isCatchingUp.Load, time.Second, testkit.Patience
-			cfg.Reconcile, cfg.Forward = func() bool { return c.leader.Load() == int64(i) }, func() bool { return i == size-1 }
+			cfg.Reconcile, cfg.Forward = func() bool { return c.leader.Load() == int64(i) }, func() bool { return i == size-1 && !c.hasNoForwarder.Load() }
 		}
 		if c.receiver = n; url == "" && size > 1 {
 			n.Fabric = c.open(fmt.Sprint("n", i), configure)
@@ -206,6 +208,9 @@ func TestRulesChangeUnderTraffic(t *testing.T) {
 	for name, open := range map[string]func(*testing.T) *liveCluster{
 		"embedded": func(t *testing.T) *liveCluster { return newLiveCluster(t, 3, "", history.Classes{all}) },
 		"external": func(t *testing.T) *liveCluster { return newLiveCluster(t, 2, runJetStream(t), history.Classes{all}) },
+		"entry": func(t *testing.T) *liveCluster {
+			return newLiveCluster(t, 3, "", history.Classes{all}, tenantOf("acme", 0))
+		},
 		"tenant": func(t *testing.T) *liveCluster {
 			return newLiveCluster(t, 2, runJetStream(t), history.Classes{all}, tenantOf("acme", 0))
 		},

@@ -39,6 +39,8 @@
 //   - A stray is a publication sent to the wrong subject for its channel: hw.fire for a
 //     channel with history, or hw.pub for a channel without. One node forwards strays to
 //     the correct subject.
+//   - The entry node of a backend is the node whose embedded server the backend is connected
+//     to. In a cluster with tenants, it passes the backend's publications on hw.pub to their streams.
 //   - A canary is a message that a node sends to itself to test the entire delivery path.
 //
 // # Subjects
@@ -60,6 +62,8 @@
 //	_hw.changed.<stream>.<tenant>.<channel>  from that stream to the nodes, and between its writers
 //	_hw.canary.<node>                   from a node to itself
 //	_hw.stray.<rest of the subject>     to the node that forwards strays
+//	_hw.entry.<process>.<tenant>.<channel>   hw.pub as a server maps it for its entry node
+//	_hw.out.<tenant>.<channel>          from an entry node to the subscribers of hw.pub
 //	_hw.store.<name>.<tenant>.<channel> into an indirect stream, which cannot listen on hw.pub
 //	_hw.server.<node>                   heartbeat of a node with a clustered embedded server
 //	_hw.peer.<node>                     heartbeat of any other node
@@ -92,7 +96,7 @@
 //     returned by Serve waits for it.
 //   - expiryLoop expires pending requests and direct messages.
 //   - strayLoop decides whether this node forwards strays, and owns the subscriptions for
-//     them and forwards them.
+//     them and forwards them. It also handles the publications that enter through this node.
 //   - changeLoop applies new channel rules. strayLoop then resumes the held writes.
 //   - canaryLoop sends the canary.
 //   - heartbeatLoop sends the node's heartbeats. The table of peers has its own mutex.
@@ -109,7 +113,7 @@
 //
 //	queue               limit                    when full
 //	lane                Config.PendingMessages   new messages are dropped and logged; Stats.Dropped
-//	strays              Config.PendingMessages   as for a lane
+//	strays and entry    Config.PendingMessages   as for a lane
 //	publish queue       Config.PendingPublishes  error 503; Stats.PublishesRefused
 //	                    and PendingPublishBytes
 //	requests            Config.PendingRequests   error 503; Stats.RequestsRefused

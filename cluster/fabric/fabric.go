@@ -104,6 +104,7 @@ type Fabric struct {
 	held      heldWrites
 	conflicts conflicts
 	strays    strays
+	entry     entryPoint
 	repeats   repeatFilter
 	disk      diskUse
 	relay     atomic.Pointer[DirectRelay] // see RelayDirects
@@ -165,6 +166,7 @@ func newFabric(cfg Config, receiver Receiver) *Fabric {
 		f.lanes = append(f.lanes, bus.NewLane(f.ctx, tuning, l, f.count))
 	}
 	f.initChanges()
+	f.initEntry()
 	f.history = history.New(f.historyConfig(), history.Node{Log: f.limitedLog, Outage: f.outage, Replicas: f.replicaPolicy, OnChange: f.handleEpochChange,
 		OnRouting: f.handleRouting})
 	f.states = f.newStates()
@@ -209,7 +211,7 @@ func (f *Fabric) subscribeFixed() (err error) {
 	f.requests.Inbox = inbox + "."
 	f.replySub, err = f.control.Connection.ChanSubscribe(inbox+".*", f.requests.Replies)
 	err = errors.Join(err, f.nodes.Open(), f.peers.open(), f.history.Open(), f.historyClient.open(), f.listenForForwarder(), f.listenForDisks(),
-		f.updateForwarding(time.Now()))
+		f.openEntry(), f.updateForwarding(time.Now()))
 	if !f.IsClient() {
 		err = errors.Join(err, f.answerBarriers())
 	}
@@ -276,6 +278,7 @@ func (f *Fabric) run() {
 // and may be called again. The embedded server is shut down in either case.
 func (f *Fabric) Close(ctx context.Context) error {
 	f.closing.Do(func() {
+		f.closeEntry(ctx)
 		f.cancel(status.ErrStopping)
 		go f.shutdown(ctx) // closes f.closed when it finishes
 	})

@@ -2,6 +2,7 @@ package fabric
 
 import (
 	"bytes"
+	"context"
 	"sync/atomic"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
+	"hawser/proto/support/ticks"
 )
 
 // historyClient is the part of a Fabric that publishes and subscribes to channels with
@@ -142,6 +144,23 @@ func (h *historyClient) expire(now time.Time) (next time.Time, more bool) {
 		return time.Time{}, false
 	}
 	return h.acks.Expire(now)
+}
+
+// hasOlderWrite reports whether a publication that was sent before the given time still awaits its acknowledgement.
+func (h *historyClient) hasOlderWrite(t time.Time) bool {
+	due, isPending := h.expire(time.Now())
+	return isPending && !due.After(t.Add(ackTimeout))
+}
+
+// awaitWrites waits until the publications that are now in an outbox or in flight have a result.
+func (h *historyClient) awaitWrites(ctx context.Context) error {
+	for _, hasOlder := range []func(time.Time) bool{h.outboxes.hasOlder, h.hasOlderWrite} {
+		since := time.Now()
+		if err := ticks.Await(ctx, minPoll, func() bool { return !hasOlder(since) }); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // storeIfKnown is like store, but fails with ErrChannelsFull if the stream does not contain

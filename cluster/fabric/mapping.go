@@ -170,8 +170,11 @@ func (f *Fabric) mapStrays() error {
 		account.RemoveMapping(m.from)
 	}
 	f.strays.mappings = next
+	if f.usesEntry() {
+		next = f.withEntry(next) // the additional mappings are never removed, and their position does not matter
+	}
 	for _, m := range next {
-		// With tenants, the forwarding node must choose the stream. The mapping is replaced, because
+		// With tenants, a node must choose the stream. The mapping is replaced, because
 		// removing it would change the order of the others.
 		if history.IsIndirectSubject(f.cfg.Prefix, m.to) && (f.mayHaveTenants() || f.history.IsDirectNow(m.to)) {
 			m.to = mappingDestination(m.from)

@@ -173,7 +173,7 @@ func (w *peerWatch) update(change func(*peers.Table)) {
 		w.f.checkChannels() // their live messages took the same path
 	}
 	// While the node is catching up, the subject mappings may be outdated.
-	w.f.server().SetAccepting(s.Err == nil && !w.f.isCatchingUp() && !w.f.role.isChanging.Load())
+	w.f.server().SetAccepting(s.Err == nil && !w.f.isCatchingUp() && !w.f.role.isChanging.Load() && w.f.isEntryReady())
 	if w.table.HasNews() {
 		w.wake()
 	}

@@ -293,6 +293,7 @@ func (f *Fabric) vacateServer(ctx context.Context, server *embedded.Server) erro
 	defer cancel()
 	_ = server.StepDown(stepDown)  // otherwise the other servers elect a leader
 	_, _ = server.ReleaseClients() // otherwise they are disconnected when the server stops
+	f.drainEntry(ctx)
 	if !f.role.isDirect.Load() {
 		target := f.findOpenCore(f.peers.state.Load())
 		if target == "" {

@@ -47,7 +47,8 @@ const (
 // Because strays are forwarded, publishers do not need to know which channels have history.
 // A single node forwards all strays, which preserves the order of each publisher's
 // messages. The same node passes backends' publications on to indirect streams (see package
-// history), unless a subject mapping does so. In a cluster with tenants, all streams are indirect.
+// history), unless a subject mapping or an entry node does so. In a cluster with tenants, all
+// streams are indirect.
 type strays struct {
 	// Immutable after newFabric.
 	refusals *rate.Limiter  // see maxRefusalRate
@@ -180,7 +181,12 @@ const noPublications = `{"error":{"code":400,"err_code":10003,"description":"a s
 // channel. It also passes publications on to indirect streams. If the channel has history,
 // the stream sends the acknowledgement directly to the publisher.
 func (f *Fabric) forwardStray(m *nats.Msg) {
-	if f.exportFromBackend(m) || f.relayFromBackend(m) || f.shed(m) {
+	if m == flushMessage {
+		signal(f.entry.flushed)
+		return
+	}
+	hasEntered := f.restoreSubject(m)
+	if !hasEntered && f.isCopy(m) || f.exportFromBackend(m) || f.relayFromBackend(m) || f.shed(m) {
 		return
 	}
 	subject := m.Subject
@@ -190,29 +196,41 @@ func (f *Fabric) forwardStray(m *nats.Msg) {
 	}
 	k, tenant, channel := f.subjects.Parse(subject)
 	if k != bus.KindFire && k != bus.KindPub {
+		if hasEntered && f.hasListeners(subject) {
+			f.passOn(m)
+			return
+		}
 		f.foreign.Add(1)
 		return
 	}
-	p := stray{Msg: m, tenant: tenant, channel: channel, isPub: k == bus.KindPub, isMapped: mapped}
+	p := stray{
+		Msg:        m,
+		tenant:     tenant,
+		channel:    channel,
+		isPub:      k == bus.KindPub,
+		isMapped:   mapped || hasEntered,
+		hasEntered: hasEntered,
+	}
 	if !f.held.selects(channel) {
 		f.routeStray(p)
-	} else if class := f.classOf(channel); mapped || class.IsState() || class.IsDiverted() || !p.isRegular(f.findStream(tenant, channel)) {
+	} else if class := f.classOf(channel); p.isMapped || class.IsState() || class.IsDiverted() || !p.isRegular(f.findStream(tenant, channel)) {
 		f.holdStray(p)
 	}
 }
 
-// A stray is a publication that the forwarding node has received.
+// A stray is a publication that the forwarding node or an entry node has received.
 type stray struct {
 	*nats.Msg
 	tenant, channel string
 	isPub           bool // it was sent to hw.pub instead of hw.fire
 	isMapped        bool // a subject mapping has diverted it
+	hasEntered      bool // that mapping leads to this node's entry
 	wasHeld         bool // it has waited for the new rule of its channel
 }
 
 // isRegular reports whether the publication has reached its subscribers or its stream without help.
 func (p stray) isRegular(s *history.Stream) bool {
-	return !p.wasHeld && (s != nil) == p.isPub && (s == nil || !s.IsIndirect())
+	return !p.wasHeld && !p.hasEntered && (s != nil) == p.isPub && (s == nil || !s.IsIndirect())
 }
 
 func (f *Fabric) holdStray(p stray) {
@@ -229,7 +247,12 @@ func (f *Fabric) holdStray(p stray) {
 // routeStray implements forwardStray for the current class of the channel.
 func (f *Fabric) routeStray(p stray) {
 	m, tenant, channel := p.Msg, p.tenant, p.channel
-	if f.classOf(channel).IsState() {
+	class := f.classOf(channel)
+	if p.hasEntered && (class.IsDiverted() || class == &noClass && f.hasListeners(m.Subject)) {
+		f.passOn(m)
+		return
+	}
+	if class.IsState() {
 		f.limitedLog.Warn("publication dropped because its channel is a state channel; use the API method update", "tenant", tenant, "channel", channel)
 		f.respondToStray(m, noPublications)
 		return
@@ -256,6 +279,9 @@ func (f *Fabric) routeStray(p stray) {
 			return
 		}
 		o.Header[headerForwarded] = []string{"1"}
+	}
+	if p.hasEntered {
+		o = f.withCopy(m, o, stream != nil)
 	}
 	answer := ackNotStored
 	switch {

@@ -18,7 +18,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// maxRefusalRate is the number of error responses per second that the forwarding node sends to
+// maxRefusalRate is the number of error responses per second that a node sends to
 // backends. The responses to a flood would otherwise fill the publish queue.
 const maxRefusalRate = 1000
 
@@ -205,7 +205,12 @@ func (h *historyClient) forwardInTurn(o bus.Outgoing, reply, answer string) {
 	lose := func(err *status.Error) { f.refuse(f.subjects.TenantOf(o.Subject), reply, err) }
 	h.enqueue(nil, o, parcel{fail: lose, send: func(finished func()) {
 		out := o
-		out.Sent = func(error) { finished() } // the publisher counts a failure
+		out.Sent = func(err error) { // the publisher counts a failure
+			if o.Sent != nil {
+				o.Sent(err)
+			}
+			finished()
+		}
 		if err := f.publisher.Push(out); err != nil {
 			lose(err)
 			finished()

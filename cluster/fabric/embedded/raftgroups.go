@@ -17,7 +17,7 @@ import (
 	"hawser/proto/textfile"
 )
 
-// This file contains the only code that depends on unexported parts of nats-server: the map of a
+// This file contains the code that depends on unexported parts of nats-server's Raft: the map of a
 // server's Raft groups, a group's list of removed members, and the file that lists its members.
 // nats-server has no public way to request an election, to add a member or to start a cluster of
 // one. Code that only reads the state of a group uses the public Raftz.

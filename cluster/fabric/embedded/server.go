@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -71,7 +72,7 @@ type Options struct {
 // the server later.
 func Start(ctx context.Context, cfg Options, log *conditions.Log) (*Server, error) {
 	e := &Server{cfg: cfg, log: log, clustered: cfg.Cluster.Name != "", secret: rand.Text()}
-	if err := checkInternals(server.VERSION, reflect.TypeFor[server.Server]()); err != nil && e.clustered {
+	if err := cmp.Or(checkInternals(server.VERSION, reflect.TypeFor[server.Server]()), errSublistFields); err != nil && e.clustered {
 		return nil, err
 	}
 	e.SetAccepting(!cfg.HoldsBackends)

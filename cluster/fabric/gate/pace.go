@@ -6,9 +6,9 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// One node relays the hw.pub messages of all tenants, and NATS sends them to that node in a
-// single queue. A tenant that publishes faster than the node reads would delay all others, so the
-// gate reads each tenant's messages at a limited pace. It refuses nothing.
+// A server's node relays the hw.pub messages of all tenants on that server, and NATS sends them to
+// that node in a single queue. A tenant that publishes faster than the node reads would delay all
+// others, so the gate reads each tenant's messages at a limited pace. It refuses nothing.
 const (
 	paceRate, paceBurst = 20_000, 4096 // in messages per second, and messages
 	paceBytes           = 1 << 10      // each full multiple of this size counts as another message
