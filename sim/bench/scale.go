@@ -29,7 +29,7 @@ const (
 )
 
 // scalePhases lists the optional phases in the order in which they run.
-var scalePhases = []string{"costs", "kill-node", "kill-core", "upgrade"}
+var scalePhases = []string{"costs", "kill-node", "kill-core", "upgrade", "store"}
 
 // scaleOptions are the flags of `hawser bench scale`.
 type scaleOptions struct {

@@ -102,7 +102,7 @@ func (s *scaleRun) measureCosts(ctx context.Context) error {
 	return nil
 }
 
-// measureCPU returns how many CPUs all nodes and the core nodes have used on average during the work.
+// measureCPU returns how many CPUs all nodes and the given core nodes have used on average during the work.
 func (s *scaleRun) measureCPU(ctx context.Context, cores []*testbed.Node, work func() error) (all, ofCores float64, err error) {
 	before, err := s.readCPU(ctx, cores)
 	if err == nil {
@@ -171,14 +171,8 @@ func (p *population) sender(command func(*roamer) *appv1.BatchRequest_Command) f
 			for i := first; i < min(first+apiBatch, total); i++ {
 				request.Commands = append(request.Commands, command(all[i%len(all)]))
 			}
-			var response appv1.BatchResponse
-			if err := p.traffic.nextAPI().Call(ctx, "batch", &request, &response); err != nil {
+			if err := callBatch(ctx, p.traffic.nextAPI(), &request); err != nil {
 				return err
-			}
-			for _, answer := range response.Answers {
-				if e := answer.GetError(); e != nil {
-					return fmt.Errorf("%d commands of a batch failed; first error: %d %s", response.Failed, e.Code, e.Message)
-				}
 			}
 		}
 		return p.awaitTally(ctx, each, func(t *tally) int { return t.received })

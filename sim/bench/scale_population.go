@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"hawser/edge/node/config"
 	"hawser/proto/codec"
 	"hawser/proto/support/ticks"
 	"hawser/proto/textfile"
@@ -71,15 +70,14 @@ type population struct {
 // newPopulation starts to connect the clients. The caller must call close unless there is an error.
 func newPopulation(plan populationPlan) (*population, error) {
 	secret, secretErr := textfile.Read(filepath.Join(plan.ConfigDir, "secrets", "hmac.secret"))
-	key, keyErr := textfile.Read(filepath.Join(plan.ConfigDir, config.APIKeyFile))
 	u := &url.URL{Scheme: "wss", Host: "127.0.0.1", Path: "/ws/" + scaleTenant} // the name in the certificate
 	secure, tlsErr := tlsOptions{keyExchange: "x25519", caFile: plan.CAFile}.clientConfig(u)
-	if err := errors.Join(secretErr, keyErr, tlsErr); err != nil {
+	if err := errors.Join(secretErr, tlsErr); err != nil {
 		return nil, err
 	}
 	p := &population{plan: plan, secret: strings.TrimSpace(secret), endException: func() {}}
 	var err error
-	if p.traffic, err = newScaleTraffic(plan.APIs, key); err != nil {
+	if p.traffic, err = newScaleTraffic(plan); err != nil {
 		return nil, err
 	}
 	p.swarm, err = newSwarm(swarmConfig{

@@ -60,6 +60,7 @@ func (s *scaleRun) run(ctx context.Context) error {
 		{"kill-node", s.killNode},
 		{"kill-core", s.killCore},
 		{"upgrade", s.upgrade},
+		{"store", s.store},
 	} {
 		if slices.Contains(scalePhases, phase.name) && !slices.Contains(s.options.phases, phase.name) {
 			continue

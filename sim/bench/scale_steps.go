@@ -39,10 +39,19 @@ func (s *scaleRun) killNode(ctx context.Context) error {
 
 // killCore kills and restarts the core node that leads the stream of the personal channels.
 func (s *scaleRun) killCore(ctx context.Context) error {
+	leader, err := s.streamLeader(ctx)
+	if err != nil {
+		return err
+	}
+	return s.killAndRestart(ctx, "core", leader)
+}
+
+// streamLeader returns the node that leads historyStream.
+func (s *scaleRun) streamLeader(ctx context.Context) (*testbed.Node, error) {
 	nodes := s.cluster.Nodes()
 	status, err := testbed.Admin(nodes...).Cluster(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if status.NATS != nil {
 		for _, n := range nodes {
@@ -50,11 +59,11 @@ func (s *scaleRun) killCore(ctx context.Context) error {
 				return stream.Leader == n.ID && stream.Name == historyStream
 			}
 			if slices.ContainsFunc(status.NATS.Streams, leads) {
-				return s.killAndRestart(ctx, "core", n)
+				return n, nil
 			}
 		}
 	}
-	return fmt.Errorf("no node leads the stream %s", historyStream)
+	return nil, fmt.Errorf("no node leads the stream %s", historyStream)
 }
 
 func (s *scaleRun) killAndRestart(ctx context.Context, role string, n *testbed.Node) error {

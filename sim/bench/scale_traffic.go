@@ -4,14 +4,17 @@ import (
 	"context"
 	"math/rand/v2"
 	"net/http"
+	"path/filepath"
 	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"hawser/edge/client/app"
+	"hawser/edge/node/config"
 	appv1 "hawser/proto/app/v1"
 	"hawser/proto/support/ticks"
+	"hawser/proto/textfile"
 	"hawser/sim/testbed/ledger"
 )
 
@@ -42,10 +45,14 @@ type scaleTraffic struct {
 	confirmed atomic.Int64
 }
 
-func newScaleTraffic(urls []string, key string) (*scaleTraffic, error) {
-	t := &scaleTraffic{transport: new(http.Transport), stop: func() {}}
-	t.turns.Store(uint64(rand.IntN(len(urls))))
-	for _, url := range urls {
+func newScaleTraffic(plan populationPlan) (*scaleTraffic, error) {
+	key, err := textfile.Read(filepath.Join(plan.ConfigDir, config.APIKeyFile))
+	if err != nil {
+		return nil, err
+	}
+	t := &scaleTraffic{transport: &http.Transport{MaxIdleConnsPerHost: storeBatches}, stop: func() {}}
+	t.turns.Store(uint64(rand.IntN(len(plan.APIs))))
+	for _, url := range plan.APIs {
 		api, err := app.New(app.Config{URLs: []string{url}, Key: key, Transport: t.transport})
 		if err != nil {
 			return nil, err
