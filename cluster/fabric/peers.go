@@ -32,6 +32,8 @@ const (
 	// newsBudget limits those heartbeats for all nodes together, down to minNewsRate for each. An overload makes
 	// links flap, and the news of that must not prolong the overload.
 	newsBudget, minNewsRate = 60, 1
+	// maxNewsPause limits how long a node that may not send its news ignores changes in its surroundings.
+	maxNewsPause = 100 * time.Millisecond
 	// A starting node repeats its heartbeat after an eighth of its age, within these limits.
 	minStartPoll, maxStartPoll = 2 * time.Millisecond, 100 * time.Millisecond
 	// leaveWait limits how long Close waits for the peers to receive the node's last publications.
@@ -185,16 +187,22 @@ func (w *peerWatch) heartbeatLoop(ctx context.Context) {
 	defer ticker.Stop()
 	for isDue := true; ; {
 		w.observe()
-		w.sendHeartbeat(isDue)
+		delay := w.sendHeartbeat(isDue)
 		w.releaseBackends()
-		var poll <-chan time.Time
+		var poll, allowed <-chan time.Time
 		if !w.state.Load().Started {
 			poll = time.After(min(max(time.Since(w.f.start)/8, minStartPoll), maxStartPoll))
+		}
+		kick := w.kick
+		if delay > 0 { // every update of the table kicks the loop while there is news, including the loop's own
+			kick, allowed = nil, time.After(min(delay, maxNewsPause))
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-w.kick:
+		case <-kick:
+			isDue = false
+		case <-allowed:
 			isDue = false
 		case <-ticker.C:
 			isDue = true
@@ -204,14 +212,21 @@ func (w *peerWatch) heartbeatLoop(ctx context.Context) {
 	}
 }
 
-func (w *peerWatch) sendHeartbeat(isDue bool) {
+// sendHeartbeat sends a heartbeat if one is due or if there is news. If the rate limit holds back the
+// news, it returns the time for which that will last.
+func (w *peerWatch) sendHeartbeat(isDue bool) (delay time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.news.SetLimit(newsLimit(w.table.Size()))
-	if isDue || w.table.HasNews() && w.news.Allow() {
+	limit := newsLimit(w.table.Size())
+	w.news.SetLimit(limit)
+	switch {
+	case isDue || w.table.HasNews() && w.news.Allow():
 		m := w.encode(w.table.NextHeartbeat(time.Now()))
 		_ = w.f.publisher.Push(bus.Outgoing{Subject: m.Subject, Header: m.Header, Data: m.Data, Urgent: true}) // a missing heartbeat is the intended result if NATS is down
+	case w.table.HasNews():
+		return max(time.Duration((1-w.news.Tokens())/float64(limit)*float64(time.Second)), time.Millisecond)
 	}
+	return 0
 }
 
 // newsLimit returns the rate of early heartbeats for one of the given number of nodes.

@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -282,4 +283,32 @@ func TestRoutesAreKnownBeforeSubscriptions(t *testing.T) {
 	}
 	closeFabric(t, second)
 	natstest.Eventually(t, "the routes of the closed node are forgotten", func() bool { return first.checkRoute("shared") == nil })
+}
+
+// TestHeldBackNewsDoNotCauseABusyLoop verifies that heartbeatLoop waits while the rate limit keeps it from
+// sending its news.
+func TestHeldBackNewsDoNotCauseABusyLoop(t *testing.T) {
+	t.Parallel()
+	var rounds atomic.Int64
+	f := (&inside{t: t}).open("n1", func(cfg *Config) {
+		memberOf()(cfg)
+		cfg.Members = func() map[string]bool { rounds.Add(1); return map[string]bool{} }
+	})
+	eventuallyReady(t, f)
+	for range 100 {
+		f.peers.news.ReserveN(time.Now(), newsRate)
+	}
+	began, before := time.Now(), rounds.Load()
+	for _, turnsAway := range []time.Duration{time.Hour, 0} {
+		f.cores.turnsAwayUntil.Store(int64(turnsAway))
+		f.peers.observe()
+		natstest.Eventually(t, "a regular heartbeat carries the news", func() bool {
+			f.peers.mu.Lock()
+			defer f.peers.mu.Unlock()
+			return !f.peers.table.HasNews()
+		})
+	}
+	if got, most := rounds.Load()-before, 20+5*int64(time.Since(began)/maxNewsPause); got > most {
+		t.Errorf("the loop ran %d times, want at most %d", got, most)
+	}
 }
