@@ -20,18 +20,19 @@ func TrimMemory(ctx context.Context) {
 	last := readHeap()
 	calm := 0  // number of intervals since the last burst of allocations
 	pools := 0 // number of garbage collections still needed to empty the sync.Pools
+	var resumeAt time.Time
 	for range ticks.Each(ctx, trimInterval) {
 		now := readHeap()
 		if calm++; !now.quietSince(last) {
 			calm, pools = 0, poolCollections
 		}
 		empty := pools > 0 && calm >= buffersIdle
-		if empty || calm > 0 && now.isWasteful() {
+		if began := time.Now(); began.After(resumeAt) && (empty || calm > 0 && now.isWasteful()) {
 			debug.FreeOSMemory()
-			now = readHeap()
-		}
-		if empty {
-			pools--
+			now, resumeAt = readHeap(), began.Add(trimShare*time.Since(began))
+			if empty {
+				pools--
+			}
 		}
 		last = now
 	}
@@ -41,6 +42,8 @@ const (
 	// trimInterval is how often the heap is checked. It is also the minimum time between
 	// forced garbage collections. A collection takes about 1 ms per 1,000 connections.
 	trimInterval = 2 * time.Second
+	// Forced collections take at most 1/trimShare of the time, because each takes seconds on a large core node.
+	trimShare = 50
 	// trimSlack is the amount of unused memory that is tolerated, in addition to a quarter
 	// of the live heap.
 	trimSlack = 4 << 20 // bytes
