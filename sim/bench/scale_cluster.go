@@ -22,9 +22,10 @@ const (
 	maxPingInterval = 10 * time.Minute // the limit of edge.ping_interval
 	// minRemoteChannels is the number of channels below which a few megabytes dominate the heap per channel.
 	minRemoteChannels = 100_000
-	// With more than nodesPerCPU, a node may wait for a CPU for longer than the default cluster.leader_timeout.
+	// With more than nodesPerCPU, a node may wait for a CPU for longer than failure detection allows by default.
 	nodesPerCPU          = 4
 	crowdedLeaderTimeout = 5 * time.Second
+	crowdedSuspectAfter  = 10 // heartbeats
 )
 
 // form sets up and starts the nodes one at a time, and waits until the cluster is healthy.
@@ -64,7 +65,12 @@ func (s *scaleRun) form(ctx context.Context) (err error) {
 	s.plan.RoomSize, s.plan.Engine = s.options.roomSize, s.options.engine
 	s.plan.SpareNodes = min(1, len(others))
 	s.report.addNote("the nodes' detection of network jitter is disabled, because they compete for CPU time")
-	return testbed.DisableJitterDetector(ctx, testbed.Admin(cores...))
+	if !s.options.isCrowded() {
+		return testbed.DisableJitterDetector(ctx, testbed.Admin(cores...))
+	}
+	s.report.addNote(fmt.Sprintf("a node is suspected after %d missed heartbeats", crowdedSuspectAfter))
+	_, err = testbed.Admin(cores...).SetHealthPolicy(ctx, api.HealthPolicy{SuspectAfter: crowdedSuspectAfter}) // also disables that detection
+	return err
 }
 
 // clusterConfig returns the settings in which the nodes differ from those of "hawser cluster init".
@@ -75,13 +81,14 @@ func (s *scaleRun) clusterConfig() (cfg testbed.Config, err error) {
 	}
 	if s.options.isCrowded() {
 		cfg.Settings["cluster.leader_timeout"] = crowdedLeaderTimeout
+		cfg.Settings["cluster.placement"] = "accept" // a node must not relay a part of its series
 		s.report.addNote("the machine has few CPUs, so all processes use SCHED_BATCH, and non-core nodes and workers have a lower priority and GOMAXPROCS=1")
 	}
 	for _, entry := range s.options.nodeSettings {
 		key, value, _ := strings.Cut(entry, "=")
 		cfg.Settings[key] = value
 	}
-	for _, key := range []string{"edge.ping_interval", "cluster.leader_timeout"} {
+	for _, key := range []string{"edge.ping_interval", "cluster.leader_timeout", "cluster.placement"} {
 		if value, ok := cfg.Settings[key]; ok {
 			s.report.addNote(fmt.Sprintf("%s is %v", key, value))
 		}
