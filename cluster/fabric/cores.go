@@ -26,6 +26,8 @@ const (
 	returnDelay = 20 * time.Second
 	// maxCoreOutage is how long a client stays with a server that responds although its node is silent.
 	maxCoreOutage = 10 * time.Second
+	// waitPerChannel makes a client with many channels wait longer before it switches, because that costs more.
+	waitPerChannel = 50 * time.Microsecond
 	// moveTimeout limits one attempt to move all links, and handOffTimeout limits how long a core node
 	// waits for its clients to move.
 	moveTimeout, handOffTimeout = time.Minute, 30 * time.Second
@@ -256,6 +258,7 @@ func (w *coreWatch) leaveFailingCore(ctx context.Context, isLinked bool, now tim
 	} else if w.cores.uplink.Silence() >= w.cfg.CanaryTimeout*2/3 {
 		patience = 0
 	}
+	patience = min(patience+time.Duration(w.count.Current())*waitPerChannel, maxCoreOutage)
 	if now.Sub(w.failingAt) < patience || now.Before(w.retryAt) || !w.control.IsConnected() {
 		return
 	}

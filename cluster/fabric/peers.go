@@ -329,8 +329,9 @@ func (f *Fabric) StandsAside() bool {
 	return s.Err != nil && len(s.Broken) > 0
 }
 
-// IsExchanging reports whether the node is still learning the subscriptions of the other nodes after its
-// start, or is sending its own to a core node. If it is not ready then, it will be soon.
-func (f *Fabric) IsExchanging() bool {
-	return f.peers.state.Load().Exchanging || f.cores.uplink != nil && f.cores.uplink.HasSubscribedSince(time.Now().Add(-f.cfg.CanaryTimeout))
+// IsRecovering reports whether a node that is not ready is likely to become ready by itself. This is the case
+// while it learns the subscriptions of the other nodes after its start. It is also the case while a client
+// receives data from its core node, because the client is then resubscribing, overloaded or about to switch.
+func (f *Fabric) IsRecovering() bool {
+	return f.peers.state.Load().Exchanging || f.coreInUse() != "" && f.cores.uplink.Silence() < f.cfg.CanaryTimeout
 }

@@ -28,12 +28,11 @@ const (
 type Conn struct {
 	// Immutable after newConn.
 	readable chan struct{} // wakes Read; capacity 1, never closed
+	heardAt  *atomic.Int64 // see Uplink.heardAt
 	onClose  func(*Conn)
 	legs     sync.WaitGroup // tracks the goroutines of the legs
 
 	readDeadline, writeDeadline atomic.Pointer[time.Time]
-	heardAt                     atomic.Int64 // when the current leg last received data, in Unix nanoseconds
-	subscribedAt                atomic.Int64 // when the core nodes last confirmed subsPerBarrier subscriptions
 
 	// writeMu is held by Write, and by a move while it holds the client's writes.
 	writeMu sync.Mutex
@@ -55,9 +54,10 @@ type Conn struct {
 
 var _ net.Conn = (*Conn)(nil)
 
-func newConn(first *leg, onClose func(*Conn)) *Conn {
+func newConn(first *leg, heardAt *atomic.Int64, onClose func(*Conn)) *Conn {
 	c := &Conn{
 		readable: make(chan struct{}, 1),
+		heardAt:  heardAt,
 		onClose:  onClose,
 		plain:    make(map[string]string),
 		grouped:  make(map[string]string),
@@ -172,9 +172,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 			return 0, err
 		}
 		sent, c.unpaced = end, 0
-		if c.current.passWithin(context.Background(), paceWait) == nil { // if the leg has failed, so does the next write
-			c.subscribedAt.Store(time.Now().UnixNano())
-		}
+		_ = c.current.passWithin(context.Background(), paceWait) // if the leg has failed, so does the next write
 	}
 	if onlySubs { // after a reconnect, nats.go writes each subscription separately
 		c.current.writeSoon(data[sent:end])

@@ -41,6 +41,8 @@ type Uplink struct {
 	// that closed the connections.
 	Moves, Failovers atomic.Uint64
 
+	heardAt atomic.Int64 // when a current leg was opened or last received data, in Unix nanoseconds
+
 	dialMu sync.Mutex // held while a core node is chosen, so that all connections choose the same
 
 	mu    sync.Mutex
@@ -72,7 +74,7 @@ func (u *Uplink) Connect(ctx context.Context) (net.Conn, error) {
 		return nil, err
 	}
 	u.switchTo(l.core)
-	c := newConn(l, u.forget)
+	c := newConn(l, &u.heardAt, u.forget)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.conns[c] = true
@@ -194,20 +196,5 @@ func (u *Uplink) advance(core string) (remaining []*Conn) {
 	return remaining
 }
 
-// Silence returns the time since any connection last received data. It is 0 without connections.
-func (u *Uplink) Silence() time.Duration {
-	var latest int64
-	for _, c := range u.open() {
-		latest = max(latest, c.heardAt.Load())
-	}
-	if latest == 0 {
-		return 0
-	}
-	return time.Since(time.Unix(0, latest))
-}
-
-// HasSubscribedSince reports whether the core nodes have confirmed a full batch of subscriptions since the given
-// time. After a reconnect, this shows that the node is making progress.
-func (u *Uplink) HasSubscribedSince(t time.Time) bool {
-	return slices.ContainsFunc(u.open(), func(c *Conn) bool { return c.subscribedAt.Load() > t.UnixNano() })
-}
+// Silence returns the time since a core node last sent data.
+func (u *Uplink) Silence() time.Duration { return time.Since(time.Unix(0, u.heardAt.Load())) }

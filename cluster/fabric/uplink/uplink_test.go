@@ -12,7 +12,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
@@ -318,8 +317,7 @@ func TestMoveIsReportedBeforeTheOldCoreIsLeft(t *testing.T) {
 	}
 }
 
-// TestResubscribingIsBatched verifies that a reconnect does not cost a write for each subscription, and that
-// it counts as progress.
+// TestResubscribingIsBatched verifies that a reconnect does not cost a write for each subscription.
 func TestResubscribingIsBatched(t *testing.T) {
 	const subscriptions = 5*subsPerBarrier + 7
 	cores := startCores(t)
@@ -346,14 +344,10 @@ func TestResubscribingIsBatched(t *testing.T) {
 	}
 	natstest.Flush(t, nc)
 
-	began, before := time.Now(), c.writes.Load()
-	if c.HasSubscribedSince(began) {
-		t.Error("an idle client reports progress")
-	}
+	before := c.writes.Load()
 	if err := c.FailOver(testkit.Context(t)); err != nil {
 		t.Fatal(err)
 	}
-	natstest.Eventually(t, "the client reports progress", func() bool { return c.HasSubscribedSince(began) })
 	natstest.StopServer(cores["a"].server) // its subscriptions must not count
 	wantKnown("b", subjects...)
 	if writes := c.writes.Load() - before; writes > subscriptions/2 {

@@ -174,6 +174,7 @@ func (pl *Placement) newEvacuator() *evacuate.Evacuator {
 		Web:                 pl.deps.Web,
 		Log:                 pl.env.Log,
 		Delivers:            pl.servesClients,
+		Recovers:            func() bool { return pl.deps.Broker.Fabric().IsRecovering() && pl.isInGoodStanding() },
 		Conns:               func() []*actors.Conn { return pl.deps.System().Snapshot() },
 		Within:              func() time.Duration { return pl.env.Config().Cluster.MoveWithin },
 		ReleaseApplications: pl.deps.Broker.Fabric().ReleaseApplications,
@@ -186,9 +187,11 @@ func (pl *Placement) newEvacuator() *evacuate.Evacuator {
 	})
 }
 
-// servesClients reports whether this node can use NATS and has not been evicted from the
-// cluster. A node keeps its clients while it exchanges subscriptions after an upgrade or the loss of
-// its core node, which takes longer in a large cluster than an evacuation waits.
+// servesClients reports whether this node can use NATS and has not been evicted from the cluster.
 func (pl *Placement) servesClients() bool {
-	return (pl.deps.Broker.Err() == nil || pl.deps.Broker.Fabric().IsExchanging()) && !pl.deps.Member.IsEvicted() && !pl.env.IsCatchingUp()
+	return pl.deps.Broker.Err() == nil && pl.isInGoodStanding()
+}
+
+func (pl *Placement) isInGoodStanding() bool {
+	return !pl.deps.Member.IsEvicted() && !pl.env.IsCatchingUp()
 }

@@ -21,6 +21,7 @@ type Deps struct {
 	Self     string
 	View     func() *ring.View
 	Delivers func() bool
+	Recovers func() bool // reports whether a node that cannot deliver is likely to recover by itself
 	Conns    func() []*actors.Conn
 	Within   func() time.Duration // returns the cluster.move_within setting
 	Web      *http.Client         // client for the admin endpoints of other nodes
@@ -101,9 +102,18 @@ func (e *Evacuator) RejectsResume(session string, issuedHere, connected bool) bo
 	return rejects
 }
 
+// recoveryWait is how long a node that is likely to recover keeps its clients. Moving them would cost the
+// cluster much more than the recovery does, and would prolong an overload.
+const recoveryWait = time.Minute
+
 func (e *Evacuator) stepLoop(ctx context.Context) {
+	deliveredAt := time.Now()
 	for range ticks.Each(ctx, home.EvacuationStep) {
-		e.step(e.deps.Delivers())
+		delivers := e.deps.Delivers()
+		if delivers {
+			deliveredAt = time.Now()
+		}
+		e.step(delivers || !e.Active() && time.Since(deliveredAt) < recoveryWait && e.deps.Recovers())
 	}
 }
 

@@ -576,3 +576,6 @@ func (c *InterestCount) tryReserve() bool {
 	c.Refused.Add(1)
 	return false
 }
+
+// Current returns the number of channel subscriptions.
+func (c *InterestCount) Current() int64 { return c.current.Load() }

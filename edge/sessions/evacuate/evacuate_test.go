@@ -1,0 +1,61 @@
+package evacuate
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"os"
+	"sync"
+	"testing"
+	"time"
+
+	"hawser/actors"
+	"hawser/cluster/ring"
+	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/ticks"
+	"hawser/tests/testkit"
+)
+
+func TestMain(m *testing.M) { os.Exit(testkit.Run(m)) }
+
+// readyPeer responds to every readiness check with status 200.
+type readyPeer struct{}
+
+func (readyPeer) RoundTrip(*http.Request) (*http.Response, error) {
+	return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, nil
+}
+
+// TestRecoveringNodeKeepsItsClients verifies when a node that cannot deliver starts to evacuate.
+func TestRecoveringNodeKeepsItsClients(t *testing.T) {
+	view := ring.NewView(&clusterv1.State{Nodes: []*clusterv1.Node{{Id: "other", AdminUrl: "http://other.invalid"}}})
+	for _, c := range []struct{ recoversFor, wantWait time.Duration }{
+		{0, 0},
+		{20 * time.Second, 20 * time.Second},
+		{time.Hour, recoveryWait},
+	} {
+		testkit.Bubble(t, func(t *testing.T) {
+			began := time.Now()
+			e := New(Deps{
+				Self:                "self",
+				View:                func() *ring.View { return view },
+				Delivers:            func() bool { return false },
+				Recovers:            func() bool { return time.Since(began) < c.recoversFor },
+				Conns:               func() []*actors.Conn { return nil },
+				Within:              func() time.Duration { return time.Second },
+				Web:                 &http.Client{Transport: readyPeer{}},
+				Log:                 slog.New(slog.DiscardHandler),
+				ReleaseApplications: func() (int, error) { return 0, nil },
+				RelayHomes:          func() []string { return nil },
+			})
+			ctx, cancel := context.WithTimeout(t.Context(), 2*recoveryWait)
+			var running sync.WaitGroup
+			running.Go(func() { e.Run(ctx) })
+			_ = ticks.Await(ctx, 100*time.Millisecond, e.Active)
+			cancel()
+			running.Wait()
+			if delay := time.Since(began) - c.wantWait; delay < 2*time.Second || delay > 5*time.Second {
+				t.Errorf("the node recovers for %v: evacuated after %v, want about 3s after %v", c.recoversFor, time.Since(began), c.wantWait)
+			}
+		})
+	}
+}
