@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -22,19 +23,16 @@ func newCutOffNotice(e ports.Encoder) *degradation {
 
 // RecheckChannels notifies the clients for whose channels the result of Deps.IsCutOff has changed.
 // It returns immediately, and may be called from any goroutine.
-func (s *System) RecheckChannels() {
-	for _, sh := range s.shards {
-		sh.send(notifyAll{below: math.MaxInt})
-	}
-}
+func (s *System) RecheckChannels() { s.notifyAll(onset{}) }
 
 // degradationOf returns what c must be told, or nil if it is served normally. If undecided is true,
 // the client keeps its last notice until its subscriptions have been restored after a handover.
-func (s *shard) degradationOf(c *Conn) (d *degradation, undecided bool) {
+func (s *shard) degradationOf(c *Conn, began onset) (d *degradation, undecided bool) {
 	sys := s.system
 	isCutOff := sys.degradeNotices.isCutOff
-	d = sys.config.degraded.Load()
-	if (d == nil || d.reason == DegradedHistory) && s.isAtRisk(c) {
+	d = cmp.Or(began.degraded, sys.config.degraded.Load())
+	isAtRisk := began.atRisk || sys.degradeNotices.atRisk.Load()
+	if (d == nil || d.reason == DegradedHistory) && isAtRisk && slices.ContainsFunc(c.slots, topicSlot.isUnstored) {
 		return sys.degradeNotices.link, false
 	}
 	if d != nil || isCutOff == nil {
@@ -98,5 +96,5 @@ func (s *shard) recordRefusal(m subscribeRefused) {
 		s.refused = make(map[*Conn]string)
 	}
 	s.refused[m.conn] = m.channel
-	s.notifyDegraded(m.conn)
+	s.notifyDegraded(m.conn, onset{})
 }

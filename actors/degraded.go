@@ -59,7 +59,21 @@ func (s *System) SetDegraded(on bool, reason string) {
 	default:
 		return
 	}
-	s.RecheckChannels()
+	s.notifyAll(onset{degraded: s.config.degraded.Load()})
+}
+
+// An onset is a condition that has just begun. Every client is told of it, even if it has ended when the
+// client's turn comes. The pass that follows its end never overtakes the earlier one.
+type onset struct {
+	degraded *degradation // may be nil
+	atRisk   bool
+}
+
+// notifyAll starts a pass over all connections.
+func (s *System) notifyAll(began onset) {
+	for _, sh := range s.shards {
+		sh.send(notifyAll{below: math.MaxInt, began: began})
+	}
 }
 
 // Degraded returns the reason why the node is degraded, or "" if it is healthy. It may be
@@ -87,7 +101,10 @@ type (
 	// "below" field. The shard processes the table from the end. When a connection is
 	// removed, the last connection moves into its slot, so processing in this order never
 	// skips a connection.
-	notifyAll struct{ below int }
+	notifyAll struct {
+		below int
+		began onset
+	}
 	// notifyOne asks the shard to notify a connection that opened while the node was
 	// degraded.
 	notifyOne struct{ conn *Conn }
@@ -102,21 +119,21 @@ func (s *shard) notifyAll(m notifyAll) {
 	conns := append([]*Conn(nil), s.table[begin:end]...)
 	s.mu.Unlock()
 	for _, c := range conns {
-		s.notifyDegraded(c)
+		s.notifyDegraded(c, m.began)
 	}
 	if begin > 0 && !s.stopping {
-		s.send(notifyAll{below: begin})
+		s.send(notifyAll{below: begin, began: m.began})
 	}
 }
 
 // notifyDegraded notifies c of whether the node is degraded, unless c already has the
 // current status. Only the shard actor sends these notices, so a client receives them in
 // order.
-func (s *shard) notifyDegraded(c *Conn) {
+func (s *shard) notifyDegraded(c *Conn, began onset) {
 	if !c.established.Load() {
 		return // the notice must not precede the "connected" message
 	}
-	d, undecided := s.degradationOf(c)
+	d, undecided := s.degradationOf(c, began)
 	currentID, frames := uint16(0), &s.system.degradeNotices.recovered
 	if d != nil {
 		currentID, frames = d.id, &d.frames

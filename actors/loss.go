@@ -22,14 +22,11 @@ func newLinkNotice(e ports.Encoder) *degradation {
 
 // SetAtRisk sets whether publications without history may be failing to reach the node. The clients
 // that subscribe to such channels are given DegradedLink. SetAtRisk returns immediately.
+// Calls must not overlap.
 func (s *System) SetAtRisk(on bool) {
 	if s.degradeNotices.atRisk.Swap(on) != on {
-		s.RecheckChannels()
+		s.notifyAll(onset{atRisk: on})
 	}
-}
-
-func (s *shard) isAtRisk(c *Conn) bool {
-	return s.system.degradeNotices.atRisk.Load() && slices.ContainsFunc(c.slots, topicSlot.isUnstored)
 }
 
 // isUnstored reports whether the subscription is to a channel that has neither history nor state.

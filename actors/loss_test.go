@@ -30,3 +30,26 @@ func TestRiskIsToldToSubscribersWithoutHistory(t *testing.T) {
 	w.system.SetDegraded(false, "")
 	w.hear(toldOver, live, stored, late)
 }
+
+// TestBriefConditionsAreTold verifies that a client is notified although the condition has ended
+// before the client's turn. On a busy node, a pass over all connections takes seconds.
+func TestBriefConditionsAreTold(t *testing.T) {
+	w := newWorld(t, nil).sliced(1)
+	var all []*client
+	for range 50 {
+		c := w.dial("ann").subscribe("live")
+		c.take()
+		all = append(all, c)
+	}
+	for told, set := range map[string]func(bool){
+		toldLink: w.system.SetAtRisk,
+		toldNATS: func(on bool) { w.system.SetDegraded(on, "nats") },
+	} {
+		set(true)
+		set(false)
+		w.hear(toldOver, all...)
+		for _, c := range all {
+			c.wants(told, toldOver)
+		}
+	}
+}

@@ -196,7 +196,7 @@ func (s *shard) Receive(ctx actor.Context) {
 	case reportLoss:
 		s.reportLoss(m)
 	case notifyOne:
-		s.notifyDegraded(m.conn)
+		s.notifyDegraded(m.conn, onset{})
 	case sweep:
 		s.sweep(m.now)
 	case stateQuery:

@@ -19,6 +19,8 @@ type drops struct {
 	channels   map[channelName]bool // guarded by mu
 	last       time.Time            // guarded by mu
 	lastLosses uint64               // peers.State.Losses as of the last call of TakeLosses; guarded by mu
+
+	reportedUntil time.Time // the end of the latest risk that AtRisk has returned; guarded by mu
 }
 
 func (w *peerWatch) recordDrop(subject string) {
@@ -39,12 +41,18 @@ func (w *peerWatch) recordDrop(subject string) {
 }
 
 // AtRisk reports whether publications without history may be failing to reach this node. It stays
-// true for Config.CanaryTimeout after the cause has ended.
+// true for Config.CanaryTimeout after the cause has ended, and in any case until it has been returned once.
 func (f *Fabric) AtRisk() bool {
 	d := &f.peers.drops
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return time.Until(f.peers.state.Load().AtRiskUntil) > 0 || time.Since(d.last) < f.cfg.CanaryTimeout
+	until := f.peers.state.Load().AtRiskUntil
+	if !d.last.IsZero() && d.last.Add(f.cfg.CanaryTimeout).After(until) {
+		until = d.last.Add(f.cfg.CanaryTimeout)
+	}
+	isNew := until.After(d.reportedUntil)
+	d.reportedUntil = until
+	return isNew || time.Until(until) > 0
 }
 
 // TakeLosses returns a function that selects the channels without history whose publications have
