@@ -74,8 +74,8 @@ func (s *Suspicion) Suspect(now time.Time, p Policy) (why string, yes bool) {
 	if missed >= p.SuspectAfter {
 		return fmt.Sprintf("%d heartbeats missed; the last heartbeat arrived %s ago", missed, s.Silence(now).Round(100*time.Millisecond)), true
 	}
-	if missed < 1 {
-		return "", false // skip computing phi in the common case
+	if missed < max(p.SuspectAfter-1, 1) { // phi may save one interval, but must not defeat a higher setting
+		return "", false
 	}
 	if phi := s.Phi(now); phi >= phiLimit {
 		return fmt.Sprintf("the next heartbeat is unusually late (suspicion level phi is %.1f after %s)", phi, s.Silence(now).Round(100*time.Millisecond)), true

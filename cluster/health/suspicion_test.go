@@ -85,3 +85,15 @@ func TestExcuse(t *testing.T) {
 		t.Errorf("suspect although excused: %s", why)
 	}
 }
+
+func TestPhiRespectsAHigherSetting(t *testing.T) {
+	p := DefaultPolicy()
+	p.SuspectAfter = 10
+	s, now := steady()
+	if why, yes := s.Suspect(now.Add(9*time.Second), p); yes {
+		t.Errorf("suspect after 9 s: %s", why)
+	}
+	if _, yes := s.Suspect(now.Add(9400*time.Millisecond), p); !yes {
+		t.Error("not suspect after nine missed beats")
+	}
+}
