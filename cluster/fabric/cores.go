@@ -218,6 +218,9 @@ func (f *Fabric) coreLoop(ctx context.Context) {
 func (w *coreWatch) check(ctx context.Context, now time.Time) {
 	s, current := w.peers.state.Load(), w.coreInUse()
 	core, isLinked := s.Cores[current]
+	if current != w.core {
+		w.better = "" // the previous core node may have failed, although its last heartbeat is still recent
+	}
 	if current != w.core || core.Accepting {
 		w.core, w.failingAt = current, time.Time{}
 	}

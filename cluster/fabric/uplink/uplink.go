@@ -105,6 +105,9 @@ func (u *Uplink) dialFirst(ctx context.Context, cores []string) (*leg, error) {
 			return l, nil
 		}
 		failures = append(failures, err)
+		if core == u.core && errors.Is(err, context.DeadlineExceeded) && u.Silence() < dialTimeout {
+			return nil, err // it is only slow, and a switch would make the other connections subscribe again
+		}
 	}
 	return nil, fmt.Errorf("none of the %d core nodes is available: %w", len(cores), failures[0])
 }

@@ -354,3 +354,20 @@ func TestResubscribingIsBatched(t *testing.T) {
 		t.Errorf("%d subscriptions took %d writes", subscriptions, writes)
 	}
 }
+
+// TestSlowCoreNodeIsKept verifies that one slow dial does not make the working connections switch.
+func TestSlowCoreNodeIsKept(t *testing.T) {
+	c := newClient(t, startCores(t))
+	nc, dial := c.open(), c.cfg.Dial
+	c.cfg.Dial = func(ctx context.Context, name string) (net.Conn, error) {
+		if name != "a" {
+			return dial(ctx, name)
+		}
+		natstest.Flush(t, nc)
+		return nil, context.DeadlineExceeded
+	}
+	if conn, err := c.Connect(t.Context()); err == nil {
+		_ = conn.Close()
+		t.Errorf("the client has switched to %s", c.Core())
+	}
+}
