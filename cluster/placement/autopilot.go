@@ -19,8 +19,8 @@ type AutopilotConfig struct {
 	// and five tolerate two. If there are too few healthy, eligible nodes to reach the
 	// target, autopilot uses the largest possible odd number of voters. The default is 3.
 	Voters int
-	// Standbys is the number of non-voting members that replicate the log and can replace a
-	// voter. The default is 2.
+	// Standbys is the number of non-voting members that also run the failure detector. See
+	// Group.IsReserve. The default is 2.
 	Standbys int
 	// Interval is how often autopilot checks the members. The default is 2s.
 	Interval time.Duration
@@ -289,17 +289,16 @@ func (p *planner) spreadZones() decision {
 	return decision{}
 }
 
-// addStandby adds an eligible node as a standby. It prefers the zone with the fewest
-// members.
+// addStandby adds an eligible node as a standby, as its join did. A node that was removed while
+// it was down would otherwise never learn of the leader. It prefers the zone with the fewest members.
 func (p *planner) addStandby() decision {
-	healthy := p.count(func(m member) bool { return m.Member && m.Healthy && m.Eligible })
 	outside := p.filter(isOutside, isEligible, isHealthy)
-	if healthy >= p.c.Voters+p.c.Standbys || len(outside) == 0 {
+	if len(outside) == 0 {
 		return decision{}
 	}
 	membersIn := func(zone string) int { return p.count(func(m member) bool { return m.Member && m.Zone == zone }) }
 	best := slices.MinFunc(outside, func(a, b member) int { return cmp.Compare(membersIn(a.Zone), membersIn(b.Zone)) })
-	return decision{changeAdd, best.ID, "there are too few standby nodes"}
+	return decision{changeAdd, best.ID, "the node may vote but is not a member"}
 }
 
 // canVote reports whether a node may vote. The node's record must allow voting, and the

@@ -49,7 +49,7 @@ func TestDecide(t *testing.T) {
 		{"the third", 3, []member{seen("a", "L"), seen("b", "V"), seen("c", "S")}, "promote c"},
 		{"not before it is stable", 3, []member{seen("a", "L"), seen("b", "V"), seen("c", "S", "new")}, "demote b"},
 		{"standbys follow", 3, []member{seen("a", "L"), seen("b", "V"), seen("c", "V"), seen("d", "S"), seen("e", "O"), seen("f", "O")}, "add e"},
-		{"and no more", 3, []member{seen("a", "L"), seen("b", "V"), seen("c", "V"), seen("d", "S"), seen("e", "S"), seen("f", "O")}, ""},
+		{"a removed node returns to a large cluster", 3, []member{seen("a", "L"), seen("b", "V"), seen("c", "V"), seen("d", "S"), seen("e", "S"), seen("f", "O")}, "add f"},
 		{"five", 5, []member{seen("a", "L"), seen("b", "V"), seen("c", "V"), seen("d", "S"), seen("e", "S")}, "promote d"},
 		{"four do not vote", 5, []member{seen("a", "L"), seen("b", "V"), seen("c", "V"), seen("d", "S")}, ""},
 
