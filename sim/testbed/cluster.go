@@ -180,6 +180,11 @@ func (c *Cluster) Balance(ctx context.Context, n *Node) {
 
 // Close kills the nodes and the external NATS servers, and removes their data.
 func (c *Cluster) Close() {
+	for _, n := range c.Nodes() { // first, so that no node spends time on the failure of the others
+		if p := n.Process(); p != nil {
+			_ = p.Signal(os.Kill) // fails if the process has exited
+		}
+	}
 	for _, n := range c.Nodes() {
 		if n.Kill(); n.Disk != nil {
 			n.Disk.Close()
