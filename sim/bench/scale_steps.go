@@ -93,7 +93,12 @@ func (s *scaleRun) upgrade(ctx context.Context) error {
 		}
 		began := time.Now()
 		output := testbed.NewTail(func(line []byte) { s.progress("%s", line) })
-		if err := s.cluster.Nodes()[0].Run(ctx, output, "cluster", "restart", "--upgrade"); err != nil {
+		args := []string{"cluster", "restart", "--upgrade"}
+		if s.options.isCrowded() {
+			args = append(args, "--force")
+			s.report.addNote("the upgrade uses --force, because the lack of CPU time lowers the nodes' health for minutes")
+		}
+		if err := s.cluster.Nodes()[0].Run(ctx, output, args...); err != nil {
 			return err
 		}
 		r.add("upgrade_seconds", time.Since(began).Seconds())
@@ -123,6 +128,7 @@ func (s *scaleRun) step(ctx context.Context, name string, action func(*Run) erro
 		s.progress("first connection error: %s", counts.FirstError)
 	}
 	if counts.Violations > 0 {
+		s.progress("first violation: %s", strings.Join(counts.Examples[:min(1, len(counts.Examples))], ""))
 		s.broken = errors.Join(s.broken, fmt.Errorf("%s: %d violations of the delivery guarantees, including:\n%s",
 			name, counts.Violations, strings.Join(counts.Examples, "\n")))
 	}
