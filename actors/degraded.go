@@ -28,11 +28,18 @@ type degradeNotices struct {
 	cutOff   *degradation
 	link     *degradation
 
-	atRisk *atomic.Bool // see SetAtRisk
+	atRisk *atomic.Bool  // see SetAtRisk
+	passes *atomic.Int64 // the passes over a shard's connections that have not ended
 }
 
 func newDegradeNotices(e ports.Encoder, isCutOff func(tenant, channel string) bool) degradeNotices {
-	notices := degradeNotices{recovered: degradedFrames(e, &clientv1.Degraded{}), isCutOff: isCutOff, link: newLinkNotice(e), atRisk: new(atomic.Bool)}
+	notices := degradeNotices{
+		recovered: degradedFrames(e, &clientv1.Degraded{}),
+		isCutOff:  isCutOff,
+		link:      newLinkNotice(e),
+		atRisk:    new(atomic.Bool),
+		passes:    new(atomic.Int64),
+	}
 	if isCutOff != nil {
 		notices.cutOff = newCutOffNotice(e)
 	}
@@ -71,10 +78,14 @@ type onset struct {
 
 // notifyAll starts a pass over all connections.
 func (s *System) notifyAll(began onset) {
+	s.degradeNotices.passes.Add(int64(len(s.shards)))
 	for _, sh := range s.shards {
 		sh.send(notifyAll{below: math.MaxInt, began: began})
 	}
 }
+
+// IsNotifying reports whether some clients have yet to be told of a change. It may be called from any goroutine.
+func (s *System) IsNotifying() bool { return s.degradeNotices.passes.Load() > 0 }
 
 // Degraded returns the reason why the node is degraded, or "" if it is healthy. It may be
 // called from any goroutine.
@@ -123,6 +134,8 @@ func (s *shard) notifyAll(m notifyAll) {
 	}
 	if begin > 0 && !s.stopping {
 		s.send(notifyAll{below: begin, began: m.began})
+	} else {
+		s.system.degradeNotices.passes.Add(-1)
 	}
 }
 

@@ -48,7 +48,7 @@ type Broker interface {
 	//
 	// The done callback is called exactly once. If the channel has history, the callback
 	// runs on any goroutine after the JetStream stream has stored the publication.
-	// Otherwise, it runs before PublishChannel returns, and the position is nil.
+	// Otherwise, it may run before PublishChannel returns, and the position is nil.
 	PublishChannel(tenant string, p *clientv1.Publication, done func(at *clientv1.Position, err error))
 	// PublishApp sends a client's publication to the backend. The done callback is called
 	// exactly once, on any goroutine. It receives an error if no backend is subscribed.

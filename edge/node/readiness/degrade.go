@@ -3,6 +3,7 @@ package readiness
 import (
 	"context"
 	"errors"
+	"time"
 
 	"hawser/actors"
 	"hawser/cluster/home"
@@ -11,6 +12,10 @@ import (
 	"hawser/proto/support/conditions"
 	"hawser/proto/support/ticks"
 )
+
+// maxNoticeHold limits how long the end of a condition waits for the earlier notices to be sent. Without
+// that wait, the notices of an overloaded node would add to the overload each time that it flaps.
+const maxNoticeHold = 30 * time.Second
 
 // degradeLoop notifies clients when this node becomes unable to deliver messages, and again
 // when the node recovers. The response from /readyz gives operators the cause.
@@ -27,8 +32,15 @@ func (ck *Checker) degradeLoop(ctx context.Context) {
 		Grace: conditions.DefaultGrace,
 	}, "node", ck.env.Node)
 	var now home.Condition
+	var idleAt time.Time // when no notices were being sent
 	for at := range ticks.Each(ctx, messaging.CheckInterval) {
-		ck.deps.System.SetAtRisk(ck.deps.Broker.Fabric().AtRisk())
+		if !ck.deps.System.IsNotifying() {
+			idleAt = at
+		}
+		mayEnd := idleAt.Equal(at) || at.Sub(idleAt) > maxNoticeHold
+		if isAtRisk := ck.deps.Broker.Fabric().AtRisk(); isAtRisk || mayEnd {
+			ck.deps.System.SetAtRisk(isAtRisk)
+		}
 		why := ck.deps.Broker.Err()
 		if ck.deps.IsSettling(at, why) {
 			continue
@@ -43,7 +55,7 @@ func (ck *Checker) degradeLoop(ctx context.Context) {
 		if outage := ck.deps.Broker.HistoryOutage(); reason == "" && outage != nil {
 			reason, why = actors.DegradedHistory, outage
 		}
-		if reason != ck.deps.System.Degraded() {
+		if reason != ck.deps.System.Degraded() && (reason != "" || mayEnd) {
 			ck.deps.System.SetDegraded(reason != "", reason)
 			told.Report(degradedError(reason, why), "reason", reason, "connections", ck.deps.System.Conns())
 		}
