@@ -24,7 +24,7 @@ func TestBenchScale(t *testing.T) {
 		"--room-size=10",
 		"--publish-rate=20",
 		"--duration=1s",
-		"--phases=costs,kill-node,kill-core",
+		"--phases=costs,kill-node,kill-core,store",
 		"--timeout=5m",
 		"--output=json",
 	)
@@ -57,6 +57,7 @@ func TestBenchScale(t *testing.T) {
 		"kill core/disconnected_count",
 		"kill core/delay_max_seconds",
 		"restart core/ready_seconds",
+		"/publications_per_second",
 	} {
 		if values[name] <= 0 {
 			t.Errorf("%s is %v, want a positive value\n%s", name, values[name], progress)

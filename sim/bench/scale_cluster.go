@@ -26,6 +26,8 @@ const (
 	nodesPerCPU          = 4
 	crowdedLeaderTimeout = 5 * time.Second
 	crowdedSuspectAfter  = 10 // heartbeats
+	// crowdedNoticeWithin allows for the CPU time that a notice to every client of the cluster takes.
+	crowdedNoticeWithin = time.Minute
 )
 
 // form sets up and starts the nodes one at a time, and waits until the cluster is healthy.
@@ -68,7 +70,8 @@ func (s *scaleRun) form(ctx context.Context) (err error) {
 	if !s.options.isCrowded() {
 		return testbed.DisableJitterDetector(ctx, testbed.Admin(cores...))
 	}
-	s.report.addNote(fmt.Sprintf("a node is suspected after %d missed heartbeats", crowdedSuspectAfter))
+	s.plan.NoticeWithin = crowdedNoticeWithin
+	s.report.addNote(fmt.Sprintf("a node is suspected after %d missed heartbeats, and the notice of a loss may take %v", crowdedSuspectAfter, crowdedNoticeWithin))
 	_, err = testbed.Admin(cores...).SetHealthPolicy(ctx, api.HealthPolicy{SuspectAfter: crowdedSuspectAfter}) // also disables that detection
 	return err
 }

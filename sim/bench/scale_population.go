@@ -41,6 +41,8 @@ type populationPlan struct {
 	Window, ReconnectWindow int
 	InSeries                bool // see roamers.nextNode
 
+	NoticeWithin time.Duration // see ledger.Client
+
 	// Rates per second. A ConnectRate of 0 means no limit.
 	ConnectRate, PublishRate, RoomRate float64
 }
@@ -119,7 +121,7 @@ func (p *population) openAccounts() {
 		}
 		personal := &scaleFeed{Feed: p.ledger.AddFeed(ledger.Feed{Name: client.channel, Class: ledger.History}), owner: client}
 		p.traffic.personal = append(p.traffic.personal, personal)
-		owner := ledger.Client{Name: client.channel, Recovers: true, Warned: true}
+		owner := ledger.Client{Name: client.channel, Recovers: true, Warned: true, NoticeWithin: p.plan.NoticeWithin}
 		client.loop.mu.Lock()
 		client.audit = &audit{population: p, personal: personal.Open(owner), room: room.Open(owner)}
 		client.loop.mu.Unlock()

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -26,6 +27,8 @@ type Client struct {
 	Region   string
 	Recovers bool // its protocol has positions
 	Warned   bool // its protocol has the message "degraded"
+	// NoticeWithin, unless it is 0, replaces the constant of that name.
+	NoticeWithin time.Duration
 	// Forbidden, if set, is the guarantee that any delivery to this client violates.
 	Forbidden string
 }
@@ -127,7 +130,7 @@ func (a *Account) setStatus(subscribed, degraded bool) {
 	switch is := !subscribed || degraded; {
 	case a.feed.Class != Fire || is == was:
 	case is:
-		a.warnings = append(a.warnings, period{from: time.Now().Add(-NoticeWithin)})
+		a.warnings = append(a.warnings, period{from: time.Now().Add(-cmp.Or(a.client.NoticeWithin, NoticeWithin))})
 	default:
 		a.warnings[len(a.warnings)-1].to = time.Now()
 	}
