@@ -28,7 +28,7 @@ import (
 // receives the position of the original publication.
 //
 // For a channel without history, done is called after the data has been written to the
-// control link, which gives the caller backpressure.
+// control link, which gives the caller backpressure. See publishUnstored.
 func (f *Fabric) Publish(tenant, key string, p *clientv1.Publication, done func(*clientv1.Position, error)) {
 	if f.held.selects(p.Channel) {
 		f.holdPublication(tenant, p, done, func(p *clientv1.Publication) { f.publishForBackend(tenant, key, p, done) })
@@ -53,10 +53,7 @@ func (f *Fabric) publishForBackend(tenant, key string, p *clientv1.Publication, 
 	}
 	stream := f.findStream(tenant, channel)
 	if stream == nil {
-		o.Sent = func(err error) { done(nil, err) }
-		if refused := f.pushAndExport(tenant, p, o); refused != nil {
-			done(nil, refused)
-		}
+		f.publishUnstored(tenant, p, o, done)
 		return
 	}
 	o.Subject = f.subjects.Pub + tenant + "." + names.Subject(channel)
@@ -65,6 +62,19 @@ func (f *Fabric) publishForBackend(tenant, key string, p *clientv1.Publication, 
 		o.Data = bytes.Clone(o.Data) // copied because the message may be resent later
 	}
 	f.historyClient.store(stream, o, withChannelEpoch(stream, channel, done))
+}
+
+// publishUnstored calls done when a publication without history has been written to the control link. A client
+// node also waits until its core node has the publication, so that its failure cannot lose a confirmed one.
+func (f *Fabric) publishUnstored(tenant string, p *clientv1.Publication, o bus.Outgoing, done func(*clientv1.Position, error)) {
+	if confirm := func(err error) { done(nil, err) }; f.IsClient() {
+		o.Received = confirm
+	} else {
+		o.Sent = confirm
+	}
+	if refused := f.pushAndExport(tenant, p, o); refused != nil {
+		done(nil, refused)
+	}
 }
 
 var errPublishToState = &status.Error{Code: status.CodeBadName, Message: "cannot publish to a state channel; use the update method to change its keys"}

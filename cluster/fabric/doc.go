@@ -116,6 +116,7 @@
 //	strays and entry    Config.PendingMessages   as for a lane
 //	publish queue       Config.PendingPublishes  error 503; Stats.PublishesRefused
 //	                    and PendingPublishBytes
+//	receipts            Config.PendingPublishes  as for the publish queue
 //	requests            Config.PendingRequests   error 503; Stats.RequestsRefused
 //	node messages       maxInternal              new messages are dropped and logged; Stats.Dropped
 //	node requests       maxNodeRequests          error 503; Stats.AsksRefused

@@ -420,7 +420,7 @@ func (f *Fabric) Unsubscribe(tenant, channel string) {
 // data. The done callback is called once, with nil or a *status.Error, and must not block.
 //
 // For a channel without history, done is called before PublishChannel returns, unless the channel's
-// rule is changing. A nil error indicates only that the publication has been queued. It fails with code 503 unless this
+// rule is changing or the node is a client. A nil error indicates only that the publication has been queued. It fails with code 503 unless this
 // node is in contact with all nodes that serve clients.
 //
 // For a channel with history, done may be called on any goroutine. A nil error guarantees
@@ -445,12 +445,15 @@ func (f *Fabric) publishForClient(tenant string, p *clientv1.Publication, done f
 		return
 	}
 	s := f.findStream(tenant, p.Channel)
-	if s == nil {
+	switch {
+	case s != nil:
+		o.Subject = f.subjects.Pub + tenant + "." + names.Subject(p.Channel)
+		f.historyClient.publish(s, o, withChannelEpoch(s, p.Channel, done))
+	case f.IsClient():
+		f.publishUnstored(tenant, p, o, done)
+	default:
 		done(nil, status.OrNil(f.pushAndExport(tenant, p, o)))
-		return
 	}
-	o.Subject = f.subjects.Pub + tenant + "." + names.Subject(p.Channel)
-	f.historyClient.publish(s, o, withChannelEpoch(s, p.Channel, done))
 }
 
 // buildPublication converts p to a NATS message on the channel's hw.fire subject. It

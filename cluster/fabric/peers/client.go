@@ -20,9 +20,6 @@ func (t *Table) isFellowClient(p *peer) bool { return t.around.IsClient && p.las
 func (t *Table) receiveRoles(p *peer, h Heartbeat, now time.Time) {
 	if h.IsClient && h.Breaks != p.last.Breaks && !p.heardAt.IsZero() {
 		t.changed = t.changed || !t.around.IsClient // the client waits for the core nodes before it accepts again
-		if p.last.Accepting {
-			t.recordRisk(now)
-		}
 	}
 	if h.Node != t.around.Core || h.Leaving {
 		return

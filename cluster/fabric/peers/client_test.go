@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -117,4 +118,17 @@ func TestIsSilent(t *testing.T) {
 	m.start("n5")
 	m.run(interval)
 	want("n5", false)
+}
+
+// TestFailureOfAClientIsNoRisk verifies that the subscribers on other nodes are not notified.
+func TestFailureOfAClientIsNoRisk(t *testing.T) {
+	m := newCoreMesh(t)
+	m.kill("n4")
+	m.tables["n5"].NextHeartbeat(m.now) // is lost in the reconnect
+	m.failOver("n5", "n1")
+	for range 3 * timeout / interval {
+		m.run(interval)
+		m.want("other nodes at risk", slices.DeleteFunc(m.where(func(s State) bool { return !s.AtRiskUntil.IsZero() }), func(n string) bool { return n == "n5" }))
+	}
+	m.wantLosses("n5")
 }

@@ -32,6 +32,10 @@ type Status struct {
 	Unlinked []string `json:"unlinked,omitempty"`
 }
 
+// canLose reports whether a loss of contact with the process can lose publications that it has confirmed.
+// A client confirms only what its core node has received.
+func (s Status) canLose() bool { return s.Accepting && !s.IsClient }
+
 // outranks reports whether s keeps accepting if its link with the other process is broken.
 func (s Status) outranks(other Status) bool {
 	return cmp.Or(cmp.Compare(other.Links, s.Links), compareIDs(s.ID, other.ID)) < 0
@@ -52,7 +56,7 @@ type Heartbeat struct {
 	Hears  []Heard `json:"hears,omitempty"`
 	// Leaving is set in the last heartbeat of a process, which follows its last publication.
 	Leaving bool `json:"leaving,omitempty"`
-	// Breaks counts the sender's disconnects from NATS, if it is a client. Each may have lost publications.
+	// Breaks counts the sender's disconnects from NATS, if it is a client. They explain a gap in Number.
 	Breaks uint64 `json:"breaks,omitempty"`
 	// RouteLosses counts the times that a route of the sender's server has lost publications.
 	RouteLosses uint64 `json:"route_losses,omitempty"`

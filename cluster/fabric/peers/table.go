@@ -238,7 +238,7 @@ func (t *Table) Receive(h Heartbeat, now time.Time) {
 	t.noteSilence(p, now) // this process may have been suspended since the last evaluation
 	// A peer that returns without accepting has noticed the failure, and it was reported when the
 	// peer fell silent.
-	hasGap := h.Number > p.last.Number+1 && (h.Accepting || !p.excused && !p.heardAt.IsZero())
+	hasGap := h.Number > p.last.Number+1 && (h.Accepting || !p.excused && !p.heardAt.IsZero()) && h.Breaks == p.last.Breaks
 	wasHeard, wasLinked := p.heard, p.linked
 	wasPrompt := now.Sub(p.startedBy)-h.Uptime < t.cfg.Interval // only then may h correct the drift between the clocks
 	p.linked, p.echo = false, 0

@@ -99,7 +99,7 @@ func (t *Table) findDelayed(now time.Time) (starts map[string]time.Time) {
 
 // loseContact records that a peer is no longer heard. Its last publications may not have arrived.
 func (t *Table) loseContact(p *peer, now time.Time) {
-	if p.heard && p.last.Accepting {
+	if p.heard && p.last.canLose() {
 		t.recordRisk(now)
 	}
 	p.heard, p.linked, p.echo = false, false, 0
@@ -165,11 +165,11 @@ func (t *Table) checkLink(p *peer, now time.Time) (broken bool) {
 		wait = maxExchange
 	}
 	broken = isUnlinked && now.Sub(p.unlinkedAt) >= wait
-	if isUnlinked && p.latest().Accepting {
+	if isUnlinked && p.latest().canLose() {
 		t.recordRisk(now)
 	}
 	// A loss is counted when it has ended, so that clients do not reconnect into it, or at intervals.
-	isLosing := broken && p.latest().Accepting
+	isLosing := broken && p.latest().canLose()
 	if !p.lossDue.IsZero() && (!isLosing || !now.Before(p.lossDue)) {
 		p.lossDue = time.Time{}
 		t.recordLoss(now)

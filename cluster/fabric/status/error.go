@@ -64,6 +64,7 @@ var (
 	ErrReadTimeout   = Unavailable("timed out reading the channel's history stream")
 	ErrAckLost       = Unavailable("the NATS connection was lost before the publication was acknowledged; the publication may or may not have been stored")
 	ErrAckUnknown    = Unavailable("the publication was not acknowledged in time; it may or may not have been stored")
+	ErrReceiptLost   = Unavailable("the core node did not confirm the publication; it may or may not have been delivered")
 	ErrOutboxFull    = Unavailable("too many publications of this tenant are waiting to be stored")
 	ErrDiskShare     = Unavailable("writes are paused because the disk is nearly full, or this tenant or channel rule is using too much disk space; try again later")
 	ErrTenantMoved   = Unavailable("this node has not received the tenant's current settings yet")

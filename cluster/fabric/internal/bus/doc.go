@@ -22,9 +22,9 @@
 //
 // # Goroutines
 //
-// This package does not start any goroutines. The caller runs Lane.InterestLoop, Lane.BarrierLoop,
-// Publisher.PublishLoop, Requests.ReplyLoop and Nodes.ListenLoop, and waits for them to
-// return. Each table is guarded by its own mutex.
+// The caller runs Lane.InterestLoop, Lane.BarrierLoop, Publisher.PublishLoop, Requests.ReplyLoop and
+// Nodes.ListenLoop, and waits for them to return. PublishLoop runs receiptLoop and waits for it.
+// Each table is guarded by its own mutex.
 //
 // The documentation of package fabric lists the queues and describes what happens when they
 // are full.

@@ -48,6 +48,7 @@ type Outgoing struct {
 	Request        uint64      // ID of the request in the Requests table
 	Urgent         bool        // if true, the message is queued even if the queue is full; only for heartbeats and barriers
 	Sent           func(error) // called after the attempt to send; may be nil
+	Received       func(error) // called when the server has received the message, or may have missed it; may be nil
 }
 
 // AddHeader adds a header to o. The first call moves the individual header fields into
@@ -67,13 +68,16 @@ func (o *Outgoing) AddHeader(name, value string) {
 }
 
 // Fail reports that o could not be sent. It fails the associated request, if any. It also
-// calls o.Sent, if set.
+// calls o.Sent and o.Received, if set.
 func (o *Outgoing) Fail(why *status.Error) {
 	if o.Requests != nil {
 		o.Requests.fail(o.Request, why)
 	}
 	if o.Sent != nil {
 		o.Sent(why)
+	}
+	if o.Received != nil {
+		o.Received(why)
 	}
 }
 
@@ -144,6 +148,8 @@ type Publisher struct {
 	message nats.Msg // reused for every message
 	header  nats.Header
 
+	receipts receipts
+
 	Published, Refused, Lost atomic.Uint64
 	Full                     atomic.Uint64 // messages rejected because the queue was full; also counted in Refused
 
@@ -162,6 +168,7 @@ func NewPublisher(control *Link, maxCount, maxBytes int) *Publisher {
 		maxBytes: maxBytes,
 		kick:     make(chan struct{}, 1),
 		header:   make(nats.Header, 4),
+		receipts: receipts{kick: make(chan struct{}, 1)},
 	}
 }
 
@@ -216,6 +223,10 @@ func (p *Publisher) append(o Outgoing) *status.Error {
 // PublishLoop writes queued messages to the link. When ctx is canceled, it writes the
 // remaining messages and returns.
 func (p *Publisher) PublishLoop(ctx context.Context) {
+	var confirming sync.WaitGroup
+	confirming.Go(p.receiptLoop)
+	defer confirming.Wait()
+	defer close(p.receipts.kick)
 	var batch []Outgoing
 	for {
 		batch = p.Take(batch)
@@ -256,6 +267,16 @@ func (p *Publisher) close() bool {
 
 // send passes one message to nats.go, which may block on the socket for up to writeTimeout.
 func (p *Publisher) send(o *Outgoing) {
+	var reconnects uint64
+	if o.Received != nil {
+		if p.receipts.len() >= p.maxCount {
+			p.Full.Add(1)
+			p.Refused.Add(1)
+			o.Fail(status.ErrPublishFull)
+			return
+		}
+		reconnects = p.link.Connection.Stats().Reconnects
+	}
 	err := p.link.Connection.PublishMsg(p.buildMsg(o))
 	if err == nil && o.Echo {
 		err = p.link.Connection.Publish(o.Reply, nil)
@@ -268,6 +289,9 @@ func (p *Publisher) send(o *Outgoing) {
 	p.Published.Add(1)
 	if o.Sent != nil {
 		o.Sent(nil)
+	}
+	if o.Received != nil {
+		p.receipts.add(receipt{reconnects, o.Received})
 	}
 }
 
