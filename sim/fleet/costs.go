@@ -25,7 +25,7 @@ type Costs struct {
 	SubscribeOnCore time.Duration `json:"subscribe_on_core_ns"`
 	CoreFailover    time.Duration `json:"core_failover_ns"`
 	// CoreTimeout is how long a node takes to notice that the machine of its core node has failed.
-	// The default of 15 s is an estimate.
+	// The default of 6 s is the wait of a node with 80,000 channels.
 	CoreTimeout time.Duration `json:"core_timeout_ns"`
 	// Busy is the fraction of a node's CPU time spent delivering publications to
 	// subscribers. The default of 0.3 is an estimate.
@@ -73,10 +73,10 @@ func DefaultCosts() Costs {
 	return Costs{
 		Handshake:       1078 * time.Microsecond,
 		Resume:          67 * time.Microsecond,
-		Subscribe:       66 * time.Microsecond,
-		SubscribeOnCore: 39 * time.Microsecond,
-		CoreFailover:    6800 * time.Millisecond,
-		CoreTimeout:     15 * time.Second,
+		Subscribe:       112 * time.Microsecond,
+		SubscribeOnCore: 30 * time.Microsecond,
+		CoreFailover:    11 * time.Second,
+		CoreTimeout:     6 * time.Second,
 		Busy:            0.3,
 		RoundTrips:      4,
 		PeerRTT:         500 * time.Microsecond,
