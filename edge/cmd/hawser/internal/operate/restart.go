@@ -262,7 +262,7 @@ func (x *restart) requestRestart(ctx context.Context, n api.Node, opts ...adminc
 // harmless lists the cluster problems that do not block a restart. Each problem is
 // identified by the anchor of its runbook section.
 var harmless = []string{"certificates", "a-clock-is-wrong", "rolling-upgrade", "clients-are-turned-away",
-	"clients-are-lost", "slow-clients", "messages-were-lost", "a-tenant-is-at-its-limit", checkup.LinkRunbook, checkup.TenantsRunbook, checkup.SettingsRunbook, checkup.CredentialsRunbook}
+	"clients-are-lost", "slow-clients", "messages-were-lost", "a-tenant-is-at-its-limit", "tenant-storage", checkup.LinkRunbook, checkup.TenantsRunbook, checkup.SettingsRunbook, checkup.CredentialsRunbook}
 
 // errJitters stops a rolling restart if the new release degrades client latency, so that
 // the release is not deployed to more nodes.

@@ -67,6 +67,10 @@ func TestClusterRestartStops(t *testing.T) {
 	if r := f.Run("cluster", "restart", "n2", "--dry-run"); r.Code != command.ExitOK {
 		t.Errorf("a certificate is no reason: %+v", r)
 	}
+	f.SetTroubles("n1", &clusterv1.Trouble{What: "publications of a backend were dropped", Runbook: "tenant-storage"})
+	if r := f.Run("cluster", "restart", "n2", "--dry-run"); r.Code != command.ExitOK {
+		t.Errorf("the drops that the previous restart has caused block the next: %+v", r)
+	}
 	f.SetTroubles("n3", &clusterv1.Trouble{What: "rejecting API calls", Runbook: apiRunbook})
 	if r := f.Run("cluster", "restart", "n2", "--dry-run"); r.Code != command.ExitOK {
 		t.Errorf("API calls that already fail block the restart: %+v", r)
