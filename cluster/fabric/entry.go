@@ -135,7 +135,8 @@ func (f *Fabric) closeEntry(ctx context.Context) {
 		return
 	}
 	f.entry.isClosed.Store(true)
-	f.peers.observe() // delays further logins
+	f.server().RefuseConnections()
+	f.peers.observe() // delays further logins on a port without a gate
 	ctx, cancel := context.WithTimeout(ctx, entryWait)
 	defer cancel()
 	f.flushPublisher(ctx)              // the backends must first receive what this node has queued for them

@@ -76,3 +76,14 @@ func (e *Server) SetAccepting(accepting bool) {
 		e.intake.set(accepting)
 	}
 }
+
+// RefuseConnections closes the gate of the client port for good. Call it before backends are disconnected from
+// a stopping server. Some libraries wait for their ping timeout if a new connection ends during the login.
+func (e *Server) RefuseConnections() {
+	if e == nil {
+		return
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.gates.refuseClients()
+}

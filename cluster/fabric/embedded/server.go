@@ -336,6 +336,7 @@ func (e *Server) Close() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.ended = true
+	e.gates.refuseClients()
 	e.intake.close()
 	if e.reservedPort != nil {
 		_ = e.reservedPort.Close()

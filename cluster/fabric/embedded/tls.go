@@ -72,6 +72,12 @@ func reachableAddress(listener *net.TCPAddr, host string) string {
 	return net.JoinHostPort(cmp.Or(host, loopback), strconv.Itoa(listener.Port))
 }
 
+func (g gates) refuseClients() {
+	if g.clients != nil {
+		g.clients.StopAccepting()
+	}
+}
+
 // serve connects the gates to a server that has started.
 func (g gates) serve(s *server.Server) {
 	if g.clients != nil {

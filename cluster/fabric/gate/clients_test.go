@@ -350,3 +350,12 @@ func TestLimitsOfATenant(t *testing.T) {
 	}
 	f.connect("b")
 }
+
+func TestStopAcceptingKeepsConnections(t *testing.T) {
+	f := newFixture(t, false)
+	f.gate.StopAccepting()
+	if _, err := f.dial("a", f.passwords["a"]); err == nil {
+		t.Error("a new backend has connected")
+	}
+	natstest.Flush(t, f.operator)
+}

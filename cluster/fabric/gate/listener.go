@@ -77,6 +77,9 @@ func (l *listener) Close() {
 	l.running.Wait()
 }
 
+// StopAccepting closes the listener, and leaves the connections open.
+func (l *listener) StopAccepting() { _ = l.socket.Close() }
+
 // serve starts the accept loop. The handle function must call endHandshake when the client has
 // identified itself. The connection is closed when handle returns.
 func (l *listener) serve(dial Dialer, handle func(net.Conn)) {
