@@ -209,7 +209,10 @@ func TestDeletingFreesFullDisk(t *testing.T) {
 		"lower its limit":   func(n *tenantNode) { n.register(tenantOf("noisy", 1<<20)) },
 		"purge": func(n *tenantNode) {
 			for i := range channels {
-				natstest.Eventually(n.t, "the channel is purged", func() bool { return n.Purge(n.t.Context(), "noisy", fmt.Sprint("h.", i)) == nil })
+				var err error // JetStream starts on a full disk at most once per minute
+				if !pollFor(2*time.Minute, func() bool { err = n.Purge(n.t.Context(), "noisy", fmt.Sprint("h.", i)); return err == nil }) {
+					n.t.Fatalf("cannot purge channel %d: %v", i, err)
+				}
 			}
 		},
 	} {
