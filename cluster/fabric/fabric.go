@@ -306,6 +306,7 @@ func (f *Fabric) shutdown(ctx context.Context) {
 	f.nodes.Close()
 	f.publishing.Wait()
 	if f.control.IsConnected() {
+		f.dismissBackends(ctx)
 		f.peers.leave(ctx)
 		if err := f.control.Flush(ctx); err != nil {
 			f.closeErr = fmt.Errorf("fabric: close: final flush failed, so recent publications may be lost: %w", err)
@@ -328,6 +329,17 @@ func (f *Fabric) shutdown(ctx context.Context) {
 	f.nodes.In <- nil
 	f.peers.nodes.In <- nil
 	f.dispatches.Wait()
+}
+
+// dismissBackends disconnects the backends from a clustered server, after it has received this node's last
+// messages. The node's last barrier then also follows every publication that the server has confirmed to them.
+func (f *Fabric) dismissBackends(ctx context.Context) {
+	if server := f.server(); server.Servers() != nil {
+		server.SetAccepting(false)
+		server.RefuseConnections()
+		_ = f.control.Flush(ctx)       // the final flush reports a failure
+		_, _ = server.ReleaseClients() // otherwise they are disconnected when the server stops
+	}
 }
 
 func (f *Fabric) closeLinks() {
