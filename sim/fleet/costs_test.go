@@ -28,7 +28,7 @@ func TestCostsMatchBenchmarks(t *testing.T) {
 	if want := measured("TLS", "hawser", "CPU per connect"); costs.Handshake != want {
 		t.Errorf("Costs.Handshake is %v, but benchmarks.md has %v", costs.Handshake, want)
 	}
-	if want := measured("Large cluster", "Subscribe", "On non-core nodes"); costs.Subscribe != want {
+	if want := measured("Large cluster", "Subscribe with history", "On non-core nodes"); costs.Subscribe != want {
 		t.Errorf("Costs.Subscribe is %v, but benchmarks.md has %v", costs.Subscribe, want)
 	}
 	if want := measured("Large cluster", "Subscribe with history", "On each core node"); costs.SubscribeOnCore != want {
