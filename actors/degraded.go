@@ -69,8 +69,8 @@ func (s *System) SetDegraded(on bool, reason string) {
 	s.notifyAll(onset{degraded: s.config.degraded.Load()})
 }
 
-// An onset is a condition that has just begun. Every client is told of it, even if it has ended when the
-// client's turn comes. The pass that follows its end never overtakes the earlier one.
+// An onset is a condition that has just begun. Every client is notified of it, even if it ends before the
+// pass reaches that client. The pass that announces its end always runs behind the pass that announces its start.
 type onset struct {
 	degraded *degradation // may be nil
 	atRisk   bool

@@ -331,8 +331,8 @@ func (f *Fabric) shutdown(ctx context.Context) {
 	f.dispatches.Wait()
 }
 
-// dismissBackends disconnects the backends from a clustered server, after it has received this node's last
-// messages. The node's last barrier then also follows every publication that the server has confirmed to them.
+// dismissBackends flushes this node's last messages and then disconnects the backends from a clustered server.
+// The backends can then publish nothing after the node's last barrier, so the other nodes receive all of their messages.
 func (f *Fabric) dismissBackends(ctx context.Context) {
 	if server := f.server(); server.Servers() != nil {
 		server.SetAccepting(false)
@@ -432,7 +432,7 @@ func (f *Fabric) Unsubscribe(tenant, channel string) {
 // data. The done callback is called once, with nil or a *status.Error, and must not block.
 //
 // For a channel without history, done is called before PublishChannel returns, unless the channel's
-// rule is changing or the node is a client. A nil error indicates only that the publication has been queued. It fails with code 503 unless this
+// rule is changing or the node is a client. On a core node, success means only that the publication is queued. It fails with code 503 unless this
 // node is in contact with all nodes that serve clients.
 //
 // For a channel with history, done may be called on any goroutine. A nil error guarantees

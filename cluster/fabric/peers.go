@@ -329,7 +329,7 @@ func (f *Fabric) StandsAside() bool {
 	return s.Err != nil && len(s.Broken) > 0
 }
 
-// IsRecovering reports whether a node that is not ready is likely to become ready by itself. This is the case
+// IsRecovering reports whether this node can be expected to recover if it is not ready. This is the case
 // while it learns the subscriptions of the other nodes after its start. It is also the case while a client
 // receives data from its core node, because the client is then resubscribing, overloaded or about to switch.
 func (f *Fabric) IsRecovering() bool {

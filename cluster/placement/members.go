@@ -51,8 +51,8 @@ func (g *Group) membersIndex() (uint64, error) {
 	return list[0].ConfigurationIndex, nil
 }
 
-// IsReserve reports whether this node does not vote, and Autopilot.Standbys other standbys precede it in ID
-// order. Such a node is not expected to become a voter soon.
+// IsReserve reports whether this node is neither a voter nor one of the first Autopilot.Standbys standbys in
+// ID order. A reserve node does not run the failure detector.
 func (g *Group) IsReserve() bool {
 	ahead := 0
 	for _, s := range g.raft.GetConfiguration().Configuration().Servers {

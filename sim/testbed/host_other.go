@@ -13,5 +13,5 @@ func Tie(command *exec.Cmd) { command.SysProcAttr = new(syscall.SysProcAttr) }
 // Loopback returns 127.0.0.1, the only loopback address that systems other than Linux configure by default.
 func Loopback() string { return "127.0.0.1" }
 
-// StartAsBatch calls start. Only Linux has a scheduling policy for batch processes.
+// StartAsBatch only calls start on this platform, because SCHED_BATCH is specific to Linux.
 func StartAsBatch(start func() error) error { return start() }

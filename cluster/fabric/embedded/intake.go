@@ -77,7 +77,7 @@ func (e *Server) SetAccepting(accepting bool) {
 	}
 }
 
-// RefuseConnections closes the gate of the client port for good. Call it before backends are disconnected from
+// RefuseConnections permanently closes the listener of the client gate, if there is one. Call it before backends are disconnected from
 // a stopping server. Some libraries wait for their ping timeout if a new connection ends during the login.
 func (e *Server) RefuseConnections() {
 	if e == nil {
