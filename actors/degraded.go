@@ -2,6 +2,7 @@ package actors
 
 import (
 	"math"
+	"slices"
 	"sync/atomic"
 
 	"hawser/actors/outbox"
@@ -70,17 +71,25 @@ func (s *System) SetDegraded(on bool, reason string) {
 }
 
 // An onset is a condition that has just begun. Every client is notified of it, even if it ends before the
-// pass reaches that client. The pass that announces its end always runs behind the pass that announces its start.
+// pass reaches that client. A later pass announces its end. An onset is also the shard message that requests a pass.
 type onset struct {
 	degraded *degradation // may be nil
 	atRisk   bool
 }
 
-// notifyAll starts a pass over all connections.
+// isLike reports whether both onsets cause the same notices.
+func (o onset) isLike(other onset) bool {
+	if o.degraded == nil || other.degraded == nil {
+		return o == other
+	}
+	return o.degraded.reason == other.degraded.reason
+}
+
+// notifyAll requests a pass over all connections.
 func (s *System) notifyAll(began onset) {
 	s.degradeNotices.passes.Add(int64(len(s.shards)))
 	for _, sh := range s.shards {
-		sh.send(notifyAll{below: math.MaxInt, began: began})
+		sh.send(began)
 	}
 }
 
@@ -112,14 +121,31 @@ type (
 	// "below" field. The shard processes the table from the end. When a connection is
 	// removed, the last connection moves into its slot, so processing in this order never
 	// skips a connection.
-	notifyAll struct {
-		below int
-		began onset
-	}
+	notifyAll struct{ below int }
 	// notifyOne asks the shard to notify a connection that opened while the node was
 	// degraded.
 	notifyOne struct{ conn *Conn }
 )
+
+// queuePass schedules a pass over the shard's connections. Passes run one at a time, because
+// connections change their slots, so an older pass could otherwise reach a client last. A new
+// pass replaces a similar one that is still waiting, which limits the queue to one per reason.
+func (s *shard) queuePass(began onset) {
+	if len(s.passes) == 0 {
+		s.passes = append(s.passes, began)
+		s.notifyAll(notifyAll{below: math.MaxInt})
+		return
+	}
+	if i := slices.IndexFunc(s.passes[1:], began.isLike); i >= 0 {
+		s.removePass(1 + i)
+	}
+	s.passes = append(s.passes, began)
+}
+
+func (s *shard) removePass(i int) {
+	s.passes = slices.Delete(s.passes, i, i+1)
+	s.system.degradeNotices.passes.Add(-1)
+}
 
 // notifyAll sends the node's degraded status to one group of connections and schedules the
 // next group. Connections that open later are handled by Conn.markEstablished.
@@ -129,13 +155,20 @@ func (s *shard) notifyAll(m notifyAll) {
 	begin := max(0, end-s.slice)
 	conns := append([]*Conn(nil), s.table[begin:end]...)
 	s.mu.Unlock()
+	defer s.continuePasses(begin) // even after a panic, or no later pass would run
 	for _, c := range conns {
-		s.notifyDegraded(c, m.began)
+		s.notifyDegraded(c, s.passes[0])
 	}
-	if begin > 0 && !s.stopping {
-		s.send(notifyAll{below: begin, began: m.began})
-	} else {
-		s.system.degradeNotices.passes.Add(-1)
+}
+
+// continuePasses schedules the rest of the current pass, or else the next pass.
+func (s *shard) continuePasses(below int) {
+	if below == 0 {
+		s.removePass(0)
+		below = math.MaxInt
+	}
+	if len(s.passes) > 0 && !s.stopping {
+		s.send(notifyAll{below})
 	}
 }
 

@@ -1,7 +1,7 @@
 package actors
 
 import (
-	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -81,8 +81,7 @@ func TestDegradedIsTold(t *testing.T) {
 // between degraded and healthy. It verifies that each client's last notice matches the
 // final state and that no client receives the same notice twice in a row.
 func TestDegradedIsTheLastWord(t *testing.T) {
-	seed := rand.Uint64()
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := testkit.Random(t)
 	w := newWorld(t, nil).sliced(3)
 	var all []*client
 	for range 400 {
@@ -99,7 +98,6 @@ func TestDegradedIsTheLastWord(t *testing.T) {
 		}
 	}
 	w.system.SetDegraded(true, "nats")
-	t.Logf("seed %d", seed)
 	w.hear(toldNATS, all...)
 	for i, c := range all {
 		var told []string
@@ -110,8 +108,35 @@ func TestDegradedIsTheLastWord(t *testing.T) {
 		}
 		for k := 1; k < len(told); k++ {
 			if told[k] == told[k-1] && told[k] == toldOver {
-				t.Fatalf("seed %d: client %d was told twice: %q", seed, i, told)
+				t.Fatalf("client %d was told twice: %q", i, told)
 			}
+		}
+	}
+}
+
+// TestOlderNoticeNeverComesLast moves a client that has the newest notice into a slot that an
+// older pass may not have reached.
+func TestOlderNoticeNeverComesLast(t *testing.T) {
+	w := newWorld(t, func(c *Config) { c.Shards = 1 }).sliced(1)
+	var all []*client
+	for range 20 {
+		all = append(all, w.dial("ann"))
+	}
+	sh := w.system.shards[0]
+	b := blocker{entered: make(chan struct{}), block: make(chan struct{})} // the shard waits until all messages are queued
+	sh.send(flushRequest{&Conn{system: w.system, shard: sh, transport: b}})
+	<-b.entered
+	w.system.SetDegraded(true, "evicted")
+	w.system.SetDegraded(true, "nats")
+	for _, c := range all[:10] {
+		c.conn.SocketClosed(cause.ClientGone)
+	}
+	close(b.block)
+	testkit.Eventually(t, "the passes end", func() bool { return !w.system.IsNotifying() })
+	w.hear(toldNATS, all[10:]...)
+	for _, c := range all[10:] {
+		if got := c.take()[1:]; !slices.Equal(got, []string{toldEvicted, toldNATS}) {
+			t.Errorf("got %q, want each notice once and in order", got)
 		}
 	}
 }

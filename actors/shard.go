@@ -107,6 +107,7 @@ type shard struct {
 	sharedFetches           map[sharedFetchKey]*sharedFetch // nil except shortly after a handover
 	delayedUsers            []readUsers                     // see requestUsers
 	refused                 map[*Conn]string                // the last cut-off channel that a client could not subscribe to; see subscribeRefused
+	passes                  []onset                         // the running pass of degraded notices, followed by the waiting ones
 	stopping                bool
 
 	spawner     spawner
@@ -189,6 +190,8 @@ func (s *shard) Receive(ctx actor.Context) {
 		m.conn.Kick(m.code, s.system.config.RetryAfter)
 	case flushRequest:
 		s.scheduleFlush(m.conn)
+	case onset:
+		s.queuePass(m)
 	case notifyAll:
 		s.notifyAll(m)
 	case subscribeRefused:
