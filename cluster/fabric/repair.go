@@ -122,13 +122,12 @@ func (l *tracker) verifyStream(c *channel) {
 // handleVerification processes the result of verifyStream. If the epoch has changed,
 // handleEpochChange is called instead.
 func (l *tracker) handleVerification(c *channel, v history.CheckResult, err *status.Error) {
+	wasAhead := c.isAhead
+	c.isAhead = err == nil && v.State.LastSeq < c.chain.last
 	switch {
-	case err != nil:
+	case err != nil, c.isAhead && !wasAhead: // one response may come from a leader that is about to learn of its successor
 		l.retryAfter(c, repairRetry, l.verifyStream)
-	case v.State.LastSeq < c.chain.last && c.shortReads == 0:
-		c.shortReads++ // retry, because the response may have come from a former leader that had been paused
-		l.retryAfter(c, repairRetry, l.verifyStream)
-	case v.State.LastSeq < c.chain.last:
+	case c.isAhead:
 		l.handleRewind(c)
 	default:
 		// The stream may have been rewound and then grown past this node's position. The

@@ -3,6 +3,7 @@ package fabric
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -221,5 +222,62 @@ func TestLossEndsBeforeAClientThatIsAhead(t *testing.T) {
 				t.Errorf("got %d losses, want 1", n)
 			}
 		})
+	}
+}
+
+// TestIsolatedLeaderIsNotTrusted stops both followers of a stream. To the leader, this looks like a
+// partition in which they have elected a successor.
+func TestIsolatedLeaderIsNotTrusted(t *testing.T) {
+	skipShort(t)
+	t.Parallel()
+	c, nodes := &inside{t: t}, map[string]*Fabric{}
+	for _, id := range []string{"n1", "n2", "n3"} {
+		nodes[id] = c.open(id, nil)
+	}
+	awaitCopies(t, nodes["n3"], 3)
+	leader := nodes[nodes["n3"].Streams()[0].Replicas.Leader]
+	js, _ := jetstream.New(leader.control.Connection)
+	s := leader.history.Find("h.room")
+	natstest.Eventually(t, "the stream has finished growing", func() bool {
+		stream, err := js.Stream(t.Context(), s.Name)
+		return err == nil && stream.CachedInfo().Cluster.Desired == nil
+	})
+	for _, f := range nodes {
+		if f != leader {
+			natstest.StopServer(f.server().NATS())
+		}
+	}
+	natstest.Eventually(t, "the followers could have held an election", func() bool {
+		stream, err := js.Stream(t.Context(), s.Name)
+		return err != nil || stream.CachedInfo().Cluster.Leader == "" ||
+			!slices.ContainsFunc(stream.CachedInfo().Cluster.Replicas, func(p *jetstream.PeerInfo) bool { return p.Active < 4*time.Second })
+	})
+	checked := make(chan *status.Error, 1)
+	s.AfterCheck(func(_ history.CheckResult, err *status.Error) { checked <- err })
+	if natstest.Take(t, "the stream check", checked) == nil {
+		t.Error("the check has accepted the state of the isolated leader")
+	}
+}
+
+// TestOneOutdatedCheckIsNoRewind covers a node that returns from a partition. Its own replica lags,
+// and its server may respond once more as the leader.
+func TestOneOutdatedCheckIsNoRewind(t *testing.T) {
+	s := newStory(t)
+	f := openFabric(t, storedConfig(t), s)
+	eventuallyStored(t, f)
+	follow(t, f, s, "h.room")
+	say(t, f, "h.room", numbers(1, 3)...)
+	s.wait("h.room", numbers(1, 3)...)
+	onChannel(t, f, "h.room", func(l *tracker, c *channel) {
+		c.state, c.shortReads = stateVerifying, 1
+		l.handleVerification(c, history.CheckResult{State: jetstream.StreamState{LastSeq: 1}}, nil)
+	})
+	say(t, f, "h.room", "4")
+	natstest.Eventually(t, "delivery continues", func() bool {
+		got := s.snapshot("h.room")
+		return got.lost > 0 || len(got.texts) == 4
+	})
+	if n := s.snapshot("h.room").lost; n != 0 {
+		t.Errorf("got %d losses, want none", n)
 	}
 }

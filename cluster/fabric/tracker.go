@@ -87,9 +87,10 @@ type channel struct {
 	scheduled       bool                                      // true if the channel is queued in firstChecks or idleChecks
 	isDeferred      bool                                      // true if the channel is queued in a digestFeed
 	isCovered       bool                                      // true if the channel has been compared with its stream since the last incomplete digest
+	isAhead         bool                                      // true if the last stream check ended before this node's position
 	target          uint64                                    // newest sequence number known to be in the stream
 	clientSeq       uint64                                    // highest position that a client reached through recovery
-	shortReads      int                                       // consecutive reads or stream checks that ended too early
+	shortReads      int                                       // consecutive reads that ended too early
 	stalePositions  int                                       // consecutive responses whose position was behind this node's position
 	verifiedAt      time.Time                                 // when the channel's position was last verified
 	breaksAtVerify  uint64                                    // value of Link.Breaks when the channel's position was last verified
@@ -379,7 +380,7 @@ func (l *tracker) resetChain(c *channel, a history.End) {
 		c.clientSeq = 0
 	}
 	c.chain = chain{last: a.Seq, lastTime: a.Time, through: max(a.Seq, a.UpTo)}
-	c.epoch, c.stalePositions = a.Epoch, 0
+	c.epoch, c.stalePositions, c.isAhead = a.Epoch, 0, false
 	c.chain.start = c.position().GetSeq()
 	if c.hasPosition {
 		l.count.lost.Add(1)

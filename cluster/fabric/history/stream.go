@@ -464,6 +464,9 @@ func (s *Stream) fetchState(ctx context.Context) (CheckResult, error) {
 	r := s.rule.Load()
 	s.keeper.ReplicaCount, s.keeper.IsBeingCreated = r.Replicas, s.applied.Load() == nil
 	info, err := s.reconcile(ctx)
+	if err == nil && streams.MayBeReplaced(info.Cluster) { // its last sequence number would look like a loss of messages
+		err = fmt.Errorf("stream %s %w that is in contact with a majority of its replicas", s.Name, streams.ErrLeaderless)
+	}
 	if err == nil {
 		info, err = s.renewEpoch(ctx, info)
 	}

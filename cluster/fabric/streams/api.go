@@ -49,6 +49,26 @@ func IsFromLeader(c *jetstream.ClusterInfo) bool {
 	return c == nil || c.Leader != "" && !slices.ContainsFunc(c.Replicas, func(p *jetstream.PeerInfo) bool { return p.Name == c.Leader })
 }
 
+// minElectionTimeout is how long the followers wait for their leader before they may elect another
+// (minElectionTimeoutDefault in nats-server).
+const minElectionTimeout = 4 * time.Second
+
+// MayBeReplaced reports whether the leader that sent the given information has been out of contact
+// with a majority for so long that another leader may exist. Such a leader keeps responding for up
+// to 20s, and lacks the messages that its successor has stored.
+func MayBeReplaced(c *jetstream.ClusterInfo) bool {
+	if c == nil || c.Desired != nil { // while replicas are added or moved, the list includes servers without a vote
+		return false
+	}
+	silent := 0
+	for _, p := range c.Replicas {
+		if p.Active >= minElectionTimeout {
+			silent++
+		}
+	}
+	return silent > (len(c.Replicas)+1)/2
+}
+
 // Errors that explain why a stream is not responding.
 var (
 	ErrLeaderless   = errors.New("has no leader")
