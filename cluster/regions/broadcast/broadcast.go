@@ -41,6 +41,8 @@ type Deps struct {
 	CheckTenant func(region, tenant string) error
 	// Changed is called when an interruption starts or ends for any tenant. See Service.Interrupted.
 	Changed func()
+	// IsNotifying reports whether some subscribers have yet to be told of a change. It must not block.
+	IsNotifying func() bool
 }
 
 // Service sends this node's publications to other regions, and receives theirs. Its methods are

@@ -27,6 +27,7 @@ type node struct {
 	links   *regionstest.Node
 	close   func()
 	changes atomic.Int64
+	busy    atomic.Bool                   // subscribers are being notified
 	stall   atomic.Pointer[chan struct{}] // deliveries wait until the channel is closed
 
 	mu  sync.Mutex
@@ -36,6 +37,7 @@ type node struct {
 func startNode(t *testing.T, w *regionstest.Network, region, id string, beforeOpen ...func(*Service)) *node {
 	n := &node{links: w.Add(region, id)}
 	n.Service = New(Deps{Links: n.links, Deliver: n.record, Changed: func() { n.changes.Add(1) },
+		IsNotifying: n.busy.Load,
 		CheckTenant: func(_, _ string) error { return nil },
 		Admits:      func(tenant string) bool { return tenant != "suspended-in-"+region }})
 	for _, prepare := range beforeOpen {
@@ -144,6 +146,21 @@ func TestPartition(t *testing.T) {
 		if st := east.Stats()[0]; st.Dropped != 1 || st.Sent != 1 || west.changes.Load() < 2 {
 			t.Errorf("got %+v and %d calls of Changed, want 1 dropped, 1 sent and at least 2 calls", st, west.changes.Load())
 		}
+	})
+}
+
+func TestInterruptionOutlastsItsNotices(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		w := new(regionstest.Network)
+		east, west := startNode(t, w, "east", "e1"), startNode(t, w, "west", "w1")
+		pass(2 * startupTime)
+		west.busy.Store(true)
+		east.ReportLoss()
+		pass(5 * noticeTime)
+		west.wantInterrupted(t, "t", true)
+		west.busy.Store(false)
+		pass(noticeTime)
+		west.wantInterrupted(t, "t", false)
 	})
 }
 

@@ -6,8 +6,9 @@ import (
 )
 
 const (
-	// noticeTime is how long an interruption lasts after a loss.
-	noticeTime = 2 * time.Second
+	// noticeTime is how long an interruption lasts after a loss. It lasts up to maxNoticeTime while
+	// subscribers are being notified, because the remaining ones would otherwise be skipped.
+	noticeTime, maxNoticeTime = 2 * time.Second, time.Minute
 	// maxLostTenants limits the number of tenants whose losses are tracked separately. A further
 	// loss interrupts all tenants.
 	maxLostTenants = 4096
@@ -57,10 +58,13 @@ func (s *Service) recordLoss(region string, tenants ...string) {
 // updateInterruption recomputes the set of affected tenants, and reports whether any loss has not
 // expired yet.
 func (s *Service) updateInterruption() (hasLosses bool) {
-	next := interruption{}
+	next, length := interruption{}, noticeTime
+	if s.deps.IsNotifying() {
+		length = maxNoticeTime
+	}
 	s.locked(func() {
 		for tenant := range s.lostAt { // a loss is reported at least once, even if this goroutine is late
-			if s.Interrupted(tenant) && time.Since(s.lostAt[tenant]) >= noticeTime {
+			if s.Interrupted(tenant) && time.Since(s.lostAt[tenant]) >= length {
 				delete(s.lostAt, tenant)
 			} else {
 				next[tenant] = true

@@ -27,6 +27,7 @@ func (rg *Regions) createBroadcast() *fabric.Export {
 		Deliver:     func(imports []fabric.Import) int { return rg.deps.Broker().Fabric().DeliverImports(imports) },
 		Admits:      func(tenant string) bool { return rg.deps.Credentials.Refusal(tenant) == 0 },
 		Changed:     func() { rg.deps.System().RecheckChannels() },
+		IsNotifying: func() bool { return rg.deps.System().IsNotifying() },
 	})
 	metrics.Register(rg.env.Registry, rg.broadcast.Stats)
 	return &fabric.Export{
