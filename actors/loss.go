@@ -32,15 +32,20 @@ func (s *System) SetAtRisk(on bool) {
 // isUnstored reports whether the subscription is to a channel that has neither history nor state.
 func (h topicSlot) isUnstored() bool { return h.topic.tail.Load() == nil && h.topic.state == nil }
 
+// TakeGaps reports whether a client whose protocol cannot express a gap has missed publications with
+// history since the last call. The caller must then call ReportLoss for all connections.
+func (s *System) TakeGaps() bool { return s.hasGaps.Swap(false) }
+
 // reportLoss is the shard message of Conn.ReportLoss.
 type reportLoss struct {
 	conn       *Conn
 	isAffected func(tenant, channel string) bool
 }
 
-// ReportLoss closes the connection if the client subscribes to an affected channel without history
-// and its protocol has no degraded notice. Reconnecting is then the only sign of a gap that the
-// application can see. The caller must spread its calls over time.
+// ReportLoss closes the connection if the client has missed publications and its protocol has no
+// notice for that. Reconnecting is then the only sign of a gap that the application can see.
+// isAffected selects the channels without history that have lost publications, and may be nil.
+// The caller must spread its calls over time.
 func (c *Conn) ReportLoss(isAffected func(tenant, channel string) bool) {
 	if c.wire.Protocol.IsDialect() {
 		c.shard.send(reportLoss{c, isAffected})
@@ -49,7 +54,8 @@ func (c *Conn) ReportLoss(isAffected func(tenant, channel string) bool) {
 
 func (s *shard) reportLoss(m reportLoss) {
 	c := m.conn
-	if slices.ContainsFunc(c.slots, func(h topicSlot) bool { return h.isUnstored() && m.isAffected(c.tenant, h.topic.key.channel) }) {
+	isAffected := func(h topicSlot) bool { return h.isUnstored() && m.isAffected(c.tenant, h.topic.key.channel) }
+	if c.translated().hasGap || m.isAffected != nil && slices.ContainsFunc(c.slots, isAffected) {
 		c.Kick(cause.MissedPublications, 0)
 	}
 }

@@ -177,7 +177,7 @@ func (s *System) finishAttach(t *topic, p *clientv1.Position) {
 	if !s.gate.enter() {
 		return
 	}
-	ts, now, d := s.topics, s.millis.Load(), &delivery{topic: t, notice: true}
+	ts, now, d := s.topics, s.millis.Load(), &delivery{topic: t, notice: true, isRuleChange: true}
 	ts.mu.Lock()
 	tail := t.tail.Load()
 	if p != nil {

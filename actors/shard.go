@@ -73,6 +73,8 @@ type delivery struct {
 	excluded *exclusion                     // nil unless the publication excludes a session or is late
 	notice   bool                           // true for a notice of the channel's position, false for a publication
 	opaque   bool                           // true for a notice from Broadcast, which says nothing about the position
+
+	isRuleChange bool // true for the notice of a new rule, which loses no publication that a node has confirmed
 }
 
 // shard is the actor that owns the subscriber lists for a subset of the node's connections.

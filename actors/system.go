@@ -153,6 +153,7 @@ type System struct {
 	closing        sync.Once
 
 	handover        atomic.Pointer[Handover] // nil unless this process is handing over its connections
+	hasGaps         atomic.Bool              // see TakeGaps
 	gate            deliveryGate
 	rejoins         rejoins
 	delayedPresence delayedPresence

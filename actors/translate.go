@@ -16,6 +16,7 @@ type translated struct {
 	mu         sync.Mutex
 	translator ports.Translator // guarded by mu
 	lastBeat   uint32           // value of System.millis at the last heartbeat; owned by the shard actor
+	hasGap     bool             // the client has missed publications with history and cannot be told; owned by the shard actor
 }
 
 // dialect returns the connection's dialect, or nil if it speaks one of hawser's own protocols.

@@ -51,6 +51,9 @@ func (c *Conn) encodeGap(d *delivery) (f *outbox.Frame) {
 	out := c.translate(func(t ports.Translator, out *ports.Translation) {
 		if r, ok := t.(ports.Recoverer); ok {
 			r.Lost(d.topic.key.channel, p, out)
+		} else if !d.isRuleChange && !d.topic.isLatest() {
+			c.translated().hasGap = true
+			c.system.hasGaps.Store(true)
 		}
 	})
 	f = c.outputOf(out)

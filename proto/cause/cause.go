@@ -117,7 +117,7 @@ var newer = []Cause{
 	{TenantSuspended, "tenant_suspended", Server, Retry, true, "An operator suspended the tenant. Reconnect after the suggested delay."},
 	{TenantLimit, "tenant_limit", Server, Retry, true, "The tenant has reached a limit on connections. The error names the limit. Reconnect after the suggested delay."},
 	{AuthUnavailable, "auth_unavailable", Server, Retry, false, "The client could not be authenticated because the connect hook failed or the token keys were unavailable. The client received code 1013."},
-	{MissedPublications, "missed_publications", Server, Retry, false, "A Pusher or Centrifugo client was disconnected to tell it that publications without history may not have reached its node."},
+	{MissedPublications, "missed_publications", Server, Retry, false, "A Pusher or Centrifugo client was disconnected to tell it that publications may not have reached its node."},
 }
 
 var all = slices.SortedFunc(slices.Values(slices.Concat(Table[:], newer)), func(a, b Cause) int { return int(a.Code) - int(b.Code) })

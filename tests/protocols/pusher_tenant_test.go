@@ -64,6 +64,24 @@ func TestProtocolsAtRunTime(t *testing.T) {
 	t.Run("Centrifugo", func(t *testing.T) { testCentrifugoReload(t, second) })
 }
 
+// TestPusherClientLearnsOfGap registers a tenant, which moves its channels to another stream.
+func TestPusherClientLearnsOfGap(t *testing.T) {
+	t.Parallel()
+	h := harness.Start(t, harness.Setup{Config: `
+auth: {allow_anonymous: true}
+channels: [{pattern: stored, subscribe: allow, class: history}, {pattern: live, subscribe: allow}]
+pusher: {apps: [{id: '1', key: shop, secret: shop-secret-of-the-tests, tenant: shop}]}
+`})
+	bystander, affected := connectPusher(t, h, "shop"), connectPusher(t, h, "shop")
+	for channel, s := range map[string]*pusherSocket{"live": bystander, "stored": affected} {
+		s.subscribe(channel, "", "")
+		s.want("succeeded")
+	}
+	changeTenant(t, h, "add shop")
+	affected.want("close 4200")
+	bystander.wantQuiet()
+}
+
 func testAppLifecycle(t *testing.T, h *harness.Process) {
 	app := changeTenant(t, h, "add acme --pusher --set pusher.max_event_bytes=20KiB")
 	if got := fmt.Sprint(app.Warnings); !strings.Contains(got, "for private-cache-*") {

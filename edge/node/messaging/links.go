@@ -60,7 +60,7 @@ func (br *Broker) lossLoop(ctx context.Context) {
 		if br.fabric.Ready() != nil && len(br.fabric.BrokenLinks()) == 0 {
 			continue
 		}
-		if isAffected := br.fabric.TakeLosses(); isAffected != nil {
+		if isAffected := br.fabric.TakeLosses(); br.deps.System().TakeGaps() || isAffected != nil {
 			conns := slices.DeleteFunc(br.deps.System().Snapshot(), (*actors.Conn).CanMove)
 			drain.ForEachPaced(ctx, conns, max(drain.MinRate, float64(len(conns))/lossSpread), func(c *actors.Conn) { c.ReportLoss(isAffected) })
 		}
