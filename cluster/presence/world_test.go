@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"hawser/cluster/ring"
@@ -350,7 +351,10 @@ func difference(got, want map[string]bool) string {
 }
 
 // pass advances virtual time by d.
-func pass(d time.Duration) { <-time.After(d) }
+func pass(d time.Duration) {
+	<-time.After(d)
+	synctest.Wait() // the services have timers that expire at the same instant
+}
 
 // lose makes the bus lose the given fraction of messages.
 func (w *world) lose(part float64) {
