@@ -207,7 +207,12 @@ func (x *indexer) observe(m *nats.Msg) {
 }
 
 // handleRequest schedules an update of the stream that the request names. The response follows the update.
+// The live messages that arrived earlier must be tallied first, because the stream may already have removed them.
 func (x *indexer) handleRequest(m *nats.Msg) {
+	_ = x.history.Link.Connection.Barrier(func() { x.queueRequest(m) }) // fails only if the link is closed
+}
+
+func (x *indexer) queueRequest(m *nats.Msg) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if e := x.streams[string(m.Data)]; e != nil && len(e.requests) < maxIndexRequests {

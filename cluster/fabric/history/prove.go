@@ -137,9 +137,9 @@ func (p *proof) awaitIndex() {
 	}
 	p.reader.requestIndexUpdate(p.stream, func(err *status.Error) {
 		switch err {
-		case nil:
+		case nil, status.ErrReadTimeout: // a slow update continues, and the next request waits for it
 			p.consultIndex()
-		case status.ErrNoStream, status.ErrReadTimeout: // no node maintains the index at present
+		case status.ErrNoStream: // no node maintains the index at present
 			p.done(false, 0, nil)
 		default:
 			p.done(false, 0, err)
