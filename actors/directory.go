@@ -272,3 +272,16 @@ func (d *directory) countSessionsAndUsers() (sessions, users int) {
 	defer d.mu.Unlock()
 	return len(d.sessions), len(d.users)
 }
+
+// EachRecipient calls fn for each session that can receive direct messages. The user is empty if the
+// session is anonymous. fn must not call the System.
+func (s *System) EachRecipient(fn func(tenant, session, user string)) {
+	d := s.directory
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for id, c := range d.sessions {
+		if c.established.Load() {
+			fn(c.tenant, id, c.user)
+		}
+	}
+}

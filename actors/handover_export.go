@@ -86,8 +86,8 @@ func (h *Handover) exportConns(ctx context.Context) ([]exportedConn, error) {
 // actors own, because those actors only postpone events.
 func (s *shard) export(m exportRequest) {
 	for t := range s.fanouts {
-		if t.state != nil || t.tail.Load() != nil {
-			s.send(m) // positions are valid only after the fan-out has finished
+		if t.state != nil || t.tail.Load() != nil || s.system.gate.closed.Load() {
+			s.send(m) // positions and outboxes are complete only after the fan-out has finished
 			return
 		}
 	}

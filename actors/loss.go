@@ -29,6 +29,12 @@ func (s *System) SetAtRisk(on bool) {
 	}
 }
 
+// ReportInterruption briefly gives every client DegradedLink, because direct messages may have been lost too.
+func (s *System) ReportInterruption() {
+	s.notifyAll(onset{degraded: s.degradeNotices.link})
+	s.notifyAll(onset{})
+}
+
 // isUnstored reports whether the subscription is to a channel that has neither history nor state.
 func (h topicSlot) isUnstored() bool { return h.topic.tail.Load() == nil && h.topic.state == nil }
 

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/nats-io/nats.go"
-
 	"hawser/cluster/fabric/routing"
 )
 
@@ -24,9 +22,6 @@ const (
 	minPoll, maxPoll = 2 * time.Millisecond, 250 * time.Millisecond
 	catchUpPoll      = 20 * time.Millisecond
 )
-
-// flushMessage is passed through a queue to find out when the earlier messages have been dispatched.
-var flushMessage = new(nats.Msg)
 
 var (
 	errDraining = errors.New("publications are still being delivered under the earlier channel rules")
@@ -98,7 +93,7 @@ func (c *change) isSuperseded() bool { return c.changes.target.Load() != c.next 
 
 // drain waits for the writes that began before SetRules.
 func (c *change) drain() {
-	c.refreshForwarding()
+	c.refreshForwarding(c.ctx)
 	h, since := c.historyClient, time.Now()
 	if h == nil {
 		return
@@ -110,7 +105,7 @@ func (c *change) drain() {
 
 // switchClasses delivers the last publications on the old routes and starts to use the new ones.
 func (c *change) switchClasses() {
-	c.flushLanes()
+	c.deliverArrived()
 	c.suspend()
 	for _, n := range c.lanes {
 		n.Evict(func(subject string) bool {
@@ -156,13 +151,13 @@ func (c *change) configureStreams() {
 		}
 		return err
 	})
-	c.refreshForwarding()
+	c.refreshForwarding(c.ctx)
 }
 
 func (c *change) completeMappings() {
 	c.changes.mapped.Store(c.next)
 	c.handleRouting()
-	c.flushLanes() // no message of an evicted subscription may reach its successor
+	c.deliverArrived() // no message of an evicted subscription may reach its successor
 }
 
 func (c *change) resume() { c.awaitTrue(subscriberWait, errMoving, c.cfg.Subscribers.Resume) }
@@ -177,34 +172,12 @@ func (c *change) finish() {
 	}
 }
 
-// refreshForwarding waits until all servers know the subscriptions that this node needs for forwarding.
-func (c *change) refreshForwarding() {
-	c.strays.outdated.Store(true)
-	goal := c.strays.rounds.Load() + 2 // the current round may have begun too early
-	c.awaitTrue(drainWait, errDraining, func() bool {
-		signal(c.strays.kick)
-		return c.strays.rounds.Load() >= goal
-	})
-	ctx, cancel := context.WithTimeout(c.ctx, drainWait)
-	defer cancel()
-	_ = c.peers.barrier.Pass(ctx, c.lanes[0].Link) // the next step waits for a node that does not answer
-}
-
-// flushLanes waits until the Receiver has every message that was sent to this node before the call.
-func (c *change) flushLanes() {
+// deliverArrived waits until the Receiver has every message that was sent to this node before the call.
+func (c *change) deliverArrived() {
 	ctx, cancel := context.WithTimeout(c.ctx, versionWait)
 	defer cancel()
-	for _, n := range c.lanes {
-		if c.peers.barrier.Pass(ctx, n.Link) != nil || n.Link.Flush(ctx) != nil {
-			continue // the subscribers are told of a gap in any case
-		}
-		select {
-		case n.In <- flushMessage:
-			c.changes.unflushed.Add(1)
-		case <-ctx.Done():
-		}
-	}
-	c.awaitTrue(versionWait, errDraining, func() bool { return c.changes.unflushed.Load() == 0 })
+	_ = c.flushLanes(ctx) // the subscribers are told of a gap in any case
+	c.awaitTrue(versionWait, errDraining, func() bool { return c.unflushed.Load() == 0 })
 }
 
 // await waits for the other nodes or the streams, unless a newer version makes that pointless.

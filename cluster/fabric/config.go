@@ -85,6 +85,9 @@ type Config struct {
 	// Inherited, if set, is the state of the embedded server in the node's previous process.
 	// See Fabric.Export.
 	Inherited *pausev1.Server
+	// Replay, if set, is the result of ExportReplay in the node's previous process. The caller must then
+	// call ReplayBacklog and AdmitBackends.
+	Replay *pausev1.Replay
 
 	// RPCTimeout is how long Request waits for a response. The default is 5s. It must be
 	// shorter than the clients' own timeout, or else the clients give up first.

@@ -138,13 +138,14 @@ func (f *Fabric) dialForBackend(ctx context.Context) (natsgate.ServerConn, error
 }
 
 // Attach connects the fabric to the peer port. The fabric then accepts the connections of clients from the
-// listener, and closes it. On a client, Attach waits briefly for the links. It does nothing unless the
+// listener, and closes it. On a client, Attach waits briefly for the links. It listens only if the
 // servers are embedded and clustered.
 func (f *Fabric) Attach(ctx context.Context, cluster Cluster, listen func() net.Listener) {
+	f.cores.cluster.Store(&cluster)
+	f.serveBacklogs(cluster)
 	if !f.cfg.isClustered() {
 		return
 	}
-	f.cores.cluster.Store(&cluster)
 	f.cores.host.Store(uplink.NewHost(listen(), f.connectTunnel))
 	f.serveServerCalls(cluster)
 	if f.IsClient() {

@@ -22,9 +22,12 @@ func responseDelivered(sessions int) string {
 	return `{"status":"delivered","sessions":` + strconv.Itoa(sessions) + `}`
 }
 
+// isForArbiter reports whether m is the second copy of a direct message, which only its arbiter receives.
+func isForArbiter(m *nats.Msg) bool { return m.Sub != nil && m.Sub.Queue != "" }
+
 // handleDirect handles a message addressed to a user or a session.
 func (f *Fabric) handleDirect(m *nats.Msg, k bus.Kind, tenant, name string) {
-	arbiter := m.Sub.Queue != ""
+	arbiter := isForArbiter(m)
 	if m.Reply != "" && !bus.IsInbox(m.Reply) {
 		if !arbiter {
 			f.foreign.Add(1)

@@ -98,6 +98,7 @@
 //   - strayLoop decides whether this node forwards strays, and owns the subscriptions for
 //     them and forwards them. It also handles the publications that enter through this node.
 //   - changeLoop applies new channel rules. strayLoop then resumes the held writes.
+//   - recordLoop (one per paused node that this node stands in for) owns that node's backlog.
 //   - canaryLoop sends the canary.
 //   - heartbeatLoop sends the node's heartbeats. The table of peers has its own mutex.
 //   - coreLoop keeps a client on the best core node, and groupLoop fetches the members of JetStream
@@ -145,6 +146,8 @@
 //	                    maxOutboxWait
 //	held writes         half of the publish      error 503; Stats.HeldWritesRefused
 //	                    queue, maxHoldTime
+//	backlog of a node   maxBacklogBytes          new messages are dropped and reported as lost; Stats.BacklogDropped
+//	recordings          maxRecordings            the paused node tries another stand-in
 //	direct messages     maxPendingDirects        no "gone" is sent and the requester times out; Stats.VerdictsDropped
 //
 // # Guarantees and non-goals

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// entryWait limits how long a node whose server stops waits for the publications that have entered through it.
+	// entryWait limits how long a node whose server stops waits for progress with the publications that have entered through it.
 	entryWait = 2 * time.Second
 	// forwardedCopy is the value of headerForwarded in a copy for the subscribers of hw.pub.
 	forwardedCopy = "copy"
@@ -68,7 +68,7 @@ func (f *Fabric) withEntry(classes []mapping) []mapping {
 
 // isEntryReady reports whether the publications of a backend that logs in now would be received.
 func (f *Fabric) isEntryReady() bool {
-	return !f.usesEntry() || !f.entry.isClosed.Load() && f.lanes[0].Link.IsConfirmed()
+	return !f.entry.isClosed.Load() && (!f.usesEntry() || f.lanes[0].Link.IsConfirmed())
 }
 
 // restoreSubject reports whether m has arrived on the entry, and if so, gives it the subject that its publisher used.
@@ -128,17 +128,20 @@ func (f *Fabric) isCopy(m *nats.Msg) bool {
 	return m.Header.Get(headerForwarded) == forwardedCopy && strings.HasPrefix(m.Subject, f.subjects.Pub)
 }
 
-// closeEntry disconnects the backends and completes their publications. It must be called before the
+// dismissBackends disconnects the backends and completes their publications. It must be called before the
 // fabric's loops stop, because the server would otherwise accept publications that nothing reads.
-func (f *Fabric) closeEntry(ctx context.Context) {
-	if !f.usesEntry() || f.server() == nil {
-		return
+func (f *Fabric) dismissBackends(ctx context.Context) {
+	if f.server() == nil || !f.cfg.isClustered() && !f.exportOnClose.Load() {
+		return // no subscriber outlasts a standalone server, except in an upgrade
 	}
 	f.entry.isClosed.Store(true)
 	f.server().RefuseConnections()
 	f.peers.observe() // delays further logins on a port without a gate
-	ctx, cancel := context.WithTimeout(ctx, entryWait)
-	defer cancel()
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-2*leaveWait)) // for the rest of the shutdown
+		defer cancel()
+	}
 	f.flushPublisher(ctx)              // the backends must first receive what this node has queued for them
 	_, _ = f.server().ReleaseClients() // otherwise they are disconnected when the server stops
 	f.drainEntry(ctx)
@@ -146,6 +149,8 @@ func (f *Fabric) closeEntry(ctx context.Context) {
 
 // flushPublisher waits until the server has received the messages in the publish queue.
 func (f *Fabric) flushPublisher(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, entryWait)
+	defer cancel()
 	written := make(chan struct{}, 1)
 	marker := bus.Outgoing{
 		Subject: "_" + f.cfg.Prefix + ".flush", // has no subscriber
@@ -162,20 +167,38 @@ func (f *Fabric) flushPublisher(ctx context.Context) {
 	}
 }
 
-// drainEntry waits until the streams have acknowledged the publications that the server has already accepted.
+// drainEntry waits until the publications that the server has already accepted have been passed on. If they have
+// entered through this node, it also waits until their streams have acknowledged them.
 func (f *Fabric) drainEntry(ctx context.Context) {
-	if !f.usesEntry() || !f.lanes[0].Link.IsConnected() {
+	if !f.lanes[0].Link.IsConnected() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, entryWait)
-	defer cancel()
-	if err := errors.Join(f.flushEntry(ctx), f.historyClient.awaitWrites(ctx)); err != nil {
+	err := f.flushEntry(ctx)
+	if f.usesEntry() {
+		err = errors.Join(err, f.drainOutboxes(ctx))
+	}
+	if err != nil {
 		f.log.Warn("publications of backends may be lost, because they were not stored before this node's NATS server stopped", "err", err)
+	}
+}
+
+// drainOutboxes waits for the pending writes for as long as the outboxes are shrinking.
+func (f *Fabric) drainOutboxes(ctx context.Context) error {
+	for h := f.historyClient; ; {
+		before := h.outboxes.waitingBytes()
+		round, cancel := context.WithTimeout(ctx, entryWait)
+		err := h.awaitWrites(round)
+		cancel()
+		if err == nil || ctx.Err() != nil || h.outboxes.waitingBytes() >= before {
+			return err
+		}
 	}
 }
 
 // flushEntry waits until strayLoop has handled the messages that the server has sent to the entry.
 func (f *Fabric) flushEntry(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, entryWait)
+	defer cancel()
 	if err := f.lanes[0].Link.Flush(ctx); err != nil {
 		return err
 	}

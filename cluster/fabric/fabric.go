@@ -107,6 +107,9 @@ type Fabric struct {
 	entry     entryPoint
 	repeats   repeatFilter
 	disk      diskUse
+	standIn   standIn
+	replay    replay
+	unflushed atomic.Int64                // number of flushMessage values in the lanes
 	relay     atomic.Pointer[DirectRelay] // see RelayDirects
 
 	messagesIn, bytesIn, foreign, forwarded atomic.Uint64
@@ -167,6 +170,7 @@ func newFabric(cfg Config, receiver Receiver) *Fabric {
 	}
 	f.initChanges()
 	f.initEntry()
+	f.initBacklogs()
 	f.history = history.New(f.historyConfig(), history.Node{Log: f.limitedLog, Outage: f.outage, Replicas: f.replicaPolicy, OnChange: f.handleEpochChange,
 		OnRouting: f.handleRouting})
 	f.states = f.newStates()
@@ -278,7 +282,7 @@ func (f *Fabric) run() {
 // and may be called again. The embedded server is shut down in either case.
 func (f *Fabric) Close(ctx context.Context) error {
 	f.closing.Do(func() {
-		f.closeEntry(ctx)
+		f.dismissBackends(ctx)
 		f.cancel(status.ErrStopping)
 		go f.shutdown(ctx) // closes f.closed when it finishes
 	})
@@ -295,6 +299,7 @@ func (f *Fabric) shutdown(ctx context.Context) {
 	defer close(f.closed)
 	f.closeLog()
 	f.loops.Wait()
+	f.standIn.wait()
 	f.stopRole()
 	f.held.close()
 	f.states.Close()
@@ -306,10 +311,13 @@ func (f *Fabric) shutdown(ctx context.Context) {
 	f.nodes.Close()
 	f.publishing.Wait()
 	if f.control.IsConnected() {
-		f.dismissBackends(ctx)
 		f.peers.leave(ctx)
 		if err := f.control.Flush(ctx); err != nil {
 			f.closeErr = fmt.Errorf("fabric: close: final flush failed, so recent publications may be lost: %w", err)
+		} else if f.exportOnClose.Load() {
+			for _, n := range f.lanes { // the subscribers stay connected, and need what the server still has for them
+				_ = n.Link.Flush(ctx)
+			}
 		}
 	}
 	f.closeLinks()
@@ -329,17 +337,6 @@ func (f *Fabric) shutdown(ctx context.Context) {
 	f.nodes.In <- nil
 	f.peers.nodes.In <- nil
 	f.dispatches.Wait()
-}
-
-// dismissBackends flushes this node's last messages and then disconnects the backends from a clustered server.
-// The backends can then publish nothing after the node's last barrier, so the other nodes receive all of their messages.
-func (f *Fabric) dismissBackends(ctx context.Context) {
-	if server := f.server(); server.Servers() != nil {
-		server.SetAccepting(false)
-		server.RefuseConnections()
-		_ = f.control.Flush(ctx)       // the final flush reports a failure
-		_, _ = server.ReleaseClients() // otherwise they are disconnected when the server stops
-	}
 }
 
 func (f *Fabric) closeLinks() {
@@ -533,8 +530,7 @@ func (f *Fabric) dispatchLoop(n *bus.Lane) {
 			return
 		}
 		if m == flushMessage {
-			f.changes.unflushed.Add(-1)
-			signal(f.changes.kick)
+			f.unflushed.Add(-1)
 		} else if m != bus.WakeMessage {
 			f.dispatch(n, m)
 		}
@@ -554,11 +550,10 @@ func (f *Fabric) dispatch(n *bus.Lane, m *nats.Msg) {
 	}
 	k, tenant, name := f.subjects.Parse(m.Subject)
 	switch k {
-	case bus.KindFire:
-		f.countIn(m)
-		f.deliverUnstored(tenant, f.readPublication(name, m), m.Reply)
-	case bus.KindUser, bus.KindSession:
-		f.handleDirect(m, k, tenant, name)
+	case bus.KindFire, bus.KindUser, bus.KindSession:
+		if !f.isRepeatedRequest(&f.repeats, k, m) && !f.replay.intercept(tenant, m) {
+			f.deliverMessage(m, k, tenant, name)
+		}
 	case bus.KindCanary:
 		f.receiveCanary(n, m)
 	default:
@@ -568,6 +563,16 @@ func (f *Fabric) dispatch(n *bus.Lane, m *nats.Msg) {
 		}
 		f.rejectDirect(m)
 	}
+}
+
+// deliverMessage passes a publication without history or a direct message to the Receiver.
+func (f *Fabric) deliverMessage(m *nats.Msg, k bus.Kind, tenant, name string) {
+	if k != bus.KindFire {
+		f.handleDirect(m, k, tenant, name)
+		return
+	}
+	f.countIn(m)
+	f.deliverUnstored(tenant, f.readPublication(name, m), m.Reply)
 }
 
 func (f *Fabric) countIn(m *nats.Msg) {

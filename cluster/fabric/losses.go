@@ -17,6 +17,7 @@ type channelName struct{ tenant, channel string }
 type drops struct {
 	mu         sync.Mutex
 	channels   map[channelName]bool // guarded by mu
+	affectsAll bool                 // guarded by mu
 	last       time.Time            // guarded by mu
 	lastLosses uint64               // peers.State.Losses as of the last call of TakeLosses; guarded by mu
 
@@ -38,6 +39,13 @@ func (w *peerWatch) recordDrop(subject string) {
 	if len(d.channels) <= maxDroppedChannels {
 		d.channels[channelName{tenant, channel}] = true
 	}
+}
+
+// recordDropOfAll records that every channel without history may have lost publications.
+func (w *peerWatch) recordDropOfAll() {
+	w.drops.mu.Lock()
+	defer w.drops.mu.Unlock()
+	w.drops.last, w.drops.affectsAll = time.Now(), true
 }
 
 // AtRisk reports whether publications without history may be failing to reach this node. It stays
@@ -64,8 +72,8 @@ func (f *Fabric) TakeLosses() (isAffected func(tenant, channel string) bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	channels, losses := d.channels, f.peers.state.Load().Losses
-	affectsAll := losses != d.lastLosses || len(channels) > maxDroppedChannels
-	d.channels, d.lastLosses = nil, losses
+	affectsAll := d.affectsAll || losses != d.lastLosses || len(channels) > maxDroppedChannels
+	d.channels, d.lastLosses, d.affectsAll = nil, losses, false
 	if !affectsAll && len(channels) == 0 {
 		return nil
 	}

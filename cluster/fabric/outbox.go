@@ -106,6 +106,12 @@ func (o *outboxes) isOverflowing(tenant string) bool {
 	return o.overflowing.Held(tenant) > 0
 }
 
+func (o *outboxes) waitingBytes() int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.waiting.Used()
+}
+
 // hasOlder reports whether a parcel has been waiting since before the given time.
 func (o *outboxes) hasOlder(t time.Time) bool {
 	o.mu.Lock()

@@ -53,8 +53,9 @@ type peerWatch struct {
 	stampPrefix string       // see stamp; immutable after newPeerWatch
 	lastStamp   atomic.Int64 // the uptime in the latest stamp
 
-	state atomic.Pointer[peers.State] // written while mu is held
-	drops drops
+	state  atomic.Pointer[peers.State] // written while mu is held
+	drops  drops
+	leftAt atomic.Pointer[time.Time] // when a peer last announced its exit; nil if none has
 
 	// Owned by heartbeatLoop.
 	news       *rate.Limiter
@@ -120,7 +121,9 @@ func (w *peerWatch) receive(node string, hasServer bool, m *nats.Msg) {
 		w.f.foreign.Add(1)
 		return
 	}
-	h.Node = node
+	if h.Node = node; h.Leaving {
+		w.leftAt.Store(new(time.Now()))
+	}
 	switch servers := w.f.role.tracker.Load(); {
 	case servers == nil:
 	case h.IsClient:
@@ -175,7 +178,7 @@ func (w *peerWatch) update(change func(*peers.Table)) {
 		w.f.checkChannels() // their live messages took the same path
 	}
 	// While the node is catching up, the subject mappings may be outdated.
-	w.f.server().SetAccepting(s.Err == nil && !w.f.isCatchingUp() && !w.f.role.isChanging.Load() && w.f.isEntryReady())
+	w.f.server().SetAccepting(s.Err == nil && !w.f.isCatchingUp() && !w.f.role.isChanging.Load() && w.f.isEntryReady() && !w.f.replay.holdsBackends.Load())
 	if w.table.HasNews() {
 		w.wake()
 	}

@@ -59,7 +59,8 @@ func externalPair(t *testing.T) (a, b *Fabric) {
 		})
 		routes, servers = append(routes, &url.URL{Scheme: "nats", Host: s.ClusterAddr().String()}), append(servers, s)
 	}
-	natstest.Eventually(t, "the servers are connected", func() bool { return servers[0].NumRoutes() > 0 && servers[1].NumRoutes() > 0 })
+	const pool = server.DEFAULT_ROUTE_POOL_SIZE + 1 // with an incomplete pool, the nodes would lose their first heartbeats
+	natstest.Eventually(t, "the servers are connected", func() bool { return servers[0].NumRoutes() == pool && servers[1].NumRoutes() == pool })
 	for i, s := range servers {
 		cfg := externalConfig(s.ClientURL())
 		cfg.NodeID = fmt.Sprint("n", i+1)

@@ -1,13 +1,21 @@
 package fabric
 
-import "sync"
+import (
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"hawser/cluster/fabric/internal/bus"
+)
 
 // rememberedStamps is the least number of publications that a repeatFilter remembers.
 const rememberedStamps = 4096
 
-// A repeatFilter recognizes the second copy of a publication on an exported channel.
+// A repeatFilter recognizes the second copy of a publication on an exported channel, or of a direct message.
 //
-// The forwarding node receives these channels through a queue group. If a message reaches a server
+// The forwarding node and the arbiter receive them through queue groups. If a message reaches a server
 // just after that server's member has left the group, nats-server passes the message on to the
 // server of the next member. That server delivers it to its ordinary subscribers again (see
 // processMsgResults in nats-server). The zero value is ready for use.
@@ -29,4 +37,14 @@ func (r *repeatFilter) isRepeat(stamp string) bool {
 	}
 	r.newer[stamp] = struct{}{}
 	return false
+}
+
+// isRepeatedRequest reports whether m is the second copy of a direct message that expects a response. Such copies
+// occur when another node has just left. Messages without a reply subject cannot be told from deliberate repetitions.
+func (f *Fabric) isRepeatedRequest(seen *repeatFilter, k bus.Kind, m *nats.Msg) bool {
+	if k == bus.KindFire || m.Reply == "" || isForArbiter(m) || f.peers == nil {
+		return false
+	}
+	leftAt := f.peers.leftAt.Load()
+	return leftAt != nil && time.Since(*leftAt) < f.cfg.CanaryTimeout && seen.isRepeat(strconv.FormatUint(fingerprint(m), 36))
 }

@@ -43,9 +43,8 @@ type changes struct {
 	mapped  atomic.Pointer[Rules] // has all of its subject mappings
 	settled atomic.Pointer[Rules] // the change has ended; written while mu is held
 
-	obstacle  atomic.Pointer[error] // what the change last waited for
-	unflushed atomic.Int64          // number of flushMessage values in the lanes
-	mu        sync.Mutex
+	obstacle atomic.Pointer[error] // what the change last waited for
+	mu       sync.Mutex
 
 	hasObsolete bool // a stream has yet to be retired; owned by changeLoop
 }

@@ -88,6 +88,13 @@ type Stats struct {
 	// Number of batches of subscriptions that failed because another node did not confirm them in time.
 	BarrierTimeouts uint64 `metric:"hawser_fabric_barrier_timeouts_total"`
 
+	// Number of publications without history and direct messages that this node buffered for another node during that
+	// node's in-place upgrade.
+	BacklogMessages uint64 `metric:"hawser_fabric_backlog_messages_total"`
+	// Number of messages that this node could not buffer for another node during that node's in-place upgrade, because
+	// the buffer was full. Subscribers are notified.
+	BacklogDropped uint64 `metric:"hawser_fabric_backlog_dropped_total"`
+
 	// Number of requests to other nodes that were not sent because too many requests were already pending.
 	AsksRefused uint64 `metric:"hawser_fabric_asks_refused_total"`
 
@@ -154,6 +161,8 @@ func (f *Fabric) Stats() Stats {
 	s := Stats{
 		MessagesIn:       f.messagesIn.Load(),
 		BytesIn:          f.bytesIn.Load(),
+		BacklogMessages:  f.standIn.recorded.Load(),
+		BacklogDropped:   f.standIn.dropped.Load(),
 		ForeignMessages:  f.foreign.Load(),
 		RouteConflicts:   f.conflicts.refused.Load(),
 		StrayMessages:    f.forwarded.Load(),

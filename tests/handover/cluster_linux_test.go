@@ -53,6 +53,8 @@ var sessionEvents = strings.NewReplacer("session.moved", "session.opened", "sess
 
 // witness records everything by which an application could notice an upgrade.
 type witness struct {
+	flows flows
+
 	mu     sync.Mutex
 	ids    map[string]bool // webhook events, which may be delivered more than once
 	counts map[string]int
@@ -97,6 +99,7 @@ func (w *witness) join(t *testing.T, n *harness.Node) (*client.Client, *client.S
 	t.Helper()
 	ctx := testkit.Context(t)
 	c := harness.DialSDK(t, n.Process, client.Config{
+		OnDirect:   func(_ context.Context, data []byte) { w.flows.receive(data) },
 		OnDegraded: func(_ context.Context, d client.Degraded) { w.add("degraded by " + d.Reason) }})
 	for i := range lobbies {
 		_, err := c.SubscribeWith(ctx, client.SubscriptionConfig{Channel: fmt.Sprint("lobby.", i), MemberData: []byte(`"here"`),
@@ -180,6 +183,7 @@ func (s *site) delayStart(n *harness.Node, command string) {
 
 // checkInvisible runs the given upgrades under traffic. It verifies that they leave no trace in
 // the journal, webhooks, presence, state and history, and that all of these still work afterward.
+// Messages without history must not be lost either.
 func (s *site) checkInvisible(t *testing.T, upgrades func(awaitTraffic func())) {
 	nodes, channels := len(s.Nodes), harness.ChannelNames(3)
 	crowd := s.Gather(10*nodes, channels)
@@ -201,7 +205,14 @@ func (s *site) checkInvisible(t *testing.T, upgrades func(awaitTraffic func())) 
 	s.await(t, want)
 	before := s.Nodes[0].MustView()
 
+	var checks []func()
+	for i, c := range clients {
+		checks = append(checks, s.flows.start(t, c, s.Nodes[(i+1)%nodes].NATS))
+	}
 	upgrades(func() { crowd.AwaitNews(publisher) })
+	for _, check := range checks {
+		check()
+	}
 
 	// The events of a new client come after any false events, on the same paths.
 	_, board := s.join(t, s.Nodes[0])

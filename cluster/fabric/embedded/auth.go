@@ -15,7 +15,7 @@ const systemUser = "hawser-system"
 // anonymous is the user assigned to clients when no credentials are configured.
 const anonymous = "anonymous"
 
-// authentication authenticates the clients of a clustered embedded server. It accepts the
+// authentication authenticates the clients of an embedded server. It accepts the
 // configured credentials and systemUser. A custom implementation is needed because
 // nats-server cannot combine users with a token.
 type authentication struct {

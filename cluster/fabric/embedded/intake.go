@@ -69,7 +69,7 @@ func isBackend(c server.ClientAuthentication) bool {
 	return address != nil && address.Network() != "pipe" && (len(words) < 3 || words[0] != "hawser")
 }
 
-// SetAccepting sets whether backends can log in to a clustered server. While they cannot, their
+// SetAccepting sets whether backends can log in to the server. While they cannot, their
 // logins wait, and their connections are closed after a few seconds so that they try another server.
 func (e *Server) SetAccepting(accepting bool) {
 	if e != nil {

@@ -63,7 +63,7 @@ type Options struct {
 	User, Password, Token string
 	// PeerTimeout is how long another server is considered up after its last heartbeat.
 	PeerTimeout time.Duration
-	// HoldsBackends makes a clustered server delay the logins of backends until SetAccepting is called.
+	// HoldsBackends makes the server delay the logins of backends until SetAccepting is called.
 	HoldsBackends bool
 }
 
@@ -143,17 +143,12 @@ func (e *Server) run(ctx context.Context) (*server.Server, error) {
 	if err := e.openGates(ctx, options); err != nil {
 		return nil, err
 	}
-	var guard *authentication
-	if e.clustered {
-		guard = e.installAuthentication(options)
-	}
+	guard := e.installAuthentication(options)
 	s, err := server.NewServer(options)
 	if err != nil {
 		return nil, fmt.Errorf("fabric: embedded NATS: %w", err)
 	}
-	if guard != nil {
-		guard.server = s
-	}
+	guard.server = s
 	lines := &serverLog{log: e.log, needsNoRoute: e.needsNoRoute}
 	s.SetLoggerV2(diskLog{lines, &e.disk}, false, false, false)
 	s.Start() // returns when the client listener has started or failed

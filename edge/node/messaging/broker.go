@@ -97,7 +97,7 @@ func (br *Broker) configure(cfg config.Config) (f fabric.Config, err error) {
 	f.Role = d.Standing.Role()
 	f.Embedded.Cluster.Routes = clustering.NATSRoutes(cfg, d.Standing.LastRing())
 	f.Embedded.Cluster.Listen = cmp.Or(d.Host.RouteListen, f.Embedded.Cluster.Listen)
-	f.Conditions, f.Inherited = br.env.Conditions, d.Inherited.GetServer()
+	f.Conditions, f.Inherited, f.Replay = br.env.Conditions, d.Inherited.GetServer(), d.Inherited.GetReplay()
 	if d.Host.Dial != nil {
 		f.Dialer = machine.Dialer(d.Host.Dial)
 	}
@@ -121,7 +121,16 @@ func (br *Broker) PresenceSink() presence.Sink { return br.inbox }
 
 // Run implements component.Runner.
 func (br *Broker) Run(ctx context.Context) {
-	component.RunAll(ctx, br.history.Run, br.lossLoop, br.standAsideLoop)
+	component.RunAll(ctx, br.history.Run, br.lossLoop, br.standAsideLoop, br.admitBackends)
+}
+
+// admitBackends opens the NATS port after an in-place upgrade, when the node has started.
+func (br *Broker) admitBackends(ctx context.Context) {
+	select {
+	case <-br.env.Life.Started():
+		br.fabric.AdmitBackends(ctx)
+	case <-ctx.Done():
+	}
 }
 
 // RunUntilStop implements component.ServingRunner. When the node begins to stop, the nodes that use its

@@ -43,11 +43,14 @@ func (up *Upgrader) Adopt(ctx context.Context) error {
 	imported.Finish()
 	up.deps.Access.Gate.Open()
 	up.resumeCluster()
+	if up.state.inherited.GetReplay().GetStandIn() == "" { // nothing would buffer the publications of the node's own clients
+		up.awaitSubscriptions(ctx, clusterWait)
+	}
 	sockets.Thaw()
 	endStep(state, "import")
 	pause := time.Since(time.Unix(0, state.GetPausedAt()))
 	releaseTicks() // a tick repeats the subscriptions that have failed
-	up.awaitSubscriptions(ctx)
+	up.replayBacklog(ctx)
 	up.reportUpgrade(state, carried, pause)
 	closeKept(state)
 	clear(state.PreviousConfig)

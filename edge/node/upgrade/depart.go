@@ -101,6 +101,7 @@ func (up *Upgrader) depart(ctx context.Context, d *departure) (err error) {
 		return err
 	}
 	up.deps.Edge.Stop()
+	up.startBacklog(d)
 	return nil
 }
 

@@ -21,7 +21,7 @@ import (
 // The old process calls checkPause, beginPause and quiesceCluster. It then either calls
 // cancelPause, or closes its components and calls exportCluster. The new process calls
 // inheritCluster before it opens its components, awaitCluster before it imports the connections,
-// and resumeCluster and awaitSubscriptions afterward.
+// and resumeCluster afterward.
 
 const (
 	// clusterWait limits how long awaitCluster delays the connections.
@@ -121,6 +121,7 @@ func (up *Upgrader) exportCluster() ([]byte, error) {
 		return nil, errors.New("node: the cluster state cannot be exported because the node has not paused")
 	}
 	state.HeartbeatSeq, state.Presence, state.Server = up.deps.Control.HeartbeatSeq(), up.deps.Presence.Export(), up.deps.Fabric.Export()
+	state.Replay = up.deps.Fabric.ExportReplay()
 	if j := up.deps.Journal; j != nil {
 		state.Journal = j.Export()
 	}
@@ -135,16 +136,6 @@ func (up *Upgrader) awaitCluster(ctx context.Context) {
 	_ = ticks.Await(ctx, clusterPoll, func() bool {
 		return up.deps.Fabric.Ready() == nil && up.deps.Fabric.HistoryReady() == nil
 	}) // on timeout, the node continues degraded
-}
-
-// awaitSubscriptions waits until the other nodes know of the imported subscriptions, so that nothing is
-// lost after the upgrade is reported as done. The connections are being served meanwhile.
-func (up *Upgrader) awaitSubscriptions(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, clusterWait)
-	defer cancel()
-	_ = ticks.Await(ctx, clusterPoll, func() bool {
-		return !up.system.IsRestoring() || up.deps.Fabric.Ready() != nil
-	}) // on timeout, the subscriptions are restored in the background
 }
 
 // resumeCluster is called after all connections have been imported. It releases what the

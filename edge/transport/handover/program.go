@@ -54,6 +54,7 @@ func isSameFile(a, b string) bool {
 // Checked identifies the file that has passed Check.
 type Checked struct {
 	Release string // the version of hawser in the binary
+	Replays bool   // the binary delivers the messages that another node buffers during the pause
 	path    string
 	file    os.FileInfo
 }

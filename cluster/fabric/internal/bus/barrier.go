@@ -32,7 +32,7 @@ type Barrier struct {
 	mu       sync.Mutex
 	started  bool                // guarded by mu
 	awaited  []string            // the processes that must answer; guarded by mu
-	passages map[uint64]*passage // at most one for each lane, and one for Fabric.Close; guarded by mu
+	passages map[uint64]*passage // at most a few for each lane; guarded by mu
 	lastID   uint64              // guarded by mu
 }
 

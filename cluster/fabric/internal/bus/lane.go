@@ -553,6 +553,21 @@ func (n *Lane) HasInterest(subject string) bool {
 	return n.interests[subject] != nil
 }
 
+// Subjects returns the subjects of the lane's channel subscriptions.
+func (n *Lane) Subjects() []string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Collect(maps.Keys(n.interests))
+}
+
+// Forget ends a subscription that the caller has made directly on the lane's link.
+func (n *Lane) Forget(sub *nats.Subscription) {
+	_ = sub.Unsubscribe() // fails only if the link is closed
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	delete(n.slow, sub)
+}
+
 // Sizes returns the lane's total number of channel subscriptions, and how many of them have
 // no local subscribers.
 func (n *Lane) Sizes() (interests, lingering int) {

@@ -42,7 +42,9 @@ type State struct {
 	// Time at which the first process of this run of the node started, in Unix milliseconds.
 	StartedMs int64 `protobuf:"varint,6,opt,name=started_ms,json=startedMs,proto3" json:"started_ms,omitempty"`
 	// True if the old process was using the eBPF probe.
-	Probing       bool `protobuf:"varint,7,opt,name=probing,proto3" json:"probing,omitempty"`
+	Probing bool `protobuf:"varint,7,opt,name=probing,proto3" json:"probing,omitempty"`
+	// Not set by releases that do not buffer messages during the pause.
+	Replay        *Replay `protobuf:"bytes,8,opt,name=replay,proto3" json:"replay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -124,6 +126,13 @@ func (x *State) GetProbing() bool {
 		return x.Probing
 	}
 	return false
+}
+
+func (x *State) GetReplay() *Replay {
+	if x != nil {
+		return x.Replay
+	}
+	return nil
 }
 
 // Handle is what the journal and the tracer know about one connection.
@@ -768,11 +777,342 @@ func (x *Stream) GetCreatedNs() int64 {
 	return 0
 }
 
+// Replay tells the new process where to find the publications without history and the direct
+// messages of the pause.
+type Replay struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The node that records them, or empty if there is none.
+	StandIn string `protobuf:"bytes,1,opt,name=stand_in,json=standIn,proto3" json:"stand_in,omitempty"`
+	// Identifies the old process and its recording.
+	Process string `protobuf:"bytes,2,opt,name=process,proto3" json:"process,omitempty"`
+	// Fingerprints of the messages that the old process delivered after it requested the recording.
+	Delivered []uint64 `protobuf:"fixed64,3,rep,packed,name=delivered,proto3" json:"delivered,omitempty"`
+	// True if the node has no sessions, or if nothing can be published during the pause.
+	Unneeded bool `protobuf:"varint,4,opt,name=unneeded,proto3" json:"unneeded,omitempty"`
+	// True if the old process has lost messages without notifying its clients.
+	Incomplete    bool `protobuf:"varint,5,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Replay) Reset() {
+	*x = Replay{}
+	mi := &file_support_pause_v1_pause_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Replay) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Replay) ProtoMessage() {}
+
+func (x *Replay) ProtoReflect() protoreflect.Message {
+	mi := &file_support_pause_v1_pause_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Replay.ProtoReflect.Descriptor instead.
+func (*Replay) Descriptor() ([]byte, []int) {
+	return file_support_pause_v1_pause_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Replay) GetStandIn() string {
+	if x != nil {
+		return x.StandIn
+	}
+	return ""
+}
+
+func (x *Replay) GetProcess() string {
+	if x != nil {
+		return x.Process
+	}
+	return ""
+}
+
+func (x *Replay) GetDelivered() []uint64 {
+	if x != nil {
+		return x.Delivered
+	}
+	return nil
+}
+
+func (x *Replay) GetUnneeded() bool {
+	if x != nil {
+		return x.Unneeded
+	}
+	return false
+}
+
+func (x *Replay) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
+}
+
+// BacklogRequest asks another node to start or to complete a recording.
+type BacklogRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Process string                 `protobuf:"bytes,1,opt,name=process,proto3" json:"process,omitempty"`
+	// Hashes of the subjects to record. A user's subject occurs once for each session.
+	Subjects      []uint64 `protobuf:"fixed64,2,rep,packed,name=subjects,proto3" json:"subjects,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BacklogRequest) Reset() {
+	*x = BacklogRequest{}
+	mi := &file_support_pause_v1_pause_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BacklogRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BacklogRequest) ProtoMessage() {}
+
+func (x *BacklogRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_support_pause_v1_pause_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BacklogRequest.ProtoReflect.Descriptor instead.
+func (*BacklogRequest) Descriptor() ([]byte, []int) {
+	return file_support_pause_v1_pause_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *BacklogRequest) GetProcess() string {
+	if x != nil {
+		return x.Process
+	}
+	return ""
+}
+
+func (x *BacklogRequest) GetSubjects() []uint64 {
+	if x != nil {
+		return x.Subjects
+	}
+	return nil
+}
+
+// Backlog is a completed recording.
+type Backlog struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Messages []*Message             `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty"`
+	// The subjects on which messages did not fit.
+	Overflowed []string `protobuf:"bytes,2,rep,name=overflowed,proto3" json:"overflowed,omitempty"`
+	// True if messages on any subject may be missing.
+	Incomplete bool `protobuf:"varint,3,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	// True if a core node has failed, which can lose the messages of its last moments.
+	AtRisk        bool `protobuf:"varint,4,opt,name=at_risk,json=atRisk,proto3" json:"at_risk,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Backlog) Reset() {
+	*x = Backlog{}
+	mi := &file_support_pause_v1_pause_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Backlog) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Backlog) ProtoMessage() {}
+
+func (x *Backlog) ProtoReflect() protoreflect.Message {
+	mi := &file_support_pause_v1_pause_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Backlog.ProtoReflect.Descriptor instead.
+func (*Backlog) Descriptor() ([]byte, []int) {
+	return file_support_pause_v1_pause_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Backlog) GetMessages() []*Message {
+	if x != nil {
+		return x.Messages
+	}
+	return nil
+}
+
+func (x *Backlog) GetOverflowed() []string {
+	if x != nil {
+		return x.Overflowed
+	}
+	return nil
+}
+
+func (x *Backlog) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
+}
+
+func (x *Backlog) GetAtRisk() bool {
+	if x != nil {
+		return x.AtRisk
+	}
+	return false
+}
+
+// Message is a NATS message. None of its parts has to be valid UTF-8.
+type Message struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Subject       []byte                 `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"`
+	Reply         []byte                 `protobuf:"bytes,2,opt,name=reply,proto3" json:"reply,omitempty"`
+	Headers       []*Header              `protobuf:"bytes,3,rep,name=headers,proto3" json:"headers,omitempty"`
+	Data          []byte                 `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Message) Reset() {
+	*x = Message{}
+	mi := &file_support_pause_v1_pause_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Message) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Message) ProtoMessage() {}
+
+func (x *Message) ProtoReflect() protoreflect.Message {
+	mi := &file_support_pause_v1_pause_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Message.ProtoReflect.Descriptor instead.
+func (*Message) Descriptor() ([]byte, []int) {
+	return file_support_pause_v1_pause_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Message) GetSubject() []byte {
+	if x != nil {
+		return x.Subject
+	}
+	return nil
+}
+
+func (x *Message) GetReply() []byte {
+	if x != nil {
+		return x.Reply
+	}
+	return nil
+}
+
+func (x *Message) GetHeaders() []*Header {
+	if x != nil {
+		return x.Headers
+	}
+	return nil
+}
+
+func (x *Message) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+// Header is one value of a NATS header.
+type Header struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          []byte                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Value         []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Header) Reset() {
+	*x = Header{}
+	mi := &file_support_pause_v1_pause_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Header) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Header) ProtoMessage() {}
+
+func (x *Header) ProtoReflect() protoreflect.Message {
+	mi := &file_support_pause_v1_pause_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Header.ProtoReflect.Descriptor instead.
+func (*Header) Descriptor() ([]byte, []int) {
+	return file_support_pause_v1_pause_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Header) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *Header) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
 var File_support_pause_v1_pause_proto protoreflect.FileDescriptor
 
 const file_support_pause_v1_pause_proto_rawDesc = "" +
 	"\n" +
-	"\x1csupport/pause/v1/pause.proto\x12\x0fhawser.pause.v1\x1a\x18cluster/v1/journal.proto\x1a\x19cluster/v1/presence.proto\"\xa2\x02\n" +
+	"\x1csupport/pause/v1/pause.proto\x12\x0fhawser.pause.v1\x1a\x18cluster/v1/journal.proto\x1a\x19cluster/v1/presence.proto\"\xd3\x02\n" +
 	"\x05State\x12#\n" +
 	"\rheartbeat_seq\x18\x01 \x01(\x04R\fheartbeatSeq\x122\n" +
 	"\ajournal\x18\x02 \x01(\v2\x18.hawser.pause.v1.JournalR\ajournal\x125\n" +
@@ -782,7 +1122,8 @@ const file_support_pause_v1_pause_proto_rawDesc = "" +
 	"quiescedUs\x12\x1d\n" +
 	"\n" +
 	"started_ms\x18\x06 \x01(\x03R\tstartedMs\x12\x18\n" +
-	"\aprobing\x18\a \x01(\bR\aprobing\"6\n" +
+	"\aprobing\x18\a \x01(\bR\aprobing\x12/\n" +
+	"\x06replay\x18\b \x01(\v2\x17.hawser.pause.v1.ReplayR\x06replay\"6\n" +
 	"\x06Handle\x12\x16\n" +
 	"\x06ticket\x18\x01 \x01(\fR\x06ticket\x12\x14\n" +
 	"\x05trace\x18\x02 \x01(\fR\x05trace\"\xfa\x02\n" +
@@ -831,7 +1172,35 @@ const file_support_pause_v1_pause_proto_rawDesc = "" +
 	"\x06config\x18\x01 \x01(\fR\x06config\x12\x1a\n" +
 	"\bsnapshot\x18\x02 \x01(\fR\bsnapshot\x12\x1d\n" +
 	"\n" +
-	"created_ns\x18\x03 \x01(\x03R\tcreatedNsB'Z%hawser/proto/support/pause/v1;pausev1b\x06proto3"
+	"created_ns\x18\x03 \x01(\x03R\tcreatedNs\"\x97\x01\n" +
+	"\x06Replay\x12\x19\n" +
+	"\bstand_in\x18\x01 \x01(\tR\astandIn\x12\x18\n" +
+	"\aprocess\x18\x02 \x01(\tR\aprocess\x12\x1c\n" +
+	"\tdelivered\x18\x03 \x03(\x06R\tdelivered\x12\x1a\n" +
+	"\bunneeded\x18\x04 \x01(\bR\bunneeded\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\x05 \x01(\bR\n" +
+	"incomplete\"F\n" +
+	"\x0eBacklogRequest\x12\x18\n" +
+	"\aprocess\x18\x01 \x01(\tR\aprocess\x12\x1a\n" +
+	"\bsubjects\x18\x02 \x03(\x06R\bsubjects\"\x98\x01\n" +
+	"\aBacklog\x124\n" +
+	"\bmessages\x18\x01 \x03(\v2\x18.hawser.pause.v1.MessageR\bmessages\x12\x1e\n" +
+	"\n" +
+	"overflowed\x18\x02 \x03(\tR\n" +
+	"overflowed\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\x03 \x01(\bR\n" +
+	"incomplete\x12\x17\n" +
+	"\aat_risk\x18\x04 \x01(\bR\x06atRisk\"\x80\x01\n" +
+	"\aMessage\x12\x18\n" +
+	"\asubject\x18\x01 \x01(\fR\asubject\x12\x14\n" +
+	"\x05reply\x18\x02 \x01(\fR\x05reply\x121\n" +
+	"\aheaders\x18\x03 \x03(\v2\x17.hawser.pause.v1.HeaderR\aheaders\x12\x12\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\"2\n" +
+	"\x06Header\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\fR\x04name\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05valueB'Z%hawser/proto/support/pause/v1;pausev1b\x06proto3"
 
 var (
 	file_support_pause_v1_pause_proto_rawDescOnce sync.Once
@@ -845,7 +1214,7 @@ func file_support_pause_v1_pause_proto_rawDescGZIP() []byte {
 	return file_support_pause_v1_pause_proto_rawDescData
 }
 
-var file_support_pause_v1_pause_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_support_pause_v1_pause_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_support_pause_v1_pause_proto_goTypes = []any{
 	(*State)(nil),            // 0: hawser.pause.v1.State
 	(*Handle)(nil),           // 1: hawser.pause.v1.Handle
@@ -857,36 +1226,44 @@ var file_support_pause_v1_pause_proto_goTypes = []any{
 	(*Absentee)(nil),         // 7: hawser.pause.v1.Absentee
 	(*Server)(nil),           // 8: hawser.pause.v1.Server
 	(*Stream)(nil),           // 9: hawser.pause.v1.Stream
-	(*v1.JournalHold)(nil),   // 10: hawser.cluster.v1.JournalHold
-	(*v1.JournalRecord)(nil), // 11: hawser.cluster.v1.JournalRecord
-	(*v1.JournalMember)(nil), // 12: hawser.cluster.v1.JournalMember
-	(*v1.Claim)(nil),         // 13: hawser.cluster.v1.Claim
-	(*v1.Claims)(nil),        // 14: hawser.cluster.v1.Claims
-	(*v1.RollMember)(nil),    // 15: hawser.cluster.v1.RollMember
+	(*Replay)(nil),           // 10: hawser.pause.v1.Replay
+	(*BacklogRequest)(nil),   // 11: hawser.pause.v1.BacklogRequest
+	(*Backlog)(nil),          // 12: hawser.pause.v1.Backlog
+	(*Message)(nil),          // 13: hawser.pause.v1.Message
+	(*Header)(nil),           // 14: hawser.pause.v1.Header
+	(*v1.JournalHold)(nil),   // 15: hawser.cluster.v1.JournalHold
+	(*v1.JournalRecord)(nil), // 16: hawser.cluster.v1.JournalRecord
+	(*v1.JournalMember)(nil), // 17: hawser.cluster.v1.JournalMember
+	(*v1.Claim)(nil),         // 18: hawser.cluster.v1.Claim
+	(*v1.Claims)(nil),        // 19: hawser.cluster.v1.Claims
+	(*v1.RollMember)(nil),    // 20: hawser.cluster.v1.RollMember
 }
 var file_support_pause_v1_pause_proto_depIdxs = []int32{
 	2,  // 0: hawser.pause.v1.State.journal:type_name -> hawser.pause.v1.Journal
 	5,  // 1: hawser.pause.v1.State.presence:type_name -> hawser.pause.v1.Presence
 	8,  // 2: hawser.pause.v1.State.server:type_name -> hawser.pause.v1.Server
-	3,  // 3: hawser.pause.v1.Journal.closes:type_name -> hawser.pause.v1.Close
-	10, // 4: hawser.pause.v1.Journal.holds:type_name -> hawser.cluster.v1.JournalHold
-	4,  // 5: hawser.pause.v1.Journal.members:type_name -> hawser.pause.v1.Member
-	11, // 6: hawser.pause.v1.Close.record:type_name -> hawser.cluster.v1.JournalRecord
-	12, // 7: hawser.pause.v1.Member.latest:type_name -> hawser.cluster.v1.JournalMember
-	13, // 8: hawser.pause.v1.Presence.claims:type_name -> hawser.cluster.v1.Claim
-	6,  // 9: hawser.pause.v1.Presence.mirrors:type_name -> hawser.pause.v1.Mirror
-	13, // 10: hawser.pause.v1.Presence.lost:type_name -> hawser.cluster.v1.Claim
-	14, // 11: hawser.pause.v1.Presence.remote:type_name -> hawser.cluster.v1.Claims
-	15, // 12: hawser.pause.v1.Mirror.members:type_name -> hawser.cluster.v1.RollMember
-	7,  // 13: hawser.pause.v1.Mirror.absentees:type_name -> hawser.pause.v1.Absentee
-	15, // 14: hawser.pause.v1.Mirror.users:type_name -> hawser.cluster.v1.RollMember
-	15, // 15: hawser.pause.v1.Absentee.member:type_name -> hawser.cluster.v1.RollMember
-	9,  // 16: hawser.pause.v1.Server.streams:type_name -> hawser.pause.v1.Stream
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	10, // 3: hawser.pause.v1.State.replay:type_name -> hawser.pause.v1.Replay
+	3,  // 4: hawser.pause.v1.Journal.closes:type_name -> hawser.pause.v1.Close
+	15, // 5: hawser.pause.v1.Journal.holds:type_name -> hawser.cluster.v1.JournalHold
+	4,  // 6: hawser.pause.v1.Journal.members:type_name -> hawser.pause.v1.Member
+	16, // 7: hawser.pause.v1.Close.record:type_name -> hawser.cluster.v1.JournalRecord
+	17, // 8: hawser.pause.v1.Member.latest:type_name -> hawser.cluster.v1.JournalMember
+	18, // 9: hawser.pause.v1.Presence.claims:type_name -> hawser.cluster.v1.Claim
+	6,  // 10: hawser.pause.v1.Presence.mirrors:type_name -> hawser.pause.v1.Mirror
+	18, // 11: hawser.pause.v1.Presence.lost:type_name -> hawser.cluster.v1.Claim
+	19, // 12: hawser.pause.v1.Presence.remote:type_name -> hawser.cluster.v1.Claims
+	20, // 13: hawser.pause.v1.Mirror.members:type_name -> hawser.cluster.v1.RollMember
+	7,  // 14: hawser.pause.v1.Mirror.absentees:type_name -> hawser.pause.v1.Absentee
+	20, // 15: hawser.pause.v1.Mirror.users:type_name -> hawser.cluster.v1.RollMember
+	20, // 16: hawser.pause.v1.Absentee.member:type_name -> hawser.cluster.v1.RollMember
+	9,  // 17: hawser.pause.v1.Server.streams:type_name -> hawser.pause.v1.Stream
+	13, // 18: hawser.pause.v1.Backlog.messages:type_name -> hawser.pause.v1.Message
+	14, // 19: hawser.pause.v1.Message.headers:type_name -> hawser.pause.v1.Header
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_support_pause_v1_pause_proto_init() }
@@ -900,7 +1277,7 @@ func file_support_pause_v1_pause_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_support_pause_v1_pause_proto_rawDesc), len(file_support_pause_v1_pause_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,225 @@
+package fabric
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"hawser/cluster/fabric/natstest"
+	"hawser/cluster/nodecall"
+	"hawser/tests/testkit"
+)
+
+// peerPort passes calls directly to the handlers of one node.
+type peerPort struct {
+	Cluster
+	handlers map[string]func(context.Context, string, []byte) ([]byte, error)
+	peer     *peerPort
+}
+
+func attachPort(t *testing.T, f *Fabric, peer *peerPort) *peerPort {
+	p := &peerPort{handlers: map[string]func(context.Context, string, []byte) ([]byte, error){}, peer: peer}
+	f.Attach(t.Context(), p, nil)
+	return p
+}
+
+func (p *peerPort) HandleCallsFrom(path string, handle func(context.Context, string, []byte) ([]byte, error)) {
+	p.handlers[path] = handle
+}
+
+func (p *peerPort) CallPeer(ctx context.Context, _, path string, request []byte) ([]byte, error) {
+	if handle := p.peer.handlers[path]; handle != nil {
+		return handle(ctx, "", request)
+	}
+	return nil, nodecall.ErrNotServed
+}
+
+// An upgradeRig has two nodes on external servers. The first subscribes to a channel of two tenants, and is upgraded.
+type upgradeRig struct {
+	t             *testing.T
+	node, standIn *Fabric
+	port          *peerPort // of the stand-in
+	backend       *nats.Conn
+}
+
+func newUpgradeRig(t *testing.T) *upgradeRig {
+	t.Parallel()
+	r := &upgradeRig{t: t}
+	r.node, r.standIn = externalPair(t)
+	r.port, r.backend = attachPort(t, r.standIn, nil), natstest.Connect(t, r.standIn.URL())
+	r.restore()
+	return r
+}
+
+func (r *upgradeRig) restore() {
+	attachPort(r.t, r.node, r.port)
+	subscribe(r.t, r.node, "acme", "news")
+	subscribe(r.t, r.node, "blog", "news")
+}
+
+func (r *upgradeRig) record() {
+	sessions := []Direct{{Tenant: "acme", Session: "s1", User: "ann"}, {Tenant: "acme", Session: "s2", User: "ann"}}
+	if err := r.node.StartBacklog(testkit.Context(r.t), sessions); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+// reopen starts the next process, which uses the same Receiver.
+func (r *upgradeRig) reopen() {
+	cfg := r.node.cfg
+	cfg.Replay = r.node.ExportReplay()
+	r.node = openFabric(r.t, cfg, r.node.receiver)
+	eventuallyReady(r.t, r.node)
+	r.restore()
+}
+
+func (r *upgradeRig) wantReplay(want error) {
+	r.t.Helper()
+	if err := r.node.ReplayBacklog(testkit.Context(r.t), true); !errors.Is(err, want) {
+		r.t.Fatalf("replay: got %v, want %v, after %v, with the stand-in in the state %+v", err, want, r.node.cfg.Replay, r.standIn.peers.state.Load())
+	}
+}
+
+func (r *upgradeRig) send(subject string, texts ...string) {
+	for _, text := range texts {
+		m := &nats.Msg{Subject: subject, Data: []byte(text)}
+		if !strings.HasPrefix(subject, "hw.fire.") {
+			m.Reply = nats.NewInbox() // as the application API does; see isRepeatedRequest
+		}
+		if err := r.backend.PublishMsg(m); err != nil {
+			r.t.Fatal(err)
+		}
+	}
+	natstest.Flush(r.t, r.backend)
+}
+
+// want compares the deliveries so far, by "tenant.name". It ignores the padding of the data.
+func (r *upgradeRig) want(want map[string]string) {
+	r.t.Helper()
+	if err := r.node.flushLanes(testkit.Context(r.t)); err != nil {
+		r.t.Fatal(err)
+	}
+	got := map[string]string{}
+	for len(received(r.node)) > 0 {
+		d := <-received(r.node)
+		got[d.tenant+"."+d.name] += strings.TrimSpace(d.data)
+	}
+	if !maps.Equal(got, want) {
+		r.t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+// TestReplay sends messages in each phase of an upgrade. Two of them are always equal.
+func TestReplay(t *testing.T) {
+	r := newUpgradeRig(t)
+	for i, step := range []func(){r.record, func() { closeFabric(t, r.node) }, r.reopen, func() { r.wantReplay(nil) }} {
+		step()
+		for _, subject := range []string{"hw.fire.acme.news", "hw.user.acme.ann", "hw.session.acme.s1", "hw.fire.acme.other"} {
+			r.send(subject, fmt.Sprint(i), "=", "=")
+		}
+	}
+	const all = "0==1==2==3=="
+	r.want(map[string]string{"acme.news": all, "acme.ann": all, "acme.s1": all})
+	if n := r.standIn.Stats().BacklogMessages; n != 27 || r.node.TakeLosses() != nil {
+		t.Errorf("the stand-in has buffered %d messages, want 27 and no loss", n)
+	}
+}
+
+func TestStandInConfirmsDirectMessages(t *testing.T) {
+	r := newUpgradeRig(t)
+	r.record()
+	closeFabric(t, r.node)
+	for subject, want := range map[string]string{
+		"hw.user.acme.ann":   responseDelivered(2),
+		"hw.session.acme.s2": responseDelivered(1),
+	} {
+		responses, err := r.backend.SubscribeSync(nats.NewInbox())
+		if err != nil || r.backend.PublishRequest(subject, responses.Subject, []byte("1")) != nil {
+			t.Fatal("cannot send the request")
+		}
+		for got := ""; got != want; { // on a busy machine, the arbiter can respond first
+			m, err := responses.NextMsg(testkit.Patience)
+			if err != nil {
+				t.Fatalf("%s: got %q and %v, want %s", subject, got, err, want)
+			}
+			got = string(m.Data)
+		}
+	}
+	natstest.Eventually(t, "another tenant's user is gone", func() bool { // NATS may still select the closed node as the arbiter
+		m, err := r.backend.Request("hw.user.blog.ann", nil, time.Second)
+		return err == nil && string(m.Data) == responseGone
+	})
+	r.reopen()
+	r.wantReplay(nil)
+	r.want(map[string]string{"acme.ann": "1", "acme.s2": "1"})
+}
+
+// TestLeavingNodeRepeatsNoRequest sends direct messages while the only arbiter on another server leaves.
+func TestLeavingNodeRepeatsNoRequest(t *testing.T) {
+	r := newUpgradeRig(t)
+	var closing sync.WaitGroup
+	defer closing.Wait()
+	closing.Go(func() { closeFabric(t, r.node) })
+	for isClosed, n := false, 0; !isClosed; n += 20 {
+		isClosed = r.node.lanes[len(r.node.lanes)-1].Link.Connection.IsClosed()
+		r.send("hw.session.acme.s3", numbers(n+1, n+20)...)
+		for _, want := range numbers(n+1, n+20) {
+			if got := natstest.Take(t, "the message", received(r.standIn)); got.data != want {
+				t.Fatalf("got message %s, want %s", got.data, want)
+			}
+		}
+	}
+}
+
+func TestFullBacklogAffectsOnlyItsTenant(t *testing.T) {
+	r := newUpgradeRig(t)
+	r.record()
+	closeFabric(t, r.node)
+	for range 34 {
+		r.send("hw.fire.acme.news", "x"+strings.Repeat(" ", 1_000_000))
+	}
+	r.send("hw.fire.blog.news", "y"+strings.Repeat(" ", 1_000_000))
+	r.reopen()
+	r.wantReplay(errOverflow)
+	r.want(map[string]string{"acme.news": strings.Repeat("x", 25), "blog.news": "y"})
+	if isAffected := r.node.TakeLosses(); isAffected == nil || !isAffected("acme", "news") || isAffected("blog", "news") {
+		t.Error("want a loss only on the channel that has overflowed")
+	}
+	if n := r.standIn.Stats().BacklogDropped; n != 9 {
+		t.Errorf("the stand-in has dropped %d messages, want 9", n)
+	}
+}
+
+func TestLostStandInIsALoss(t *testing.T) {
+	r := newUpgradeRig(t)
+	r.record()
+	closeFabric(t, r.node)
+	r.reopen()
+	r.send("hw.fire.acme.news", "live")
+	closeFabric(t, r.standIn)
+	r.wantReplay(errNoRecording)
+	r.want(map[string]string{"acme.news": "live"})
+	if isAffected := r.node.TakeLosses(); isAffected == nil || !isAffected("blog", "news") {
+		t.Error("want a loss on every channel")
+	}
+}
+
+// TestOlderNodesCannotStandIn verifies that the gap is reported without disconnecting the clients of other products.
+func TestOlderNodesCannotStandIn(t *testing.T) {
+	r := newUpgradeRig(t)
+	clear(r.port.handlers)
+	r.record()
+	closeFabric(t, r.node)
+	r.reopen()
+	r.wantReplay(errNoStandIn)
+	if r.node.TakeLosses() != nil {
+		t.Error("got a loss, want none")
+	}
+}

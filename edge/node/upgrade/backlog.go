@@ -1,0 +1,53 @@
+package upgrade
+
+import (
+	"context"
+	"time"
+
+	"hawser/cluster/fabric"
+	"hawser/proto/support/ticks"
+)
+
+// This file deals with the publications without history and the direct messages that are sent during the pause.
+
+// replayTimeout limits both the wait for the imported subscriptions and the transfer of the backlog. The carried
+// connections are being served meanwhile, but new ones wait.
+const replayTimeout = 5 * time.Second
+
+// startBacklog has another node buffer the messages for the frozen connections.
+func (up *Upgrader) startBacklog(d *departure) {
+	defer endStep(d.state, "backlog")
+	if !d.checked.Replays {
+		up.env.Log.Warn("publications without history and direct messages will be lost during the pause, because the new binary is an older release", "node", up.env.Node)
+		return
+	}
+	var sessions []fabric.Direct
+	up.system.EachRecipient(func(tenant, session, user string) {
+		sessions = append(sessions, fabric.Direct{Tenant: tenant, Session: session, User: user})
+	})
+	ctx, cancel := context.WithTimeout(up.env.Life.Killed(), quiesceTimeout)
+	defer cancel()
+	if err := up.deps.Fabric.StartBacklog(ctx, sessions); err != nil {
+		up.env.Log.Warn("cannot buffer the messages of the pause on another node", "node", up.env.Node, "err", err)
+	}
+}
+
+// replayBacklog delivers the messages of the pause, and notifies the clients if some may be missing.
+func (up *Upgrader) replayBacklog(ctx context.Context) {
+	up.awaitSubscriptions(ctx, replayTimeout)
+	ctx, cancel := context.WithTimeout(ctx, replayTimeout)
+	defer cancel()
+	if err := up.deps.Fabric.ReplayBacklog(ctx, !up.system.IsRestoring()); err != nil {
+		up.env.Log.Warn("publications without history and direct messages may have been lost during the upgrade; notifying clients", "node", up.env.Node, "err", err)
+		up.system.ReportInterruption()
+	}
+}
+
+// awaitSubscriptions waits until the other nodes know of the imported subscriptions, unless NATS is down.
+func (up *Upgrader) awaitSubscriptions(ctx context.Context, limit time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	_ = ticks.Await(ctx, clusterPoll, func() bool {
+		return !up.system.IsRestoring() || !up.deps.Fabric.Connected()
+	}) // on timeout, the subscriptions are restored in the background
+}

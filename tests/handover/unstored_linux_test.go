@@ -1,0 +1,111 @@
+package handover
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"hawser/edge/client"
+	"hawser/proto/support/ticks"
+	"hawser/tests/testkit"
+)
+
+// A flow is a series of numbered messages without history from one backend to one client.
+type flow struct {
+	subject string
+	// send reports whether the message was confirmed. An unconfirmed message may arrive too.
+	send func(data []byte) bool
+
+	confirmed []int // owned by run
+
+	mu       sync.Mutex
+	received []int // guarded by mu
+}
+
+// flows holds the flows of all clients, by subject.
+type flows struct{ all sync.Map }
+
+type numbered struct {
+	Subject string
+	Number  int
+}
+
+func (fs *flows) receive(data []byte) {
+	var m numbered
+	_ = json.Unmarshal(data, &m) // a damaged message counts as missing
+	if found, ok := fs.all.Load(m.Subject); ok {
+		f := found.(*flow)
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.received = append(f.received, m.Number)
+	}
+}
+
+// start sends publications and direct messages to a client through a NATS server, until the returned function is
+// called. That function verifies that each confirmed message has arrived once and in order.
+func (fs *flows) start(t *testing.T, c *client.Client, url string) (check func()) {
+	backend, err := nats.Connect(url, nats.MaxReconnects(-1), nats.ReconnectWait(20*time.Millisecond), nats.ReconnectBufSize(-1))
+	must(t, err)
+	t.Cleanup(backend.Close)
+	channel, direct := "fire."+c.Session().ID, "hw.session.demo."+c.Session().ID
+	_, err = c.Subscribe(testkit.Context(t), channel, func(_ context.Context, p client.Publication) { fs.receive(p.Data) })
+	must(t, err)
+	own := []*flow{
+		{subject: channel, send: func(data []byte) bool {
+			before := backend.Stats().Reconnects
+			return backend.Publish("hw.fire.demo."+channel, data) == nil && backend.FlushTimeout(time.Second) == nil && backend.Stats().Reconnects == before
+		}},
+		{subject: direct, send: func(data []byte) bool {
+			m, err := backend.Request(direct, data, time.Second)
+			return err == nil && strings.Contains(string(m.Data), "delivered")
+		}},
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	var sending sync.WaitGroup
+	t.Cleanup(sending.Wait)
+	for _, f := range own {
+		fs.all.Store(f.subject, f)
+		sending.Go(func() { f.run(ctx) })
+	}
+	return func() {
+		stop()
+		sending.Wait()
+		for _, f := range own {
+			f.check(t)
+		}
+	}
+}
+
+func (f *flow) run(ctx context.Context) {
+	for n := 1; ticks.Sleep(ctx, 40*time.Millisecond); n++ {
+		if f.send(fmt.Appendf(nil, `{"subject":%q,"number":%d}`, f.subject, n)) {
+			f.confirmed = append(f.confirmed, n)
+		}
+	}
+}
+
+func (f *flow) check(t *testing.T) {
+	var missing, received []int
+	testkit.Poll(func() bool {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		received = slices.Clone(f.received)
+		missing = slices.DeleteFunc(slices.Clone(f.confirmed), func(n int) bool { return slices.Contains(received, n) })
+		return len(missing) == 0
+	})
+	if len(f.confirmed) == 0 || len(missing) > 0 {
+		t.Errorf("%s: of %d confirmed messages, these are missing: %v", f.subject, len(f.confirmed), missing)
+	}
+	for i := 1; i < len(received); i++ {
+		if received[i] <= received[i-1] {
+			t.Errorf("%s: message %d came after %d", f.subject, received[i], received[i-1])
+		}
+	}
+}
