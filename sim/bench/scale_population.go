@@ -61,9 +61,8 @@ type population struct {
 	traffic *scaleTraffic
 
 	// Owned by the goroutine that calls follow.
-	endException func()
-	deliveries   ledger.Deliveries // the totals at the previous check
-	violations   int
+	deliveries ledger.Deliveries // the totals at the previous check
+	violations int
 
 	mu     sync.Mutex  // if a loop's mu is also needed, lock the loop's mu first
 	counts scaleCounts // guarded by mu; the events since the previous check
@@ -77,7 +76,7 @@ func newPopulation(plan populationPlan) (*population, error) {
 	if err := errors.Join(secretErr, tlsErr); err != nil {
 		return nil, err
 	}
-	p := &population{plan: plan, secret: strings.TrimSpace(secret), endException: func() {}}
+	p := &population{plan: plan, secret: strings.TrimSpace(secret)}
 	var err error
 	if p.traffic, err = newScaleTraffic(plan); err != nil {
 		return nil, err
@@ -150,8 +149,6 @@ func (p *population) follow(ctx context.Context, o order) scaleCounts {
 		p.clients.spare.Store(0)
 		p.clients.narrowWindow(p.plan.Window - p.plan.ReconnectWindow)
 		p.traffic.start(ctx, p.plan)
-	case orderUpgrade: // P15 does not cover the pause of the subscriber's node
-		p.endException = p.ledger.Except(ledger.Exception{Loss: func(ledger.Client, *ledger.Feed, string) bool { return true }})
 	}
 	p.clients.mu.Lock()
 	defer p.clients.mu.Unlock()
@@ -161,8 +158,6 @@ func (p *population) follow(ctx context.Context, o order) scaleCounts {
 // check waits until the clients have received the publications that are confirmed now, or have been told
 // of their loss. It returns the events since the previous check.
 func (p *population) check(ctx context.Context) scaleCounts {
-	p.endException()
-	p.endException = func() {}
 	checkpoint := p.ledger.Checkpoint(func(*ledger.Feed) bool { return true })
 	ctx, cancel := context.WithTimeout(ctx, ledgerTimeout)
 	defer cancel()

@@ -88,9 +88,6 @@ func (s *scaleRun) killAndRestart(ctx context.Context, role string, n *testbed.N
 // upgrade replaces the binary of every node with the operator's command.
 func (s *scaleRun) upgrade(ctx context.Context) error {
 	return s.step(ctx, "upgrade", func(r *Run) error {
-		if _, err := s.workers.call(ctx, orderUpgrade); err != nil {
-			return err
-		}
 		began := time.Now()
 		output := testbed.NewTail(func(line []byte) { s.progress("%s", line) })
 		args := []string{"cluster", "restart", "--upgrade"}

@@ -22,7 +22,6 @@ type order string
 const (
 	orderStatus  order = "status"  // report only the number of connected clients
 	orderPublish order = "publish" // start the traffic, and use the spare node
-	orderUpgrade order = "upgrade" // apply the exception for in-place upgrades until the next check
 	orderCheck   order = "check"   // check the ledger, and report the events since the previous check
 )
 

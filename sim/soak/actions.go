@@ -154,8 +154,6 @@ func (r *run) upgradeAndWatch(ctx context.Context, n *testbed.Node) error {
 }
 
 func (r *run) upgrade(ctx context.Context, n *testbed.Node) (*api.Upgrade, error) {
-	// The run does not know which node serves a client, so the exception for the pause covers the region.
-	defer r.ledger.Except(ledger.Exception{Loss: func(c ledger.Client, _ *ledger.Feed, _ string) bool { return c.Region != "west" }})()
 	u, err := n.Upgrade(ctx)
 	if err == nil {
 		r.longestPause = max(r.longestPause, time.Duration(u.PauseMs)*time.Millisecond)
