@@ -77,7 +77,7 @@ pusher: {apps: [{id: '1', key: shop, secret: shop-secret-of-the-tests, tenant: s
 		s.subscribe(channel, "", "")
 		s.want("succeeded")
 	}
-	changeTenant(t, h, "add shop --no-keys --allow-anonymous") // new keys would close every connection
+	changeTenant(t, h, "add shop --no-keys") // new keys would close every connection
 	affected.want("close 4200")
 	bystander.wantQuiet()
 }
