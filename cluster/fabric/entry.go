@@ -136,7 +136,7 @@ func (f *Fabric) dismissBackends(ctx context.Context) {
 	}
 	f.entry.isClosed.Store(true)
 	f.server().RefuseConnections()
-	f.peers.observe() // delays further logins on a port without a gate
+	f.peers.observe() // delays the logins that have already begun
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-2*leaveWait)) // for the rest of the shutdown

@@ -76,14 +76,3 @@ func (e *Server) SetAccepting(accepting bool) {
 		e.intake.set(accepting)
 	}
 }
-
-// RefuseConnections permanently closes the listener of the client gate, if there is one. Call it before backends are disconnected from
-// a stopping server. Some libraries wait for their ping timeout if a new connection ends during the login.
-func (e *Server) RefuseConnections() {
-	if e == nil {
-		return
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.gates.refuseClients()
-}

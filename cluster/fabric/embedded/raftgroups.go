@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -33,12 +34,19 @@ const checkedRelease = "2.15."
 var errInternals = errors.New("fabric: this binary was built with nats-server " + server.VERSION + ", which hawser cannot run in a cluster; build it with the version in hawser's go.mod")
 
 // checkInternals returns an error unless the nats-server of the given version and type has the
-// internals that this file uses. Without them, a cluster would start and then never elect a leader.
+// internals that this package uses. Without them, a cluster would start and then never elect a leader.
 func checkInternals(version string, serverType reflect.Type) error {
 	if !strings.HasPrefix(version, checkedRelease) {
 		return fmt.Errorf("%w: the format of peers.idx is known only for %sx", errInternals, checkedRelease)
 	}
-	for name, want := range map[string]reflect.Type{"rnMu": reflect.TypeFor[sync.RWMutex](), "raftNodes": reflect.TypeFor[map[string]server.RaftNode]()} {
+	for name, want := range map[string]reflect.Type{
+		"rnMu":      reflect.TypeFor[sync.RWMutex](),
+		"raftNodes": reflect.TypeFor[map[string]server.RaftNode](),
+		"mu":        reflect.TypeFor[sync.RWMutex](),
+		"listener":  reflect.TypeFor[net.Listener](),
+		"ldm":       reflect.TypeFor[bool](),
+		"ldmCh":     reflect.TypeFor[chan bool](),
+	} {
 		if field, found := serverType.FieldByName(name); !found || field.Type != want {
 			return fmt.Errorf("%w: Server has no field %s of type %v", errInternals, name, want)
 		}

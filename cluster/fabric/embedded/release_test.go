@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"log/slog"
+	"net"
 	"testing"
 
 	"github.com/nats-io/nats.go"
@@ -11,7 +12,7 @@ import (
 )
 
 func TestReleaseClients(t *testing.T) {
-	e, err := Start(t.Context(), Options{NodeID: "n1", Config: Config{Listen: "127.0.0.1:0"}}, conditions.NewLog(slog.New(slog.DiscardHandler)))
+	e, err := Start(t.Context(), Options{NodeID: "n1", Config: Config{Listen: testkit.Host(t) + ":0"}}, conditions.NewLog(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,6 +27,12 @@ func TestReleaseClients(t *testing.T) {
 	own, application := connect("", nats.InProcessServer(e)), connect(e.URL())
 	defer own.Close()
 	defer application.Close()
+	e.RefuseConnections()
+	if socket, err := net.Dial("tcp", e.Listen()); err == nil {
+		socket.Close()
+		t.Error("the client port is still open")
+	}
+	connect("", nats.InProcessServer(e)).Close()
 	if n, err := e.ReleaseClients(); n != 1 || err != nil {
 		t.Errorf("got %d released, %v, want 1", n, err)
 	}

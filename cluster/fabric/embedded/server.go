@@ -40,6 +40,7 @@ type Server struct {
 
 	running    atomic.Bool               // set when the server becomes usable; never cleared
 	server     *server.Server            // immutable after the server has started
+	addr       net.Addr                  // of the server's own client listener; immutable after the server has started
 	gates      gates                     // immutable after the server has started
 	lastLeader atomic.Pointer[time.Time] // when JetStream last had a leader, or nil
 
@@ -127,7 +128,7 @@ func (e *Server) start(ctx context.Context) error {
 		return err
 	}
 	e.gates.serve(s)
-	e.server = s
+	e.server, e.addr = s, s.Addr()
 	e.running.Store(true)
 	e.startSole(ctx)
 	return nil

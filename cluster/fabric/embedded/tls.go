@@ -123,7 +123,7 @@ func (e *Server) clientAddr() net.Addr {
 	if e.gates.clients != nil {
 		return e.gates.clients.Addr()
 	}
-	return e.server.Addr()
+	return e.addr
 }
 
 // Scheme returns the start of the URL that backends connect to.
