@@ -8,6 +8,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"hawser/cluster/fabric/internal/bus"
+	"hawser/proto/names"
 	"hawser/proto/support/fair"
 	pausev1 "hawser/proto/support/pause/v1"
 )
@@ -91,8 +93,24 @@ func fingerprint(m *nats.Msg) uint64 {
 	return shortHash(append(append(contents, '\n'), m.Data...))
 }
 
-// fingerprints counts messages by their fingerprint.
+// hashSubject returns the hash by which backlogSubjects lists a subject. The other arguments are the subject's parts.
+func (f *Fabric) hashSubject(subject string, kind bus.Kind, tenant, name string) uint64 {
+	if kind == bus.KindUser { // a user ID has several spellings
+		subject = f.subjects.User + tenant + "." + names.EscapeUser(name)
+	}
+	return shortHash([]byte(subject))
+}
+
+// fingerprints counts messages or subjects by their hash.
 type fingerprints map[uint64]int
+
+func countHashes(hashes []uint64) fingerprints {
+	counts := make(fingerprints, len(hashes))
+	for _, hash := range hashes {
+		counts[hash]++
+	}
+	return counts
+}
 
 // take removes one occurrence of a fingerprint, and reports whether there was one.
 func (s fingerprints) take(id uint64) bool {

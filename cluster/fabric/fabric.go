@@ -551,7 +551,7 @@ func (f *Fabric) dispatch(n *bus.Lane, m *nats.Msg) {
 	k, tenant, name := f.subjects.Parse(m.Subject)
 	switch k {
 	case bus.KindFire, bus.KindUser, bus.KindSession:
-		if !f.isRepeatedRequest(&f.repeats, k, m) && !f.replay.intercept(tenant, m) {
+		if !f.isRepeatedRequest(&f.repeats, k, m) && !f.intercept(m, k, tenant, name) {
 			f.deliverMessage(m, k, tenant, name)
 		}
 	case bus.KindCanary:

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/nats-io/nats.go"
+	"golang.org/x/time/rate"
 
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/nodecall"
@@ -22,6 +23,9 @@ import (
 // maxDelivered limits the fingerprints that the old process passes on. It stops delivering at this
 // limit, and leaves the remaining messages to the replay.
 const maxDelivered = 1 << 20
+
+// A replay is paced, in bytes per second, because a single burst could fill the outboxes of healthy clients.
+const replayRate, replayBurst = 16 << 20, 64 << 10
 
 // The reasons why a replay can be incomplete.
 var (
@@ -41,6 +45,8 @@ type replay struct {
 	mu   sync.Mutex
 	plan *pausev1.Replay // set in the old process by StartBacklog; guarded by mu
 	live *backlog        // set in the new process until ReplayBacklog ends; guarded by mu
+
+	recipients fingerprints // like recording.subjects, and set during ReplayBacklog; guarded by mu
 }
 
 func (f *Fabric) initBacklogs() {
@@ -53,7 +59,8 @@ func (f *Fabric) initBacklogs() {
 }
 
 // intercept reports whether a publication without history or a direct message must not be delivered now.
-func (r *replay) intercept(tenant string, m *nats.Msg) bool {
+func (f *Fabric) intercept(m *nats.Msg, kind bus.Kind, tenant, name string) bool {
+	r := &f.replay
 	if !r.isActive.Load() || isForArbiter(m) {
 		return false
 	}
@@ -61,7 +68,11 @@ func (r *replay) intercept(tenant string, m *nats.Msg) bool {
 	defer r.mu.Unlock()
 	switch {
 	case r.live != nil:
-		r.live.add(tenant, m)
+		if r.live.add(tenant, m) && kind != bus.KindFire && bus.IsInbox(m.Reply) {
+			if n := r.recipients[f.hashSubject(m.Subject, kind, tenant, name)]; n > 0 { // the replay can take longer than GoneDelay
+				f.respond(m.Reply, responseDelivered(n))
+			}
+		}
 		return true
 	case r.plan == nil:
 	case len(r.plan.Delivered) == maxDelivered:
@@ -147,16 +158,21 @@ func (f *Fabric) findStandIn(ctx context.Context, q *pausev1.BacklogRequest) (no
 func (f *Fabric) ExportReplay() *pausev1.Replay { return f.replay.plan }
 
 // ReplayBacklog delivers the publications without history and the direct messages of the pause, followed by those that
-// have arrived since Open. isRestored states whether the Receiver has restored all subscriptions of the previous process.
+// have arrived since Open. The sessions are as for StartBacklog.
+// isRestored states whether the Receiver has restored all subscriptions of the previous process.
 //
 // An error explains why messages may be missing. If a failure or an overflow has caused that, TakeLosses reports it too.
-func (f *Fabric) ReplayBacklog(ctx context.Context, isRestored bool) error {
+func (f *Fabric) ReplayBacklog(ctx context.Context, sessions []Direct, isRestored bool) error {
 	plan := f.cfg.Replay
 	if plan == nil {
 		return errOlderRelease
 	}
+	recipients := countHashes(f.backlogSubjects(sessions))
+	f.replay.mu.Lock()
+	f.replay.recipients = recipients
+	f.replay.mu.Unlock()
 	recorded, failure := f.fetchBacklog(ctx, plan)
-	live := f.releaseLive(f.deliverBacklog(recorded, plan.Delivered))
+	live := f.releaseLive(ctx, f.deliverBacklog(ctx, recorded, plan.Delivered))
 	plan.Delivered = nil // releases the memory
 	overflowed := slices.AppendSeq(recorded.GetOverflowed(), maps.Keys(live.overflowed))
 	for _, subject := range overflowed {
@@ -199,11 +215,9 @@ func (f *Fabric) fetchBacklog(ctx context.Context, plan *pausev1.Replay) (*pause
 }
 
 // deliverBacklog delivers the recorded messages that the old process has not delivered, and returns their fingerprints.
-func (f *Fabric) deliverBacklog(recorded *pausev1.Backlog, delivered []uint64) (replayed fingerprints) {
-	earlier, replayed := fingerprints{}, fingerprints{}
-	for _, id := range delivered {
-		earlier[id]++
-	}
+func (f *Fabric) deliverBacklog(ctx context.Context, recorded *pausev1.Backlog, delivered []uint64) (replayed fingerprints) {
+	earlier, replayed := countHashes(delivered), fingerprints{}
+	pace := rate.NewLimiter(replayRate, replayBurst)
 	for _, encoded := range recorded.GetMessages() {
 		m := decodeMessage(encoded)
 		id := fingerprint(m)
@@ -211,6 +225,7 @@ func (f *Fabric) deliverBacklog(recorded *pausev1.Backlog, delivered []uint64) (
 			continue
 		}
 		replayed[id]++
+		awaitTurn(ctx, pace, m)
 		kind, tenant, name := f.subjects.Parse(m.Subject)
 		if kind != bus.KindFire {
 			m.Reply = "" // the stand-in has responded
@@ -220,19 +235,33 @@ func (f *Fabric) deliverBacklog(recorded *pausev1.Backlog, delivered []uint64) (
 	return replayed
 }
 
-// releaseLive delivers the delayed live messages that have not been replayed, and returns them all. The lanes wait meanwhile.
-func (f *Fabric) releaseLive(replayed fingerprints) *backlog {
-	r := &f.replay
+// awaitTurn paces a replay until ctx is done.
+func awaitTurn(ctx context.Context, pace *rate.Limiter, m *nats.Msg) {
+	for left := len(m.Data); left > 0; left -= replayBurst {
+		_ = pace.WaitN(ctx, min(left, replayBurst))
+	}
+}
+
+// releaseLive delivers the delayed live messages that have not been replayed, and returns them all.
+func (f *Fabric) releaseLive(ctx context.Context, replayed fingerprints) *backlog {
+	r, pace := &f.replay, rate.NewLimiter(replayRate, replayBurst)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	live := r.live
-	for _, m := range live.messages {
-		if !replayed.take(fingerprint(m)) {
-			kind, tenant, name := f.subjects.Parse(m.Subject)
-			f.deliverMessage(m, kind, tenant, name)
+	for i, paced := 0, len(live.messages); i < len(live.messages); i++ {
+		m := live.messages[i]
+		if replayed.take(fingerprint(m)) {
+			continue
 		}
+		if i < paced { // the lanes wait for the later ones, so that the loop ends
+			r.mu.Unlock()
+			awaitTurn(ctx, pace, m)
+			r.mu.Lock()
+		}
+		kind, tenant, name := f.subjects.Parse(m.Subject)
+		f.deliverMessage(m, kind, tenant, name)
 	}
-	r.live = nil
+	r.live, r.recipients = nil, nil
 	r.isActive.Store(false)
 	return live
 }

@@ -64,9 +64,10 @@ func (r *upgradeRig) restore() {
 	subscribe(r.t, r.node, "blog", "news")
 }
 
+var carriedSessions = []Direct{{Tenant: "acme", Session: "s1", User: "ann"}, {Tenant: "acme", Session: "s2", User: "ann"}}
+
 func (r *upgradeRig) record() {
-	sessions := []Direct{{Tenant: "acme", Session: "s1", User: "ann"}, {Tenant: "acme", Session: "s2", User: "ann"}}
-	if err := r.node.StartBacklog(testkit.Context(r.t), sessions); err != nil {
+	if err := r.node.StartBacklog(testkit.Context(r.t), carriedSessions); err != nil {
 		r.t.Fatal(err)
 	}
 }
@@ -82,7 +83,7 @@ func (r *upgradeRig) reopen() {
 
 func (r *upgradeRig) wantReplay(want error) {
 	r.t.Helper()
-	if err := r.node.ReplayBacklog(testkit.Context(r.t), true); !errors.Is(err, want) {
+	if err := r.node.ReplayBacklog(testkit.Context(r.t), carriedSessions, true); !errors.Is(err, want) {
 		r.t.Fatalf("replay: got %v, want %v, after %v, with the stand-in in the state %+v", err, want, r.node.cfg.Replay, r.standIn.peers.state.Load())
 	}
 }
@@ -116,6 +117,21 @@ func (r *upgradeRig) want(want map[string]string) {
 	}
 }
 
+// wantConfirmation sends a direct message as a request.
+func (r *upgradeRig) wantConfirmation(subject string, sessions int) {
+	responses, err := r.backend.SubscribeSync(nats.NewInbox())
+	if err != nil || r.backend.PublishRequest(subject, responses.Subject, []byte("1")) != nil {
+		r.t.Fatal("cannot send the request")
+	}
+	for got, want := "", responseDelivered(sessions); got != want; { // on a busy machine, the arbiter can respond first
+		m, err := responses.NextMsg(testkit.Patience)
+		if err != nil {
+			r.t.Fatalf("%s: got %q and %v, want %s", subject, got, err, want)
+		}
+		got = string(m.Data)
+	}
+}
+
 // TestReplay sends messages in each phase of an upgrade. Two of them are always equal.
 func TestReplay(t *testing.T) {
 	r := newUpgradeRig(t)
@@ -136,22 +152,8 @@ func TestStandInConfirmsDirectMessages(t *testing.T) {
 	r := newUpgradeRig(t)
 	r.record()
 	closeFabric(t, r.node)
-	for subject, want := range map[string]string{
-		"hw.user.acme.ann":   responseDelivered(2),
-		"hw.session.acme.s2": responseDelivered(1),
-	} {
-		responses, err := r.backend.SubscribeSync(nats.NewInbox())
-		if err != nil || r.backend.PublishRequest(subject, responses.Subject, []byte("1")) != nil {
-			t.Fatal("cannot send the request")
-		}
-		for got := ""; got != want; { // on a busy machine, the arbiter can respond first
-			m, err := responses.NextMsg(testkit.Patience)
-			if err != nil {
-				t.Fatalf("%s: got %q and %v, want %s", subject, got, err, want)
-			}
-			got = string(m.Data)
-		}
-	}
+	r.wantConfirmation("hw.user.acme.ann", 2)
+	r.wantConfirmation("hw.session.acme.s2", 1)
 	natstest.Eventually(t, "another tenant's user is gone", func() bool { // NATS may still select the closed node as the arbiter
 		m, err := r.backend.Request("hw.user.blog.ann", nil, time.Second)
 		return err == nil && string(m.Data) == responseGone
@@ -159,6 +161,21 @@ func TestStandInConfirmsDirectMessages(t *testing.T) {
 	r.reopen()
 	r.wantReplay(nil)
 	r.want(map[string]string{"acme.ann": "1", "acme.s2": "1"})
+}
+
+// TestReplayingNodeConfirmsDirectMessages sends a request between the end of the recording and the replay.
+func TestReplayingNodeConfirmsDirectMessages(t *testing.T) {
+	r := newUpgradeRig(t)
+	r.record()
+	closeFabric(t, r.node)
+	r.reopen()
+	collect := r.port.handlers[collectCall.Name]
+	r.port.handlers[collectCall.Name] = func(ctx context.Context, caller string, request []byte) ([]byte, error) {
+		defer r.wantConfirmation("hw.user.acme.ann", 2)
+		return collect(ctx, caller, request)
+	}
+	r.wantReplay(nil)
+	r.want(map[string]string{"acme.ann": "1"})
 }
 
 // TestLeavingNodeRepeatsNoRequest sends direct messages while the only arbiter on another server leaves.

@@ -12,7 +12,6 @@ import (
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/nodecall"
-	"hawser/proto/names"
 	pausev1 "hawser/proto/support/pause/v1"
 )
 
@@ -84,10 +83,7 @@ func (f *Fabric) startRecording(q *pausev1.BacklogRequest) (*recording, error) {
 	case len(s.recordings) >= maxRecordings || s.recordings[q.GetProcess()] != nil:
 		return nil, errTooManyRecordings
 	}
-	r := &recording{subjects: fingerprints{}, in: make(chan *nats.Msg, f.cfg.PendingMessages), done: make(chan struct{})}
-	for _, subject := range q.GetSubjects() {
-		r.subjects[subject]++
-	}
+	r := &recording{subjects: countHashes(q.GetSubjects()), in: make(chan *nats.Msg, f.cfg.PendingMessages), done: make(chan struct{})}
 	var subs []*nats.Subscription
 	for _, prefix := range []string{f.subjects.Fire, f.subjects.User, f.subjects.Session} {
 		sub, err := f.lanes[0].Link.Connection.ChanSubscribe(prefix+">", r.in)
@@ -143,11 +139,7 @@ func (f *Fabric) recordLoop(ctx context.Context, r *recording, subs []*nats.Subs
 // node's behalf, because the sender would otherwise be told that the recipient is gone.
 func (f *Fabric) recordMessage(r *recording, b *backlog, m *nats.Msg) {
 	kind, tenant, name := f.subjects.Parse(m.Subject)
-	subject := m.Subject
-	if kind == bus.KindUser { // a user ID has several spellings
-		subject = f.subjects.User + tenant + "." + names.EscapeUser(name)
-	}
-	recipients := r.subjects[shortHash([]byte(subject))]
+	recipients := r.subjects[f.hashSubject(m.Subject, kind, tenant, name)]
 	switch {
 	case recipients == 0 || f.isRepeatedRequest(&r.repeats, kind, m):
 	case !b.add(tenant, m):

@@ -21,15 +21,18 @@ func (up *Upgrader) startBacklog(d *departure) {
 		up.env.Log.Warn("publications without history and direct messages will be lost during the pause, because the new binary is an older release", "node", up.env.Node)
 		return
 	}
-	var sessions []fabric.Direct
+	ctx, cancel := context.WithTimeout(up.env.Life.Killed(), quiesceTimeout)
+	defer cancel()
+	if err := up.deps.Fabric.StartBacklog(ctx, up.recipients()); err != nil {
+		up.env.Log.Warn("cannot buffer the messages of the pause on another node", "node", up.env.Node, "err", err)
+	}
+}
+
+func (up *Upgrader) recipients() (sessions []fabric.Direct) {
 	up.system.EachRecipient(func(tenant, session, user string) {
 		sessions = append(sessions, fabric.Direct{Tenant: tenant, Session: session, User: user})
 	})
-	ctx, cancel := context.WithTimeout(up.env.Life.Killed(), quiesceTimeout)
-	defer cancel()
-	if err := up.deps.Fabric.StartBacklog(ctx, sessions); err != nil {
-		up.env.Log.Warn("cannot buffer the messages of the pause on another node", "node", up.env.Node, "err", err)
-	}
+	return sessions
 }
 
 // replayBacklog delivers the messages of the pause, and notifies the clients if some may be missing.
@@ -37,7 +40,7 @@ func (up *Upgrader) replayBacklog(ctx context.Context) {
 	up.awaitSubscriptions(ctx, replayTimeout)
 	ctx, cancel := context.WithTimeout(ctx, replayTimeout)
 	defer cancel()
-	if err := up.deps.Fabric.ReplayBacklog(ctx, !up.system.IsRestoring()); err != nil {
+	if err := up.deps.Fabric.ReplayBacklog(ctx, up.recipients(), !up.system.IsRestoring()); err != nil {
 		up.env.Log.Warn("publications without history and direct messages may have been lost during the upgrade; notifying clients", "node", up.env.Node, "err", err)
 		up.system.ReportInterruption()
 	}
