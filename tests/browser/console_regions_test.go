@@ -37,6 +37,10 @@ func TestConsoleLinkedRegions(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		testkit.Eventually(t, name+" has registered its node", func() bool {
+			nodes, err := client.Nodes(ctx)
+			return err == nil && len(nodes.Nodes) == 1
+		})
 		return n, client
 	}
 	east, eastAdmin := start("east", harness.FreeAddresses(t, 1)[0])

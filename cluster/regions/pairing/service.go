@@ -99,6 +99,9 @@ func cleanAddresses(all []string) []string {
 // Invite creates an invitation.
 func (s *Service) Invite(ctx context.Context, ttl time.Duration) (*api.RegionInvitation, error) {
 	nodes := s.deps.State().GetNodes()
+	if len(nodes) == 0 {
+		return nil, api.Errorf(api.ReasonUnavailable, "region %s is still starting; try again in a few seconds", s.deps.Region)
+	}
 	i := slices.IndexFunc(nodes, func(n *clusterv1.Node) bool { return n.GetRegionAddr() != "" && ring.IsUp(n) })
 	if i < 0 {
 		return nil, api.Errorf(api.ReasonRefused, "no running node of region %s accepts links; set region.listen on its nodes, or run hawser region invite in the other region", s.deps.Region)
