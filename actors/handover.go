@@ -25,9 +25,12 @@ const (
 	// settleTime is how long Quiesce waits for the commands in flight. It is part of the pause
 	// that every client sees, so it does not allow for slow backends.
 	settleTime = 150 * time.Millisecond
-	// visitTimeout limits the wait for a connection's actor. Actors never block, so it expires
-	// only if a panic has discarded the event.
+	// visitTimeout limits the wait for a connection's actor if the caller has no deadline. Actors never
+	// block, so it expires only if a panic has discarded the event or the process gets no CPU time.
 	visitTimeout = 5 * time.Second
+	// exportTimeout only guards against a deadlock. The sockets have been released by the time of
+	// the export, so giving up closes every connection.
+	exportTimeout = time.Minute
 )
 
 // Handover is an attempt to pass a System's connections to a new process. Call Carry for each
@@ -275,8 +278,11 @@ func visitConns(ctx context.Context, n int, conn func(i int) *Conn, run func(i i
 	if len(done) == n { // no other goroutine was running the actors
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, visitTimeout)
-	defer cancel()
+	if _, ok := ctx.Deadline(); !ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, visitTimeout)
+		defer cancel()
+	}
 	return awaitAll(ctx, done, n)
 }
 

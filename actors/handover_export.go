@@ -35,7 +35,9 @@ type exportRequest struct {
 // System.Import in the new process. The caller must have stopped writing to the carried sockets.
 // Whatever happens to a connection after Export is lost, so call it as late as possible. The state
 // contains tokens and request headers, and must not be stored.
-func (h *Handover) Export(ctx context.Context) ([]byte, error) {
+func (h *Handover) Export() ([]byte, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), exportTimeout)
+	defer cancel()
 	conns, err := h.exportConns(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("actors: export connections: %w", err)
@@ -138,11 +140,12 @@ func (s *shard) exportConn(x *exportedConn, now time.Time) {
 	if x.frames = out.Frames; !out.Sealed {
 		x.frames = s.appendUnqueuedParts(x.frames, c)
 	}
-	if t := c.translated(); t != nil {
+	t := c.translated()
+	if t != nil {
 		r.HeartbeatMs = system.millis.Load() - t.lastBeat
 	}
 	r.Translator, ok = c.translatorState()
-	if epoch, _ := c.session.LoginEpoch(); !ok || c.isApprovalOutdated(epoch) {
+	if epoch, _ := c.session.LoginEpoch(); !ok || c.isApprovalOutdated(epoch) || t != nil && t.hasGap {
 		r.Events = append(r.Events, exportDisconnect(session.Disconnect{Code: cause.Shutdown, RetryAfter: system.config.RetryAfter}))
 	}
 	x.record = r

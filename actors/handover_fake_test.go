@@ -146,7 +146,7 @@ func (l *lineage) freeze() *Handover {
 
 func (l *lineage) export(h *Handover) []byte {
 	l.t.Helper()
-	state, err := h.Export(l.t.Context())
+	state, err := h.Export()
 	if err != nil {
 		l.t.Fatal(err)
 	}

@@ -39,7 +39,7 @@ func TestHandoverFields(t *testing.T) {
 		reflect.TypeFor[session.Handshake](): {carried: "Token Remote Header Path", rebuilt: "Group"},
 		reflect.TypeFor[session.Selection](): {carried: "Filter Latest"},
 		reflect.TypeFor[ports.Wire]():        {carried: "Protocol Deflate", rebuilt: "Bytes"},
-		reflect.TypeFor[translated]():        {carried: "translator lastBeat", rebuilt: "Transport mu"},
+		reflect.TypeFor[translated]():        {carried: "translator lastBeat hasGap", rebuilt: "Transport mu"},
 		reflect.TypeFor[topicSlot]():         {carried: "topic", rebuilt: "index watching"},
 		reflect.TypeFor[login]():             {carried: "request identity", rebuilt: "renewing epoch attempts"},
 		reflect.TypeFor[pendingMove]():       {carried: "deadline url move resendAt interval"},
@@ -49,7 +49,7 @@ func TestHandoverFields(t *testing.T) {
 		fieldType(out, "queue"):              {carried: "frames head offset extraBytes", rebuilt: "lossy full meter metered pacedBytes wake", dropped: "writing"},
 		reflect.TypeFor[shard](): {
 			carried: "recoveries userWatchers cursors stateReaders moves outstanding",
-			rebuilt: "spawner number slice system pid credits done watchers newestWaiters mu table protocols delayedUsers",
+			rebuilt: "spawner number slice system pid credits done watchers newestWaiters mu table protocols delayedUsers passes",
 			dropped: "dirty flushScheduled actions pingFrame pings lastSweep probeCredit lastProbed burst burstBytes fanouts sharedFetches refused stopping sweeping"},
 	} {
 		decided := strings.Fields(d.carried + " " + d.rebuilt + " " + d.dropped)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"hawser/actors/ports"
@@ -54,6 +55,23 @@ func TestHandoverIsInvisible(t *testing.T) {
 	}
 	fast.conn.SocketClosed(cause.ClientClosed)
 	journal.wants(t, "closed ann g1 client_closed")
+}
+
+// A process that gets no CPU time for a while must not give up its connections.
+func TestExportOutlastsStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newPlainLineage(t, nil)
+		p := l.dial("ann", "kept")
+		h := l.freeze()
+		go p.conn.mailbox.Post(visit{run: func() { time.Sleep(4 * visitTimeout) }}, (*connActor)(p.conn))
+		synctest.Wait()
+		state := l.export(h)
+		l.replace(h)
+		l.load(state)
+		l.publish()
+		l.w.settle()
+		p.wants(keptFrame(1))
+	})
 }
 
 func TestHandoverReportsGap(t *testing.T) {

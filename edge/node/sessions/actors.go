@@ -26,7 +26,7 @@ type Deps struct {
 	// IsHandingOver reports whether the node is closing for an in-place upgrade. Export is then
 	// called instead of closing the actor system.
 	IsHandingOver func() bool
-	Export        func(context.Context) error
+	Export        func() error
 }
 
 // Actors owns the actor system and drives its timers.
@@ -124,7 +124,7 @@ func (a *Actors) DescribeLinks(links *clusterv1.LinksAnswer) {
 // presence are closed by then, so the export includes the last messages that they have delivered.
 func (a *Actors) Close(ctx context.Context) error {
 	if a.deps.IsHandingOver() {
-		return a.deps.Export(ctx)
+		return a.deps.Export()
 	}
 	return a.system.Close(ctx)
 }

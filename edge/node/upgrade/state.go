@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"context"
 	"crypto/rand"
 	"fmt"
 	"maps"
@@ -78,10 +77,10 @@ func (h *Handover) IsLeaving() bool { return h.leaving.Load() }
 func (h *Handover) IsCommitted() bool { return h.departure != nil }
 
 // ExportActors adds the actor system to the state. It requires that IsCommitted is true.
-func (h *Handover) ExportActors(ctx context.Context) error {
+func (h *Handover) ExportActors() error {
 	d := h.departure
 	endStep(d.state, "close")
-	d.state.Actors, d.err = d.actors.Export(ctx)
+	d.state.Actors, d.err = d.actors.Export()
 	endStep(d.state, "export")
 	return d.err
 }
