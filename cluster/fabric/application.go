@@ -30,7 +30,7 @@ import (
 // For a channel without history, done is called after the data has been written to the
 // control link, which gives the caller backpressure. See publishUnstored.
 func (f *Fabric) Publish(tenant, key string, p *clientv1.Publication, done func(*clientv1.Position, error)) {
-	if f.held.selects(p.Channel) {
+	if f.mustHold(p.Channel) {
 		f.holdPublication(tenant, p, done, func(p *clientv1.Publication) { f.publishForBackend(tenant, key, p, done) })
 		return
 	}

@@ -143,6 +143,7 @@ func (f *Fabric) dialForBackend(ctx context.Context) (natsgate.ServerConn, error
 func (f *Fabric) Attach(ctx context.Context, cluster Cluster, listen func() net.Listener) {
 	f.cores.cluster.Store(&cluster)
 	f.serveBacklogs(cluster)
+	f.serveHolds(cluster)
 	if !f.cfg.isClustered() {
 		return
 	}

@@ -437,7 +437,7 @@ func (f *Fabric) Unsubscribe(tenant, channel string) {
 // errors with code 503, the publication may have been stored anyway. In that case, the error
 // message mentions the possibility.
 func (f *Fabric) PublishChannel(tenant string, p *clientv1.Publication, done func(*clientv1.Position, error)) {
-	if f.held.selects(p.Channel) {
+	if f.mustHold(p.Channel) {
 		f.holdPublication(tenant, p, done, func(p *clientv1.Publication) { f.publishForClient(tenant, p, done) })
 		return
 	}

@@ -14,14 +14,14 @@ import (
 	"hawser/proto/support/fair"
 )
 
-// maxHoldTime is how long a write waits for the new rule of its channel. Together with ackTimeout, it
-// is less than the clients' timeout.
+// maxHoldTime is how long a write waits for the new rule or leader of its channel. Together with
+// ackTimeout, it is less than the clients' timeout.
 const maxHoldTime = 4 * time.Second
 
 // heldShare is a tenant's share of the room for held writes.
 var heldShare = fair.Share{Num: 1, Den: 2}
 
-// heldWrites queues the writes to the channels whose route is changing, in their order of arrival.
+// heldWrites queues the writes to the channels whose route or stream leader is changing, in their order of arrival.
 type heldWrites struct {
 	// Immutable after initChanges.
 	minCost int // limits the number of writes, so that all of them fit into the publish queue
@@ -29,6 +29,7 @@ type heldWrites struct {
 	// Written while mu is held.
 	tables      atomic.Pointer[[]routing.Table] // the old and the new routes; nil unless they differ
 	isReleasing atomic.Bool                     // the change has ended, and the queue is being emptied
+	leadersDue  atomic.Pointer[time.Time]       // when the wait for new stream leaders ends; nil after its writes have been resumed
 
 	total, refused atomic.Uint64
 
@@ -67,7 +68,26 @@ func (h *heldWrites) release() {
 	h.isReleasing.Store(true)
 }
 
-// selects reports whether the writes to a channel must be passed to add.
+// awaitLeadersUntil holds the writes to streams until the given time. It starts no hold during a rule change.
+func (h *heldWrites) awaitLeadersUntil(due time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.tables.Load() == nil || h.leadersDue.Load() != nil {
+		h.leadersDue.Store(&due)
+	}
+}
+
+// mustHold reports whether the writes to a channel must be passed to heldWrites.add.
+func (f *Fabric) mustHold(channel string) bool {
+	if f.held.leadersDue.Load() != nil {
+		if class := f.classOf(channel); (class.IsHistory() || class.IsState()) && class.Home == "" {
+			return true
+		}
+	}
+	return f.held.selects(channel)
+}
+
+// selects reports whether a channel's route is changing.
 func (h *heldWrites) selects(channel string) bool {
 	tables := h.tables.Load()
 	if tables == nil {
@@ -85,7 +105,7 @@ func (h *heldWrites) add(tenant string, bytes int, resume func(*status.Error)) {
 	switch {
 	case h.closed:
 		err = status.ErrStopping
-	case h.tables.Load() == nil: // the change has just ended
+	case h.tables.Load() == nil && h.leadersDue.Load() == nil: // the change has just ended
 	case h.bytes.Free() < cost || !h.bytes.Admits(tenant, cost, heldShare):
 		h.refused.Add(1)
 		err = status.ErrRuleChanging
@@ -105,14 +125,18 @@ func (h *heldWrites) add(tenant string, bytes int, resume func(*status.Error)) {
 func (h *heldWrites) resumeDue(now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	leadersDue := h.leadersDue.Load()
+	if leadersDue != nil && now.Before(*leadersDue) && !h.closed {
+		return
+	}
 	for len(h.queue) > 0 {
 		var err *status.Error
 		w := h.queue[0]
 		switch {
 		case h.closed:
 			err = status.ErrStopping
-		case h.isReleasing.Load():
-		case now.Sub(w.since) < maxHoldTime:
+		case h.isReleasing.Load() || h.tables.Load() == nil:
+		case now.Sub(w.since) < maxHoldTime && leadersDue == nil: // otherwise, later writes could overtake this one
 			return
 		default:
 			h.refused.Add(1)
@@ -124,6 +148,7 @@ func (h *heldWrites) resumeDue(now time.Time) {
 		w.resume(err)
 		h.mu.Lock()
 	}
+	h.leadersDue.CompareAndSwap(leadersDue, nil)
 	if h.queue = nil; h.isReleasing.Load() {
 		h.tables.Store(nil)
 	}
@@ -136,7 +161,7 @@ func (h *heldWrites) close() {
 	h.resumeDue(time.Now())
 }
 
-// holdPublication passes a copy of p to send when its channel has its new rule, or passes an error to done.
+// holdPublication passes a copy of p to send when its channel has its new rule or leader, or passes an error to done.
 func (f *Fabric) holdPublication(tenant string, p *clientv1.Publication, done func(*clientv1.Position, error), send func(*clientv1.Publication)) {
 	p = proto.CloneOf(p)
 	f.held.add(tenant, proto.Size(p), func(err *status.Error) {

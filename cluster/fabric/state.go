@@ -19,7 +19,7 @@ func (f *Fabric) newStates() *state.Store {
 		IsLeader: f.maintainsStreams, OnChange: onChange, OnTenantLimit: f.cfg.OnStateLimit, CheckRoute: f.CheckRoute,
 		IsPaused: f.disk.isPaused, OnPaused: f.countDiskRefusal, Log: f.limitedLog, Outage: f.outage}
 	if f.cfg.Subscribers != nil {
-		cfg.Hold, cfg.IsChanging = f.held.add, f.held.selects
+		cfg.Hold, cfg.IsChanging = f.held.add, f.mustHold
 	}
 	return state.New(cfg)
 }

@@ -60,7 +60,7 @@ type Stats struct {
 	Links int `metric:"hawser_fabric_connections"`
 	// Number of this node's NATS connections that are up.
 	LinksUp int `metric:"hawser_fabric_connections_up"`
-	// Number of publications and updates that had to wait because the rule of their channel was changing.
+	// Number of publications and updates that had to wait because the rule or stream leader of their channel was changing.
 	WritesHeld uint64 `metric:"hawser_fabric_rule_change_held_total"`
 	// Number of publications and updates that were refused because the rule of their channel took too long to change, or
 	// because too many were waiting.

@@ -211,7 +211,7 @@ func (f *Fabric) forwardStray(m *nats.Msg) {
 		isMapped:   mapped || hasEntered,
 		hasEntered: hasEntered,
 	}
-	if !f.held.selects(channel) {
+	if !f.mustHold(channel) {
 		f.routeStray(p)
 	} else if class := f.classOf(channel); p.isMapped || class.IsState() || class.IsDiverted() || !p.isRegular(f.findStream(tenant, channel)) {
 		f.holdStray(p)

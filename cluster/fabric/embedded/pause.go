@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -55,13 +56,13 @@ func (e *Server) CheckPause() error {
 // StepDown hands the leadership of JetStream and of every replicated stream to other servers.
 // It waits until they have taken over or ctx is done.
 func (e *Server) StepDown(ctx context.Context) error {
-	if e == nil || !e.clustered || e.store == nil || e.IsSole() {
+	if !e.canStepDown() {
 		return nil
 	}
 	local, err := e.localStreams()
 	var resigned []string
 	for _, s := range local {
-		if s.Config.Replicas > 1 && e.server.JetStreamIsStreamLeader(server.DEFAULT_GLOBAL_ACCOUNT, s.Name) {
+		if e.leadsReplicas(s) {
 			resigned = append(resigned, s.Name)
 			err = errors.Join(err, e.server.JetStreamStepdownStream(server.DEFAULT_GLOBAL_ACCOUNT, s.Name))
 		}
@@ -80,6 +81,29 @@ func (e *Server) StepDown(ctx context.Context) error {
 			return slices.Contains(resigned, s.Name) && (s.Cluster == nil || !isElsewhere(s.Cluster.Leader))
 		})
 	})
+}
+
+func (e *Server) canStepDown() bool { return e != nil && e.clustered && e.store != nil && !e.IsSole() }
+
+func (e *Server) leadsReplicas(s server.StreamDetail) bool {
+	return s.Config.Replicas > 1 && e.server.JetStreamIsStreamLeader(server.DEFAULT_GLOBAL_ACCOUNT, s.Name)
+}
+
+// LedSubjects returns an example for each subject filter of the streams that StepDown would hand over.
+func (e *Server) LedSubjects() (subjects []string) {
+	if !e.canStepDown() {
+		return nil
+	}
+	local, _ := e.localStreams() // StepDown reports the error
+	wildcards := strings.NewReplacer("*", "_", ">", "_")
+	for _, s := range local {
+		if e.leadsReplicas(s) {
+			for _, filter := range s.Config.Subjects {
+				subjects = append(subjects, wildcards.Replace(filter))
+			}
+		}
+	}
+	return subjects
 }
 
 // resignMeta asks this server to give up the leadership of JetStream.

@@ -115,4 +115,4 @@ func OrNil(e *Error) error {
 }
 
 // ErrRuleChanging is the error of an operation that cannot wait until its channel has its new rule.
-var ErrRuleChanging = Unavailable("the channel's rule is changing; try again")
+var ErrRuleChanging = Unavailable("the channel's rule or stream leader is changing; try again")

@@ -57,9 +57,7 @@ func (up *Upgrader) beginPause(ctx context.Context) error {
 		return err
 	}
 	up.announcePause(detector.Paused, "replacing the process; connections stay open")
-	ctx, cancel := context.WithTimeout(ctx, messaging.StepDownWait)
-	defer cancel()
-	if err := up.deps.Fabric.StepDown(ctx); err != nil { // the other servers elect a leader when this one stops
+	if err := up.deps.Fabric.HandOverLeaders(ctx, messaging.StepDownWait); err != nil { // the other servers elect a leader when this one stops
 		up.env.Log.Info("cannot hand over the JetStream leadership before the upgrade", "node", up.env.Node, "err", err)
 	}
 	return nil
