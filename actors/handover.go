@@ -25,6 +25,8 @@ const (
 	// settleTime is how long Quiesce waits for the commands in flight. It is part of the pause
 	// that every client sees, so it does not allow for slow backends.
 	settleTime = 150 * time.Millisecond
+	// WriteSettleTime replaces settleTime for publications and updates, because a client cannot safely repeat them.
+	WriteSettleTime = 1500 * time.Millisecond
 	// visitTimeout limits the wait for a connection's actor if the caller has no deadline. Actors never
 	// block, so it expires only if a panic has discarded the event or the process gets no CPU time.
 	visitTimeout = 5 * time.Second
@@ -49,8 +51,9 @@ type Handover struct {
 
 	mu      sync.Mutex
 	frozen  map[*Conn]*frozenConn // guarded by mu
-	busy    map[*Conn]bool        // guarded by mu; connections with commands in flight; nil after Quiesce
-	settled chan struct{}         // has capacity 1; signaled when busy becomes empty; never closed
+	busy    map[*Conn]bool        // guarded by mu; connections with commands in flight, true if one is a write; nil after Quiesce
+	writers int                   // guarded by mu; number of true values in busy
+	settled chan struct{}         // has capacity 1; signaled when busy changes; never closed
 }
 
 // frozenConn is a connection whose actor postpones its events until the handover is over.
@@ -85,14 +88,16 @@ func (g *deliveryGate) leave() { g.mu.RUnlock() }
 // Quiesce stops the timeout sweeps and waits briefly for the commands in flight. From then
 // until Resume or Commit, deliveries on channels with history and on state channels block. If
 // Quiesce fails, service has already resumed.
-func (s *System) Quiesce(ctx context.Context) (*Handover, error) { return s.quiesce(ctx, settleTime) }
+func (s *System) Quiesce(ctx context.Context) (*Handover, error) {
+	return s.quiesce(ctx, settleTime, WriteSettleTime)
+}
 
-func (s *System) quiesce(ctx context.Context, maxWait time.Duration) (*Handover, error) {
+func (s *System) quiesce(ctx context.Context, maxWait, maxWriteWait time.Duration) (*Handover, error) {
 	h := &Handover{system: s, frozen: make(map[*Conn]*frozenConn, s.Conns()), busy: make(map[*Conn]bool), settled: make(chan struct{}, 1)}
 	if !s.handover.CompareAndSwap(nil, h) {
 		return nil, errors.New("actors: another handover is in progress")
 	}
-	if err := h.settle(ctx, maxWait); err != nil {
+	if err := h.settle(ctx, maxWait, maxWriteWait); err != nil {
 		h.Resume()
 		return nil, fmt.Errorf("actors: wait for commands in flight: %w", err)
 	}
@@ -101,17 +106,25 @@ func (s *System) quiesce(ctx context.Context, maxWait time.Duration) (*Handover,
 	return h, nil
 }
 
-// settle waits until no command is in flight, or for maxWait.
-func (h *Handover) settle(ctx context.Context, maxWait time.Duration) error {
+// settle waits until no command is in flight, or for maxWait. It waits up to maxWriteWait for writes.
+func (h *Handover) settle(ctx context.Context, maxWait, maxWriteWait time.Duration) error {
 	conns := h.system.Snapshot()
 	if err := visitConns(ctx, len(conns), func(i int) *Conn { return conns[i] }, func(i int) { h.updateBusy(conns[i]) }); err != nil {
 		return err
 	}
-	limited, cancel := context.WithTimeout(ctx, maxWait)
-	defer cancel()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for len(h.busy) > 0 && limited.Err() == nil {
+	h.awaitSettled(ctx, maxWait, func() bool { return len(h.busy) == 0 })
+	h.awaitSettled(ctx, maxWriteWait-maxWait, func() bool { return h.writers == 0 })
+	h.busy = nil
+	return context.Cause(ctx)
+}
+
+// awaitSettled waits for a condition on the busy connections. The caller must hold mu, which is released meanwhile.
+func (h *Handover) awaitSettled(ctx context.Context, limit time.Duration, isSettled func() bool) {
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for !isSettled() && limited.Err() == nil {
 		h.mu.Unlock()
 		select {
 		case <-h.settled:
@@ -119,24 +132,37 @@ func (h *Handover) settle(ctx context.Context, maxWait time.Duration) error {
 		}
 		h.mu.Lock()
 	}
-	h.busy = nil
-	return context.Cause(ctx)
 }
 
 // updateBusy records whether c has commands in flight. Only c's actor calls it.
 func (h *Handover) updateBusy(c *Conn) {
 	busy := c.isBusy()
+	isWriting := busy && slices.ContainsFunc(c.shard.outstanding.list(c), isWrite)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	switch {
-	case h.busy == nil:
-	case busy:
-		h.busy[c] = true
-	case h.busy[c]:
-		if delete(h.busy, c); len(h.busy) == 0 && len(h.settled) == 0 {
-			h.settled <- struct{}{}
-		}
+	if h.busy == nil {
+		return
 	}
+	if h.busy[c] {
+		h.writers--
+	}
+	if delete(h.busy, c); busy {
+		h.busy[c] = isWriting
+	}
+	if isWriting {
+		h.writers++
+	}
+	if len(h.settled) == 0 {
+		h.settled <- struct{}{}
+	}
+}
+
+func isWrite(e session.Effect) bool {
+	switch e.(type) {
+	case session.Publish, session.Update:
+		return true
+	}
+	return false
 }
 
 // isBusy reports whether c is waiting for a result that will probably arrive soon. A streaming RPC

@@ -131,7 +131,7 @@ func (l *lineage) dial(token string, channels ...string) *peer {
 // l.peers.
 func (l *lineage) freeze() *Handover {
 	l.t.Helper()
-	h, err := l.w.system.quiesce(l.t.Context(), 0)
+	h, err := l.w.system.quiesce(l.t.Context(), 0, 0)
 	if err != nil {
 		l.t.Fatal(err)
 	}

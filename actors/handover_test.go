@@ -144,7 +144,7 @@ func TestQuiesceWaitsForCommands(t *testing.T) {
 	}
 	result := make(chan *Handover)
 	go func() {
-		h, _ := l.w.system.quiesce(t.Context(), time.Hour) // an error shows as a nil result
+		h, _ := l.w.system.quiesce(t.Context(), time.Hour, time.Hour) // an error shows as a nil result
 		result <- h
 	}()
 	testkit.Eventually(t, "Quiesce begins", func() bool { return l.w.system.handover.Load() != nil })
@@ -154,6 +154,28 @@ func TestQuiesceWaitsForCommands(t *testing.T) {
 	l.w.broker.requests[0].done([]byte("2"), nil)
 	(<-result).Resume()
 	p.wants(`{"id":2,"rpc":{"data":2}}`)
+}
+
+func TestQuiesceWaitsLongerForWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newPlainLineage(t, nil)
+		p := l.dial("ann")
+		wantWait := func(want time.Duration) {
+			t.Helper()
+			began := time.Now()
+			h, err := l.w.system.Quiesce(t.Context())
+			if got := time.Since(began); err != nil || got != want {
+				t.Fatalf("Quiesce returned %v after %v, want %v", err, got, want)
+			}
+			h.Resume()
+		}
+		p.say(rpcMessage(2, "shop.order", "1"))
+		wantWait(settleTime)
+		p.say(publishMessage(3, "kept", "1"))
+		wantWait(WriteSettleTime)
+		time.AfterFunc(time.Second, func() { l.w.broker.slowAcks[0](nil, nil) })
+		wantWait(time.Second)
+	})
 }
 
 func TestCommitUnblocksDeliveries(t *testing.T) {
@@ -214,7 +236,7 @@ func TestHandoverClosesSessionThatWaitsForJournal(t *testing.T) {
 	w, journal := journaled(t)
 	journal.hold = true
 	c := w.dial("ann")
-	h, err := w.system.quiesce(t.Context(), 0)
+	h, err := w.system.quiesce(t.Context(), 0, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

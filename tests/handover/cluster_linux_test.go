@@ -2,6 +2,7 @@ package handover
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -25,17 +26,19 @@ import (
 // clusterConfig has a short grace period, so that a false leave would be reported quickly. Its
 // heartbeat is slow, because an idle SDK client would otherwise reconnect during a long pause. Each
 // node serves the clients that it accepts, because an upgrade closes the sockets that a node relays.
-// The arguments are the webhook's URL and secret, and the storage of history and state.
+// The arguments are the webhook's URL and secret, the storage of history and state, and the hash of apiKey.
 const clusterConfig = `
 auth: {allow_anonymous: true, resume_secret: "` + harness.Secret + `"}
 edge: {accept_rate: 0, presence_grace: 100ms, ping_interval: 2m, pong_timeout: 1m}
 cluster: {placement: accept}
 nats: {max_memory: 1GiB}
+applications: {listen: "127.0.0.1:0", keys: ["test:demo:publish+users:%[4]x"]}
+centrifugo: {tenant: demo, api_key: ` + apiKey + `}
 channels:
   - {pattern: "fire.>", subscribe: allow}
   - {pattern: "board.*", subscribe: allow, publish: allow, class: state, storage: %[3]s}
   - {pattern: "lobby.*", subscribe: allow, presence: true}
-  - {pattern: "room.>", subscribe: allow, class: history, history_messages: 5000, storage: %[3]s}
+  - {pattern: "room.>", subscribe: allow, publish: allow, publish_to: channel, class: history, history_messages: 5000, storage: %[3]s}
 webhooks:
   - name: app
     url: %[1]q
@@ -139,7 +142,7 @@ func startSiteWith(t *testing.T, nodes int, storage string, ownArgs func(index i
 	receiver := httptest.NewServer(s.witness)
 	t.Cleanup(receiver.Close)
 	s.Cluster = harness.StartCluster(t, harness.ClusterSetup{Nodes: nodes, Errors: slices.Concat(harness.EvictionErrors, []string{"nats server", "nats error"}),
-		Config: fmt.Sprintf(clusterConfig, receiver.URL, webhook.NewSecret(), storage), Args: []string{"--edge.ebpf=off"},
+		Config: fmt.Sprintf(clusterConfig, receiver.URL, webhook.NewSecret(), storage, sha256.Sum256([]byte(apiKey))), Args: []string{"--edge.ebpf=off"},
 		Binary: func(n *harness.Node) string {
 			p := &node{t: t, program: filepath.Join(t.TempDir(), "hawser")}
 			p.install(harness.HawserBinary(t))

@@ -314,4 +314,6 @@ func (a *appender) readLength(ctx context.Context) (uint64, error) {
 	return uint64(len(text)), err
 }
 
-func (s *Server) isEvacuating() bool { return s.evacuating != nil && s.evacuating() }
+func (s *Server) isEvacuating() bool {
+	return s.pausing.Load() || s.evacuating != nil && s.evacuating()
+}

@@ -61,6 +61,7 @@ type connections struct {
 type connection struct {
 	conn           net.Conn
 	element        *list.Element // entry in the list of unauthenticated or idle connections; nil during a call and after removal from the pool
+	state          http.ConnState
 	authenticated  bool
 	removed        bool
 	calls, streams int
@@ -91,16 +92,17 @@ func (cs *connections) accept(ctx context.Context, conn net.Conn) context.Contex
 	return context.WithValue(ctx, connectionKey{}, c)
 }
 
-// observeState removes a connection from its pool when the connection is closed. It is the
-// HTTP server's ConnState hook.
+// observeState records the state of a connection, and removes a closed connection from its pool.
+// It is the HTTP server's ConnState hook.
 func (cs *connections) observeState(conn net.Conn, state http.ConnState) {
-	if state != http.StateClosed && state != http.StateHijacked {
-		return
-	}
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	if c := cs.open[conn]; c != nil {
+	switch c := cs.open[conn]; {
+	case c == nil:
+	case state == http.StateClosed || state == http.StateHijacked:
 		cs.remove(c)
+	default:
+		c.state = state
 	}
 }
 
@@ -190,6 +192,10 @@ func (cs *connections) evict(c *connection, reason Eviction) {
 		return
 	}
 	cs.evicted(reason, c.conn.RemoteAddr())
+	c.close()
+}
+
+func (c *connection) close() {
 	conn := c.conn
 	if secure, ok := conn.(*tls.Conn); ok {
 		conn = secure.NetConn() // closing the TLS layer writes to the peer, which can block

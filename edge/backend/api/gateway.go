@@ -224,6 +224,9 @@ func (s *Server) runGatewayCall(ctx context.Context, w http.ResponseWriter, r *h
 	if conn := pooledConnection(r); conn != nil {
 		s.conns.authenticate(conn)
 		defer s.conns.beginCall(conn)()
+	} else {
+		s.outsideRequests.Add(1)
+		defer s.outsideRequests.Add(-1)
 	}
 	body, err := readGatewayBody(w, r)
 	if err != nil {

@@ -136,7 +136,10 @@ type Server struct {
 	pending     *pendingBudget
 	natsCalls   sync.WaitGroup // calls over NATS that are in progress
 
-	outsideCalls callGroup // calls to gateways that arrived on another HTTP server
+	pausing atomic.Bool // see Pause
+
+	outsideCalls    callGroup    // calls to gateways that arrived on another HTTP server
+	outsideRequests atomic.Int64 // like outsideCalls, but includes calls whose body is still arriving
 }
 
 // New returns a Server that uses the given keys and channel rules. Call Serve to accept

@@ -15,6 +15,7 @@ import (
 	"hawser/edge/node/config"
 	"hawser/edge/observe/metrics"
 	"hawser/edge/sessions/credentials"
+	"hawser/edge/transport/tcp"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/ticks"
 )
@@ -152,6 +153,24 @@ func (sv *Server) serveNATS(ctx context.Context) (stop func(), err error) {
 		serving.Wait()
 	}, nil
 }
+
+// Pause lets the HTTP calls in progress complete, and leaves further ones in the kernel's accept queue for the
+// next process. If the upgrade is abandoned, the caller must call the returned function.
+func (sv *Server) Pause(ctx context.Context) (resume func()) {
+	l, ok := sv.deps.Listener.(*tcp.PausableListener)
+	if !ok {
+		return sv.app.Pause(ctx)
+	}
+	l.Pause()
+	resumeCalls := sv.app.Pause(ctx)
+	return func() {
+		resumeCalls()
+		l.Resume()
+	}
+}
+
+// ClientPortCalls returns the number of calls in progress that have arrived on the client port.
+func (sv *Server) ClientPortCalls() int { return sv.app.OutsideCalls() }
 
 func (sv *Server) finishCalls(ctx context.Context) error {
 	if sv.deps.IsHandingOver() {

@@ -21,6 +21,8 @@ const (
 	// announceTimeout limits the transfer of leadership and the announcement of the pause, which
 	// may have to wait for the pause of another node.
 	announceTimeout = 20 * time.Second
+	// callsTimeout is how long the calls of the application API may take to complete.
+	callsTimeout = 3 * time.Second
 	// settleTimeout is how long TLS handshakes and closing handshakes may take to complete after
 	// the node has stopped accepting.
 	settleTimeout = time.Second
@@ -85,6 +87,9 @@ func (up *Upgrader) depart(ctx context.Context, d *departure) (err error) {
 		return fmt.Errorf("cannot announce the pause to the cluster: %w", err)
 	}
 	up.state.process.reportPause(true)
+	calls, cancel := context.WithTimeout(ctx, callsTimeout)
+	defer cancel()
+	resumeCalls := up.deps.App.Pause(calls)
 	resumeAccepting := d.carrier.PauseAccepting()
 	defer resumeAccepting()
 	closed := up.closeUncarriable(ctx, d.carrier)
@@ -96,6 +101,7 @@ func (up *Upgrader) depart(ctx context.Context, d *departure) (err error) {
 	}
 	if err != nil {
 		up.deps.Access.Gate.Open()
+		resumeCalls()
 		up.cancelPause()
 		up.state.process.reportPause(false)
 		return err
@@ -157,7 +163,7 @@ func closeKept(state *handoverv1.Process) {
 // freeze stops the sockets and the actors, and releases the sockets. If it fails, both are running
 // again. The last argument holds the connections that have been closed so far.
 func (up *Upgrader) freeze(ctx context.Context, d *departure, closed map[*actors.Conn]bool) error {
-	quiesce, cancel := context.WithTimeout(ctx, quiesceTimeout)
+	quiesce, cancel := context.WithTimeout(ctx, quiesceTimeout+actors.WriteSettleTime)
 	defer cancel()
 	pausedAt := time.Now()
 	sockets := d.carrier.Freeze()

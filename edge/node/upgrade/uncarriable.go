@@ -75,8 +75,8 @@ func (up *Upgrader) moveTargets() (targets []*clusterv1.Node) {
 }
 
 // closeUncarriable closes the connections that cannot be carried, and returns them. It
-// waits up to settleTimeout for them to end, and for the handshakes in progress to complete. The
-// node must have stopped accepting.
+// waits up to settleTimeout for them to end, and for the handshakes and calls in progress to complete.
+// The node must have stopped accepting.
 func (up *Upgrader) closeUncarriable(ctx context.Context, carrier transport.Carrier) map[*actors.Conn]bool {
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
@@ -89,7 +89,7 @@ func (up *Upgrader) closeUncarriable(ctx context.Context, carrier transport.Carr
 				c.Kick(cause.Shutdown, actors.DefaultRetryAfter)
 			}
 		}
-		if handshakes+len(left) == 0 {
+		if handshakes+len(left)+up.deps.App.ClientPortCalls() == 0 {
 			break
 		}
 	}

@@ -4,19 +4,19 @@ import (
 	"errors"
 	"net"
 	"os"
-	"sync"
+	"sync/atomic"
 	"time"
 )
 
-// PausableListener is a client listener that can stop accepting for a while. New connections then
+// PausableListener is a listener that can stop accepting for a while. New connections then
 // wait in the kernel's accept queue.
 type PausableListener struct {
 	*net.TCPListener
-	// Inherited must be set if the listener was created from a descriptor. Package net replaces
+	// Inherited must be set if a client listener was created from a descriptor. Package net replaces
 	// the keepalive settings of the connections of such a listener, so Accept restores them.
 	Inherited bool
 
-	paused sync.Mutex // locked between Pause and Resume
+	resumed atomic.Pointer[chan struct{}] // nil unless paused; closed by Resume
 }
 
 // Accept implements net.Listener.
@@ -37,18 +37,27 @@ func (l *PausableListener) Accept() (net.Conn, error) {
 }
 
 func (l *PausableListener) awaitResume() {
-	l.paused.Lock()
-	defer l.paused.Unlock()
+	if resumed := l.resumed.Load(); resumed != nil {
+		<-*resumed
+	}
 }
 
-// Pause makes Accept block until Resume is called, even if the listener is closed.
+// Pause makes Accept block until Resume or Close is called.
 func (l *PausableListener) Pause() {
-	l.paused.Lock()
+	l.resumed.Store(new(make(chan struct{})))
 	_ = l.SetDeadline(time.Unix(1, 0)) // fails only if the listener is closed
 }
 
 // Resume undoes Pause.
 func (l *PausableListener) Resume() {
 	_ = l.SetDeadline(time.Time{})
-	l.paused.Unlock()
+	if resumed := l.resumed.Swap(nil); resumed != nil {
+		close(*resumed)
+	}
+}
+
+// Close implements net.Listener.
+func (l *PausableListener) Close() error {
+	defer l.Resume()
+	return l.TCPListener.Close()
 }
