@@ -3,7 +3,6 @@ package fabric
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -18,13 +17,13 @@ const holdCallTimeout = time.Second
 // holdCall makes a node hold its writes to streams if the request is true, and resume them otherwise.
 var holdCall = nodecall.JSON[bool, struct{}]("/writes/hold")
 
-// HandOverLeaders is like StepDown, but all nodes hold their writes to streams meanwhile. They would
+// HandOverLeaders is like StepDown, but this node and the others hold their writes to streams meanwhile. They would
 // otherwise fail, and retrying them would change their order. The limit applies to the change of leaders itself.
-func (f *Fabric) HandOverLeaders(ctx context.Context, limit time.Duration) error {
+func (f *Fabric) HandOverLeaders(ctx context.Context, others []string, limit time.Duration) error {
 	subjects := f.server().LedSubjects()
 	if len(subjects) > 0 {
-		f.holdEverywhere(true)
-		defer f.holdEverywhere(false)
+		f.holdEverywhere(others, true)
+		defer f.holdEverywhere(others, false)
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -39,15 +38,14 @@ func (f *Fabric) HandOverLeaders(ctx context.Context, limit time.Duration) error
 
 // holdEverywhere calls holdForLeaders on all nodes. The writes of a node that is slow or runs an
 // older release may fail with a temporary error, which is no reason to keep the leaders.
-func (f *Fabric) holdEverywhere(on bool) {
+func (f *Fabric) holdEverywhere(others []string, on bool) {
 	ctx, cancel := context.WithTimeout(f.ctx, holdCallTimeout)
 	defer cancel()
 	var local sync.WaitGroup
 	defer local.Wait()
 	local.Go(func() { _ = f.holdForLeaders(ctx, on) })
-	if cluster := f.cores.cluster.Load(); cluster != nil && f.cfg.Members != nil {
-		nodes := slices.Collect(maps.Keys(f.cfg.Members()))
-		nodecall.All(nodes, len(nodes), func(node string) (struct{}, error) { return holdCall.Call(ctx, (*cluster).CallPeer, node, on) })
+	if cluster := f.cores.cluster.Load(); cluster != nil {
+		nodecall.All(others, len(others), func(node string) (struct{}, error) { return holdCall.Call(ctx, (*cluster).CallPeer, node, on) })
 	}
 }
 
@@ -69,6 +67,7 @@ func (f *Fabric) holdForLeaders(ctx context.Context, on bool) error {
 		return errors.Join(err, ticks.Await(ctx, flushPoll, func() bool { return f.states.Stats().WaitingBytes == 0 }))
 	}
 	err := f.syncLink(ctx, f.lanes[0].Link) // this node's server must know the subscriptions of the new leaders
+	f.history.ReportNewLeaders()
 	f.held.awaitLeadersUntil(time.Time{})
 	signal(f.strays.kick)
 	return err

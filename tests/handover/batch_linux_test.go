@@ -1,6 +1,7 @@
 package handover
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -14,18 +15,24 @@ import (
 	"hawser/tests/testkit"
 )
 
+// startCoreSite starts three core nodes, followed by client nodes.
+func startCoreSite(t *testing.T, clients int) *site {
+	s := startSiteWith(t, 3, "file", func(_ int, n *harness.Node) []string {
+		return []string{"--nats.listen=" + n.Host + ":4222", "--nats.cluster_listen=" + n.Host + ":6222", "--node.supervised"}
+	})
+	s.Add(clients)
+	if out := s.runCommand(func() {}, "cluster", "core", "n1", "n2", "n3"); !strings.Contains(out, fmt.Sprint("client nodes  ", clients)) {
+		t.Fatalf("want %d client nodes:\n%s", clients, out)
+	}
+	return s
+}
+
 // TestBatch upgrades two client nodes in place at the same time, and then drains and restarts both.
 //
 // The test is not parallel, because its nodes would make those of other tests exceed the time limits of an upgrade.
 func TestBatch(t *testing.T) {
-	s := startSiteWith(t, 3, "file", func(_ int, n *harness.Node) []string {
-		return []string{"--nats.listen=" + n.Host + ":4222", "--nats.cluster_listen=" + n.Host + ":6222", "--node.supervised"}
-	})
-	s.Add(2)
+	s := startCoreSite(t, 2)
 	batch := s.Nodes[3:]
-	if out := s.runCommand(func() {}, "cluster", "core", "n1", "n2", "n3"); !strings.Contains(out, "client nodes  2") {
-		t.Fatalf("want two client nodes:\n%s", out)
-	}
 
 	s.checkInvisible(t, func(awaitTraffic func()) {
 		s.delayStart(batch[0], "sleep 2")

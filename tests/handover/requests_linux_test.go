@@ -45,11 +45,11 @@ func newPoster(t *testing.T, http2 bool, url, body string) func(context.Context)
 	}
 }
 
-// checkRequests upgrades a node while backends and an SDK send requests to it. None of them retries.
-func (s *site) checkRequests(t *testing.T, n *harness.Node) {
+// requestsTo returns requests of backends and of an SDK to a node, by name.
+func requestsTo(t *testing.T, n *harness.Node) map[string]func(context.Context) error {
 	c := harness.DialSDK(t, n.Process, client.Config{CommandTimeout: testkit.Patience})
 	app := fmt.Sprint("http://", n.Log.Find("application API listening")["app"], "/v1/")
-	requests := map[string]func(context.Context) error{
+	return map[string]func(context.Context) error{
 		"HTTP/1.1":        newPoster(t, false, app+"publish", `{"channel":"room.calls","data":1}`),
 		"HTTP/2":          newPoster(t, true, app+"publish", `{"channel":"fire.calls","data":1}`),
 		"session change":  newPoster(t, true, app+"subscribe", fmt.Sprintf(`{"session":%q,"channels":["fire.other"]}`, c.Session().ID)),
@@ -60,6 +60,12 @@ func (s *site) checkRequests(t *testing.T, n *harness.Node) {
 			return err
 		},
 	}
+}
+
+// checkRequests upgrades a node while it and the last node receive requests, none of which may fail.
+func (s *site) checkRequests(t *testing.T, n *harness.Node) {
+	requests := requestsTo(t, n)
+	requests["publication on the last node"] = requestsTo(t, s.Nodes[len(s.Nodes)-1])["HTTP/1.1"]
 	ctx, stop := context.WithCancel(t.Context())
 	var calling sync.WaitGroup
 	defer calling.Wait()
@@ -71,7 +77,7 @@ func (s *site) checkRequests(t *testing.T, n *harness.Node) {
 		calling.Go(func() {
 			for ticks.Sleep(ctx, 25*time.Millisecond) {
 				if err := request(ctx); err != nil && ctx.Err() == nil {
-					t.Errorf("%s on %s: %v", name, n.ID, err)
+					t.Errorf("%s, while %s was upgraded: %v", name, n.ID, err)
 				}
 				count.Add(1)
 			}
@@ -88,14 +94,16 @@ func (s *site) checkRequests(t *testing.T, n *harness.Node) {
 	awaitRequests()
 }
 
+// TestRequestsSurvive is not parallel, for the same reason as TestBatch.
 func TestRequestsSurvive(t *testing.T) {
-	t.Parallel()
-	for _, nodes := range []int{1, 3} {
-		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
-			s := startSite(t, nodes, "file")
-			for _, n := range s.Nodes {
-				s.checkRequests(t, n)
-			}
-		})
-	}
+	t.Run("single node", func(t *testing.T) {
+		s := startSite(t, 1, "file")
+		s.checkRequests(t, s.Nodes[0])
+	})
+	t.Run("cluster", func(t *testing.T) {
+		s := startCoreSite(t, 1)
+		for _, n := range s.Nodes {
+			s.checkRequests(t, n)
+		}
+	})
 }

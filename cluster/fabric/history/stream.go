@@ -62,6 +62,8 @@ type Stream struct {
 	applied         atomic.Pointer[rule]      // differs from rule until a check has found a change in effect; nil if the class is new
 	removed         atomic.Bool               // no class uses the shared stream any longer
 
+	term term
+
 	// Owned by streamLoop.
 	retry  time.Duration // backoff after a failed check
 	keeper streams.Keeper
@@ -309,7 +311,13 @@ func (s *Stream) runCheck(ctx context.Context) time.Duration {
 	var err error
 	looked := make(chan struct{})
 	asks := s.takeWaiters()
-	go func() { defer close(looked); view, err = s.fetchState(ctx) }()
+	go func() {
+		defer close(looked)
+		err = s.AskLeader(ctx, func(ctx context.Context) (err error) {
+			view, err = s.fetchState(ctx)
+			return err
+		})
+	}()
 	for {
 		asks = s.expireWaiters(asks)
 		select {

@@ -78,7 +78,7 @@ func (s *Store) publish(stream *history.Stream, subject string, data []byte, r *
 		Seq   uint64              `json:"seq"`
 		Error *jetstream.APIError `json:"error"`
 	}
-	switch err := s.request(m, &ack); {
+	switch err := s.request(s.ctx, m, &ack); {
 	case errors.Is(err, nats.ErrMaxPayload):
 		return 0, errRefused
 	case err != nil:
@@ -111,15 +111,15 @@ func (s *Store) removeRecords(stream *history.Stream, subject string) error {
 	var response struct {
 		Error *jetstream.APIError `json:"error"`
 	}
-	if err := s.request(&nats.Msg{Subject: s.api + "STREAM.PURGE." + stream.Name, Data: body}, &response); err != nil || response.Error == nil {
+	if err := s.request(s.ctx, &nats.Msg{Subject: s.api + "STREAM.PURGE." + stream.Name, Data: body}, &response); err != nil || response.Error == nil {
 		return err
 	}
 	return response.Error
 }
 
 // request sends a request and decodes the JSON response.
-func (s *Store) request(m *nats.Msg, response any) error {
-	ctx, cancel := context.WithTimeout(s.ctx, ioTimeout)
+func (s *Store) request(ctx context.Context, m *nats.Msg, response any) error {
+	ctx, cancel := context.WithTimeout(ctx, ioTimeout)
 	defer cancel()
 	reply, err := s.Link.Connection.RequestMsgWithContext(ctx, m)
 	if err != nil {
@@ -157,7 +157,10 @@ func (s *Store) fetchFromLeader(stream *history.Stream, query map[string]any) (*
 		} `json:"message"`
 		Error *jetstream.APIError `json:"error"`
 	}
-	switch err := s.request(&nats.Msg{Subject: s.api + "STREAM.MSG.GET." + stream.Name, Data: body}, &response); {
+	err = stream.AskLeader(s.ctx, func(ctx context.Context) error {
+		return s.request(ctx, &nats.Msg{Subject: s.api + "STREAM.MSG.GET." + stream.Name, Data: body}, &response)
+	})
+	switch {
 	case err != nil:
 		return nil, err
 	case response.Error == nil:

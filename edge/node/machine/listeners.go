@@ -29,8 +29,6 @@ type Listeners struct {
 // KeyEdgeListen is the configuration key of the client port.
 const KeyEdgeListen = "edge.listen"
 
-const keyAppListen = "applications.listen"
-
 // ListenAll opens all of the listeners that are configured in cfg, using the inherited ones where
 // possible. If a listener cannot be opened, ListenAll closes those that are already open.
 func (h Host) ListenAll(cfg config.Config, inherited []*handoverv1.Listener) (l Listeners, err error) {
@@ -49,7 +47,7 @@ func (h Host) ListenAll(cfg config.Config, inherited []*handoverv1.Listener) (l 
 		{"admin.listen", &l.Admin},
 		{"edge.balancer_listen", &l.Balancer},
 		{"acme.http_listen", &l.Challenges},
-		{keyAppListen, &l.App},
+		{"applications.listen", &l.App},
 		{"region.listen", &l.Region},
 	} {
 		if addresses[port.key] == "" {
@@ -94,11 +92,8 @@ func (h Host) listen(cfg config.Config, key, address string, inherited []*handov
 	if err == nil && !isInherited {
 		l, err = listen(lc, key, address)
 	}
-	switch socket, ok := l.(*net.TCPListener); {
-	case ok && key == KeyEdgeListen && cfg.ServesTLS(): // without TLS, the poll engine accepts by itself
-		return &tcp.PausableListener{TCPListener: socket, Inherited: isInherited}, nil
-	case ok && key == keyAppListen:
-		return &tcp.PausableListener{TCPListener: socket}, nil
+	if socket, ok := l.(*net.TCPListener); ok && key == KeyEdgeListen && cfg.ServesTLS() {
+		return &tcp.PausableListener{TCPListener: socket, Inherited: isInherited}, nil // without TLS, the poll engine accepts by itself
 	}
 	return l, err
 }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"hawser/cluster/detector"
+	"hawser/cluster/membership"
 	"hawser/edge/node/messaging"
 	pausev1 "hawser/proto/support/pause/v1"
 	"hawser/proto/support/ticks"
@@ -57,10 +58,20 @@ func (up *Upgrader) beginPause(ctx context.Context) error {
 		return err
 	}
 	up.announcePause(detector.Paused, "replacing the process; connections stay open")
-	if err := up.deps.Fabric.HandOverLeaders(ctx, messaging.StepDownWait); err != nil { // the other servers elect a leader when this one stops
+	if err := up.deps.Fabric.HandOverLeaders(ctx, up.otherNodes(), messaging.StepDownWait); err != nil { // the other servers elect a leader when this one stops
 		up.env.Log.Info("cannot hand over the JetStream leadership before the upgrade", "node", up.env.Node, "err", err)
 	}
 	return nil
+}
+
+// otherNodes returns the other nodes that may be running.
+func (up *Upgrader) otherNodes() (ids []string) {
+	for _, n := range up.member.View().State.GetNodes() {
+		if n.GetId() != up.env.Node && !membership.HasGone(n) {
+			ids = append(ids, n.GetId())
+		}
+	}
+	return ids
 }
 
 // quiesceCluster stops presence events, calls quiesceActors, and writes the rest of the

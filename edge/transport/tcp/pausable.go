@@ -4,19 +4,19 @@ import (
 	"errors"
 	"net"
 	"os"
-	"sync/atomic"
+	"sync"
 	"time"
 )
 
-// PausableListener is a listener that can stop accepting for a while. New connections then
+// PausableListener is a client listener that can stop accepting for a while. New connections then
 // wait in the kernel's accept queue.
 type PausableListener struct {
 	*net.TCPListener
-	// Inherited must be set if a client listener was created from a descriptor. Package net replaces
+	// Inherited must be set if the listener was created from a descriptor. Package net replaces
 	// the keepalive settings of the connections of such a listener, so Accept restores them.
 	Inherited bool
 
-	resumed atomic.Pointer[chan struct{}] // nil unless paused; closed by Resume
+	paused sync.Mutex // locked between Pause and Resume
 }
 
 // Accept implements net.Listener.
@@ -37,27 +37,18 @@ func (l *PausableListener) Accept() (net.Conn, error) {
 }
 
 func (l *PausableListener) awaitResume() {
-	if resumed := l.resumed.Load(); resumed != nil {
-		<-*resumed
-	}
+	l.paused.Lock()
+	defer l.paused.Unlock()
 }
 
-// Pause makes Accept block until Resume or Close is called.
+// Pause makes Accept block until Resume is called, even if the listener is closed.
 func (l *PausableListener) Pause() {
-	l.resumed.Store(new(make(chan struct{})))
+	l.paused.Lock()
 	_ = l.SetDeadline(time.Unix(1, 0)) // fails only if the listener is closed
 }
 
 // Resume undoes Pause.
 func (l *PausableListener) Resume() {
 	_ = l.SetDeadline(time.Time{})
-	if resumed := l.resumed.Swap(nil); resumed != nil {
-		close(*resumed)
-	}
-}
-
-// Close implements net.Listener.
-func (l *PausableListener) Close() error {
-	defer l.Resume()
-	return l.TCPListener.Close()
+	l.paused.Unlock()
 }
