@@ -546,7 +546,7 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 		Access:     lookup.Access(),
 		Edge:       edge,
 		Configured: n.settings.Configured,
-		App:        app,
+		App:        app.API(),
 		BackupTask: archives.Busy,
 		HasProbe:   probe.IsActive(),
 	})

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"time"
 )
 
 const (
@@ -61,6 +62,7 @@ type connections struct {
 type connection struct {
 	conn           net.Conn
 	element        *list.Element // entry in the list of unauthenticated or idle connections; nil during a call and after removal from the pool
+	accepted       time.Time
 	state          http.ConnState
 	authenticated  bool
 	removed        bool
@@ -79,7 +81,7 @@ func connectionOf(ctx context.Context) *connection { return ctx.Value(connection
 // accept adds a new connection to the unauthenticated pool. It is the HTTP server's
 // ConnContext hook.
 func (cs *connections) accept(ctx context.Context, conn net.Conn) context.Context {
-	c := &connection{conn: conn}
+	c := &connection{conn: conn, accepted: time.Now()}
 	var victim *connection
 	cs.mu.Lock()
 	if cs.unauthenticated.Len() >= cs.limit {

@@ -12,7 +12,7 @@ func TestEvacuatingClosesConnections(t *testing.T) {
 		s := New(Config{MaxCalls: 1, MaxPublications: 1, MaxSends: 1, MaxPendingBytes: 1 << 20},
 			Deps{Logger: slog.New(slog.DiscardHandler), Evacuating: func() bool { return evacuating }}, Access{})
 		server := httptest.NewUnstartedServer(nil)
-		server.Config = &s.http
+		server.Config = s.http
 		server.Start()
 		response, err := server.Client().Get(server.URL + shortPath + "openapi.json")
 		if err != nil {

@@ -175,10 +175,8 @@ func (s *Server) ServeGateway(w http.ResponseWriter, r *http.Request) bool {
 	if g == nil {
 		return false
 	}
-	if s.isEvacuating() {
-		w.Header().Set("Connection", "close")
-	}
 	began, carrier, from, code := time.Now(), trace.Extract(r.Header.Values), &caller{method: method, viaGateway: true}, http.StatusOK
+	s.decideKeepAlive(w, r, began)
 	from.source, _, _ = net.SplitHostPort(r.RemoteAddr)
 	defer func() { s.recorder.AppCallCompleted(method, code, time.Since(began), carrier) }()
 	from.currentKey = func() *Key { return s.currentGatewayKey(r) }

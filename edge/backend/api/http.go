@@ -79,9 +79,7 @@ func readFailureStatus(status int) int {
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	began, conn := time.Now(), connectionOf(r.Context())
-	if s.isEvacuating() {
-		w.Header().Set("Connection", "close") // with HTTP/2, net/http sends GOAWAY instead
-	}
+	s.decideKeepAlive(w, r, began)
 	target, known := s.routes[r.URL.Path]
 	if !known && s.ServeGateway(w, r) {
 		return

@@ -121,7 +121,8 @@ type Server struct {
 	routes        map[string]route                    // keyed by path
 	requests      map[string]protoreflect.MessageType // keyed by method
 	errors        *connect.ErrorWriter
-	http          http.Server
+	tls           *tls.Config // may be nil
+	log           *slog.Logger
 
 	callCtx     context.Context // canceled when Close stops waiting for the calls in progress
 	cancelCalls context.CancelFunc
@@ -136,7 +137,15 @@ type Server struct {
 	pending     *pendingBudget
 	natsCalls   sync.WaitGroup // calls over NATS that are in progress
 
-	pausing atomic.Bool // see Pause
+	keepAliveEnded atomic.Bool  // see EndKeepAlive
+	lastKeptAlive  atomic.Int64 // when the last HTTP/1 request began whose connection stayed open, in Unix milliseconds
+	isAccepting    atomic.Bool
+
+	mu       sync.Mutex
+	pausing  atomic.Bool      // written while mu is held
+	listener deadlineListener // guarded by mu; nil before Serve, and if the listener cannot pause
+	http     *http.Server     // guarded by mu
+	retired  []*http.Server   // guarded by mu; one for each abandoned pause, because its calls may still be running
 
 	outsideCalls    callGroup    // calls to gateways that arrived on another HTTP server
 	outsideRequests atomic.Int64 // like outsideCalls, but includes calls whose body is still arriving
@@ -162,13 +171,19 @@ func New(cfg Config, deps Deps, access Access) *Server {
 	}
 	s.addHealth()
 	s.addReflection()
-	s.http = http.Server{Handler: s, TLSConfig: cfg.TLS, ConnContext: s.conns.accept, ConnState: s.conns.observeState, Protocols: new(http.Protocols),
-		ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 15 * time.Second, WriteTimeout: callTimeout + 15*time.Second, IdleTimeout: 2 * time.Minute,
-		MaxHeaderBytes: 16 << 10, ErrorLog: slog.NewLogLogger(deps.Logger.Handler(), slog.LevelDebug)}
-	s.http.Protocols.SetHTTP1(true)
-	s.http.Protocols.SetHTTP2(true)
-	s.http.Protocols.SetUnencryptedHTTP2(true) // gRPC without TLS
+	s.tls, s.log = cfg.TLS, deps.Logger
+	s.http = s.newHTTP()
 	return s
+}
+
+func (s *Server) newHTTP() *http.Server {
+	server := &http.Server{Handler: s, TLSConfig: s.tls.Clone(), ConnContext: s.conns.accept, ConnState: s.conns.observeState, Protocols: new(http.Protocols),
+		ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 15 * time.Second, WriteTimeout: callTimeout + 15*time.Second, IdleTimeout: 2 * time.Minute,
+		MaxHeaderBytes: 16 << 10, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelDebug)}
+	server.Protocols.SetHTTP1(true)
+	server.Protocols.SetHTTP2(true)
+	server.Protocols.SetUnencryptedHTTP2(true) // gRPC without TLS
+	return server
 }
 
 const (
@@ -210,16 +225,19 @@ func (s *Server) Reload(access Access) { s.access.Store(&access) }
 // Serve accepts connections on l until Close is called or l fails. It closes l before it
 // returns.
 func (s *Server) Serve(l net.Listener) error {
-	err := error(nil)
-	if s.http.TLSConfig != nil {
-		err = s.http.ServeTLS(l, "", "")
-	} else {
-		err = s.http.Serve(l)
+	defer l.Close()
+	for server := s.awaitTurn(l); server != nil; server = s.awaitTurn(l) {
+		var err error
+		if s.tls != nil {
+			err = server.ServeTLS(lentListener{l, s}, "", "")
+		} else {
+			err = server.Serve(lentListener{l, s})
+		}
+		if !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, errPaused) {
+			return fmt.Errorf("application API: %w", err)
+		}
 	}
-	if errors.Is(err, http.ErrServerClosed) {
-		return nil
-	}
-	return fmt.Errorf("application API: %w", err)
+	return nil
 }
 
 // Close stops accepting calls and waits for the calls in progress. If ctx is done first,
@@ -230,8 +248,14 @@ func (s *Server) Close(ctx context.Context) error {
 	defer s.outsideCalls.close()
 	s.endServing()
 	context.AfterFunc(ctx, s.cancelCalls)
-	if err := s.http.Shutdown(ctx); err != nil {
-		return errors.Join(fmt.Errorf("application API: calls in progress were aborted: %w", err), s.http.Close())
+	s.mu.Lock()
+	servers := append([]*http.Server{s.http}, s.retired...)
+	s.mu.Unlock()
+	var failure error
+	for _, server := range servers {
+		if err := server.Shutdown(ctx); err != nil {
+			failure = errors.Join(fmt.Errorf("application API: calls in progress were aborted: %w", err), server.Close())
+		}
 	}
-	return nil
+	return failure
 }

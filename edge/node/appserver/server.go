@@ -15,7 +15,6 @@ import (
 	"hawser/edge/node/config"
 	"hawser/edge/observe/metrics"
 	"hawser/edge/sessions/credentials"
-	"hawser/edge/transport/tcp"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/ticks"
 )
@@ -113,8 +112,8 @@ func (sv *Server) Start(ctx context.Context) (stop func(), err error) {
 	}
 	if l := sv.deps.Listener; l != nil {
 		sv.env.Log.Info("application API listening", "node", sv.env.Node, "app", l.Addr().String(), "keys", len(sv.keys))
-		if !sv.env.IsSimulated {
-			l = countingListener{l, &sv.arrivals}
+		if socket, ok := l.(*net.TCPListener); ok && !sv.env.IsSimulated {
+			l = countingListener{socket, &sv.arrivals}
 		}
 		sv.env.Life.Go(func() {
 			if err := sv.app.Serve(l); err != nil {
@@ -154,23 +153,8 @@ func (sv *Server) serveNATS(ctx context.Context) (stop func(), err error) {
 	}, nil
 }
 
-// Pause lets the HTTP calls in progress complete, and leaves further ones in the kernel's accept queue for the
-// next process. If the upgrade is abandoned, the caller must call the returned function.
-func (sv *Server) Pause(ctx context.Context) (resume func()) {
-	l, ok := sv.deps.Listener.(*tcp.PausableListener)
-	if !ok {
-		return sv.app.Pause(ctx)
-	}
-	l.Pause()
-	resumeCalls := sv.app.Pause(ctx)
-	return func() {
-		resumeCalls()
-		l.Resume()
-	}
-}
-
-// ClientPortCalls returns the number of calls in progress that have arrived on the client port.
-func (sv *Server) ClientPortCalls() int { return sv.app.OutsideCalls() }
+// API returns the server itself.
+func (sv *Server) API() *appapi.Server { return sv.app }
 
 func (sv *Server) finishCalls(ctx context.Context) error {
 	if sv.deps.IsHandingOver() {
@@ -215,13 +199,13 @@ func (sv *Server) DescribeLinks(a *clusterv1.LinksAnswer) {
 
 // countingListener counts the connections that come from other machines.
 type countingListener struct {
-	net.Listener
+	*net.TCPListener
 	remote *atomic.Uint64
 }
 
 // Accept implements net.Listener.
 func (l countingListener) Accept() (net.Conn, error) {
-	conn, err := l.Listener.Accept()
+	conn, err := l.TCPListener.Accept()
 	if err == nil && !conn.RemoteAddr().(*net.TCPAddr).IP.Equal(conn.LocalAddr().(*net.TCPAddr).IP) {
 		l.remote.Add(1)
 	}

@@ -62,6 +62,7 @@ func (up *Upgrader) HandOver(ctx context.Context, r Request) bool {
 		return true
 	}
 	closeKept(d.state)
+	up.deps.App.Resume()
 	up.state.leaving.Store(false)
 	up.env.Log.Error("upgrade failed; the old binary keeps serving", "node", up.env.Node, "err", err)
 	d.report.State, d.report.Error = api.UpgradeFailed, err.Error()
@@ -77,7 +78,8 @@ func (up *Upgrader) depart(ctx context.Context, d *departure) (err error) {
 	}
 	up.deps.Fabric.HandOffClients(ctx)
 	d.report.Moved = up.moveUncarriable(ctx, d.carrier)
-	up.deps.Fabric.HandOffClients(ctx) // some may have returned if the previous step took minutes
+	up.deps.App.EndKeepAlive(ctx)
+	up.deps.Fabric.HandOffClients(ctx) // some may have returned if the previous steps took minutes
 	if err := errors.Join(context.Cause(ctx), d.checked.Unchanged()); err != nil {
 		return err
 	}
@@ -89,7 +91,7 @@ func (up *Upgrader) depart(ctx context.Context, d *departure) (err error) {
 	up.state.process.reportPause(true)
 	calls, cancel := context.WithTimeout(ctx, callsTimeout)
 	defer cancel()
-	resumeCalls := up.deps.App.Pause(calls)
+	up.deps.App.Pause(calls)
 	resumeAccepting := d.carrier.PauseAccepting()
 	defer resumeAccepting()
 	closed := up.closeUncarriable(ctx, d.carrier)
@@ -101,7 +103,6 @@ func (up *Upgrader) depart(ctx context.Context, d *departure) (err error) {
 	}
 	if err != nil {
 		up.deps.Access.Gate.Open()
-		resumeCalls()
 		up.cancelPause()
 		up.state.process.reportPause(false)
 		return err

@@ -89,7 +89,7 @@ func (up *Upgrader) closeUncarriable(ctx context.Context, carrier transport.Carr
 				c.Kick(cause.Shutdown, actors.DefaultRetryAfter)
 			}
 		}
-		if handshakes+len(left)+up.deps.App.ClientPortCalls() == 0 {
+		if handshakes+len(left)+up.deps.App.OutsideCalls() == 0 {
 			break
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"hawser/cluster/fabric/journal"
 	"hawser/cluster/membership"
 	"hawser/cluster/presence"
-	"hawser/edge/node/appserver"
+	appapi "hawser/edge/backend/api"
 	"hawser/edge/node/clustering"
 	"hawser/edge/node/component"
 	"hawser/edge/node/config"
@@ -39,7 +39,7 @@ type Deps struct {
 	Actors    *sessions.Actors
 	Access    *access.Lists
 	Edge      *transport.Server
-	App       *appserver.Server
+	App       *appapi.Server
 	// Configured returns the configuration as the operator has written it, for a rollback.
 	Configured func() config.Config
 	// BackupTask returns the name of the backup or restore that is running, or "".
