@@ -59,11 +59,11 @@ func TestHandoverIsInvisible(t *testing.T) {
 
 // A process that gets no CPU time for a while must not give up its connections.
 func TestExportOutlastsStall(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		l := newPlainLineage(t, nil)
 		p := l.dial("ann", "kept")
 		h := l.freeze()
-		go p.conn.mailbox.Post(visit{run: func() { time.Sleep(4 * visitTimeout) }}, (*connActor)(p.conn))
+		go p.conn.mailbox.Post(visit{run: func() { <-time.After(4 * visitTimeout) }}, (*connActor)(p.conn)) // virtual time
 		synctest.Wait()
 		state := l.export(h)
 		l.replace(h)
@@ -157,7 +157,7 @@ func TestQuiesceWaitsForCommands(t *testing.T) {
 }
 
 func TestQuiesceWaitsLongerForWrites(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		l := newPlainLineage(t, nil)
 		p := l.dial("ann")
 		wantWait := func(want time.Duration) {

@@ -4,11 +4,12 @@ import (
 	"context"
 	"io"
 	"testing"
-	"testing/synctest"
+
+	"hawser/tests/testkit"
 )
 
 func TestAskLeaderRepeatsUnansweredRequest(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		s, attempts := new(Stream), 0
 		err := s.AskLeader(t.Context(), func(ctx context.Context) error {
 			if attempts++; attempts > 1 {
