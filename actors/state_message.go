@@ -14,7 +14,7 @@ const (
 	// so a frame with a single large value can exceed the limit.
 	statePartBytes = 48 << 10
 	// opOverheadBytes approximates the JSON syntax around the contents of one operation.
-	opOverheadBytes = 32
+	opOverheadBytes = 48
 	// A snapshot of at least minBaseBytes is reused after the state has changed, as long as the
 	// changes are at most 1/baseRatio of its size. See stateTopic.buildSnapshot.
 	minBaseBytes, baseRatio = 8 << 10, 16
@@ -99,6 +99,7 @@ func splitState(m *clientv1.State, opens, closes bool) *stateParts {
 		r.bytes += bytes
 		ops = ops[n:]
 	}
+	r.parts[len(r.parts)-1].Applied = m.Applied
 	if opens {
 		r.parts[0].Incarnation, r.parts[0].Snapshot = m.Incarnation, m.Snapshot
 	}

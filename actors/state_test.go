@@ -58,7 +58,7 @@ func TestStateSubscribe(t *testing.T) {
 	w, f := newStateWorld(t, nil)
 	f.write("state.a", setOp("x", "1"), setOp("y", "2"))
 	c := w.dialQuiet("ann").subscribe("state.a")
-	c.wants(stateSubscribed, `{"state":{"channel":"state.a","incarnation":"e0","seq":1,"snapshot":true,"ops":[{"op":"set","key":"x","data":1},{"op":"set","key":"y","data":2}]}}`)
+	c.wants(stateSubscribed, `{"state":{"channel":"state.a","incarnation":"e0","seq":1,"snapshot":true,"ops":[{"op":"set","key":"x","data":1,"version":1},{"op":"set","key":"y","data":2,"version":1}]}}`)
 
 	c.say(updateMessage(2, "state.a", &clientv1.Operation{Op: "delete", Key: "x"}), updateMessage(0, "state.a", &clientv1.Operation{Op: "append", Key: "t", Text: "hi"}))
 	f.report(2)
@@ -68,7 +68,7 @@ func TestStateSubscribe(t *testing.T) {
 		`{"state":{"channel":"state.a","seq":3,"ops":[{"op":"append","key":"t","text":"hi"}]}}`)
 
 	for seq, want := range map[uint64]string{
-		2: `{"state":{"channel":"state.a","incarnation":"e0","seq":3,"ops":[{"op":"set","key":"t","data":"hi","status":"streaming"}]}}`,
+		2: `{"state":{"channel":"state.a","incarnation":"e0","seq":3,"ops":[{"op":"set","key":"t","data":"hi","status":"streaming","version":3}]}}`,
 		3: `{"state":{"channel":"state.a","incarnation":"e0","seq":3}}`,
 	} {
 		back := w.dialQuiet("bob")

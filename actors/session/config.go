@@ -149,7 +149,7 @@ type Settings struct {
 // time. The "rule" function looks up a channel's rule. The "degraded" function returns the
 // reason why the node is degraded, or "" if the node is healthy.
 func NewSettings(c Config, rule func(channel string) (r *Rule, known bool), degraded func() (reason string)) *Settings {
-	s := &Settings{Config: c, rule: rule, degraded: degraded, limits: &clientv1.Limits{MessageBytes: uint64(c.MaxMessageBytes), Channels: uint32(c.MaxChannels)}}
+	s := &Settings{Config: c, rule: rule, degraded: degraded, limits: &clientv1.Limits{MessageBytes: uint64(c.MaxMessageBytes), Channels: uint32(c.MaxChannels), NumberedUpdates: true}}
 	if c.RateMessages > 0 {
 		s.limits.CommandsPerSecond, s.limits.CommandBurst = uint32(c.RateMessages), uint32(c.RateBurst)
 	}

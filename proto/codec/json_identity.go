@@ -18,6 +18,7 @@ type jsonLimits struct {
 	Channels          uint32 `json:"channels"`
 	CommandsPerSecond uint32 `json:"commands_per_second"`
 	CommandBurst      uint32 `json:"command_burst"`
+	NumberedUpdates   bool   `json:"numbered_updates"`
 }
 
 func (l *jsonLimits) proto() *clientv1.Limits {
@@ -25,7 +26,7 @@ func (l *jsonLimits) proto() *clientv1.Limits {
 		return nil
 	}
 	return &clientv1.Limits{MessageBytes: l.MessageBytes, Channels: l.Channels,
-		CommandsPerSecond: l.CommandsPerSecond, CommandBurst: l.CommandBurst}
+		CommandsPerSecond: l.CommandsPerSecond, CommandBurst: l.CommandBurst, NumberedUpdates: l.NumberedUpdates}
 }
 
 type jsonSender struct {
@@ -65,6 +66,7 @@ func (o *object) writeLimits(name string, l *clientv1.Limits) {
 	in.writeNumber("channels", uint64(l.Channels))
 	in.writeNumber("commands_per_second", uint64(l.CommandsPerSecond))
 	in.writeNumber("command_burst", uint64(l.CommandBurst))
+	in.writeFlag("numbered_updates", l.NumberedUpdates)
 	o.b = append(in.b, '}')
 }
 

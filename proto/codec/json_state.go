@@ -20,6 +20,9 @@ type jsonOperation struct {
 	Session     string  `json:"session"`
 	User        string  `json:"user"`
 	Fence       uint64  `json:"fence"`
+	Version     uint64  `json:"version"`
+	Incarnation string  `json:"incarnation"`
+	Failed      bool    `json:"failed"`
 	payload
 }
 
@@ -33,7 +36,8 @@ func (all jsonOperations) proto() []*clientv1.Operation {
 	for i := range all {
 		o := &all[i]
 		ops[i] = &clientv1.Operation{Op: o.Op, Key: o.Key, Data: o.bytes(), Text: o.Text, Offset: o.Offset, Status: o.Status,
-			TtlMs: o.TTLMs, Ephemeral: o.Ephemeral, Cancellable: o.Cancellable, Session: o.Session, User: o.User, Fence: o.Fence}
+			TtlMs: o.TTLMs, Ephemeral: o.Ephemeral, Cancellable: o.Cancellable, Session: o.Session, User: o.User, Fence: o.Fence,
+			Version: o.Version, Incarnation: o.Incarnation, Failed: o.Failed}
 	}
 	return ops
 }
@@ -42,10 +46,15 @@ type jsonUpdate struct {
 	Channel    string         `json:"channel"`
 	Ops        jsonOperations `json:"ops"`
 	IfPosition *jsonPosition  `json:"if_position"`
+	Writer     string         `json:"writer"`
+	Number     uint32         `json:"number"`
+	After      uint32         `json:"after"`
+	RetrySince *jsonPosition  `json:"retry_since"`
 }
 
 func (u *jsonUpdate) proto() *clientv1.Update {
-	return &clientv1.Update{Channel: u.Channel, Ops: u.Ops.proto(), IfPosition: u.IfPosition.proto()}
+	return &clientv1.Update{Channel: u.Channel, Ops: u.Ops.proto(), IfPosition: u.IfPosition.proto(),
+		Writer: u.Writer, Number: u.Number, After: u.After, RetrySince: u.RetrySince.proto()}
 }
 
 type jsonUpdated struct {
@@ -59,10 +68,20 @@ type jsonState struct {
 	Snapshot    bool           `json:"snapshot"`
 	Ops         jsonOperations `json:"ops"`
 	More        bool           `json:"more"`
+	Applied     []jsonApplied  `json:"applied"`
+}
+
+type jsonApplied struct {
+	Writer string `json:"writer"`
+	Number uint32 `json:"number"`
 }
 
 func (s *jsonState) proto() *clientv1.State {
-	return &clientv1.State{Channel: s.Channel, Incarnation: s.Incarnation, Seq: s.Seq, Snapshot: s.Snapshot, Ops: s.Ops.proto(), More: s.More}
+	m := &clientv1.State{Channel: s.Channel, Incarnation: s.Incarnation, Seq: s.Seq, Snapshot: s.Snapshot, Ops: s.Ops.proto(), More: s.More}
+	for _, a := range s.Applied {
+		m.Applied = append(m.Applied, &clientv1.Applied{Writer: a.Writer, Number: a.Number})
+	}
+	return m
 }
 
 func appendUpdate(b []byte, u *clientv1.Update) []byte {
@@ -70,6 +89,10 @@ func appendUpdate(b []byte, u *clientv1.Update) []byte {
 	o.writeText("channel", u.GetChannel())
 	appendList(&o, "ops", u.GetOps(), appendOperation)
 	o.writePosition("if_position", u.GetIfPosition())
+	o.writeText("writer", u.GetWriter())
+	o.writeNumber("number", uint64(u.GetNumber()))
+	o.writeNumber("after", uint64(u.GetAfter()))
+	o.writePosition("retry_since", u.GetRetrySince())
 	return append(o.b, '}')
 }
 
@@ -87,6 +110,14 @@ func appendState(b []byte, s *clientv1.State) []byte {
 	o.writeFlag("snapshot", s.GetSnapshot())
 	appendList(&o, "ops", s.GetOps(), appendOperation)
 	o.writeFlag("more", s.GetMore())
+	appendList(&o, "applied", s.GetApplied(), appendApplied)
+	return append(o.b, '}')
+}
+
+func appendApplied(b []byte, a *clientv1.Applied) []byte {
+	o := object{b: append(b, '{')}
+	o.writeText("writer", a.GetWriter())
+	o.writeNumber("number", uint64(a.GetNumber()))
 	return append(o.b, '}')
 }
 
@@ -107,5 +138,8 @@ func appendOperation(b []byte, op *clientv1.Operation) []byte {
 	o.writeText("session", op.GetSession())
 	o.writeText("user", op.GetUser())
 	o.writeNumber("fence", op.GetFence())
+	o.writeNumber("version", op.GetVersion())
+	o.writeText("incarnation", op.GetIncarnation())
+	o.writeFlag("failed", op.GetFailed())
 	return append(o.b, '}')
 }

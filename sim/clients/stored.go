@@ -173,6 +173,7 @@ var statusNames = map[statev1.Change_Status]client.Status{statev1.Change_STATUS_
 func (s *storedState) applyChange(c *statev1.Change) error {
 	e, status := s.keys[c.Key], string(statusNames[c.Status])
 	switch {
+	case c.Kind == statev1.Change_KIND_PROGRESS: // it changes no key
 	case c.Kind == statev1.Change_KIND_SET && status == "":
 		s.keys[c.Key] = &event.Entry{Value: canonicalJSON(c.Data), Session: c.Session}
 	case c.Kind == statev1.Change_KIND_SET || c.Kind == statev1.Change_KIND_APPEND && e == nil:

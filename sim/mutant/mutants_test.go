@@ -314,9 +314,9 @@ var mutants = []mutant{
 	{
 		name:   "state-condition",
 		breaks: "a conditional update is applied although the state has changed",
-		file:   "cluster/fabric/state/write.go",
-		old:    "at.Seq != version {",
-		new:    "at.Seq > version {",
+		file:   "proto/support/statemap/plan.go",
+		old:    "at.Seq != p.base.version) {",
+		new:    "at.Seq > p.base.version) {",
 		wants:  "I19",
 		tries:  on("S1", "state-converges"),
 	},

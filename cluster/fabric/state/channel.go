@@ -12,6 +12,7 @@ import (
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/statemap"
 )
 
 const (
@@ -191,6 +192,11 @@ func (c *channel) finish(r *request, p *clientv1.Position, err error) {
 	switch {
 	case err == nil && r.kind == kindUpdate:
 		s.count.updates.Add(1)
+	case errors.Is(err, statemap.ErrRepeated):
+		s.count.repeated.Add(1)
+		p, err = &clientv1.Position{Incarnation: p.Incarnation, Seq: c.log.keys.VersionAfter(r.update, r.writer)}, nil
+	case errors.Is(err, statemap.ErrForgotten):
+		s.count.forgotten.Add(1)
 	case errors.Is(err, errStorageFull) || errors.Is(err, errClientsFull):
 		s.count.refusedStorage.Add(1)
 		err = c.explainFull(err)

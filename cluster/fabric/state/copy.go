@@ -21,7 +21,7 @@ func (c *channel) apply(r *record) {
 	c.view.Unlock()
 	c.turns.handleRecord(r)
 	if len(ops) > 0 && c.isWatched() {
-		c.store.cfg.OnChange(c.tenant, &clientv1.State{Channel: c.name, Incarnation: c.epoch, Seq: r.seq, Ops: ops})
+		c.store.cfg.OnChange(c.tenant, &clientv1.State{Channel: c.name, Incarnation: c.epoch, Seq: r.seq, Ops: ops, Applied: c.log.keys.AppliedSince(r.seq - 1)})
 	}
 }
 
@@ -47,7 +47,7 @@ func (c *channel) isWatched() bool {
 // resetSnapshot discards the snapshot message. The caller must hold view for writing.
 func (c *channel) resetSnapshot() {
 	c.snapshot = sync.OnceValue(func() *clientv1.State {
-		return &clientv1.State{Channel: c.name, Incarnation: c.epoch, Seq: c.log.keys.Version(), Snapshot: true, Ops: c.log.keys.Read(nil)}
+		return &clientv1.State{Channel: c.name, Incarnation: c.epoch, Seq: c.log.keys.Version(), Snapshot: true, Ops: c.log.keys.Read(nil), Applied: c.log.keys.AppliedSince(0)}
 	})
 }
 
@@ -60,7 +60,7 @@ func (c *channel) changesSince(since *clientv1.Position) *clientv1.State {
 	}
 	if since.GetIncarnation() == c.epoch {
 		if ops, ok := c.log.keys.ChangesSince(since.Seq); ok {
-			return &clientv1.State{Channel: c.name, Incarnation: c.epoch, Seq: c.log.keys.Version(), Ops: ops}
+			return &clientv1.State{Channel: c.name, Incarnation: c.epoch, Seq: c.log.keys.Version(), Ops: ops, Applied: c.log.keys.AppliedSince(since.Seq)}
 		}
 	}
 	return c.snapshot()

@@ -41,6 +41,7 @@ func (q *quota) hasRoom(tenant string, n int, share float64) bool {
 }
 
 type counters struct {
+	repeated, forgotten                                                 atomic.Uint64
 	updates, writes, conflicts, compactions, loads, reclaimed, failures atomic.Uint64
 	refusedMemory, refusedWaiting, refusedStorage, dropped              atomic.Uint64
 }
@@ -60,6 +61,10 @@ type Stats struct {
 
 	// Number of successful updates of state channels.
 	Updates uint64 `metric:"hawser_fabric_state_updates_total"`
+	// Number of updates that a client sent again and that were not applied again. The outcome is "stored" if the first
+	// transmission had been stored, or "unknown" if the channel no longer remembered the writer.
+	Repeated  uint64 `metric:"hawser_fabric_state_repeats_total" label:"outcome=stored"`
+	Forgotten uint64 `metric:"hawser_fabric_state_repeats_total" label:"outcome=unknown"`
 	// Number of messages with changes to state channels that this node stored. One message can contain many updates.
 	Writes uint64 `metric:"hawser_fabric_state_writes_total"`
 	// Number of writes to state channels that were repeated because another node had written first.
@@ -98,6 +103,7 @@ func (s *Store) Stats() Stats {
 	}
 	return Stats{Workers: workers, StorageUsed: used, Channels: len(s.channels), MemoryBytes: s.memory.Used(), WaitingBytes: s.waiting.Used(),
 		Updates: n.updates.Load(), Writes: n.writes.Load(), Conflicts: n.conflicts.Load(), Compactions: n.compactions.Load(),
+		Repeated: n.repeated.Load(), Forgotten: n.forgotten.Load(),
 		Loads: n.loads.Load(), Reclaimed: n.reclaimed.Load(), Failures: n.failures.Load(), Dropped: n.dropped.Load(),
 		RefusedMemory: n.refusedMemory.Load(), RefusedWaiting: n.refusedWaiting.Load(), RefusedStorage: n.refusedStorage.Load()}
 }

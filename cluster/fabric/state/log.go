@@ -53,6 +53,15 @@ func decodeMessage(m *streams.Message) (*record, error) {
 	return decodeRecord(m.Seq, stored, m.Data)
 }
 
+// lastSharedChange returns the sequence number of the last record, up to r, that changed a key that is
+// not ephemeral. It returns 0 if there has been none since the channel was created or purged.
+func (r *record) lastSharedChange() uint64 {
+	if r.SharedSeq == nil && !r.Purge {
+		return r.seq
+	}
+	return r.GetSharedSeq()
+}
+
 // A channelLog is the result of applying the records of a channel.
 type channelLog struct {
 	keys *statemap.Map
@@ -60,6 +69,7 @@ type channelLog struct {
 	seq, writer, number uint64
 	written             time.Time
 	purged              bool
+	sharedSeq           uint64 // see record.lastSharedChange
 
 	bytes         int // size of the records since the last base, including the base
 	baseBytes     int // size of the last base
@@ -121,6 +131,7 @@ func (l *channelLog) apply(r *record) []*clientv1.Operation {
 	}
 	l.bytes += r.bytes + patched/patchWeight
 	l.seq, l.writer, l.number, l.written, l.purged = r.seq, r.Writer, r.Number, r.time, r.Purge
+	l.sharedSeq = r.lastSharedChange()
 	if len(r.Changes) > 0 {
 		l.receipts[r.Writer] = &statev1.Receipt{Writer: r.Writer, Number: r.Number, Seq: r.seq, Version: l.keys.Version()}
 	}
@@ -138,16 +149,16 @@ func (l *channelLog) sortedReceipts() []*statev1.Receipt {
 
 // isLong reports whether the log takes more than twice the space of its state, plus slack.
 func (l *channelLog) isLong(slack int) bool {
-	return l.bytes > 2*(l.keys.Bytes()+len(l.receipts)*receiptBytes+recordBytes)+slack
+	return l.bytes > 2*(l.keys.Bytes()+l.keys.ProgressBytes()+len(l.receipts)*receiptBytes+recordBytes)+slack
 }
 
 // exceedsBase reports whether the records after the base take more than an eighth of its space.
 func (l *channelLog) exceedsBase() bool { return l.bytes > l.baseBytes+l.baseBytes/8 }
 
 // next returns a record that follows the log. It is a base if the caller asks for one or
-// the log has no lasting base.
+// the log has no lasting base. The caller must clear SharedSeq if the changes affect shared keys.
 func (l *channelLog) next(writer, number uint64, changes []*statev1.Change, base bool) *statev1.Record {
-	r := &statev1.Record{Writer: writer, Number: number, PreviousSeq: l.seq, PreviousWriter: l.writer, PreviousNumber: l.number, Changes: changes}
+	r := &statev1.Record{Writer: writer, Number: number, PreviousSeq: l.seq, PreviousWriter: l.writer, PreviousNumber: l.number, Changes: changes, SharedSeq: new(l.sharedSeq)}
 	if base || l.seq == 0 || l.purged {
 		r.Snapshot = l.keys.Snapshot()
 		r.Snapshot.Receipts, r.Snapshot.ReceiptsAfter = l.sortedReceipts(), l.receiptsAfter

@@ -2,7 +2,6 @@ package state
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -282,7 +281,3 @@ var (
 	errClientsFull = status.Unavailable("the storage that clients can use for state channels is full; clients can only delete keys and end streaming keys")
 	errSessionFull = &status.Error{Code: 429, Message: "too many updates of this session are waiting to be stored", Temporary: true}
 )
-
-func errMoved(version uint64) error {
-	return &status.Error{Code: 409, Message: fmt.Sprintf("the state has changed since if_position; its current seq is %d", version)}
-}

@@ -25,7 +25,7 @@ const (
 	// purgeLife is how long NATS keeps a purge if nothing follows it. A node that has missed
 	// it finds the channel's subject empty, which has the same meaning.
 	purgeLife = "1m"
-	// envelopeBytes is the part of max_payload that is reserved for headers and receipts.
+	// envelopeBytes is the part of max_payload that is reserved for headers, receipts and progress.
 	envelopeBytes = 24 << 10
 )
 

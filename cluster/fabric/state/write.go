@@ -52,6 +52,9 @@ func (c *channel) write(now time.Time) error {
 	plan, a := c.plan(now, owners)
 	if !plan.IsEmpty() {
 		a.record = c.log.next(s.writer, s.numbers.Add(1), plan.Changes(), false)
+		if plan.ChangesSharedKeys() {
+			a.record.SharedSeq = nil
+		}
 		return c.send(a)
 	}
 	// Without a write, nothing shows that the results were derived from the current state.
@@ -91,16 +94,11 @@ func (c *channel) plan(now time.Time, owners []string) (*statemap.Plan, *attempt
 	if c.store.cfg.IsPaused(c.group.stream.Name) {
 		noData = status.ErrDiskShare
 	}
-	plan := c.log.keys.Plan(statemap.Options{NoData: noData, NowMs: now.UnixMilli(), LeaseMs: lease.Milliseconds(), MaxBytes: c.store.maxStateBytes(),
+	plan := c.log.keys.Plan(statemap.Options{Epoch: c.epoch, NoData: noData, NowMs: now.UnixMilli(), LeaseMs: lease.Milliseconds(), MaxBytes: c.store.maxStateBytes(),
 		NoGrowth: c.checkRoom(backendShare, errStorageFull), NoClientData: c.checkRoom(clientShare, errClientsFull)})
 	a := &attempt{epoch: c.epoch}
 	if len(c.writes) > 0 && c.writes[0].update.GetIfPosition() != nil && len(owners) == 0 && !c.hasDeadlineBy(c.writes[0].arrived) {
-		r, version := c.writes[0], c.log.keys.Version()
-		if at := r.update.IfPosition; at.Incarnation != c.epoch || at.Seq != version {
-			a.results = []error{errMoved(version)}
-		} else {
-			a.results = []error{plan.Add(r.update, r.writer)}
-		}
+		a.results = []error{plan.Add(c.writes[0].update, c.writes[0].writer)}
 		return plan, a
 	}
 	for _, session := range owners {

@@ -62,9 +62,9 @@ func (u *uplink) applyChange(f *follower, change *clientv1.State) bool {
 		return false
 	}
 	if change.Snapshot {
-		f.keys = statemap.FromOperations(change.Seq, change.Ops)
+		f.keys = statemap.FromMessage(change)
 	} else {
-		f.keys.ApplyOperations(change.Seq, change.Ops)
+		f.keys.ApplyMessage(change)
 	}
 	change.Channel = f.key.channel // prevents the home from delivering to a different channel
 	f.position, f.snapshot = &clientv1.Position{Incarnation: change.Incarnation, Seq: change.Seq}, nil
@@ -87,11 +87,13 @@ func (u *uplink) changesSince(key channelKey, since *clientv1.Position) *clientv
 	if since.GetIncarnation() == m.Incarnation {
 		var known bool
 		if m.Ops, known = f.keys.ChangesSince(since.Seq); known || since.Seq == m.Seq {
+			m.Applied = f.keys.AppliedSince(since.Seq)
 			return m
 		}
 	}
 	if f.snapshot == nil {
 		m.Snapshot, m.Ops, f.snapshot = true, f.keys.Read(nil), m
+		m.Applied = f.keys.AppliedSince(0)
 	}
 	return f.snapshot
 }

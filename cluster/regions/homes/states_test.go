@@ -90,6 +90,22 @@ func TestEphemeralKeysAwayFromHome(t *testing.T) {
 	west.awaitKeys("stays=1")
 }
 
+func TestRepeatInAnotherRegion(t *testing.T) {
+	east, west := newWorld(t).startPair()
+	first := east.update("", set("a", "1"))
+	must(t, west.watching(board))
+	increment := func(retrySince *clientv1.Position) *clientv1.Update {
+		return &clientv1.Update{Channel: board, Writer: "0123456789abcdef", Number: 1, RetrySince: retrySince, Ops: []*op{{Op: "increment", Key: "n", Data: []byte("1")}}}
+	}
+	must(t, func(done positionFunc) { east.Update(tenant, increment(nil), "s1", "ann", false, done) })
+	must(t, func(done positionFunc) { west.Update(tenant, increment(first), "s2", "ann", false, done) })
+	must(t, func(done positionFunc) { west.Sync(tenant, board, func(err error) { done(nil, err) }) })
+	got := west.ChangesSince(tenant, board, nil)
+	if formatKeys(got.Ops) != "a=1 n=1" || got.Ops[0].Version != first.Seq || len(got.Applied) != 1 || len(west.ChangesSince(tenant, board, first).Applied) != 1 {
+		t.Errorf("got %v", got)
+	}
+}
+
 func TestStateMemoryLimit(t *testing.T) {
 	east, west := newWorld(t).startPair()
 	east.update("", set("a", `"`+strings.Repeat("x", 30<<10)+`"`))

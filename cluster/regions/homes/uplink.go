@@ -42,7 +42,7 @@ func withOutcome(err error, method clusterv1.HomeMethod) error {
 	switch method {
 	case methodPublishClient, methodPublishAPI, methodPublishRaw:
 		return status.Unavailable(e.Message + "; the publication may or may not have been stored")
-	case methodUpdate:
+	case methodUpdate, methodRepeatUpdate:
 		return status.Unavailable(e.Message + "; the update may or may not have been stored")
 	case methodPurge:
 		return status.Unavailable(e.Message + "; the channel may or may not have been purged")

@@ -1922,8 +1922,8 @@ func (x *UnsubscribeResponse) GetUnreached() *Unreached {
 	return nil
 }
 
-// RefreshRequest updates the current connections. Set "expires_ms", "claims"
-// or both. When a client reconnects, the values from its token or from
+// RefreshRequest updates the current connections. Set "new_token", or at least one
+// of "expires_ms" and "claims". When a client reconnects, the values from its token or from
 // the connect hook apply again.
 type RefreshRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1940,7 +1940,11 @@ type RefreshRequest struct {
 	// not change. If auth.public_claims or auth.app_claims is set, the new claims
 	// are filtered in the same way as a token's claims. Otherwise, all claims
 	// are public.
-	Claims        []byte `protobuf:"bytes,5,opt,name=claims,proto3" json:"claims,omitempty"`
+	Claims []byte `protobuf:"bytes,5,opt,name=claims,proto3" json:"claims,omitempty"`
+	// If true, the user's existing tokens stop working. The user's connections are
+	// closed with code 4401, and the clients resume their sessions with new tokens.
+	// It requires "user", and cannot be combined with "expires_ms" or "claims".
+	NewToken      bool `protobuf:"varint,6,opt,name=new_token,json=newToken,proto3" json:"new_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2008,6 +2012,13 @@ func (x *RefreshRequest) GetClaims() []byte {
 		return x.Claims
 	}
 	return nil
+}
+
+func (x *RefreshRequest) GetNewToken() bool {
+	if x != nil {
+		return x.NewToken
+	}
+	return false
 }
 
 // RefreshResponse contains the number of sessions that were changed.
@@ -3011,7 +3022,12 @@ type StateResponse_Entry struct {
 	// For an ephemeral key, the session to which the key belongs.
 	Session string `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"`
 	// The user of that session.
-	User          string `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`
+	User string `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`
+	// The seq at which the key last changed. To make an update conditional on it,
+	// start the update with a "check" operation that has this version.
+	Version uint64 `protobuf:"varint,6,opt,name=version,proto3" json:"version,omitempty"`
+	// True if the status is "cancelled" because the writer of the text failed.
+	Failed        bool `protobuf:"varint,7,opt,name=failed,proto3" json:"failed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3079,6 +3095,20 @@ func (x *StateResponse_Entry) GetUser() string {
 		return x.User
 	}
 	return ""
+}
+
+func (x *StateResponse_Entry) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *StateResponse_Entry) GetFailed() bool {
+	if x != nil {
+		return x.Failed
+	}
+	return false
 }
 
 // Answer is the result for one channel.
@@ -3496,16 +3526,18 @@ const file_app_v1_app_proto_rawDesc = "" +
 	"\fStateRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\x12\x12\n" +
-	"\x04keys\x18\x03 \x03(\tR\x04keys\"\xfa\x01\n" +
+	"\x04keys\x18\x03 \x03(\tR\x04keys\"\xad\x02\n" +
 	"\rStateResponse\x12<\n" +
 	"\aentries\x18\x01 \x03(\v2\".hawser.app.v1.StateResponse.EntryR\aentries\x126\n" +
-	"\bposition\x18\x02 \x01(\v2\x1a.hawser.client.v1.PositionR\bposition\x1as\n" +
+	"\bposition\x18\x02 \x01(\v2\x1a.hawser.client.v1.PositionR\bposition\x1a\xa5\x01\n" +
 	"\x05Entry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x16\n" +
 	"\x06status\x18\x03 \x01(\tR\x06status\x12\x18\n" +
 	"\asession\x18\x04 \x01(\tR\asession\x12\x12\n" +
-	"\x04user\x18\x05 \x01(\tR\x04user\"C\n" +
+	"\x04user\x18\x05 \x01(\tR\x04user\x12\x18\n" +
+	"\aversion\x18\x06 \x01(\x04R\aversion\x12\x16\n" +
+	"\x06failed\x18\a \x01(\bR\x06failed\"C\n" +
 	"\x0fPresenceRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\"r\n" +
@@ -3574,14 +3606,15 @@ const file_app_v1_app_proto_rawDesc = "" +
 	"\bchannels\x18\x04 \x03(\tR\bchannels\"i\n" +
 	"\x13UnsubscribeResponse\x12\x1a\n" +
 	"\bsessions\x18\x01 \x01(\rR\bsessions\x126\n" +
-	"\tunreached\x18\x02 \x01(\v2\x18.hawser.app.v1.UnreachedR\tunreached\"\x8d\x01\n" +
+	"\tunreached\x18\x02 \x01(\v2\x18.hawser.app.v1.UnreachedR\tunreached\"\xaa\x01\n" +
 	"\x0eRefreshRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x18\n" +
 	"\asession\x18\x03 \x01(\tR\asession\x12\x1d\n" +
 	"\n" +
 	"expires_ms\x18\x04 \x01(\x04R\texpiresMs\x12\x16\n" +
-	"\x06claims\x18\x05 \x01(\fR\x06claims\"e\n" +
+	"\x06claims\x18\x05 \x01(\fR\x06claims\x12\x1b\n" +
+	"\tnew_token\x18\x06 \x01(\bR\bnewToken\"e\n" +
 	"\x0fRefreshResponse\x12\x1a\n" +
 	"\bsessions\x18\x01 \x01(\rR\bsessions\x126\n" +
 	"\tunreached\x18\x02 \x01(\v2\x18.hawser.app.v1.UnreachedR\tunreached\"Q\n" +

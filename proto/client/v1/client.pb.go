@@ -978,9 +978,12 @@ type Limits struct {
 	// The sustained rate limit, in commands per second.
 	CommandsPerSecond uint32 `protobuf:"varint,3,opt,name=commands_per_second,json=commandsPerSecond,proto3" json:"commands_per_second,omitempty"`
 	// The number of commands that may be sent in a burst.
-	CommandBurst  uint32 `protobuf:"varint,4,opt,name=command_burst,json=commandBurst,proto3" json:"command_burst,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	CommandBurst uint32 `protobuf:"varint,4,opt,name=command_burst,json=commandBurst,proto3" json:"command_burst,omitempty"`
+	// True if the node applies an update that has a writer at most once. Other
+	// nodes ignore the writer. Since 1.6.
+	NumberedUpdates bool `protobuf:"varint,5,opt,name=numbered_updates,json=numberedUpdates,proto3" json:"numbered_updates,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Limits) Reset() {
@@ -1039,6 +1042,13 @@ func (x *Limits) GetCommandBurst() uint32 {
 		return x.CommandBurst
 	}
 	return 0
+}
+
+func (x *Limits) GetNumberedUpdates() bool {
+	if x != nil {
+		return x.NumberedUpdates
+	}
+	return false
 }
 
 // Subscribe starts a subscription to a channel.
@@ -3080,12 +3090,14 @@ func (x *Degraded) GetReason() string {
 // Operation changes one key of a state channel. Since 1.4.
 type Operation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One of "set", "patch", "append", "end" and "delete".
+	// One of "set", "patch", "append", "end" and "delete". Since 1.6, an update can
+	// also contain "increment" and "check", which the server never sends.
 	Op string `protobuf:"bytes,1,opt,name=op,proto3" json:"op,omitempty"`
 	// The key, which consists of 1 to 255 bytes of UTF-8.
 	Key string `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	// For "set", the new value, which must be JSON. For "patch", a JSON merge
-	// patch (RFC 7396) for a key whose value is an object.
+	// patch (RFC 7396) for a key whose value is an object. For "increment", the
+	// JSON number to add.
 	Data []byte `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
 	// For "append", the text to add to the key's value, which is a string. The
 	// first append creates the key with the status "streaming".
@@ -3099,7 +3111,7 @@ type Operation struct {
 	// also sets this field in a "set" operation for a key that was created by
 	// "append", where the value can also be "streaming".
 	Status string `protobuf:"bytes,6,opt,name=status,proto3" json:"status,omitempty"`
-	// For "set", "patch" and "append", the number of milliseconds after which the
+	// For "set", "patch", "increment" and "append", the milliseconds after which the
 	// key is deleted. If it is 0, "set" removes any earlier expiry and the other
 	// operations keep it. For "append", the time starts when the key ends. The
 	// server omits this field.
@@ -3120,7 +3132,18 @@ type Operation struct {
 	// For "append" and "end", the seq of the position that the writer's first
 	// append returned. If it is not 0, the operation fails with error 410 if the
 	// key has been deleted or replaced since then. The server omits this field.
-	Fence         uint64 `protobuf:"varint,12,opt,name=fence,proto3" json:"fence,omitempty"`
+	Fence uint64 `protobuf:"varint,12,opt,name=fence,proto3" json:"fence,omitempty"`
+	// For "check", the update fails with error 409 unless the key exists and has not
+	// changed after this version. If it is 0, the key must not exist. In an operation
+	// from the server, it is the seq at which the key last changed, and 0 stands for
+	// the seq of the message. Since 1.6.
+	Version uint64 `protobuf:"varint,13,opt,name=version,proto3" json:"version,omitempty"`
+	// For "check", the epoch to which the version belongs. If it is set, the check
+	// fails in any other epoch. Since 1.6.
+	Incarnation string `protobuf:"bytes,14,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	// With the status "cancelled", true if the text is incomplete because its writer
+	// failed, and not because someone stopped it. Since 1.6.
+	Failed        bool `protobuf:"varint,15,opt,name=failed,proto3" json:"failed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3239,6 +3262,27 @@ func (x *Operation) GetFence() uint64 {
 	return 0
 }
 
+func (x *Operation) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *Operation) GetIncarnation() string {
+	if x != nil {
+		return x.Incarnation
+	}
+	return ""
+}
+
+func (x *Operation) GetFailed() bool {
+	if x != nil {
+		return x.Failed
+	}
+	return false
+}
+
 // Update applies operations to a state channel, either all of them or none.
 // Like Publish, it gets a response with id 0 only if it fails. Since 1.4.
 type Update struct {
@@ -3248,7 +3292,20 @@ type Update struct {
 	Ops []*Operation `protobuf:"bytes,2,rep,name=ops,proto3" json:"ops,omitempty"`
 	// If set, the update fails with error 409 if the state has changed since this
 	// position.
-	IfPosition    *Position `protobuf:"bytes,3,opt,name=if_position,json=ifPosition,proto3" json:"if_position,omitempty"`
+	IfPosition *Position `protobuf:"bytes,3,opt,name=if_position,json=ifPosition,proto3" json:"if_position,omitempty"`
+	// A random name for a sequence of updates to this channel, which makes it safe to
+	// repeat them. It has 16 to 64 letters, digits, hyphens or underscores. Since 1.6.
+	Writer string `protobuf:"bytes,4,opt,name=writer,proto3" json:"writer,omitempty"`
+	// Increases with each update of the writer, starting at 1. If this or a higher
+	// number has been applied, the update succeeds without effect. Since 1.6.
+	Number uint32 `protobuf:"varint,5,opt,name=number,proto3" json:"number,omitempty"`
+	// The number of the writer's latest earlier update that has no final response
+	// yet. Unless it has been applied, this update fails with error 425. Since 1.6.
+	After uint32 `protobuf:"varint,6,opt,name=after,proto3" json:"after,omitempty"`
+	// Set if an earlier transmission may have been applied. It is a position that the
+	// client knew before the first transmission, or empty. The update fails with
+	// error 412 if the server can no longer tell whether it was applied. Since 1.6.
+	RetrySince    *Position `protobuf:"bytes,7,opt,name=retry_since,json=retrySince,proto3" json:"retry_since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3300,6 +3357,34 @@ func (x *Update) GetOps() []*Operation {
 func (x *Update) GetIfPosition() *Position {
 	if x != nil {
 		return x.IfPosition
+	}
+	return nil
+}
+
+func (x *Update) GetWriter() string {
+	if x != nil {
+		return x.Writer
+	}
+	return ""
+}
+
+func (x *Update) GetNumber() uint32 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *Update) GetAfter() uint32 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *Update) GetRetrySince() *Position {
+	if x != nil {
+		return x.RetrySince
 	}
 	return nil
 }
@@ -3372,7 +3457,10 @@ type State struct {
 	// client applies all parts together when the last part arrives, and takes the
 	// seq from that part. Only the first part has the incarnation and snapshot
 	// fields.
-	More          bool `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`
+	More bool `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`
+	// The numbered updates that the state includes after this message. Only writers
+	// that have used "increment" or "append" are listed. Since 1.6.
+	Applied       []*Applied `protobuf:"bytes,7,rep,name=applied,proto3" json:"applied,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3449,6 +3537,69 @@ func (x *State) GetMore() bool {
 	return false
 }
 
+func (x *State) GetApplied() []*Applied {
+	if x != nil {
+		return x.Applied
+	}
+	return nil
+}
+
+// Applied lets a client that displays its pending updates stop doing so at the
+// moment when the state includes them. Since 1.6.
+type Applied struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The first 8 characters of Update.writer.
+	Writer string `protobuf:"bytes,1,opt,name=writer,proto3" json:"writer,omitempty"`
+	// The highest number of that writer that has been applied.
+	Number        uint32 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Applied) Reset() {
+	*x = Applied{}
+	mi := &file_client_v1_client_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Applied) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Applied) ProtoMessage() {}
+
+func (x *Applied) ProtoReflect() protoreflect.Message {
+	mi := &file_client_v1_client_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Applied.ProtoReflect.Descriptor instead.
+func (*Applied) Descriptor() ([]byte, []int) {
+	return file_client_v1_client_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *Applied) GetWriter() string {
+	if x != nil {
+		return x.Writer
+	}
+	return ""
+}
+
+func (x *Applied) GetNumber() uint32 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
 var File_client_v1_client_proto protoreflect.FileDescriptor
 
 const file_client_v1_client_proto_rawDesc = "" +
@@ -3523,12 +3674,13 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"\n" +
 	"expires_ms\x18\t \x01(\x04R\texpiresMs\x120\n" +
 	"\x06limits\x18\n" +
-	" \x01(\v2\x18.hawser.client.v1.LimitsR\x06limits\"\x9e\x01\n" +
+	" \x01(\v2\x18.hawser.client.v1.LimitsR\x06limits\"\xc9\x01\n" +
 	"\x06Limits\x12#\n" +
 	"\rmessage_bytes\x18\x01 \x01(\x04R\fmessageBytes\x12\x1a\n" +
 	"\bchannels\x18\x02 \x01(\rR\bchannels\x12.\n" +
 	"\x13commands_per_second\x18\x03 \x01(\rR\x11commandsPerSecond\x12#\n" +
-	"\rcommand_burst\x18\x04 \x01(\rR\fcommandBurst\"\x82\x02\n" +
+	"\rcommand_burst\x18\x04 \x01(\rR\fcommandBurst\x12)\n" +
+	"\x10numbered_updates\x18\x05 \x01(\bR\x0fnumberedUpdates\"\x82\x02\n" +
 	"\tSubscribe\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.hawser.client.v1.PositionR\x05since\x12\x1a\n" +
@@ -3668,7 +3820,7 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"\ttruncated\x18\a \x01(\bR\ttruncated\"2\n" +
 	"\bDegraded\x12\x0e\n" +
 	"\x02on\x18\x01 \x01(\bR\x02on\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xb0\x02\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x84\x03\n" +
 	"\tOperation\x12\x0e\n" +
 	"\x02op\x18\x01 \x01(\tR\x02op\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x12\n" +
@@ -3682,22 +3834,34 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"\asession\x18\n" +
 	" \x01(\tR\asession\x12\x12\n" +
 	"\x04user\x18\v \x01(\tR\x04user\x12\x14\n" +
-	"\x05fence\x18\f \x01(\x04R\x05fenceB\t\n" +
-	"\a_offset\"\x8e\x01\n" +
+	"\x05fence\x18\f \x01(\x04R\x05fence\x12\x18\n" +
+	"\aversion\x18\r \x01(\x04R\aversion\x12 \n" +
+	"\vincarnation\x18\x0e \x01(\tR\vincarnation\x12\x16\n" +
+	"\x06failed\x18\x0f \x01(\bR\x06failedB\t\n" +
+	"\a_offset\"\x91\x02\n" +
 	"\x06Update\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12-\n" +
 	"\x03ops\x18\x02 \x03(\v2\x1b.hawser.client.v1.OperationR\x03ops\x12;\n" +
 	"\vif_position\x18\x03 \x01(\v2\x1a.hawser.client.v1.PositionR\n" +
-	"ifPosition\"A\n" +
+	"ifPosition\x12\x16\n" +
+	"\x06writer\x18\x04 \x01(\tR\x06writer\x12\x16\n" +
+	"\x06number\x18\x05 \x01(\rR\x06number\x12\x14\n" +
+	"\x05after\x18\x06 \x01(\rR\x05after\x12;\n" +
+	"\vretry_since\x18\a \x01(\v2\x1a.hawser.client.v1.PositionR\n" +
+	"retrySince\"A\n" +
 	"\aUpdated\x126\n" +
-	"\bposition\x18\x01 \x01(\v2\x1a.hawser.client.v1.PositionR\bposition\"\xb4\x01\n" +
+	"\bposition\x18\x01 \x01(\v2\x1a.hawser.client.v1.PositionR\bposition\"\xe9\x01\n" +
 	"\x05State\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\tR\vincarnation\x12\x10\n" +
 	"\x03seq\x18\x03 \x01(\x04R\x03seq\x12\x1a\n" +
 	"\bsnapshot\x18\x04 \x01(\bR\bsnapshot\x12-\n" +
 	"\x03ops\x18\x05 \x03(\v2\x1b.hawser.client.v1.OperationR\x03ops\x12\x12\n" +
-	"\x04more\x18\x06 \x01(\bR\x04moreB!Z\x1fhawser/proto/client/v1;clientv1b\x06proto3"
+	"\x04more\x18\x06 \x01(\bR\x04more\x123\n" +
+	"\aapplied\x18\a \x03(\v2\x19.hawser.client.v1.AppliedR\aapplied\"9\n" +
+	"\aApplied\x12\x16\n" +
+	"\x06writer\x18\x01 \x01(\tR\x06writer\x12\x16\n" +
+	"\x06number\x18\x02 \x01(\rR\x06numberB!Z\x1fhawser/proto/client/v1;clientv1b\x06proto3"
 
 var (
 	file_client_v1_client_proto_rawDescOnce sync.Once
@@ -3711,7 +3875,7 @@ func file_client_v1_client_proto_rawDescGZIP() []byte {
 	return file_client_v1_client_proto_rawDescData
 }
 
-var file_client_v1_client_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_client_v1_client_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_client_v1_client_proto_goTypes = []any{
 	(*ClientMessage)(nil), // 0: hawser.client.v1.ClientMessage
 	(*ServerMessage)(nil), // 1: hawser.client.v1.ServerMessage
@@ -3753,8 +3917,9 @@ var file_client_v1_client_proto_goTypes = []any{
 	(*Update)(nil),        // 37: hawser.client.v1.Update
 	(*Updated)(nil),       // 38: hawser.client.v1.Updated
 	(*State)(nil),         // 39: hawser.client.v1.State
-	nil,                   // 40: hawser.client.v1.Publish.TagsEntry
-	nil,                   // 41: hawser.client.v1.Publication.TagsEntry
+	(*Applied)(nil),       // 40: hawser.client.v1.Applied
+	nil,                   // 41: hawser.client.v1.Publish.TagsEntry
+	nil,                   // 42: hawser.client.v1.Publication.TagsEntry
 }
 var file_client_v1_client_proto_depIdxs = []int32{
 	3,  // 0: hawser.client.v1.ClientMessage.connect:type_name -> hawser.client.v1.Connect
@@ -3794,10 +3959,10 @@ var file_client_v1_client_proto_depIdxs = []int32{
 	7,  // 34: hawser.client.v1.Subscribe.filter:type_name -> hawser.client.v1.Condition
 	2,  // 35: hawser.client.v1.Subscribed.position:type_name -> hawser.client.v1.Position
 	25, // 36: hawser.client.v1.Unsubscribed.error:type_name -> hawser.client.v1.Error
-	40, // 37: hawser.client.v1.Publish.tags:type_name -> hawser.client.v1.Publish.TagsEntry
+	41, // 37: hawser.client.v1.Publish.tags:type_name -> hawser.client.v1.Publish.TagsEntry
 	2,  // 38: hawser.client.v1.Published.position:type_name -> hawser.client.v1.Position
 	21, // 39: hawser.client.v1.Publication.sender:type_name -> hawser.client.v1.Sender
-	41, // 40: hawser.client.v1.Publication.tags:type_name -> hawser.client.v1.Publication.TagsEntry
+	42, // 40: hawser.client.v1.Publication.tags:type_name -> hawser.client.v1.Publication.TagsEntry
 	27, // 41: hawser.client.v1.MemberChanged.member:type_name -> hawser.client.v1.Member
 	27, // 42: hawser.client.v1.Presence.members:type_name -> hawser.client.v1.Member
 	27, // 43: hawser.client.v1.Join.member:type_name -> hawser.client.v1.Member
@@ -3810,13 +3975,15 @@ var file_client_v1_client_proto_depIdxs = []int32{
 	2,  // 50: hawser.client.v1.History.earlier:type_name -> hawser.client.v1.Position
 	36, // 51: hawser.client.v1.Update.ops:type_name -> hawser.client.v1.Operation
 	2,  // 52: hawser.client.v1.Update.if_position:type_name -> hawser.client.v1.Position
-	2,  // 53: hawser.client.v1.Updated.position:type_name -> hawser.client.v1.Position
-	36, // 54: hawser.client.v1.State.ops:type_name -> hawser.client.v1.Operation
-	55, // [55:55] is the sub-list for method output_type
-	55, // [55:55] is the sub-list for method input_type
-	55, // [55:55] is the sub-list for extension type_name
-	55, // [55:55] is the sub-list for extension extendee
-	0,  // [0:55] is the sub-list for field type_name
+	2,  // 53: hawser.client.v1.Update.retry_since:type_name -> hawser.client.v1.Position
+	2,  // 54: hawser.client.v1.Updated.position:type_name -> hawser.client.v1.Position
+	36, // 55: hawser.client.v1.State.ops:type_name -> hawser.client.v1.Operation
+	40, // 56: hawser.client.v1.State.applied:type_name -> hawser.client.v1.Applied
+	57, // [57:57] is the sub-list for method output_type
+	57, // [57:57] is the sub-list for method input_type
+	57, // [57:57] is the sub-list for extension type_name
+	57, // [57:57] is the sub-list for extension extendee
+	0,  // [0:57] is the sub-list for field type_name
 }
 
 func init() { file_client_v1_client_proto_init() }
@@ -3867,7 +4034,7 @@ func file_client_v1_client_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_client_v1_client_proto_rawDesc), len(file_client_v1_client_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   42,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -49,6 +49,9 @@ const (
 	HomeMethod_HOME_METHOD_SYNC           HomeMethod = 12
 	HomeMethod_HOME_METHOD_UPDATE         HomeMethod = 13
 	HomeMethod_HOME_METHOD_READ           HomeMethod = 14
+	// An update with retry_since. A home that would apply it twice rejects the method.
+	// Since 1.6.
+	HomeMethod_HOME_METHOD_REPEAT_UPDATE HomeMethod = 15
 )
 
 // Enum value maps for HomeMethod.
@@ -69,6 +72,7 @@ var (
 		12: "HOME_METHOD_SYNC",
 		13: "HOME_METHOD_UPDATE",
 		14: "HOME_METHOD_READ",
+		15: "HOME_METHOD_REPEAT_UPDATE",
 	}
 	HomeMethod_value = map[string]int32{
 		"HOME_METHOD_UNSPECIFIED":    0,
@@ -86,6 +90,7 @@ var (
 		"HOME_METHOD_SYNC":           12,
 		"HOME_METHOD_UPDATE":         13,
 		"HOME_METHOD_READ":           14,
+		"HOME_METHOD_REPEAT_UPDATE":  15,
 	}
 )
 
@@ -731,7 +736,7 @@ const file_cluster_v1_home_proto_rawDesc = "" +
 	"\x04page\x18\b \x01(\v2\x19.hawser.client.v1.HistoryR\x04page\x12-\n" +
 	"\x05state\x18\t \x01(\v2\x17.hawser.client.v1.StateR\x05state\x12\x10\n" +
 	"\x03ack\x18\n" +
-	" \x01(\fR\x03ack*\x8b\x03\n" +
+	" \x01(\fR\x03ack*\xaa\x03\n" +
 	"\n" +
 	"HomeMethod\x12\x1b\n" +
 	"\x17HOME_METHOD_UNSPECIFIED\x10\x00\x12\x19\n" +
@@ -749,7 +754,8 @@ const file_cluster_v1_home_proto_rawDesc = "" +
 	"\x17HOME_METHOD_PUBLISH_RAW\x10\v\x12\x14\n" +
 	"\x10HOME_METHOD_SYNC\x10\f\x12\x16\n" +
 	"\x12HOME_METHOD_UPDATE\x10\r\x12\x14\n" +
-	"\x10HOME_METHOD_READ\x10\x0e*\xf6\x01\n" +
+	"\x10HOME_METHOD_READ\x10\x0e\x12\x1d\n" +
+	"\x19HOME_METHOD_REPEAT_UPDATE\x10\x0f*\xf6\x01\n" +
 	"\rHomeEventKind\x12\x1f\n" +
 	"\x1bHOME_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16HOME_EVENT_KIND_RESULT\x10\x01\x12\x1f\n" +

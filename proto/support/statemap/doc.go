@@ -12,6 +12,9 @@
 //     after they have been stored. Every node that applies the same changes has the same Map.
 //   - The version of a Map is the sequence number of the last changes that were visible to
 //     clients. It is the offset of the channel's position.
+//   - The version of a key is the sequence number of its last visible change.
+//   - A numbered update has a writer and a number. The progress of a writer is the highest
+//     number that has been applied. It is stored with the changes, so a repeat has no effect.
 //   - A key can have two deadlines. At its expiry, the key is deleted. At the end of its
 //     lease, an ephemeral key is deleted and a streaming key is cancelled. A deadline has no
 //     effect until Plan.Expire converts it to a change, so nodes need not agree on the time.

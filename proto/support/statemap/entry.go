@@ -34,6 +34,7 @@ type value struct {
 	patched       bool // data is the result of a patch
 	status        statev1.Change_Status
 	cancellable   bool
+	failed        bool // the key is cancelled because its writer failed
 	session, user string
 	deadlines     [2]int64 // 0 if there is none
 	ttlMs         int64    // of a streaming key, whose expiry is set when it ends
@@ -66,7 +67,7 @@ func (v *value) overhead() int {
 
 // change returns a change that gives a key the status and the deadlines of v.
 func (v *value) change(kind statev1.Change_Kind, key string, data []byte) *statev1.Change {
-	c := &statev1.Change{Kind: kind, Key: key, Data: data, Status: v.status, Cancellable: v.cancellable,
+	c := &statev1.Change{Kind: kind, Key: key, Data: data, Status: v.status, Cancellable: v.cancellable, Failed: v.failed,
 		ExpiresMs: v.deadlines[expiry], LeaseMs: v.deadlines[lease], TtlMs: v.ttlMs}
 	if kind == statev1.Change_KIND_SET {
 		c.Session, c.User = v.session, v.user
@@ -78,7 +79,7 @@ func (v *value) change(kind statev1.Change_Kind, key string, data []byte) *state
 func (v *value) operation(key string) *clientv1.Operation {
 	op := &clientv1.Operation{Op: OpSet, Key: key, Data: v.data, Session: v.session, User: v.user}
 	if v.status != notStream {
-		op.Data, op.Status = quote(v.data), statusNames[v.status]
+		op.Data, op.Status, op.Failed = quote(v.data), statusNames[v.status], v.failed
 	}
 	return op
 }
@@ -98,6 +99,13 @@ type entry struct {
 	version uint64        // when the key last changed visibly
 	element *list.Element // in Map.live or Map.deleted
 	index   [2]int        // positions in Map.due, for the deadlines that are set
+}
+
+// versionedOperation returns the "set" operation for a message that may be newer than the key.
+func (e *entry) versionedOperation() *clientv1.Operation {
+	op := e.operation(e.key)
+	op.Version = e.version
+	return op
 }
 
 // A deadlineHeap orders entries by one of their deadlines.

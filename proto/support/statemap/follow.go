@@ -1,6 +1,7 @@
 package statemap
 
 import (
+	"cmp"
 	"encoding/json"
 
 	clientv1 "hawser/proto/client/v1"
@@ -13,20 +14,31 @@ var (
 	statusesByName = map[string]statev1.Change_Status{Streaming: streaming, Done: done, Cancelled: cancelled}
 )
 
-// FromOperations returns a Map with the keys of a snapshot that another Map has produced for
+// FromMessage returns a Map with the keys of a snapshot that another Map has produced for
 // clients. The result has no deadlines, so it can be read but must not be used to plan updates.
-func FromOperations(version uint64, ops []*clientv1.Operation) *Map {
-	return New(&statev1.Snapshot{Version: version, Entries: changesOf(ops)})
+func FromMessage(snapshot *clientv1.State) *Map {
+	m := New(&statev1.Snapshot{Version: snapshot.Seq})
+	m.ApplyMessage(snapshot)
+	return m
 }
 
-// ApplyOperations is like Apply, but takes the operations that another Map has produced for clients.
-func (m *Map) ApplyOperations(seq uint64, ops []*clientv1.Operation) { m.Apply(seq, changesOf(ops)) }
+// ApplyMessage is like Apply, but takes a message that another Map has produced for clients.
+func (m *Map) ApplyMessage(s *clientv1.State) {
+	for i, c := range changesOf(s.Ops) {
+		if m.applyChange(cmp.Or(s.Ops[i].Version, s.Seq), c) {
+			m.version = s.Seq
+		}
+	}
+	for _, a := range s.Applied {
+		m.progress.record(s.Seq, &statev1.Progress{Id: writerID("", a.Writer), Number: a.Number, Tag: a.Writer})
+	}
+}
 
 // changesOf reverses Map.operationOf.
 func changesOf(ops []*clientv1.Operation) []*statev1.Change {
 	changes := make([]*statev1.Change, len(ops))
 	for i, op := range ops {
-		c := &statev1.Change{Kind: kindsByName[op.Op], Key: op.Key, Data: op.Data, Status: statusesByName[op.Status], Session: op.Session, User: op.User}
+		c := &statev1.Change{Kind: kindsByName[op.Op], Key: op.Key, Data: op.Data, Status: statusesByName[op.Status], Failed: op.Failed, Session: op.Session, User: op.User}
 		switch {
 		case op.Op == OpAppend:
 			c.Data, c.Status = []byte(op.Text), streaming

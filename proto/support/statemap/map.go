@@ -30,6 +30,7 @@ type Map struct {
 	bytes      int
 	version    uint64
 	floor      uint64 // oldest version after which all changes are known
+	progress   progressTable
 }
 
 // New returns the Map that a snapshot describes. It is empty if s is nil.
@@ -37,8 +38,15 @@ func New(s *statev1.Snapshot) *Map {
 	m := &Map{entries: make(map[string]*entry, len(s.GetEntries())), tombstones: map[string]*entry{}, owned: map[string]map[string]*entry{},
 		version: s.GetVersion(), floor: s.GetVersion()}
 	m.due[lease].which = lease
-	for _, c := range s.GetEntries() {
-		m.applyChange(m.version, c)
+	m.progress = newProgressTable(s)
+	var version uint64
+	for i, c := range s.GetEntries() {
+		if i < len(s.VersionSteps) {
+			version += s.VersionSteps[i]
+		} else {
+			version = m.version
+		}
+		m.applyChange(version, c)
 	}
 	return m
 }
@@ -46,11 +54,14 @@ func New(s *statev1.Snapshot) *Map {
 // Snapshot returns the stored form of the Map.
 func (m *Map) Snapshot() *statev1.Snapshot {
 	s := &statev1.Snapshot{Version: m.version, Entries: make([]*statev1.Change, 0, len(m.entries))}
+	s.Progress, s.ProgressAfter = slices.Clone(m.progress.writers), new(m.progress.after)
+	var previous uint64
 	for at := m.live.Front(); at != nil; at = at.Next() {
 		e := at.Value.(*entry)
 		c := e.change(statev1.Change_KIND_SET, e.key, e.data)
 		c.CreatedSeq = e.created
 		s.Entries = append(s.Entries, c)
+		s.VersionSteps, previous = append(s.VersionSteps, e.version-previous), e.version
 	}
 	return s
 }
@@ -79,7 +90,7 @@ func (m *Map) Bytes() int { return m.bytes }
 
 // MemoryBytes estimates the memory that the Map takes.
 func (m *Map) MemoryBytes() int {
-	return m.bytes + len(m.entries)*entryMemoryBytes + len(m.tombstones)*(entryMemoryBytes+MaxKeyBytes)
+	return m.bytes + len(m.entries)*entryMemoryBytes + len(m.tombstones)*(entryMemoryBytes+MaxKeyBytes) + len(m.progress.writers)*progressMemoryBytes
 }
 
 // NextDeadlines returns the earliest expiry and the earliest end of a lease. Each is 0 if no
@@ -111,6 +122,10 @@ func (m *Map) CheckStreaming(key string) error {
 // the values that it has patched.
 func (m *Map) Apply(seq uint64, changes []*statev1.Change) (ops []*clientv1.Operation, patchedBytes int) {
 	for _, c := range changes {
+		if c.Kind == statev1.Change_KIND_PROGRESS {
+			m.progress.record(seq, c.Progress)
+			continue
+		}
 		if e := m.entries[c.Key]; e != nil && c.Kind == statev1.Change_KIND_PATCH {
 			patchedBytes += len(e.data)
 		}
@@ -130,7 +145,7 @@ func (m *Map) operationOf(c *statev1.Change) *clientv1.Operation {
 	case statev1.Change_KIND_APPEND:
 		return &clientv1.Operation{Op: OpAppend, Key: c.Key, Text: string(c.Data)}
 	case statev1.Change_KIND_END:
-		return &clientv1.Operation{Op: OpEnd, Key: c.Key, Status: statusNames[c.Status]}
+		return &clientv1.Operation{Op: OpEnd, Key: c.Key, Status: statusNames[c.Status], Failed: c.Failed}
 	case statev1.Change_KIND_DELETE:
 		return &clientv1.Operation{Op: OpDelete, Key: c.Key}
 	}
@@ -141,7 +156,7 @@ func (m *Map) operationOf(c *statev1.Change) *clientv1.Operation {
 // does not fit the state, which only a damaged log can contain.
 func (m *Map) applyChange(seq uint64, c *statev1.Change) (visible bool) {
 	e := m.entries[c.Key]
-	v := value{data: c.Data, status: c.Status, cancellable: c.Cancellable, session: c.Session, user: c.User, ttlMs: c.TtlMs}
+	v := value{data: c.Data, status: c.Status, cancellable: c.Cancellable, failed: c.Failed, session: c.Session, user: c.User, ttlMs: c.TtlMs}
 	if c.Status != notStream {
 		v.created = cmp.Or(c.CreatedSeq, seq)
 	}
@@ -247,7 +262,7 @@ func (m *Map) Read(keys []string) []*clientv1.Operation {
 	ops := make([]*clientv1.Operation, 0, min(len(keys), len(m.entries)))
 	for _, key := range keys {
 		if e := m.entries[key]; e != nil {
-			ops = append(ops, e.operation(key))
+			ops = append(ops, e.versionedOperation())
 		}
 	}
 	return ops
@@ -262,7 +277,7 @@ func (m *Map) ChangesSince(version uint64) (ops []*clientv1.Operation, ok bool) 
 	}
 	for at := m.live.Back(); at != nil && at.Value.(*entry).version > version; at = at.Prev() {
 		e := at.Value.(*entry)
-		ops = append(ops, e.operation(e.key))
+		ops = append(ops, e.versionedOperation())
 	}
 	for at := m.deleted.Back(); at != nil && at.Value.(*entry).version > version; at = at.Prev() {
 		ops = append(ops, &clientv1.Operation{Op: OpDelete, Key: at.Value.(*entry).key})

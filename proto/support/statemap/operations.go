@@ -21,10 +21,12 @@ func (p *Plan) addOperation(op *clientv1.Operation, w Writer) error {
 		return errReplaced(op.Key)
 	case w.CancelOnly && !d.exists && op.Op == OpEnd:
 		return failf(status.Conflict, "cannot cancel key %q because it does not exist", op.Key)
-	case w.CancelOnly && (op.Op != OpEnd || op.Status != Cancelled || !d.cancellable):
+	case w.CancelOnly && (op.Op != OpEnd || op.Status != Cancelled || op.Failed || !d.cancellable):
 		return failf(status.Forbidden, "permission denied: this client may only cancel keys that were created as cancellable")
+	case op.Op == OpCheck:
+		return p.checkVersion(op, d)
 	case w.Session != "" && d.session != "" && d.session != w.Session:
-		return failf(status.Forbidden, "key %q belongs to another session", op.Key)
+		return failf(status.Forbidden, "key %q belongs to another session until that session leaves or its lease expires; include the session id in the names of ephemeral keys", op.Key)
 	case d.exists && d.status == notStream && (op.Op == OpAppend || op.Op == OpEnd):
 		return failf(status.Conflict, "cannot %s key %q because it was not created by an append", op.Op, op.Key)
 	case d.exists && op.Ephemeral && w.Session != d.session:
@@ -39,6 +41,8 @@ func (p *Plan) addOperation(op *clientv1.Operation, w Writer) error {
 		return p.addSet(op, w)
 	case OpPatch:
 		return p.addPatch(op, d)
+	case OpIncrement:
+		return p.addIncrement(op, d)
 	case OpAppend:
 		return p.addAppend(op, d)
 	case OpEnd:
@@ -77,6 +81,39 @@ func (p *Plan) addPatch(op *clientv1.Operation, d draft) error {
 	}
 	p.setExpiry(&d, op)
 	p.put(op.Key, d, statev1.Change_KIND_PATCH, op.Data)
+	return nil
+}
+
+// checkVersion accepts any position since the key's last change. A node does not know the exact
+// version of a key that it has loaded from a snapshot of an earlier release.
+func (p *Plan) checkVersion(op *clientv1.Operation, d draft) error {
+	switch {
+	case op.Version == 0 && d.exists:
+		return failf(status.Conflict, "key %q already exists", op.Key)
+	case op.Version == 0:
+		return nil
+	case !d.exists:
+		return failf(status.Conflict, "key %q does not exist", op.Key)
+	case d.version > op.Version || op.Version > p.base.version || op.Incarnation != "" && op.Incarnation != p.options.Epoch:
+		return failf(status.Conflict, "key %q has changed since version %d", op.Key, op.Version)
+	}
+	return nil
+}
+
+// addIncrement records the sum as a set, which every release and every client can apply.
+func (p *Plan) addIncrement(op *clientv1.Operation, d draft) error {
+	if !d.exists {
+		d.exists, d.data = true, []byte("0")
+	}
+	err := errNotNumber
+	if d.status == notStream {
+		d.data, err = addNumbers(d.data, op.Data)
+	}
+	if err != nil {
+		return failf(status.Conflict, "cannot increment key %q because %v", op.Key, err)
+	}
+	p.setExpiry(&d, op)
+	p.put(op.Key, d, statev1.Change_KIND_SET, d.data)
 	return nil
 }
 
@@ -141,8 +178,9 @@ func (p *Plan) addEnd(op *clientv1.Operation, d draft) error {
 	case differs:
 		return failf(status.Conflict, "cannot end key %q at offset %d because its length is %d bytes", op.Key, *op.Offset, d.length())
 	case !d.exists:
-		p.put(op.Key, draft{exists: true, value: value{status: final, created: createdInPlan}}, statev1.Change_KIND_SET, nil)
+		p.put(op.Key, draft{exists: true, value: value{status: final, failed: op.Failed, created: createdInPlan}}, statev1.Change_KIND_SET, nil)
 	case d.status == streaming:
+		d.failed = op.Failed
 		p.end(op.Key, d, final)
 	case d.status == cancelled && final == done:
 		return errEnded(op.Key, d.status)

@@ -25,6 +25,7 @@ type Writer struct {
 
 // Options are the inputs of a Plan other than the Map.
 type Options struct {
+	Epoch          string // of the Map's positions
 	NowMs, LeaseMs int64
 	MaxBytes       int // limit for the state and for the changes of the Plan
 	// NoGrowth, if it is not nil, is the error for each update that would increase the size
@@ -45,6 +46,7 @@ type Plan struct {
 	drafts  map[string]draft // the keys that the Plan has changed
 	changes []*statev1.Change
 	totals
+	progress progressTable // of the writers whose updates the Plan has accepted
 
 	ephemeral   map[string][]string // the ephemeral keys that each session has tried to set in the Plan
 	streamed    map[string]bool     // the keys of the appends that the Plan has accepted
@@ -53,13 +55,15 @@ type Plan struct {
 
 type totals struct {
 	stateBytes, changeBytes, patchedBytes int
+	shared                                bool // a key that is not ephemeral has changed
 }
 
 // A draft is the value that a key will have after the changes of a Plan.
 type draft struct {
 	value
-	exists bool
-	added  []byte // text that follows value.data, which is not copied
+	exists  bool
+	version uint64 // createdInPlan if the Plan has changed the key
+	added   []byte // text that follows value.data, which is not copied
 }
 
 func (d *draft) size(key string) int {
@@ -76,7 +80,10 @@ func (m *Map) Plan(o Options) *Plan {
 }
 
 // IsEmpty reports whether the Plan has no changes.
-func (p *Plan) IsEmpty() bool { return len(p.changes) == 0 }
+func (p *Plan) IsEmpty() bool { return len(p.changes)+len(p.progress.writers) == 0 }
+
+// ChangesSharedKeys reports whether the Plan changes a key that is not ephemeral.
+func (p *Plan) ChangesSharedKeys() bool { return p.shared }
 
 // Changes returns the changes of the Plan, with consecutive appends to a key joined. The
 // Plan must not be used afterwards.
@@ -91,18 +98,27 @@ func (p *Plan) Changes() []*statev1.Change {
 		}
 		joined, latest[c.Key] = append(joined, c), c
 	}
+	for _, progress := range p.progress.writers {
+		joined = append(joined, &statev1.Change{Kind: statev1.Change_KIND_PROGRESS, Progress: progress})
+	}
 	return joined
 }
 
 // Add adds all operations of an update that has passed Validate. If it returns an error, the
-// Plan is unchanged. The caller must check the update's condition.
+// Plan is unchanged. An update with if_position must be the only one in its Plan.
 func (p *Plan) Add(u *clientv1.Update, w Writer) error {
 	if p.wastedBytes > maxPatchedBytes {
 		return ErrPlanFull
 	}
+	progress, err := p.nextProgress(u, w)
+	if err != nil {
+		return err
+	}
+	if at := u.IfPosition; at != nil && (at.Incarnation != p.options.Epoch || at.Seq != p.base.version) {
+		return failf(status.Conflict, "the state has changed since if_position; its current seq is %d", p.base.version)
+	}
 	before, count := p.totals, len(p.changes)
 	saved := make(map[string]draft, len(u.Ops))
-	var err error
 	for _, op := range u.Ops {
 		if _, ok := saved[op.Key]; !ok {
 			saved[op.Key] = p.find(op.Key)
@@ -114,11 +130,17 @@ func (p *Plan) Add(u *clientv1.Update, w Writer) error {
 	if err == nil {
 		err = p.checkLimits(before, p.changes[count:], w)
 	}
+	if err == nil && progress != nil && p.base.version == 0 { // the progress alone would create the channel
+		err = p.options.NoGrowth
+	}
 	if err != nil {
 		p.wastedBytes += p.patchedBytes - before.patchedBytes
 		p.totals, p.changes = before, p.changes[:count]
 		maps.Copy(p.drafts, saved)
 		return err
+	}
+	if progress != nil {
+		p.progress.record(0, progress)
 	}
 	for _, op := range u.Ops {
 		if op.Op == OpAppend {
@@ -166,6 +188,7 @@ func (p *Plan) Expire(leases bool) {
 		case isDue(expiry) || leases && isDue(lease) && d.status == notStream:
 			p.delete(e.key)
 		case leases && isDue(lease):
+			d.failed = true
 			p.end(e.key, d, cancelled)
 		}
 	}
@@ -212,7 +235,7 @@ func (p *Plan) find(key string) draft {
 		return d
 	}
 	if e := p.base.entries[key]; e != nil {
-		return draft{value: e.value, exists: true}
+		return draft{value: e.value, exists: true, version: e.version}
 	}
 	return draft{}
 }
@@ -222,6 +245,10 @@ func (p *Plan) put(key string, d draft, kind statev1.Change_Kind, data []byte) {
 	old, c := p.find(key), d.change(kind, key, data)
 	p.stateBytes += d.size(key) - old.size(key)
 	p.changeBytes += d.overhead() + len(key) + len(data) + len(c.Session) + len(c.User)
+	if kind != statev1.Change_KIND_RENEW {
+		d.version = createdInPlan
+		p.shared = p.shared || old.exists && old.session == "" || d.exists && d.session == ""
+	}
 	p.drafts[key] = d
 	p.changes = append(p.changes, c)
 }

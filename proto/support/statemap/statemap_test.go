@@ -215,6 +215,9 @@ func (m clientMap) apply(ops []*op) {
 	}
 }
 
+// snapshotHeaderBytes is the size of the fields version and progress_after in TestClientsAgree.
+const snapshotHeaderBytes = 4 + 2
+
 // TestClientsAgree checks that live changes, catch-up messages and snapshots all lead to the
 // same state, and that a Plan predicts its size.
 func TestClientsAgree(t *testing.T) {
@@ -245,7 +248,7 @@ func TestClientsAgree(t *testing.T) {
 		if since == 0 {
 			resumed = clientMap{}
 		}
-		if resumed.apply(ops); !ok || !reflect.DeepEqual(live, loaded) || !reflect.DeepEqual(live, resumed) || planned != c.Bytes() || proto.Size(c.Snapshot()) > planned+4 {
+		if resumed.apply(ops); !ok || !reflect.DeepEqual(live, loaded) || !reflect.DeepEqual(live, resumed) || planned != c.Bytes() || proto.Size(c.Snapshot()) > planned+snapshotHeaderBytes {
 			t.Fatalf("at %d: live %v, loaded %v, resumed %v (%v), %d bytes instead of %d", c.seq, live, loaded, resumed, ok, c.Bytes(), planned)
 		}
 	}

@@ -18,6 +18,9 @@ const (
 	OpAppend = "append"
 	OpEnd    = "end"
 	OpDelete = "delete"
+	// These operations occur only in updates.
+	OpIncrement = "increment"
+	OpCheck     = "check"
 )
 
 // Values of Operation.Status.
@@ -40,6 +43,7 @@ const (
 	KeyOverheadBytes = 16
 	detailBytes      = 32
 	MaxTTLMs         = 10 * 365 * 24 * 60 * 60 * 1000 // ten years
+	maxEpochBytes    = 128
 )
 
 // CodeEnded is the error code for a write to a streaming key that has ended.
@@ -54,6 +58,9 @@ func Validate(u *clientv1.Update) error {
 	if size := UpdateBytes(u); size > MaxBytes {
 		return errUpdateTooLarge(size, MaxBytes)
 	}
+	if err := validateNumbering(u); err != nil {
+		return failf(status.BadRequest, "%v", err)
+	}
 	for i, op := range u.Ops {
 		if err := validateOp(op); err != nil {
 			return failf(status.BadRequest, "ops[%d]: %v", i, err)
@@ -65,7 +72,7 @@ func Validate(u *clientv1.Update) error {
 // UpdateBytes returns the size of an update, as it counts toward MaxBytes.
 func UpdateBytes(u *clientv1.Update) (size int) {
 	for _, op := range u.GetOps() {
-		size += KeyOverheadBytes + len(op.GetKey()) + len(op.GetData()) + len(op.GetText())
+		size += KeyOverheadBytes + len(op.GetKey()) + len(op.GetData()) + len(op.GetText()) + len(op.GetIncarnation())
 	}
 	return size
 }
@@ -73,7 +80,7 @@ func UpdateBytes(u *clientv1.Update) (size int) {
 // IsCancellation reports whether an update does nothing but cancel keys.
 func IsCancellation(u *clientv1.Update) bool {
 	for _, op := range u.GetOps() {
-		if op.GetOp() != OpEnd || op.GetStatus() != Cancelled {
+		if op.GetOp() != OpEnd || op.GetStatus() != Cancelled || op.GetFailed() {
 			return false
 		}
 	}
@@ -90,9 +97,9 @@ func CheckKey(key string) error {
 
 func validateOp(op *clientv1.Operation) error {
 	kind := op.GetOp()
-	hasData := kind == OpSet || kind == OpPatch
-	if !hasData && kind != OpAppend && kind != OpEnd && kind != OpDelete {
-		return errors.New(`op must be "set", "patch", "append", "end" or "delete"`)
+	hasData := kind == OpSet || kind == OpPatch || kind == OpIncrement
+	if !hasData && kind != OpAppend && kind != OpEnd && kind != OpDelete && kind != OpCheck {
+		return errors.New(`op must be "set", "patch", "increment", "append", "end", "delete" or "check"`)
 	}
 	if err := CheckKey(op.Key); err != nil {
 		return err
@@ -109,6 +116,9 @@ func validateOp(op *clientv1.Operation) error {
 		{"status", op.Status != "", kind == OpEnd},
 		{"ttl_ms", op.TtlMs != 0, hasData || kind == OpAppend},
 		{"ephemeral", op.Ephemeral, kind == OpSet},
+		{"version", op.Version != 0, kind == OpCheck},
+		{"incarnation", op.Incarnation != "", kind == OpCheck},
+		{"failed", op.Failed, kind == OpEnd},
 		{"session", op.Session != "", false},
 		{"user", op.User != "", false},
 	} {
@@ -121,6 +131,8 @@ func validateOp(op *clientv1.Operation) error {
 		return fmt.Errorf("ttl_ms must be at most %d", uint64(MaxTTLMs))
 	case op.Status != "" && op.Status != Done && op.Status != Cancelled:
 		return errors.New(`status must be "done" or "cancelled"`)
+	case op.Failed && op.Status != Cancelled:
+		return errors.New(`failed requires the status "cancelled"`)
 	case !utf8.ValidString(op.Text):
 		return errors.New("text is not valid UTF-8")
 	case !hasData:
@@ -132,6 +144,11 @@ func validateOp(op *clientv1.Operation) error {
 	}
 	if err := mergepatch.Check(op.Data); err != nil {
 		return fmt.Errorf("data is %w", err)
+	}
+	if kind == OpIncrement {
+		if _, err := addNumbers([]byte("0"), op.Data); err != nil {
+			return errors.New("the data of an increment must be a JSON number that fits in 64 bits")
+		}
 	}
 	if kind == OpPatch && !mergepatch.IsObject(op.Data) {
 		return errors.New(`the data of a patch must be a JSON object; use "set" to replace a value`)

@@ -36,6 +36,9 @@ const (
 	Change_KIND_DELETE      Change_Kind = 5
 	// Changes only the deadlines of a key, and is invisible to clients.
 	Change_KIND_RENEW Change_Kind = 6
+	// Records the progress of a client's numbered updates. It has no key, so
+	// earlier releases skip it. Since 1.6.
+	Change_KIND_PROGRESS Change_Kind = 7
 )
 
 // Enum value maps for Change_Kind.
@@ -48,6 +51,7 @@ var (
 		4: "KIND_END",
 		5: "KIND_DELETE",
 		6: "KIND_RENEW",
+		7: "KIND_PROGRESS",
 	}
 	Change_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
@@ -57,6 +61,7 @@ var (
 		"KIND_END":         4,
 		"KIND_DELETE":      5,
 		"KIND_RENEW":       6,
+		"KIND_PROGRESS":    7,
 	}
 )
 
@@ -163,7 +168,11 @@ type Change struct {
 	TtlMs int64 `protobuf:"varint,10,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
 	// The sequence number of the record that created a key that has a status. Only
 	// the entries of a snapshot have this field.
-	CreatedSeq    uint64 `protobuf:"varint,11,opt,name=created_seq,json=createdSeq,proto3" json:"created_seq,omitempty"`
+	CreatedSeq uint64 `protobuf:"varint,11,opt,name=created_seq,json=createdSeq,proto3" json:"created_seq,omitempty"`
+	// True if the key is cancelled because its writer failed. Since 1.6.
+	Failed bool `protobuf:"varint,12,opt,name=failed,proto3" json:"failed,omitempty"`
+	// Since 1.6.
+	Progress      *Progress `protobuf:"bytes,13,opt,name=progress,proto3" json:"progress,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -275,6 +284,93 @@ func (x *Change) GetCreatedSeq() uint64 {
 	return 0
 }
 
+func (x *Change) GetFailed() bool {
+	if x != nil {
+		return x.Failed
+	}
+	return false
+}
+
+func (x *Change) GetProgress() *Progress {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
+}
+
+// Progress is the last numbered update of one client that has been applied.
+// Since 1.6.
+type Progress struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A hash of the user and of Update.writer.
+	Id     uint64 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
+	Number uint32 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	// The sequence number of the update's record. Only a snapshot has this field.
+	Seq uint64 `protobuf:"varint,3,opt,name=seq,proto3" json:"seq,omitempty"`
+	// The value of Applied.writer, or empty if subscribers are not told.
+	Tag           string `protobuf:"bytes,4,opt,name=tag,proto3" json:"tag,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Progress) Reset() {
+	*x = Progress{}
+	mi := &file_support_statemap_v1_log_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Progress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Progress) ProtoMessage() {}
+
+func (x *Progress) ProtoReflect() protoreflect.Message {
+	mi := &file_support_statemap_v1_log_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Progress.ProtoReflect.Descriptor instead.
+func (*Progress) Descriptor() ([]byte, []int) {
+	return file_support_statemap_v1_log_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Progress) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Progress) GetNumber() uint32 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *Progress) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *Progress) GetTag() string {
+	if x != nil {
+		return x.Tag
+	}
+	return ""
+}
+
 // Record is one message in the log of a channel. Since 1.4.
 type Record struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -298,14 +394,17 @@ type Record struct {
 	StreamCreated int64 `protobuf:"fixed64,9,opt,name=stream_created,json=streamCreated,proto3" json:"stream_created,omitempty"`
 	// If not 0, the record only rewrites the log to free disk space, and the age of
 	// the channel counts from this time, in Unix milliseconds. Since 1.6.
-	WrittenMs     int64 `protobuf:"varint,10,opt,name=written_ms,json=writtenMs,proto3" json:"written_ms,omitempty"`
+	WrittenMs int64 `protobuf:"varint,10,opt,name=written_ms,json=writtenMs,proto3" json:"written_ms,omitempty"`
+	// Present if the record changes no keys other than ephemeral ones. It is the
+	// sequence number of the last record that did, or 0. Since 1.6.
+	SharedSeq     *uint64 `protobuf:"varint,11,opt,name=shared_seq,json=sharedSeq,proto3,oneof" json:"shared_seq,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Record) Reset() {
 	*x = Record{}
-	mi := &file_support_statemap_v1_log_proto_msgTypes[1]
+	mi := &file_support_statemap_v1_log_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -317,7 +416,7 @@ func (x *Record) String() string {
 func (*Record) ProtoMessage() {}
 
 func (x *Record) ProtoReflect() protoreflect.Message {
-	mi := &file_support_statemap_v1_log_proto_msgTypes[1]
+	mi := &file_support_statemap_v1_log_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -330,7 +429,7 @@ func (x *Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Record.ProtoReflect.Descriptor instead.
 func (*Record) Descriptor() ([]byte, []int) {
-	return file_support_statemap_v1_log_proto_rawDescGZIP(), []int{1}
+	return file_support_statemap_v1_log_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Record) GetWriter() uint64 {
@@ -403,6 +502,13 @@ func (x *Record) GetWrittenMs() int64 {
 	return 0
 }
 
+func (x *Record) GetSharedSeq() uint64 {
+	if x != nil && x.SharedSeq != nil {
+		return *x.SharedSeq
+	}
+	return 0
+}
+
 // Snapshot is the state of a channel before the changes of its record. Since 1.4.
 type Snapshot struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -414,13 +520,21 @@ type Snapshot struct {
 	Receipts []*Receipt `protobuf:"bytes,3,rep,name=receipts,proto3" json:"receipts,omitempty"`
 	// The receipts cover all records after this sequence number.
 	ReceiptsAfter uint64 `protobuf:"varint,4,opt,name=receipts_after,json=receiptsAfter,proto3" json:"receipts_after,omitempty"`
+	// For each entry, its version minus that of the previous entry. If the list is
+	// empty, all keys have the version of the snapshot. Since 1.6.
+	VersionSteps []uint64 `protobuf:"varint,5,rep,packed,name=version_steps,json=versionSteps,proto3" json:"version_steps,omitempty"`
+	// The most recent writers of numbered updates, oldest first. Since 1.6.
+	Progress []*Progress `protobuf:"bytes,6,rep,name=progress,proto3" json:"progress,omitempty"`
+	// The progress covers all records after this sequence number. If the field is
+	// absent, it covers those after the version. Since 1.6.
+	ProgressAfter *uint64 `protobuf:"varint,7,opt,name=progress_after,json=progressAfter,proto3,oneof" json:"progress_after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_support_statemap_v1_log_proto_msgTypes[2]
+	mi := &file_support_statemap_v1_log_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -432,7 +546,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_support_statemap_v1_log_proto_msgTypes[2]
+	mi := &file_support_statemap_v1_log_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -445,7 +559,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_support_statemap_v1_log_proto_rawDescGZIP(), []int{2}
+	return file_support_statemap_v1_log_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Snapshot) GetEntries() []*Change {
@@ -476,6 +590,27 @@ func (x *Snapshot) GetReceiptsAfter() uint64 {
 	return 0
 }
 
+func (x *Snapshot) GetVersionSteps() []uint64 {
+	if x != nil {
+		return x.VersionSteps
+	}
+	return nil
+}
+
+func (x *Snapshot) GetProgress() []*Progress {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
+}
+
+func (x *Snapshot) GetProgressAfter() uint64 {
+	if x != nil && x.ProgressAfter != nil {
+		return *x.ProgressAfter
+	}
+	return 0
+}
+
 // Receipt lets a writer that has lost an acknowledgement find out whether its
 // record was stored. Since 1.4.
 type Receipt struct {
@@ -491,7 +626,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_support_statemap_v1_log_proto_msgTypes[3]
+	mi := &file_support_statemap_v1_log_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -503,7 +638,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_support_statemap_v1_log_proto_msgTypes[3]
+	mi := &file_support_statemap_v1_log_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -516,7 +651,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_support_statemap_v1_log_proto_rawDescGZIP(), []int{3}
+	return file_support_statemap_v1_log_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Receipt) GetWriter() uint64 {
@@ -551,7 +686,7 @@ var File_support_statemap_v1_log_proto protoreflect.FileDescriptor
 
 const file_support_statemap_v1_log_proto_rawDesc = "" +
 	"\n" +
-	"\x1dsupport/statemap/v1/log.proto\x12\x0fhawser.state.v1\"\xb5\x04\n" +
+	"\x1dsupport/statemap/v1/log.proto\x12\x0fhawser.state.v1\"\x98\x05\n" +
 	"\x06Change\x120\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1c.hawser.state.v1.Change.KindR\x04kind\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x12\n" +
@@ -566,7 +701,9 @@ const file_support_statemap_v1_log_proto_rawDesc = "" +
 	"\x06ttl_ms\x18\n" +
 	" \x01(\x03R\x05ttlMs\x12\x1f\n" +
 	"\vcreated_seq\x18\v \x01(\x04R\n" +
-	"createdSeq\"z\n" +
+	"createdSeq\x12\x16\n" +
+	"\x06failed\x18\f \x01(\bR\x06failed\x125\n" +
+	"\bprogress\x18\r \x01(\v2\x19.hawser.state.v1.ProgressR\bprogress\"\x8d\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\f\n" +
 	"\bKIND_SET\x10\x01\x12\x0e\n" +
@@ -576,12 +713,18 @@ const file_support_statemap_v1_log_proto_rawDesc = "" +
 	"\bKIND_END\x10\x04\x12\x0f\n" +
 	"\vKIND_DELETE\x10\x05\x12\x0e\n" +
 	"\n" +
-	"KIND_RENEW\x10\x06\"]\n" +
+	"KIND_RENEW\x10\x06\x12\x11\n" +
+	"\rKIND_PROGRESS\x10\a\"]\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10STATUS_STREAMING\x10\x01\x12\x0f\n" +
 	"\vSTATUS_DONE\x10\x02\x12\x14\n" +
-	"\x10STATUS_CANCELLED\x10\x03\"\xf3\x02\n" +
+	"\x10STATUS_CANCELLED\x10\x03\"V\n" +
+	"\bProgress\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x16\n" +
+	"\x06number\x18\x02 \x01(\rR\x06number\x12\x10\n" +
+	"\x03seq\x18\x03 \x01(\x04R\x03seq\x12\x10\n" +
+	"\x03tag\x18\x04 \x01(\tR\x03tag\"\xa6\x03\n" +
 	"\x06Record\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\x06R\x06writer\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12!\n" +
@@ -594,12 +737,19 @@ const file_support_statemap_v1_log_proto_rawDesc = "" +
 	"\x0estream_created\x18\t \x01(\x10R\rstreamCreated\x12\x1d\n" +
 	"\n" +
 	"written_ms\x18\n" +
-	" \x01(\x03R\twrittenMs\"\xb4\x01\n" +
+	" \x01(\x03R\twrittenMs\x12\"\n" +
+	"\n" +
+	"shared_seq\x18\v \x01(\x04H\x00R\tsharedSeq\x88\x01\x01B\r\n" +
+	"\v_shared_seq\"\xcf\x02\n" +
 	"\bSnapshot\x121\n" +
 	"\aentries\x18\x01 \x03(\v2\x17.hawser.state.v1.ChangeR\aentries\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x124\n" +
 	"\breceipts\x18\x03 \x03(\v2\x18.hawser.state.v1.ReceiptR\breceipts\x12%\n" +
-	"\x0ereceipts_after\x18\x04 \x01(\x04R\rreceiptsAfter\"e\n" +
+	"\x0ereceipts_after\x18\x04 \x01(\x04R\rreceiptsAfter\x12#\n" +
+	"\rversion_steps\x18\x05 \x03(\x04R\fversionSteps\x125\n" +
+	"\bprogress\x18\x06 \x03(\v2\x19.hawser.state.v1.ProgressR\bprogress\x12*\n" +
+	"\x0eprogress_after\x18\a \x01(\x04H\x00R\rprogressAfter\x88\x01\x01B\x11\n" +
+	"\x0f_progress_after\"e\n" +
 	"\aReceipt\x12\x16\n" +
 	"\x06writer\x18\x01 \x01(\x06R\x06writer\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x10\n" +
@@ -619,27 +769,30 @@ func file_support_statemap_v1_log_proto_rawDescGZIP() []byte {
 }
 
 var file_support_statemap_v1_log_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_support_statemap_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_support_statemap_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_support_statemap_v1_log_proto_goTypes = []any{
 	(Change_Kind)(0),   // 0: hawser.state.v1.Change.Kind
 	(Change_Status)(0), // 1: hawser.state.v1.Change.Status
 	(*Change)(nil),     // 2: hawser.state.v1.Change
-	(*Record)(nil),     // 3: hawser.state.v1.Record
-	(*Snapshot)(nil),   // 4: hawser.state.v1.Snapshot
-	(*Receipt)(nil),    // 5: hawser.state.v1.Receipt
+	(*Progress)(nil),   // 3: hawser.state.v1.Progress
+	(*Record)(nil),     // 4: hawser.state.v1.Record
+	(*Snapshot)(nil),   // 5: hawser.state.v1.Snapshot
+	(*Receipt)(nil),    // 6: hawser.state.v1.Receipt
 }
 var file_support_statemap_v1_log_proto_depIdxs = []int32{
 	0, // 0: hawser.state.v1.Change.kind:type_name -> hawser.state.v1.Change.Kind
 	1, // 1: hawser.state.v1.Change.status:type_name -> hawser.state.v1.Change.Status
-	4, // 2: hawser.state.v1.Record.snapshot:type_name -> hawser.state.v1.Snapshot
-	2, // 3: hawser.state.v1.Record.changes:type_name -> hawser.state.v1.Change
-	2, // 4: hawser.state.v1.Snapshot.entries:type_name -> hawser.state.v1.Change
-	5, // 5: hawser.state.v1.Snapshot.receipts:type_name -> hawser.state.v1.Receipt
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	3, // 2: hawser.state.v1.Change.progress:type_name -> hawser.state.v1.Progress
+	5, // 3: hawser.state.v1.Record.snapshot:type_name -> hawser.state.v1.Snapshot
+	2, // 4: hawser.state.v1.Record.changes:type_name -> hawser.state.v1.Change
+	2, // 5: hawser.state.v1.Snapshot.entries:type_name -> hawser.state.v1.Change
+	6, // 6: hawser.state.v1.Snapshot.receipts:type_name -> hawser.state.v1.Receipt
+	3, // 7: hawser.state.v1.Snapshot.progress:type_name -> hawser.state.v1.Progress
+	8, // [8:8] is the sub-list for method output_type
+	8, // [8:8] is the sub-list for method input_type
+	8, // [8:8] is the sub-list for extension type_name
+	8, // [8:8] is the sub-list for extension extendee
+	0, // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_support_statemap_v1_log_proto_init() }
@@ -647,13 +800,15 @@ func file_support_statemap_v1_log_proto_init() {
 	if File_support_statemap_v1_log_proto != nil {
 		return
 	}
+	file_support_statemap_v1_log_proto_msgTypes[2].OneofWrappers = []any{}
+	file_support_statemap_v1_log_proto_msgTypes[3].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_support_statemap_v1_log_proto_rawDesc), len(file_support_statemap_v1_log_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
