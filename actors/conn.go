@@ -227,6 +227,9 @@ func (c *Conn) handle(e session.Event) {
 	case session.PingFrame, session.PongFrame:
 		c.frames.Add(-1)
 	case session.Verified:
+		if c.rejectRevoked(e) {
+			return
+		}
 		c.traceToken(e)
 		if c.session.SignsIn(e) && !c.signIn(e) {
 			return
@@ -294,7 +297,7 @@ func (c *Conn) step(e session.Event) {
 		defer c.reportIfRefused(e) // deferred so that the degraded notice follows the error reply
 	}
 	c.shard.outstanding.complete(c, e.Completes())
-	source := c.commandSource(e)
+	queued := c.queuedCommands(e)
 	scratch := effectPool.Get().(*effects)
 	before := c.session.State()
 	c.session.UseSettings(c.system.config.sessionsFor(c.tenant))
@@ -302,8 +305,8 @@ func (c *Conn) step(e session.Event) {
 	c.recordStateChange(before)
 	flush := false
 	for _, effect := range scratch.list {
-		if r, ok := effect.(session.Reply); ok {
-			c.traceRejection(source, r.Message)
+		if r, ok := effect.(session.Reply); ok && r.Message.GetError() != nil {
+			c.reportRefusal(e, queued, r.Message)
 		}
 		c.shard.outstanding.track(c, effect)
 		if !c.rejectOverLimit(effect) {
@@ -522,6 +525,7 @@ func (c *Conn) publish(e session.Publish) {
 	}
 	switch e.Destination {
 	case channelrule.ToChannel:
+		c.system.noteIfUnheard(c.tenant, channel)
 		c.system.broker.PublishChannel(c.tenant, p, done)
 	case channelrule.ToApp:
 		c.system.broker.PublishApp(c.tenant, p, c.sessionID, func(err error) { done(nil, err) })

@@ -27,7 +27,8 @@ type (
 		session.Event
 		id      uint32 // id of the client's command
 		expires time.Time
-		epoch   uint64 // copied from session.Open
+		issued  time.Time // copied from session.Open
+		epoch   uint64    // copied from session.Open
 		resumed bool
 		from    string // for a resumed session, the node that issued the resume token; empty if unknown
 		// superseded is the resume token of a client that did not resume its session.
@@ -82,7 +83,7 @@ func (c *Conn) authenticate(e session.Authenticate) {
 			return
 		}
 		s.requestApproval(login, sessionID, func(id ports.Identity, epoch uint64, err error) {
-			id.SignIn = login.Identity.SignIn
+			id.SignIn, id.Issued = login.Identity.SignIn, login.Identity.Issued
 			c.finishLogin(e, changes, session.Verified{Identity: id, Epoch: epoch, Err: err}, nil)
 		})
 	})
@@ -175,7 +176,7 @@ func (c *Conn) register(e session.Open, resumed bool, from string) {
 	}
 	c.traceOpen(e, resumed)
 	c.setExpiry(e.Expires)
-	result := journalOpened{id: e.ID, expires: e.Expires, epoch: e.Epoch, resumed: resumed, from: from}
+	result := journalOpened{id: e.ID, expires: e.Expires, issued: e.Issued, epoch: e.Epoch, resumed: resumed, from: from}
 	if !resumed {
 		result.superseded = e.ResumeToken
 	}
@@ -225,6 +226,10 @@ func (c *Conn) handleJournalOpened(e journalOpened) {
 	}
 	if s.directory.isBlocked(c.tenant, c.user, s.clock.Now()) { // check again; if the user is blocked later, Block finds c in the directory
 		c.step(session.Disconnect{Code: cause.Forbidden})
+		return
+	}
+	if c.checkRevocation(c.user, e.issued) != nil { // check again; after a later revocation, CloseUser finds c in the directory
+		c.step(session.Disconnect{Code: cause.TokenExpired})
 		return
 	}
 	if c.isApprovalOutdated(e.epoch) { // the client must reconnect for a new approval; any later permission change finds c in the directory

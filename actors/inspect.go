@@ -13,10 +13,11 @@ import (
 // ConnState is a snapshot of a connection. It helps to diagnose why a client is not
 // receiving messages.
 type ConnState struct {
-	Channels    []string // channels on which the client receives live publications, sorted
-	CatchingUp  []string // channels on which the client is still receiving missed publications, sorted
-	OutboxBytes int      // bytes queued for the client
-	Dropped     int      // number of publications dropped because the client was slow (see SlowPolicy)
+	Channels    []string  // channels on which the client receives live publications, sorted
+	CatchingUp  []string  // channels on which the client is still receiving missed publications, sorted
+	OutboxBytes int       // bytes queued for the client
+	Dropped     int       // number of publications dropped because the client was slow (see SlowPolicy)
+	Refusals    []Refusal // the session's last refused commands on this node, newest first
 }
 
 // stateQuery asks a shard for the channels that one of its connections is subscribed to.
@@ -41,6 +42,7 @@ func (s *System) Inspect(tenant, session string) (state ConnState, ok bool) {
 		return state, false
 	}
 	state.OutboxBytes, state.Dropped = c.out.Queued(), int(c.dropped.Load())
+	state.Refusals = s.refusalsOf(tenant, session)
 	return state, true
 }
 

@@ -76,7 +76,7 @@ func (s *shard) traceMembership(c *Conn, t *topic, what string) {
 }
 
 // traceDelivery emits trace events for a publication that this shard has delivered. If a
-// channel is being traced, it emits one event with the delivery totals. If a user or
+// channel or a tenant is being traced, it emits one event with the delivery totals. If a user or
 // session is being traced, it emits one event for each subscribed connection.
 func (s *shard) traceDelivery(t *tally) {
 	h := ports.TraceEvent{SessionRef: ports.SessionRef{Tenant: t.topic.key.tenant}, Channel: t.topic.key.channel, Kind: "delivered", Reached: t.delivered, Missed: t.missed}
@@ -89,7 +89,7 @@ func (s *shard) traceDelivery(t *tally) {
 	for _, f := range s.system.activeTraces() {
 		switch {
 		case f.Tenant != h.Tenant:
-		case f.Channel == h.Channel:
+		case f.Channel == h.Channel || f.IsWholeTenant():
 			f.Emit(h)
 		case f.Channel == "":
 			for _, c := range s.system.directory.connsOf(f.TraceTarget) {

@@ -68,7 +68,7 @@ func (s *System) StateChanged(tenant string, change *clientv1.State) {
 	t.rate.Add(s.millis.Load())
 	// A snapshot or a large change has no frames. Each subscriber then catches up at its own pace.
 	if !change.Snapshot && opsBytes(change.Ops) <= statePartBytes {
-		live := &clientv1.State{Channel: change.Channel, Seq: change.Seq, Ops: change.Ops}
+		live := &clientv1.State{Channel: change.Channel, Seq: change.Seq, Ops: change.Ops, Applied: change.Applied}
 		for i := range d.frames {
 			if t.usesWire(i, nil) {
 				d.frames[i] = s.stateFrame(ports.WireAt(i), live)
@@ -155,6 +155,7 @@ func (c *Conn) updateState(e session.Update) {
 		c.send(session.Updated{ID: id, Channel: channel, Err: errNoStates})
 		return
 	}
+	s.noteIfUnheard(c.tenant, channel)
 	var event *ports.TraceEvent
 	if s.traces.Load() != nil {
 		event = &ports.TraceEvent{SessionRef: c.sessionRef(), Channel: channel, Kind: "updated", Detail: fmt.Sprintf("%d operations", len(e.Update.Ops))}

@@ -149,6 +149,8 @@ type System struct {
 	stuck          atomic.Int64  // total bytes queued in all outboxes because their sockets are full
 	statePinned    atomic.Int64  // total size of the catch-up messages that clients of state channels are receiving
 	stateCaches    stateCaches
+	refusals       recent.Notes[[]Refusal] // by session, newest first
+	unheard        recent.Notes[time.Time] // by channel; see UnheardChannel
 	backlogLimiter backlogLimiter
 	closing        sync.Once
 

@@ -8,7 +8,6 @@ import (
 	"hawser/actors/ports"
 	"hawser/actors/session"
 	"hawser/proto/cause"
-	clientv1 "hawser/proto/client/v1"
 )
 
 // isTracing reports whether debug logging or a live trace is enabled. Callers check this
@@ -44,34 +43,6 @@ func (c *Conn) traceToken(e session.Verified) {
 		return
 	}
 	c.trace("token refused", "remote", c.session.Handshake().Remote, "refresh", e.Refresh, "err", e.Err)
-}
-
-// commandSource returns an event that identifies the commands that may receive a reply when
-// e is handled. Opened and Decided events complete commands that the session has queued.
-// The session discards those commands while it handles e, so they must be captured in
-// advance.
-func (c *Conn) commandSource(e session.Event) session.Event {
-	switch e := e.(type) {
-	case session.Opened:
-		if e.Err == nil && c.system.isTracing() {
-			return session.Received{Messages: c.session.QueuedCommands()}
-		}
-	case session.Decided:
-		if c.system.isTracing() {
-			return session.Received{Messages: c.session.PendingDecisions()}
-		}
-	}
-	return e
-}
-
-// traceRejection logs m if it is an error reply. e identifies the command that failed.
-func (c *Conn) traceRejection(e session.Event, m *clientv1.ServerMessage) {
-	failed := m.GetError()
-	if _, logged := e.(session.Verified); failed == nil || logged || !c.system.isTracing() {
-		return
-	}
-	command, channel := session.DescribeCommand(e, m.Id)
-	c.trace("command refused", "command", command, "channel", channel, "code", failed.Code, "err", failed.Message)
 }
 
 // traceEnd logs the end of a connection.

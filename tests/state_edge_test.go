@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"reflect"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -213,7 +214,7 @@ func curlAppendStory(t *testing.T, n *stateNode) {
 func stateOverNATSStory(t *testing.T, n *stateNode) {
 	nc := harness.ConnectApp(t, n.NATS)
 	harness.Request(t, nc, "hw.app.demo.update", `{"channel":"board.nats","ops":[{"op":"set","key":"a","data":{"x":1}},{"op":"patch","key":"a","data":{"y":2}}]}`)
-	if got, want := harness.Request(t, nc, "hw.app.demo.state", `{"channel":"board.nats"}`), `{"entries":[{"key":"a","data":{"x":1,"y":2}}],"position":`; !strings.HasPrefix(got, want) {
+	if got, want := harness.Request(t, nc, "hw.app.demo.state", `{"channel":"board.nats"}`), `^{"entries":\[{"key":"a","data":{"x":1,"y":2},"version":\d+,"failed":false}],"position":`; !regexp.MustCompile(want).MatchString(got) {
 		t.Errorf("got %s, want %s…", got, want)
 	}
 }

@@ -294,6 +294,13 @@ type Grants interface {
 	IsGranted(g GrantScope, grant string) bool
 }
 
+// TokenRevocations is an optional interface of Grants.
+type TokenRevocations interface {
+	// TokensRevokedAt returns when the backend last demanded a new token from a user, or the zero
+	// time. It must not block.
+	TokensRevokedAt(tenant, user string) time.Time
+}
+
 // GrantScope identifies the server-side subscription that a grant covers.
 type GrantScope struct {
 	Tenant, User, Session, Channel string

@@ -1,8 +1,11 @@
 package ports
 
-// TraceTarget selects the user, session or channel to trace within a tenant. Exactly one of
+// TraceTarget selects the user, session or channel to trace within a tenant. At most one of
 // User, Session and Channel is set.
 type TraceTarget struct{ Tenant, User, Session, Channel string }
+
+// IsWholeTenant reports whether t selects all events of its tenant.
+func (t TraceTarget) IsWholeTenant() bool { return t == TraceTarget{Tenant: t.Tenant} }
 
 // LiveTrace is a real-time trace of a user, session or channel that an operator has
 // started. Emit receives each event that matches the target. Emit may be called from any
@@ -37,5 +40,5 @@ func (t TraceTarget) Matches(h *TraceEvent) bool {
 	case t.Session != "":
 		return t.Session == h.Session
 	}
-	return t.User == h.User
+	return t.User == "" || t.User == h.User
 }

@@ -86,7 +86,7 @@ func (s *Session) handleVerified(e Verified, out []Effect) []Effect {
 	s.transient.opening, s.transient.channels, s.byLogin = true, e.Identity.Channels, e.Identity.ByApp
 	c := s.transient.connect
 	return append(out, Open{ID: e.ID, ByRPC: e.ByRPC, User: s.user, ResumeToken: c.ResumeToken,
-		Remote: s.transient.handshake.Remote, ClientName: c.ClientName, ClientVersion: c.ClientVersion, Trace: s.transient.trace, Expires: e.Identity.Expires, Epoch: e.Epoch})
+		Remote: s.transient.handshake.Remote, ClientName: c.ClientName, ClientVersion: c.ClientVersion, Trace: s.transient.trace, Expires: e.Identity.Expires, Issued: e.Identity.Issued, Epoch: e.Epoch})
 }
 
 // IsOpening reports whether the session is waiting for the Opened event.
@@ -160,6 +160,8 @@ func (s *Session) finishRefresh(e Verified, out []Effect) []Effect {
 		return append(out, errorReplyFor(e.ID, e.Err))
 	case s.SignsIn(e):
 		return s.signIn(e, out)
+	case e.Identity.User == "" && s.user != "":
+		return append(out, errorReply(e.ID, 403, "the token is empty or has no user, but the session has one", false))
 	case e.Identity.User != s.user:
 		return append(out, errorReply(e.ID, 403, "the token belongs to a different user", false))
 	}

@@ -149,3 +149,8 @@ func (s *Session) withdrawSubscribe(id uint32, channel string, out []Effect) []E
 	}
 	return s.runDecided(out)
 }
+
+// HasDenial reports whether a command that the backend has denied is waiting for an earlier decision.
+func (s *Session) HasDenial() bool {
+	return s.transient != nil && slices.ContainsFunc(s.transient.decisions, func(q pendingDecision) bool { return q.decision != nil && q.decision.Err != nil })
+}

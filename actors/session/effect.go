@@ -49,7 +49,8 @@ type (
 		ClientVersion string
 		Trace         string // the client's traceparent, if any
 		Expires       time.Time
-		Epoch         uint64 // copied from Verified.Epoch
+		Issued        time.Time // copied from Identity.Issued
+		Epoch         uint64    // copied from Verified.Epoch
 	}
 	// SetExpiry changes the expiry time of the connection's token.
 	SetExpiry struct{ Expires time.Time }

@@ -151,6 +151,9 @@ type Selection struct {
 type Identity struct {
 	User    string    // empty for an anonymous client
 	Expires time.Time // zero if the token never expires
+	// Issued is the token's iat claim, or the start of 1970 if the token has none. It is zero if the
+	// identity does not come from a JWT.
+	Issued time.Time
 	// Subscribe and Publish list the channel patterns (see names.Match) that the token
 	// grants access to. They apply to channels whose access level is ByToken.
 	Subscribe, Publish []string

@@ -84,9 +84,10 @@ var channelOperations = []operation{
 			{name: "message_id", kind: "string", text: "The publication's Nats-Msg-Id or idempotency key. This parameter is an alternative to \"seq\". The lookup scans the channel's entire history."}},
 		output: api.MessageTrace{}, serve: (*Server).traceMessage},
 	{id: "trace", method: http.MethodGet, path: "/v1/trace", role: access.Viewer, place: here, tag: "channels", long: true,
-		summary: "Stream the activity of a user, session or channel as server-sent events. The stream covers all nodes, and each event contains a TraceEvent. Payloads are not included.",
+		summary: "Stream the activity of a tenant, user, session or channel as server-sent events. The stream covers all nodes, and each event contains a TraceEvent. Payloads are not included.",
 		query: []parameter{paramTenant,
-			{name: "user", kind: "string", text: "The user to trace. Specify exactly one of the \"user\", \"session\" and \"channel\" parameters."},
+			{name: "user", kind: "string", text: "The user to trace. Specify exactly one of the \"user\", \"session\", \"channel\" and \"all\" parameters."},
+			{name: "all", kind: "boolean", text: "If true, trace the whole tenant."},
 			{name: "session", kind: "string", text: "The ID of the session to trace."},
 			{name: "channel", kind: "string", text: "The channel to trace."}},
 		media: "text/event-stream", serve: (*Server).trace},
@@ -228,7 +229,7 @@ func (s *Server) trace(c *call) (any, error) {
 	if s.deps.Tracer == nil {
 		return nil, errNoChannels
 	}
-	q := api.TraceQuery{Tenant: c.param("tenant"), User: c.param("user"), Session: resolveSession(c.param("session")), Channel: c.param("channel")}
+	q := api.TraceQuery{Tenant: c.param("tenant"), User: c.param("user"), Session: resolveSession(c.param("session")), Channel: c.param("channel"), All: c.param("all") == "true"}
 	if err := checkTrace(q); err != nil {
 		return nil, api.Errorf(api.ReasonBadRequest, "%v", err)
 	}
@@ -240,6 +241,10 @@ func checkTrace(q api.TraceQuery) error {
 		return err
 	}
 	switch {
+	case q.All:
+		if q.User+q.Session+q.Channel == "" {
+			return nil
+		}
 	case q.User != "" && q.Session+q.Channel == "":
 		return names.CheckUser(q.User)
 	case q.Channel != "" && q.User+q.Session == "":
@@ -247,5 +252,5 @@ func checkTrace(q api.TraceQuery) error {
 	case q.Session != "" && q.User+q.Channel == "" && names.IsToken(q.Session):
 		return nil
 	}
-	return errors.New("specify exactly one of \"user\", \"session\" and \"channel\"")
+	return errors.New("specify exactly one of \"user\", \"session\", \"channel\" and \"all\"")
 }

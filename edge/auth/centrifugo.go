@@ -111,7 +111,7 @@ func (v *Verifier) VerifyCentrifugo(tenant, text string, done func(ports.Identit
 		v.finishVerification(done, ports.Identity{}, err)
 		return
 	}
-	id := ports.Identity{User: c.user, Expires: r.sessionExpiry(claims{expires: c.validTo}), Subscribe: c.subscribe, Publish: c.publish, Channels: c.channels}
+	id := ports.Identity{User: c.user, Issued: c.issueTime(), Expires: r.sessionExpiry(claims{expires: c.validTo}), Subscribe: c.subscribe, Publish: c.publish, Channels: c.channels}
 	v.attachClaims(r, t, &id, nil)
 	if info := v.compactInfo(c.info, true); info != nil {
 		id.Claims = info

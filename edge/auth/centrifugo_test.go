@@ -70,6 +70,9 @@ func TestCentrifugoClaims(t *testing.T) {
 		{claims: jwt.MapClaims{"channels": []string{"a.*"}}, reason: ReasonBadClaims},
 	} {
 		got, err := verifyCentrifugo(v, signCentrifugo(t, jwt.SigningMethodHS512, []byte("secret"), c.claims))
+		if err == nil {
+			c.want.Issued = time.Unix(0, 0) // the tokens have no iat claim
+		}
 		if ReasonOf(err) != c.reason || !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%v: got %+v, %v, want %+v, %s", c.claims, got, err, c.want, c.reason)
 		}

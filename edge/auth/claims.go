@@ -38,6 +38,14 @@ type claims struct {
 	unknownField       string // alphabetically first field of the permissions claim that hawser does not read
 }
 
+// issueTime returns the value for ports.Identity.Issued.
+func (c claims) issueTime() time.Time {
+	if c.issuedAt.IsZero() {
+		return time.Unix(0, 0)
+	}
+	return c.issuedAt
+}
+
 // claimNames holds the names of the custom claims that a provider uses for the tenant and
 // the permissions.
 type claimNames struct {

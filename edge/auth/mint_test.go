@@ -38,8 +38,8 @@ func TestMintVerifies(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", alg, err)
 		}
-		got.Expires = got.Expires.UTC()
-		want := ports.Identity{User: "ann", Expires: epoch.Add(DefaultTTL + DefaultLeeway), Subscribe: opts.Subscribe, Publish: opts.Publish}
+		got.Expires, got.Issued = got.Expires.UTC(), got.Issued.UTC()
+		want := ports.Identity{User: "ann", Issued: epoch, Expires: epoch.Add(DefaultTTL + DefaultLeeway), Subscribe: opts.Subscribe, Publish: opts.Publish}
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v, want %+v", alg, got, want)
 		}

@@ -45,7 +45,7 @@ func TestVerifyAccepts(t *testing.T) {
 		},
 		"issuer":         {change: func(c *Config) { c.Issuers = []string{"https://id"} }, claims: fields{"iss": "https://id"}, want: ports.Identity{User: "ann", Expires: hour}},
 		"expired within": {claims: fields{"exp": at(-29 * time.Second)}, want: ports.Identity{User: "ann", Expires: epoch.Add(time.Second).UTC()}},
-		"early within":   {claims: fields{"nbf": at(30 * time.Second), "iat": at(30 * time.Second)}, want: ports.Identity{User: "ann", Expires: hour}},
+		"early within":   {claims: fields{"nbf": at(30 * time.Second), "iat": at(30 * time.Second)}, want: ports.Identity{User: "ann", Issued: epoch.Add(30 * time.Second), Expires: hour}},
 		"no expiry":      {change: func(c *Config) { c.RequireExpiry = false }, claims: fields{"exp": nil}, want: ports.Identity{User: "ann"}},
 		"fraction":       {claims: fields{"exp": 1772370000.5}, want: ports.Identity{User: "ann", Expires: time.Unix(1772370030, 5e8).UTC()}},
 		"permissions": {
@@ -72,6 +72,9 @@ func TestVerifyAccepts(t *testing.T) {
 			}
 			if !got.Expires.IsZero() {
 				got.Expires = got.Expires.UTC()
+			}
+			if got.Issued = got.Issued.UTC(); tc.want.Issued.IsZero() {
+				tc.want.Issued = epoch
 			}
 			if !reflect.DeepEqual(got, tc.want) {
 				t.Errorf("identity: got %+v, want %+v", got, tc.want)

@@ -36,6 +36,9 @@ func (c *Client) Trace(ctx context.Context, q api.TraceQuery, fn func(api.TraceE
 			query.Set(name, value)
 		}
 	}
+	if q.All {
+		query.Set("all", "true")
+	}
 	return readEventStream(ctx, c, "/v1/trace", query, "", fn, opts)
 }
 

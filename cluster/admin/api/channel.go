@@ -45,9 +45,21 @@ type Channels struct {
 	// Channels is sorted with the busiest channel first. Each node reports only its 200
 	// busiest channels.
 	Channels []BusyChannel `json:"channels"`
+	// Unheard lists channels without subscribers to which a client or the application API has
+	// published in the last 15 minutes, newest first. It covers at most 8 tenants.
+	Unheard []UnheardChannel `json:"unheard,omitempty"`
 	// Unanswered lists the nodes that did not respond in time. Their subscribers are not
 	// counted.
 	Unanswered []string `json:"unanswered,omitempty"`
+}
+
+// UnheardChannel is a channel that is published to but has no subscribers.
+type UnheardChannel struct {
+	// Tenant and Channel identify the channel.
+	Tenant  string `json:"tenant"`
+	Channel string `json:"channel"`
+	// LastTime is the time of the last publication or update.
+	LastTime time.Time `json:"last_time"`
 }
 
 // BusyChannel summarizes the activity of a channel that has subscribers.

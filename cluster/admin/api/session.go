@@ -37,6 +37,24 @@ type SessionState struct {
 	// Dropped is the number of publications that were dropped because the client read too
 	// slowly.
 	Dropped uint64 `json:"dropped"`
+	// Refusals lists the last 8 different errors that the session's commands have received on its
+	// current node, newest first.
+	Refusals []RefusedCommand `json:"refusals,omitempty"`
+}
+
+// RefusedCommand describes one or more equal commands that failed with the same error.
+type RefusedCommand struct {
+	// Time is when the command was last refused.
+	Time time.Time `json:"time"`
+	// Command is the name of the command, such as "subscribe".
+	Command string `json:"command"`
+	// Channel is the channel of the command, if it has one.
+	Channel string `json:"channel,omitempty"`
+	// Code and Message are the error that the client received.
+	Code    int    `json:"code"`
+	Message string `json:"message"`
+	// Count is the number of times that the command was refused.
+	Count uint64 `json:"count"`
 }
 
 // SessionQuery selects sessions. An empty field matches all sessions.

@@ -3,8 +3,11 @@ package api
 import "time"
 
 // TraceQuery selects the user, session or channel to trace within a tenant. Exactly one of
-// User, Session and Channel must be set.
-type TraceQuery struct{ Tenant, User, Session, Channel string }
+// User, Session, Channel and All must be set.
+type TraceQuery struct {
+	Tenant, User, Session, Channel string
+	All                            bool // selects all events of the tenant
+}
 
 // TraceEvent is one event from /v1/trace.
 type TraceEvent struct {
@@ -17,7 +20,8 @@ type TraceEvent struct {
 	// joins or leaves the trace. An "omitted" event reports dropped events. The other types
 	// are "client accepted", "token refused", "command refused", "subscribed",
 	// "unsubscribed", "left" (unsubscribed because the connection ended), "published",
-	// "delivered", "not delivered" and "connection closed".
+	// "delivered", "not delivered" and "connection closed". The trace of a whole tenant
+	// also has "backend publish", "backend update" and "backend refused".
 	What string `json:"what"`
 	// Session and User identify the client, if the event concerns one.
 	Session string `json:"session,omitempty"`

@@ -118,6 +118,7 @@ func isValidCall(call *clusterv1.RegionCall, now time.Time) bool {
 	case *clusterv1.RegionCall_Change:
 		channels := slices.Concat(op.Change.GetSubscribe(), op.Change.GetUnsubscribe())
 		return len(channels) <= apilimits.MaxChannels && codec.CheckClaims(op.Change.GetClaims()) == nil &&
+			op.Change.GetRevokeTokensMs() <= now.Add(maxClockSkew).UnixMilli() &&
 			!slices.ContainsFunc(channels, func(c string) bool { return names.CheckChannel(c) != nil })
 	case *clusterv1.RegionCall_Block:
 		return op.Block.GetTenant() == call.GetTenant() && op.Block.GetUser() == call.GetUser() && isValidBlock(op.Block, now)

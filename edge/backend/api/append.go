@@ -202,8 +202,12 @@ func (a *appender) addChunk(c chunk) {
 	case c.err == nil:
 	case c.err != io.EOF:
 		a.stopReading(errBodyBroken)
-	case a.complete < len(a.buffer):
+	case a.complete < len(a.buffer) && !a.end: // the next request may complete the character
 		a.stopReading(errBodyNotText)
+	case a.complete < len(a.buffer): // a model that reaches its token limit can stop inside a character
+		a.buffer = utf8.AppendRune(a.buffer[:a.complete], utf8.RuneError)
+		a.complete = len(a.buffer)
+		a.stopReading(errBodyComplete)
 	default:
 		a.stopReading(errBodyComplete)
 	}
@@ -262,7 +266,9 @@ func (a *appender) send(p pendingAppend, u *clientv1.Update) {
 	p.done = make(chan result[*clientv1.Position], 1)
 	u.Ops[0].Fence = a.fence
 	a.inFlight = append(a.inFlight, p)
-	a.server.states.Update(a.tenant, u, "", "", false, func(at *clientv1.Position, err error) { p.done <- result[*clientv1.Position]{at, err} })
+	a.server.states.Update(a.tenant, u, "", "", false, func(at *clientv1.Position, err error) {
+		p.done <- result[*clientv1.Position]{at, a.server.observeWrite("update", a.tenant, a.channel, at, err)}
+	})
 }
 
 // confirm handles the result of the oldest update in flight. It returns an error if the request

@@ -259,10 +259,19 @@ func TestBrokenAppendCanBeRepeated(t *testing.T) {
 		s.post(toKeyA, "one", 409, `"length":7`)
 		s.post(toKeyA+"&end=false", "one", 200, `"length":7`)
 		s.post(toKeyA, "one two \xff", 400, `UTF-8","length":8`)
-		s.post(toKeyA, "one two \xc3", 400, `UTF-8","length":8`)
+		s.post(toKeyA+"&end=false", "one two \xc3", 400, `UTF-8","length":8`)
 		s.post(toKeyA+"&offset=4", "two three", 200, `"length":13`)
 		s.holds("one two three", "done")
 	})
+}
+
+func TestAppendEndsInsideCharacter(t *testing.T) {
+	t.Parallel()
+	s := serveAppends(t, Config{}, false)
+	for range 2 {
+		s.post(toKeyA, "caf\xc3", 200, `"length":6`)
+		s.holds("caf\uFFFD", "done")
+	}
 }
 
 func TestAppendSurvivesOutage(t *testing.T) {

@@ -97,3 +97,11 @@ func (s *Server) recordEviction(reason Eviction, remote net.Addr) {
 	host, _, _ := net.SplitHostPort(remote.String())
 	s.report(FailureEvicted, fmt.Errorf("closed an %s connection from %s because the limit of %d such connections was reached", reason, host, s.conns.limit))
 }
+
+// observeWrite passes the result of a publication or an update to the Observer, and returns err.
+func (s *Server) observeWrite(method, tenant, channel string, at *clientv1.Position, err error) error {
+	if s.observer != nil {
+		s.observer.ObserveWrite(method, tenant, channel, at, statusOf(err))
+	}
+	return err
+}

@@ -192,18 +192,18 @@ func (s *Server) publish(ctx context.Context, tenant string, q *appv1.PublishReq
 func (s *Server) publishTo(ctx context.Context, tenant, channel string, q publication) future {
 	rule, err := s.access.Load().rule(tenant, channel)
 	if err == nil && rule.IsState() {
-		return failedFuture(errIsState)
+		return failedFuture(s.observeWrite("publish", tenant, channel, nil, errIsState))
 	}
 	data := q.GetData()
 	if err == nil && rule.Data == channelrule.TextData {
 		data, err = readText(ctx, data)
 	}
 	if err != nil {
-		return failedFuture(err)
+		return failedFuture(s.observeWrite("publish", tenant, channel, nil, err))
 	}
 	release, err := s.pending.reservePublication(ctx, tenant, len(data))
 	if err != nil {
-		return failedFuture(err)
+		return failedFuture(s.observeWrite("publish", tenant, channel, nil, err))
 	}
 	done := make(chan result[*appv1.PublishResponse], 1)
 	p := &clientv1.Publication{Channel: channel, Sender: q.GetSender(), Tags: q.GetTags(), Event: q.GetEvent(), ExcludeSession: q.GetExcludeSession(), Data: data}
@@ -213,7 +213,7 @@ func (s *Server) publishTo(ctx context.Context, tenant, channel string, q public
 		if err == nil {
 			s.recorder.AppPublished()
 		}
-		done <- result[*appv1.PublishResponse]{&appv1.PublishResponse{Position: at}, err}
+		done <- result[*appv1.PublishResponse]{&appv1.PublishResponse{Position: at}, s.observeWrite("publish", tenant, channel, at, err)}
 	})
 	return func(ctx context.Context) (proto.Message, error) { return await(ctx, done) }
 }

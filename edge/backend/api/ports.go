@@ -31,6 +31,12 @@ type Broker interface {
 	Purge(ctx context.Context, tenant, channel string) error
 }
 
+// Observer is told the result of each publication and update, so that a developer can find mistakes.
+type Observer interface {
+	// ObserveWrite must not block. The refusal is nil if the write has succeeded.
+	ObserveWrite(method, tenant, channel string, at *clientv1.Position, refusal *clientv1.Error)
+}
+
 // Cluster queries and modifies sessions across all nodes.
 type Cluster interface {
 	// Members lists the sessions in a channel that has presence enabled. It calls the done

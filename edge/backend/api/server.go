@@ -59,6 +59,7 @@ type Deps struct {
 	States   States
 	Tenants  Tenants
 	Recorder Recorder
+	Observer Observer
 	Logger   *slog.Logger
 	// IsLoading reports whether the node is still loading the tenants' keys. An unknown key is then
 	// rejected with 503, because backends do not retry after 401.
@@ -118,6 +119,7 @@ type Server struct {
 	evacuating    func() bool                      // may be nil
 	admitMessages func(tenant string, n int) error // may be nil
 	report        func(Failure, error)
+	observer      Observer                            // may be nil
 	routes        map[string]route                    // keyed by path
 	requests      map[string]protoreflect.MessageType // keyed by method
 	errors        *connect.ErrorWriter
@@ -157,7 +159,7 @@ func New(cfg Config, deps Deps, access Access) *Server {
 	maxCalls := cmp.Or(cfg.MaxCalls, DefaultMaxCalls)
 	s := &Server{broker: deps.Broker, cluster: deps.Cluster, recorder: deps.Recorder, ready: deps.Ready, evacuating: deps.Evacuating, admitMessages: deps.AdmitMessages, report: deps.Report,
 		routes: make(map[string]route), requests: make(map[string]protoreflect.MessageType), errors: connect.NewErrorWriter(),
-		states: deps.States, tenants: deps.Tenants, isLoading: deps.IsLoading, catchingUp: deps.IsCatchingUp,
+		states: deps.States, observer: deps.Observer, tenants: deps.Tenants, isLoading: deps.IsLoading, catchingUp: deps.IsCatchingUp,
 		slots: newCallSlots(maxCalls), appendSlots: newCallSlots(appendsPerCall * maxCalls),
 		pending: newPendingBudget(cmp.Or(cfg.MaxPendingBytes, 8<<20), cmp.Or(cfg.MaxPublications, 4096), cmp.Or(cfg.MaxSends, 2048))}
 	s.pending.admit = deps.AdmitMessage

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -47,20 +48,20 @@ func (s *Server) stateRule(tenant, channel string) (*channelrule.Rule, error) {
 
 func (s *Server) update(ctx context.Context, tenant string, q *appv1.UpdateRequest) future {
 	if _, err := s.stateRule(tenant, q.GetChannel()); err != nil {
-		return failedFuture(err)
+		return failedFuture(s.observeWrite("update", tenant, q.GetChannel(), nil, err))
 	}
 	u := &clientv1.Update{Channel: q.GetChannel(), Ops: q.GetOps(), IfPosition: q.GetIfPosition()}
 	if err := statemap.Validate(u); err != nil {
-		return failedFuture(err)
+		return failedFuture(s.observeWrite("update", tenant, q.GetChannel(), nil, err))
 	}
 	release, err := s.pending.reservePublication(ctx, tenant, proto.Size(u))
 	if err != nil {
-		return failedFuture(err)
+		return failedFuture(s.observeWrite("update", tenant, q.GetChannel(), nil, err))
 	}
 	done := make(chan result[*appv1.UpdateResponse], 1)
 	s.states.Update(tenant, u, "", "", false, func(p *clientv1.Position, err error) {
 		release()
-		done <- result[*appv1.UpdateResponse]{&appv1.UpdateResponse{Position: p}, err}
+		done <- result[*appv1.UpdateResponse]{&appv1.UpdateResponse{Position: p}, s.observeWrite("update", tenant, u.Channel, p, err)}
 	})
 	return func(ctx context.Context) (proto.Message, error) { return await(ctx, done) }
 }
@@ -79,7 +80,8 @@ func (s *Server) readState(tenant string, q *appv1.StateRequest) future {
 		}
 		all := &appv1.StateResponse{Position: position}
 		for _, op := range ops {
-			all.Entries = append(all.Entries, &appv1.StateResponse_Entry{Key: op.Key, Data: op.Data, Status: op.Status, Session: op.Session, User: op.User})
+			all.Entries = append(all.Entries, &appv1.StateResponse_Entry{Key: op.Key, Data: op.Data, Status: op.Status, Session: op.Session, User: op.User,
+				Version: cmp.Or(op.Version, position.GetSeq()), Failed: op.Failed})
 		}
 		return all, nil
 	}

@@ -110,17 +110,35 @@ func (s *Server) refresh(tenant string, q *appv1.RefreshRequest) future {
 	if err := checkTarget(q); err != nil {
 		return failedFuture(err)
 	}
+	if q.GetNewToken() {
+		return s.demandToken(tenant, q)
+	}
 	if err := codec.CheckClaims(q.GetClaims()); err != nil {
 		return failedFuture(newError(400, err.Error()))
 	}
 	if q.GetExpiresMs() == 0 && q.GetClaims() == nil {
-		return failedFuture(newError(400, "specify at least one of \"expires_ms\" and \"claims\""))
+		return failedFuture(newError(400, "specify at least one of \"expires_ms\" and \"claims\", or set \"new_token\""))
 	}
 	expiresMs := min(q.GetExpiresMs(), math.MaxInt64/uint64(time.Millisecond)) // must fit in a time.Duration
 	request := &clusterv1.ChangeAsk{Tenant: tenant, User: q.GetUser(), Session: q.GetSession(), Refresh: true, ExpiresMs: expiresMs, Claims: q.GetClaims()}
 	return s.requestChange(request, func(done *clusterv1.ChangeAnswer, unreached *appv1.Unreached) proto.Message {
 		return &appv1.RefreshResponse{Sessions: done.GetSessions(), Unreached: unreached}
 	})
+}
+
+// demandToken revokes the tokens of a user. It fails if any node would still accept them.
+func (s *Server) demandToken(tenant string, q *appv1.RefreshRequest) future {
+	if q.GetUser() == "" || q.GetExpiresMs() != 0 || q.GetClaims() != nil {
+		return failedFuture(newError(400, `"new_token" requires "user", and cannot be combined with "expires_ms" or "claims"`))
+	}
+	return func(ctx context.Context) (proto.Message, error) {
+		done, err := s.cluster.Change(ctx, &clusterv1.ChangeAsk{Tenant: tenant, User: q.GetUser(), RevokeTokensMs: time.Now().UnixMilli(), Refresh: true, ExpiresMs: 1})
+		unreached, err := reportUnreached(ctx, err)
+		if refusals := done.GetRefusals(); err == nil && len(refusals) > 0 {
+			err = newError(503, refusals[0].GetMessage())
+		}
+		return &appv1.RefreshResponse{Sessions: done.GetSessions(), Unreached: unreached}, err
+	}
 }
 
 func (s *Server) block(tenant string, q *appv1.BlockRequest) future {

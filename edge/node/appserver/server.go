@@ -26,6 +26,7 @@ type Deps struct {
 	Broker      appapi.Broker
 	States      appapi.States
 	Cluster     appapi.Cluster
+	Observer    appapi.Observer
 	Credentials *credentials.Store
 	Rules       component.RuleFeed
 	Usage       *usage.Meter
@@ -90,6 +91,7 @@ func New(env component.Env, deps Deps) (*Server, error) {
 		AdmitMessages: deps.Usage.AdmitMessages,
 		Cluster:       deps.Cluster,
 		States:        deps.States,
+		Observer:      deps.Observer,
 		Tenants:       deps.Credentials,
 		IsLoading:     deps.IsLoading,
 		IsCatchingUp:  env.IsCatchingUp,

@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"slices"
 
 	clusterv1 "hawser/proto/cluster/v1"
 )
@@ -10,6 +11,9 @@ import (
 func (a *Lists) Export() (blocks, revocations, kicks []*clusterv1.Block) {
 	if blocks = a.blocks.entries(); a.Grants != nil {
 		revocations, kicks = a.Grants.revoked.entries(), a.Grants.kicked.entries()
+		for _, b := range a.Grants.tokens.entries() {
+			b.Tokens, revocations = true, append(revocations, b)
+		}
 	}
 	return blocks, revocations, kicks
 }
@@ -32,7 +36,8 @@ func (a *Lists) Import(ctx context.Context, blocks, revocations, kicks []*cluste
 	a.Gate.Run(func() {
 		a.applyBlocks(blocks)
 		if a.Grants != nil {
-			a.applyMissedRevocations(ctx, revocations)
+			a.applyMissedRevocations(ctx, slices.DeleteFunc(slices.Clone(revocations), (*clusterv1.Block).GetTokens))
+			a.applyMissedTokens(slices.DeleteFunc(slices.Clone(revocations), func(b *clusterv1.Block) bool { return !b.GetTokens() }))
 			a.applyMissedKicks(kicks)
 		}
 	})

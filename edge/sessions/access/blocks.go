@@ -67,6 +67,9 @@ func (a *Lists) expireBlocks(now time.Time) {
 // HandleBlocks responds to a request on BlocksTopic. It writes new blocks to disk before
 // returning.
 func (a *Lists) HandleBlocks(ask *clusterv1.BlocksAsk) *clusterv1.BlocksAnswer {
+	if ask.GetTokens() && a.Grants != nil {
+		return a.Grants.tokens.handleSync(ask)
+	}
 	if ask.GetChannels() {
 		if a.Grants == nil {
 			return &clusterv1.BlocksAnswer{}

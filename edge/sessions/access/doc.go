@@ -1,10 +1,11 @@
-// Package access stores and enforces the access lists: blocked users, revoked grants and
-// kicked sessions. Every node stores all three lists in memory and on disk.
+// Package access stores and enforces the access lists: blocked users, revoked grants, revoked
+// tokens and kicked sessions. Every node stores all lists in memory and on disk.
 //
 //   - A blocked user cannot connect to any node until the block expires or is lifted.
 //   - A grant proves that the backend subscribed a session to a channel. The grant is
 //     revoked when the backend ends the subscription, so that a resumed session cannot
 //     restore the subscription.
+//   - A user's tokens are revoked, by their issue time, when the backend demands a new token.
 //   - A kicked session is a session that an operator or the backend has ended. It cannot be
 //     resumed.
 //   - A cutoff is a single entry that replaces a tenant's oldest revocations or kicks when
@@ -23,5 +24,6 @@
 //	list         per tenant  in total  at the limit
 //	blocks       10,000      150,000   a new block is rejected with error 429
 //	revocations  50,000      200,000   a cutoff replaces the oldest entries
+//	tokens       50,000      200,000   a cutoff replaces the oldest entries
 //	kicks        50,000      200,000   a cutoff replaces the oldest entries
 package access

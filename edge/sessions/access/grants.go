@@ -30,6 +30,7 @@ type Grants struct {
 	window  atomic.Int64 // how long a disconnected session can be resumed (auth.resume_window)
 	revoked *revocationList
 	kicked  *revocationList
+	tokens  *revocationList
 	// trustedMs records when this node last accepted an expired resume token without
 	// checking with the node that issued it. The value is in Unix milliseconds.
 	trustedMs atomic.Int64
@@ -48,7 +49,7 @@ const (
 // NewGrants returns a Grants whose lists are initially empty and are stored in dir. The
 // window argument is the resume window.
 func NewGrants(sealer Sealer, window time.Duration, dir string) *Grants {
-	g := &Grants{sealer: sealer,
+	g := &Grants{sealer: sealer, tokens: newRevocationList("revoked tokens", dir, tokensFile),
 		revoked: newRevocationList("revoked subscriptions", dir, revocationsFile), kicked: newRevocationList("kicked sessions", dir, kicksFile)}
 	g.SetWindow(window)
 	return g

@@ -86,7 +86,7 @@ func (a *Lists) activeLists() []*blockList {
 	if a.Grants == nil {
 		return []*blockList{&a.blocks.blockList}
 	}
-	return []*blockList{&a.blocks.blockList, &a.Grants.revoked.blockList, &a.Grants.kicked.blockList}
+	return []*blockList{&a.blocks.blockList, &a.Grants.revoked.blockList, &a.Grants.kicked.blockList, &a.Grants.tokens.blockList}
 }
 
 // Load reads the blocked users, revoked subscriptions and kicked sessions from the data
@@ -107,6 +107,7 @@ func (a *Lists) Load() {
 	if g := a.Grants; g != nil {
 		check(g.revoked.file.path, g.revoked.load(now))
 		check(g.kicked.file.path, g.kicked.load(now))
+		check(g.tokens.file.path, g.tokens.load(now))
 		check(a.snapshotPath(), a.loadKickSnapshot())
 	}
 }
@@ -191,7 +192,9 @@ func (a *Lists) syncWith(ctx context.Context, peers Peers, node string) bool {
 	}
 	ask := &clusterv1.BlocksAsk{Channels: true, Digest: a.Grants.revoked.digest()}
 	return a.syncList(ctx, peers, node, BlocksTopic, ask, func(blocks []*clusterv1.Block) { a.applyMissedRevocations(ctx, blocks) }) &&
-		a.syncList(ctx, peers, node, KicksTopic, &clusterv1.BlocksAsk{Digest: a.Grants.kicked.digest()}, a.applyMissedKicks)
+		a.syncList(ctx, peers, node, KicksTopic, &clusterv1.BlocksAsk{Digest: a.Grants.kicked.digest()}, a.applyMissedKicks) &&
+		// A node of an earlier release responds with its blocked users, which are not valid in this list.
+		a.syncList(ctx, peers, node, BlocksTopic, &clusterv1.BlocksAsk{Tokens: true, Digest: a.Grants.tokens.digest()}, a.applyMissedTokens)
 }
 
 // syncList fetches one list from another node, page by page. The other node does not send
@@ -231,11 +234,13 @@ type Stats struct {
 	Revocations int `metric:"hawser_node_revocations"`
 	// Number of entries in the list of kicked sessions.
 	Kicks int `metric:"hawser_node_kicks"`
+	// Number of entries in the list of users from whom the backend has demanded a new token.
+	RevokedTokens int `metric:"hawser_node_token_revocations"`
 	// Number of times that a user could not be blocked because too many users were already blocked.
 	BlocksRejected uint64 `metric:"hawser_node_blocks_rejected_total"`
-	// Number of entries removed from the list of revoked subscriptions or kicked sessions because the list was full.
+	// Number of entries removed from the list of revoked subscriptions, revoked tokens or kicked sessions because the list was full.
 	// Only entries less than 24 hours old are counted. To stay safe, the node then rejects all of the tenant's older
-	// grants or resume tokens, including ones that were never revoked.
+	// grants, tokens or resume tokens, including ones that were never revoked.
 	RevocationsReplaced uint64 `metric:"hawser_node_revocations_overflow_total"`
 	// Number of failed attempts to save the lists of blocked users, revoked subscriptions and kicked sessions to the
 	// data directory.
@@ -247,10 +252,11 @@ func (a *Lists) Stats() Stats {
 	s := Stats{SaveErrors: a.saveErrors.Load()}
 	s.Blocks, s.BlocksRejected = a.blocks.entryCounts()
 	if a.Grants != nil {
-		var revocations, kicks uint64
+		var revocations, kicks, tokens uint64
 		s.Revocations, revocations = a.Grants.revoked.entryCounts()
 		s.Kicks, kicks = a.Grants.kicked.entryCounts()
-		s.RevocationsReplaced = revocations + kicks
+		s.RevokedTokens, tokens = a.Grants.tokens.entryCounts()
+		s.RevocationsReplaced = revocations + kicks + tokens
 	}
 	return s
 }

@@ -23,6 +23,9 @@ func (r *Registry) handleBusiest(ask *clusterv1.BusiestAsk) *clusterv1.BusiestAn
 	for _, c := range r.System.Busiest(ask.GetTenant(), limit) {
 		answer.Channels = append(answer.Channels, &clusterv1.BusyChannel{Tenant: c.Tenant, Channel: c.Channel, Subscribers: uint64(c.Subscribers), Pace: c.Rate})
 	}
+	for _, c := range r.System.Unheard(ask.GetTenant(), limit) {
+		answer.Unheard = append(answer.Unheard, &clusterv1.UnheardChannel{Tenant: c.Tenant, Channel: c.Channel, TimeMs: c.Time.UnixMilli()})
+	}
 	return answer
 }
 
@@ -44,5 +47,5 @@ func (r *Registry) Busiest(ctx context.Context, tenant string, limit int) (*api.
 	found := slices.SortedFunc(maps.Values(all), func(a, b api.BusyChannel) int {
 		return cmp.Or(cmp.Compare(b.PerSecond, a.PerSecond), cmp.Compare(b.Subscribers, a.Subscribers), cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Channel, b.Channel))
 	})
-	return &api.Channels{Channels: append([]api.BusyChannel{}, found[:min(len(found), limit)]...), Unanswered: unanswered}, nil
+	return &api.Channels{Channels: append([]api.BusyChannel{}, found[:min(len(found), limit)]...), Unheard: r.findUnheard(ctx, answers, limit), Unanswered: unanswered}, nil
 }

@@ -34,7 +34,10 @@ func (r *Registry) Change(ctx context.Context, ask *clusterv1.ChangeAsk) (all *c
 	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), changeCall, ask)
 	all = &clusterv1.ChangeAnswer{}
 	all.Refusals, unanswered = r.changeOlder(ctx, ask, unanswered)
-	for _, a := range answers {
+	for node, a := range answers {
+		if ask.GetRevokeTokensMs() != 0 && !a.GetTokensRevoked() {
+			all.Refusals = append(all.Refusals, &clusterv1.ChangeAnswer_Refusal{Code: 503, Message: r.unsupportedMessage(node), Temporary: true})
+		}
 		all.Sessions += a.GetSessions()
 		all.Refusals = append(all.Refusals, a.GetRefusals()...)
 	}
@@ -75,6 +78,9 @@ func (r *Registry) findUser(ctx context.Context, tenant, session string) string 
 
 // handleChange applies a change to the matching sessions on this node.
 func (r *Registry) handleChange(ask *clusterv1.ChangeAsk) *clusterv1.ChangeAnswer {
+	if at := ask.GetRevokeTokensMs(); at != 0 {
+		return &clusterv1.ChangeAnswer{Sessions: uint32(r.Access.RevokeTokens(ask.GetTenant(), ask.GetUser(), at)), TokensRevoked: true}
+	}
 	change := actors.Change{Tenant: ask.GetTenant(), User: ask.GetUser(), Session: ask.GetSession(), Subscribe: ask.GetSubscribe(), Unsubscribe: ask.GetUnsubscribe(), Data: ask.GetData()}
 	if ask.GetKickMembers() {
 		r.System.KickMembers(ask.GetTenant(), ask.GetUser(), cause.Kicked)

@@ -36,15 +36,25 @@ func (r *Registry) stateOf(tenant, session string) *clusterv1.SessionState {
 	if !ok {
 		return nil
 	}
-	return &clusterv1.SessionState{Channels: s.Channels, CatchingUp: s.CatchingUp, OutboxBytes: uint64(s.OutboxBytes), Dropped: uint64(s.Dropped)}
+	state := &clusterv1.SessionState{Channels: s.Channels, CatchingUp: s.CatchingUp, OutboxBytes: uint64(s.OutboxBytes), Dropped: uint64(s.Dropped)}
+	for _, f := range s.Refusals {
+		state.Refusals = append(state.Refusals, &clusterv1.RefusedCommand{TimeMs: f.Time.UnixMilli(), Command: f.Command, Channel: f.Channel,
+			Code: f.Code, Message: f.Message, Count: uint64(f.Count)})
+	}
+	return state
 }
 
 func sessionStateOf(s *clusterv1.SessionState) *api.SessionState {
 	if s == nil {
 		return nil
 	}
-	return &api.SessionState{Channels: append([]string{}, s.GetChannels()...), CatchingUp: s.GetCatchingUp(),
+	state := &api.SessionState{Channels: append([]string{}, s.GetChannels()...), CatchingUp: s.GetCatchingUp(),
 		OutboxBytes: s.GetOutboxBytes(), Dropped: s.GetDropped()}
+	for _, f := range s.GetRefusals() {
+		state.Refusals = append(state.Refusals, api.RefusedCommand{Time: time.UnixMilli(f.GetTimeMs()).UTC(), Command: f.GetCommand(), Channel: f.GetChannel(),
+			Code: int(f.GetCode()), Message: f.GetMessage(), Count: f.GetCount()})
+	}
+	return state
 }
 
 // summarizeRule returns the fixed fields of a rule in the admin API. New options need no field,

@@ -84,7 +84,7 @@ func (t *TracePublisher) Handle(ask *clusterv1.FollowAsk, now time.Time) *cluste
 		default:
 		}
 	}
-	return new(clusterv1.FollowAnswer)
+	return &clusterv1.FollowAnswer{TracesTenants: true}
 }
 
 // updateTargets passes the current trace targets to the actors. The caller holds mu.
@@ -119,7 +119,7 @@ func (f *activeTrace) merge(h ports.TraceEvent) bool {
 		return false
 	}
 	for i := len(f.events) - 1; i >= max(0, len(f.events)-mergeWindow); i-- {
-		if last := f.events[i]; last.Seq == h.Seq && last.What == h.Kind && last.Session == "" {
+		if last := f.events[i]; last.Seq == h.Seq && last.Channel == h.Channel && last.What == h.Kind && last.Session == "" {
 			last.Reached += uint32(h.Reached)
 			last.Missed += uint32(h.Missed)
 			return true

@@ -35,7 +35,9 @@ type SessionState struct {
 	// Number of bytes queued for the client.
 	OutboxBytes uint64 `protobuf:"varint,3,opt,name=outbox_bytes,json=outboxBytes,proto3" json:"outbox_bytes,omitempty"`
 	// Number of publications dropped because the client read too slowly.
-	Dropped       uint64 `protobuf:"varint,4,opt,name=dropped,proto3" json:"dropped,omitempty"`
+	Dropped uint64 `protobuf:"varint,4,opt,name=dropped,proto3" json:"dropped,omitempty"`
+	// The session's last refused commands on this node, newest first. Since 1.6.
+	Refusals      []*RefusedCommand `protobuf:"bytes,5,rep,name=refusals,proto3" json:"refusals,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -98,6 +100,99 @@ func (x *SessionState) GetDropped() uint64 {
 	return 0
 }
 
+func (x *SessionState) GetRefusals() []*RefusedCommand {
+	if x != nil {
+		return x.Refusals
+	}
+	return nil
+}
+
+// RefusedCommand describes one or more equal commands that failed with the same error. Since 1.6.
+type RefusedCommand struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// When the command was last refused, in Unix milliseconds.
+	TimeMs        int64  `protobuf:"varint,1,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	Command       string `protobuf:"bytes,2,opt,name=command,proto3" json:"command,omitempty"`
+	Channel       string `protobuf:"bytes,3,opt,name=channel,proto3" json:"channel,omitempty"`
+	Code          uint32 `protobuf:"varint,4,opt,name=code,proto3" json:"code,omitempty"`
+	Message       string `protobuf:"bytes,5,opt,name=message,proto3" json:"message,omitempty"`
+	Count         uint64 `protobuf:"varint,6,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RefusedCommand) Reset() {
+	*x = RefusedCommand{}
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RefusedCommand) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RefusedCommand) ProtoMessage() {}
+
+func (x *RefusedCommand) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RefusedCommand.ProtoReflect.Descriptor instead.
+func (*RefusedCommand) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *RefusedCommand) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *RefusedCommand) GetCommand() string {
+	if x != nil {
+		return x.Command
+	}
+	return ""
+}
+
+func (x *RefusedCommand) GetChannel() string {
+	if x != nil {
+		return x.Channel
+	}
+	return ""
+}
+
+func (x *RefusedCommand) GetCode() uint32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
+func (x *RefusedCommand) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *RefusedCommand) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
 // ChannelAsk requests a node's state for a channel. It is sent on _hw.node.<id>.channel. Since
 // 1.3.
 type ChannelAsk struct {
@@ -110,7 +205,7 @@ type ChannelAsk struct {
 
 func (x *ChannelAsk) Reset() {
 	*x = ChannelAsk{}
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[1]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -122,7 +217,7 @@ func (x *ChannelAsk) String() string {
 func (*ChannelAsk) ProtoMessage() {}
 
 func (x *ChannelAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[1]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -135,7 +230,7 @@ func (x *ChannelAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChannelAsk.ProtoReflect.Descriptor instead.
 func (*ChannelAsk) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{1}
+	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ChannelAsk) GetTenant() string {
@@ -170,7 +265,7 @@ type ChannelAnswer struct {
 
 func (x *ChannelAnswer) Reset() {
 	*x = ChannelAnswer{}
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[2]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -182,7 +277,7 @@ func (x *ChannelAnswer) String() string {
 func (*ChannelAnswer) ProtoMessage() {}
 
 func (x *ChannelAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[2]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -195,7 +290,7 @@ func (x *ChannelAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChannelAnswer.ProtoReflect.Descriptor instead.
 func (*ChannelAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{2}
+	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ChannelAnswer) GetNode() string {
@@ -240,7 +335,7 @@ type ChannelsAsk struct {
 
 func (x *ChannelsAsk) Reset() {
 	*x = ChannelsAsk{}
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[3]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -252,7 +347,7 @@ func (x *ChannelsAsk) String() string {
 func (*ChannelsAsk) ProtoMessage() {}
 
 func (x *ChannelsAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[3]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -265,7 +360,7 @@ func (x *ChannelsAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChannelsAsk.ProtoReflect.Descriptor instead.
 func (*ChannelsAsk) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{3}
+	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ChannelsAsk) GetTenant() string {
@@ -311,7 +406,7 @@ type SubscribersAsk struct {
 
 func (x *SubscribersAsk) Reset() {
 	*x = SubscribersAsk{}
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[4]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -323,7 +418,7 @@ func (x *SubscribersAsk) String() string {
 func (*SubscribersAsk) ProtoMessage() {}
 
 func (x *SubscribersAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[4]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -336,7 +431,7 @@ func (x *SubscribersAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscribersAsk.ProtoReflect.Descriptor instead.
 func (*SubscribersAsk) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{4}
+	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SubscribersAsk) GetTenant() string {
@@ -381,7 +476,7 @@ type ChannelsAnswer struct {
 
 func (x *ChannelsAnswer) Reset() {
 	*x = ChannelsAnswer{}
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[5]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -393,7 +488,7 @@ func (x *ChannelsAnswer) String() string {
 func (*ChannelsAnswer) ProtoMessage() {}
 
 func (x *ChannelsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[5]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -406,7 +501,7 @@ func (x *ChannelsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChannelsAnswer.ProtoReflect.Descriptor instead.
 func (*ChannelsAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{5}
+	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ChannelsAnswer) GetChannels() []*ChannelsAnswer_Channel {
@@ -444,15 +539,18 @@ type ChangeAsk struct {
 	Refresh     bool                   `protobuf:"varint,8,opt,name=refresh,proto3" json:"refresh,omitempty"`    // if true, apply expires_ms and claims
 	Withdrawn   []*Block               `protobuf:"bytes,9,rep,name=withdrawn,proto3" json:"withdrawn,omitempty"` // blocks that keep the client from restoring the ended subscriptions
 	// Release 7398eeef and earlier ignore the following fields.
-	Data          []byte `protobuf:"bytes,10,opt,name=data,proto3" json:"data,omitempty"`                                   // sent to Centrifugo clients with each new subscription
-	KickMembers   bool   `protobuf:"varint,11,opt,name=kick_members,json=kickMembers,proto3" json:"kick_members,omitempty"` // close the connections that have the user only in a presence channel
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Data        []byte `protobuf:"bytes,10,opt,name=data,proto3" json:"data,omitempty"`                                   // sent to Centrifugo clients with each new subscription
+	KickMembers bool   `protobuf:"varint,11,opt,name=kick_members,json=kickMembers,proto3" json:"kick_members,omitempty"` // close the connections that have the user only in a presence channel
+	// If not 0, the user's tokens from before this time in Unix milliseconds are revoked. The request
+	// then also shortens the expiry, which is all that a node of an earlier release can do.
+	RevokeTokensMs int64 `protobuf:"varint,12,opt,name=revoke_tokens_ms,json=revokeTokensMs,proto3" json:"revoke_tokens_ms,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ChangeAsk) Reset() {
 	*x = ChangeAsk{}
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[6]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -464,7 +562,7 @@ func (x *ChangeAsk) String() string {
 func (*ChangeAsk) ProtoMessage() {}
 
 func (x *ChangeAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[6]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -477,7 +575,7 @@ func (x *ChangeAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeAsk.ProtoReflect.Descriptor instead.
 func (*ChangeAsk) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{6}
+	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ChangeAsk) GetTenant() string {
@@ -557,19 +655,27 @@ func (x *ChangeAsk) GetKickMembers() bool {
 	return false
 }
 
+func (x *ChangeAsk) GetRevokeTokensMs() int64 {
+	if x != nil {
+		return x.RevokeTokensMs
+	}
+	return 0
+}
+
 // ChangeAnswer reports how many sessions were changed and which changes were rejected. Since
 // 1.3.
 type ChangeAnswer struct {
 	state         protoimpl.MessageState  `protogen:"open.v1"`
 	Sessions      uint32                  `protobuf:"varint,1,opt,name=sessions,proto3" json:"sessions,omitempty"`
 	Refusals      []*ChangeAnswer_Refusal `protobuf:"bytes,2,rep,name=refusals,proto3" json:"refusals,omitempty"`
+	TokensRevoked bool                    `protobuf:"varint,3,opt,name=tokens_revoked,json=tokensRevoked,proto3" json:"tokens_revoked,omitempty"` // the node has applied revoke_tokens_ms
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ChangeAnswer) Reset() {
 	*x = ChangeAnswer{}
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[7]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -581,7 +687,7 @@ func (x *ChangeAnswer) String() string {
 func (*ChangeAnswer) ProtoMessage() {}
 
 func (x *ChangeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[7]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -594,7 +700,7 @@ func (x *ChangeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeAnswer.ProtoReflect.Descriptor instead.
 func (*ChangeAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{7}
+	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ChangeAnswer) GetSessions() uint32 {
@@ -611,6 +717,13 @@ func (x *ChangeAnswer) GetRefusals() []*ChangeAnswer_Refusal {
 	return nil
 }
 
+func (x *ChangeAnswer) GetTokensRevoked() bool {
+	if x != nil {
+		return x.TokensRevoked
+	}
+	return false
+}
+
 // Block prevents a user from connecting to any node until it expires. If the channel field is
 // set, the block instead prevents the user or session from restoring a subscription that the
 // backend created and later revoked. If two blocks have the same subject, the later block
@@ -624,13 +737,14 @@ type Block struct {
 	Lifted        bool                   `protobuf:"varint,5,opt,name=lifted,proto3" json:"lifted,omitempty"`                  // if true, the user may connect again
 	Session       string                 `protobuf:"bytes,6,opt,name=session,proto3" json:"session,omitempty"`                 // alternative to user if channel is set
 	Channel       string                 `protobuf:"bytes,7,opt,name=channel,proto3" json:"channel,omitempty"`
+	Tokens        bool                   `protobuf:"varint,8,opt,name=tokens,proto3" json:"tokens,omitempty"` // in a backup, marks an entry of the list of revoked tokens; since 1.6
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[8]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -642,7 +756,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[8]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -655,7 +769,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{8}
+	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Block) GetTenant() string {
@@ -707,6 +821,13 @@ func (x *Block) GetChannel() string {
 	return ""
 }
 
+func (x *Block) GetTokens() bool {
+	if x != nil {
+		return x.Tokens
+	}
+	return false
+}
+
 // BlocksAsk sends blocks to a node on _hw.node.<id>.blocks. It also requests that node's
 // blocks if their digest differs from the sender's. Since 1.3.
 type BlocksAsk struct {
@@ -715,13 +836,14 @@ type BlocksAsk struct {
 	Digest        []byte                 `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`      // digest of the sender's blocks; if empty, no blocks are requested
 	After         string                 `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`        // pagination cursor: return blocks that sort after this key
 	Channels      bool                   `protobuf:"varint,4,opt,name=channels,proto3" json:"channels,omitempty"` // if true, select blocks that have a channel; if false, select the others
+	Tokens        bool                   `protobuf:"varint,5,opt,name=tokens,proto3" json:"tokens,omitempty"`     // if true, select the users with revoked tokens instead; since 1.6
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BlocksAsk) Reset() {
 	*x = BlocksAsk{}
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[9]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -733,7 +855,7 @@ func (x *BlocksAsk) String() string {
 func (*BlocksAsk) ProtoMessage() {}
 
 func (x *BlocksAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[9]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -746,7 +868,7 @@ func (x *BlocksAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlocksAsk.ProtoReflect.Descriptor instead.
 func (*BlocksAsk) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{9}
+	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *BlocksAsk) GetBlocks() []*Block {
@@ -777,6 +899,13 @@ func (x *BlocksAsk) GetChannels() bool {
 	return false
 }
 
+func (x *BlocksAsk) GetTokens() bool {
+	if x != nil {
+		return x.Tokens
+	}
+	return false
+}
+
 // BlocksAnswer reports how many connections the blocks closed, and contains a page of the
 // node's own blocks. Since 1.3.
 type BlocksAnswer struct {
@@ -790,7 +919,7 @@ type BlocksAnswer struct {
 
 func (x *BlocksAnswer) Reset() {
 	*x = BlocksAnswer{}
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[10]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -802,7 +931,7 @@ func (x *BlocksAnswer) String() string {
 func (*BlocksAnswer) ProtoMessage() {}
 
 func (x *BlocksAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[10]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -815,7 +944,7 @@ func (x *BlocksAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlocksAnswer.ProtoReflect.Descriptor instead.
 func (*BlocksAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{10}
+	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *BlocksAnswer) GetSessions() uint32 {
@@ -849,7 +978,7 @@ type ChannelsAnswer_Channel struct {
 
 func (x *ChannelsAnswer_Channel) Reset() {
 	*x = ChannelsAnswer_Channel{}
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[11]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -861,7 +990,7 @@ func (x *ChannelsAnswer_Channel) String() string {
 func (*ChannelsAnswer_Channel) ProtoMessage() {}
 
 func (x *ChannelsAnswer_Channel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[11]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -874,7 +1003,7 @@ func (x *ChannelsAnswer_Channel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChannelsAnswer_Channel.ProtoReflect.Descriptor instead.
 func (*ChannelsAnswer_Channel) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{5, 0}
+	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{6, 0}
 }
 
 func (x *ChannelsAnswer_Channel) GetChannel() string {
@@ -904,7 +1033,7 @@ type ChangeAnswer_Refusal struct {
 
 func (x *ChangeAnswer_Refusal) Reset() {
 	*x = ChangeAnswer_Refusal{}
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[12]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -916,7 +1045,7 @@ func (x *ChangeAnswer_Refusal) String() string {
 func (*ChangeAnswer_Refusal) ProtoMessage() {}
 
 func (x *ChangeAnswer_Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_inquiry_proto_msgTypes[12]
+	mi := &file_cluster_v1_inquiry_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -929,7 +1058,7 @@ func (x *ChangeAnswer_Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeAnswer_Refusal.ProtoReflect.Descriptor instead.
 func (*ChangeAnswer_Refusal) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{7, 0}
+	return file_cluster_v1_inquiry_proto_rawDescGZIP(), []int{8, 0}
 }
 
 func (x *ChangeAnswer_Refusal) GetSession() string {
@@ -971,13 +1100,21 @@ var File_cluster_v1_inquiry_proto protoreflect.FileDescriptor
 
 const file_cluster_v1_inquiry_proto_rawDesc = "" +
 	"\n" +
-	"\x18cluster/v1/inquiry.proto\x12\x11hawser.cluster.v1\"\x88\x01\n" +
+	"\x18cluster/v1/inquiry.proto\x12\x11hawser.cluster.v1\"\xc7\x01\n" +
 	"\fSessionState\x12\x1a\n" +
 	"\bchannels\x18\x01 \x03(\tR\bchannels\x12\x1f\n" +
 	"\vcatching_up\x18\x02 \x03(\tR\n" +
 	"catchingUp\x12!\n" +
 	"\foutbox_bytes\x18\x03 \x01(\x04R\voutboxBytes\x12\x18\n" +
-	"\adropped\x18\x04 \x01(\x04R\adropped\">\n" +
+	"\adropped\x18\x04 \x01(\x04R\adropped\x12=\n" +
+	"\brefusals\x18\x05 \x03(\v2!.hawser.cluster.v1.RefusedCommandR\brefusals\"\xa1\x01\n" +
+	"\x0eRefusedCommand\x12\x17\n" +
+	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\x12\x18\n" +
+	"\acommand\x18\x02 \x01(\tR\acommand\x12\x18\n" +
+	"\achannel\x18\x03 \x01(\tR\achannel\x12\x12\n" +
+	"\x04code\x18\x04 \x01(\rR\x04code\x12\x18\n" +
+	"\amessage\x18\x05 \x01(\tR\amessage\x12\x14\n" +
+	"\x05count\x18\x06 \x01(\x04R\x05count\">\n" +
 	"\n" +
 	"ChannelAsk\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
@@ -1004,7 +1141,7 @@ const file_cluster_v1_inquiry_proto_rawDesc = "" +
 	"\aChannel\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12 \n" +
 	"\vsubscribers\x18\x02 \x01(\rR\vsubscribersB\x0e\n" +
-	"\f_connections\"\xd1\x02\n" +
+	"\f_connections\"\xfb\x02\n" +
 	"\tChangeAsk\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x18\n" +
@@ -1018,16 +1155,18 @@ const file_cluster_v1_inquiry_proto_rawDesc = "" +
 	"\twithdrawn\x18\t \x03(\v2\x18.hawser.cluster.v1.BlockR\twithdrawn\x12\x12\n" +
 	"\x04data\x18\n" +
 	" \x01(\fR\x04data\x12!\n" +
-	"\fkick_members\x18\v \x01(\bR\vkickMembers\"\xfb\x01\n" +
+	"\fkick_members\x18\v \x01(\bR\vkickMembers\x12(\n" +
+	"\x10revoke_tokens_ms\x18\f \x01(\x03R\x0erevokeTokensMs\"\xa2\x02\n" +
 	"\fChangeAnswer\x12\x1a\n" +
 	"\bsessions\x18\x01 \x01(\rR\bsessions\x12C\n" +
-	"\brefusals\x18\x02 \x03(\v2'.hawser.cluster.v1.ChangeAnswer.RefusalR\brefusals\x1a\x89\x01\n" +
+	"\brefusals\x18\x02 \x03(\v2'.hawser.cluster.v1.ChangeAnswer.RefusalR\brefusals\x12%\n" +
+	"\x0etokens_revoked\x18\x03 \x01(\bR\rtokensRevoked\x1a\x89\x01\n" +
 	"\aRefusal\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x04 \x01(\tR\amessage\x12\x1c\n" +
-	"\ttemporary\x18\x05 \x01(\bR\ttemporary\"\xb5\x01\n" +
+	"\ttemporary\x18\x05 \x01(\bR\ttemporary\"\xcd\x01\n" +
 	"\x05Block\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x19\n" +
@@ -1035,12 +1174,14 @@ const file_cluster_v1_inquiry_proto_rawDesc = "" +
 	"\bsince_ms\x18\x04 \x01(\x03R\asinceMs\x12\x16\n" +
 	"\x06lifted\x18\x05 \x01(\bR\x06lifted\x12\x18\n" +
 	"\asession\x18\x06 \x01(\tR\asession\x12\x18\n" +
-	"\achannel\x18\a \x01(\tR\achannel\"\x87\x01\n" +
+	"\achannel\x18\a \x01(\tR\achannel\x12\x16\n" +
+	"\x06tokens\x18\b \x01(\bR\x06tokens\"\x9f\x01\n" +
 	"\tBlocksAsk\x120\n" +
 	"\x06blocks\x18\x01 \x03(\v2\x18.hawser.cluster.v1.BlockR\x06blocks\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12\x14\n" +
 	"\x05after\x18\x03 \x01(\tR\x05after\x12\x1a\n" +
-	"\bchannels\x18\x04 \x01(\bR\bchannels\"p\n" +
+	"\bchannels\x18\x04 \x01(\bR\bchannels\x12\x16\n" +
+	"\x06tokens\x18\x05 \x01(\bR\x06tokens\"p\n" +
 	"\fBlocksAnswer\x12\x1a\n" +
 	"\bsessions\x18\x01 \x01(\rR\bsessions\x120\n" +
 	"\x06blocks\x18\x02 \x03(\v2\x18.hawser.cluster.v1.BlockR\x06blocks\x12\x12\n" +
@@ -1058,33 +1199,35 @@ func file_cluster_v1_inquiry_proto_rawDescGZIP() []byte {
 	return file_cluster_v1_inquiry_proto_rawDescData
 }
 
-var file_cluster_v1_inquiry_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_cluster_v1_inquiry_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_cluster_v1_inquiry_proto_goTypes = []any{
 	(*SessionState)(nil),           // 0: hawser.cluster.v1.SessionState
-	(*ChannelAsk)(nil),             // 1: hawser.cluster.v1.ChannelAsk
-	(*ChannelAnswer)(nil),          // 2: hawser.cluster.v1.ChannelAnswer
-	(*ChannelsAsk)(nil),            // 3: hawser.cluster.v1.ChannelsAsk
-	(*SubscribersAsk)(nil),         // 4: hawser.cluster.v1.SubscribersAsk
-	(*ChannelsAnswer)(nil),         // 5: hawser.cluster.v1.ChannelsAnswer
-	(*ChangeAsk)(nil),              // 6: hawser.cluster.v1.ChangeAsk
-	(*ChangeAnswer)(nil),           // 7: hawser.cluster.v1.ChangeAnswer
-	(*Block)(nil),                  // 8: hawser.cluster.v1.Block
-	(*BlocksAsk)(nil),              // 9: hawser.cluster.v1.BlocksAsk
-	(*BlocksAnswer)(nil),           // 10: hawser.cluster.v1.BlocksAnswer
-	(*ChannelsAnswer_Channel)(nil), // 11: hawser.cluster.v1.ChannelsAnswer.Channel
-	(*ChangeAnswer_Refusal)(nil),   // 12: hawser.cluster.v1.ChangeAnswer.Refusal
+	(*RefusedCommand)(nil),         // 1: hawser.cluster.v1.RefusedCommand
+	(*ChannelAsk)(nil),             // 2: hawser.cluster.v1.ChannelAsk
+	(*ChannelAnswer)(nil),          // 3: hawser.cluster.v1.ChannelAnswer
+	(*ChannelsAsk)(nil),            // 4: hawser.cluster.v1.ChannelsAsk
+	(*SubscribersAsk)(nil),         // 5: hawser.cluster.v1.SubscribersAsk
+	(*ChannelsAnswer)(nil),         // 6: hawser.cluster.v1.ChannelsAnswer
+	(*ChangeAsk)(nil),              // 7: hawser.cluster.v1.ChangeAsk
+	(*ChangeAnswer)(nil),           // 8: hawser.cluster.v1.ChangeAnswer
+	(*Block)(nil),                  // 9: hawser.cluster.v1.Block
+	(*BlocksAsk)(nil),              // 10: hawser.cluster.v1.BlocksAsk
+	(*BlocksAnswer)(nil),           // 11: hawser.cluster.v1.BlocksAnswer
+	(*ChannelsAnswer_Channel)(nil), // 12: hawser.cluster.v1.ChannelsAnswer.Channel
+	(*ChangeAnswer_Refusal)(nil),   // 13: hawser.cluster.v1.ChangeAnswer.Refusal
 }
 var file_cluster_v1_inquiry_proto_depIdxs = []int32{
-	11, // 0: hawser.cluster.v1.ChannelsAnswer.channels:type_name -> hawser.cluster.v1.ChannelsAnswer.Channel
-	8,  // 1: hawser.cluster.v1.ChangeAsk.withdrawn:type_name -> hawser.cluster.v1.Block
-	12, // 2: hawser.cluster.v1.ChangeAnswer.refusals:type_name -> hawser.cluster.v1.ChangeAnswer.Refusal
-	8,  // 3: hawser.cluster.v1.BlocksAsk.blocks:type_name -> hawser.cluster.v1.Block
-	8,  // 4: hawser.cluster.v1.BlocksAnswer.blocks:type_name -> hawser.cluster.v1.Block
-	5,  // [5:5] is the sub-list for method output_type
-	5,  // [5:5] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	1,  // 0: hawser.cluster.v1.SessionState.refusals:type_name -> hawser.cluster.v1.RefusedCommand
+	12, // 1: hawser.cluster.v1.ChannelsAnswer.channels:type_name -> hawser.cluster.v1.ChannelsAnswer.Channel
+	9,  // 2: hawser.cluster.v1.ChangeAsk.withdrawn:type_name -> hawser.cluster.v1.Block
+	13, // 3: hawser.cluster.v1.ChangeAnswer.refusals:type_name -> hawser.cluster.v1.ChangeAnswer.Refusal
+	9,  // 4: hawser.cluster.v1.BlocksAsk.blocks:type_name -> hawser.cluster.v1.Block
+	9,  // 5: hawser.cluster.v1.BlocksAnswer.blocks:type_name -> hawser.cluster.v1.Block
+	6,  // [6:6] is the sub-list for method output_type
+	6,  // [6:6] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_cluster_v1_inquiry_proto_init() }
@@ -1092,14 +1235,14 @@ func file_cluster_v1_inquiry_proto_init() {
 	if File_cluster_v1_inquiry_proto != nil {
 		return
 	}
-	file_cluster_v1_inquiry_proto_msgTypes[5].OneofWrappers = []any{}
+	file_cluster_v1_inquiry_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_v1_inquiry_proto_rawDesc), len(file_cluster_v1_inquiry_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

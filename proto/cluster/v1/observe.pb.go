@@ -696,7 +696,7 @@ type FollowAsk struct {
 	// Subscription ID. The node publishes the events on _hw.follow.<id>.
 	Id     string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Tenant string `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// Exactly one of user, session and channel is set.
+	// At most one of user, session and channel is set. Otherwise the whole tenant is traced.
 	User    string `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`
 	Session string `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"`
 	Channel string `protobuf:"bytes,5,opt,name=channel,proto3" json:"channel,omitempty"`
@@ -778,10 +778,12 @@ func (x *FollowAsk) GetStop() bool {
 	return false
 }
 
-// FollowAnswer is empty unless the node rejected the request. Since 1.5.
+// FollowAnswer is the response to FollowAsk. Since 1.5.
 type FollowAnswer struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Refused       string                 `protobuf:"bytes,1,opt,name=refused,proto3" json:"refused,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Refused string                 `protobuf:"bytes,1,opt,name=refused,proto3" json:"refused,omitempty"`
+	// True if the node can trace a whole tenant. Since 1.6.
+	TracesTenants bool `protobuf:"varint,2,opt,name=traces_tenants,json=tracesTenants,proto3" json:"traces_tenants,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -821,6 +823,13 @@ func (x *FollowAnswer) GetRefused() string {
 		return x.Refused
 	}
 	return ""
+}
+
+func (x *FollowAnswer) GetTracesTenants() bool {
+	if x != nil {
+		return x.TracesTenants
+	}
+	return false
 }
 
 // FollowNews contains a node's events since its previous FollowNews. Since 1.5.
@@ -1205,8 +1214,10 @@ func (x *BusiestAsk) GetLimit() uint32 {
 
 // BusiestAnswer lists the channels, busiest first. Since 1.5.
 type BusiestAnswer struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Channels      []*BusyChannel         `protobuf:"bytes,1,rep,name=channels,proto3" json:"channels,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Channels []*BusyChannel         `protobuf:"bytes,1,rep,name=channels,proto3" json:"channels,omitempty"`
+	// Newest first. Since 1.6.
+	Unheard       []*UnheardChannel `protobuf:"bytes,2,rep,name=unheard,proto3" json:"unheard,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1248,6 +1259,76 @@ func (x *BusiestAnswer) GetChannels() []*BusyChannel {
 	return nil
 }
 
+func (x *BusiestAnswer) GetUnheard() []*UnheardChannel {
+	if x != nil {
+		return x.Unheard
+	}
+	return nil
+}
+
+// UnheardChannel is a channel to which a node has published while it had no subscribers
+// there. Since 1.6.
+type UnheardChannel struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Tenant  string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Channel string                 `protobuf:"bytes,2,opt,name=channel,proto3" json:"channel,omitempty"`
+	// The time of the last such publication, in Unix milliseconds.
+	TimeMs        int64 `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnheardChannel) Reset() {
+	*x = UnheardChannel{}
+	mi := &file_cluster_v1_observe_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnheardChannel) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnheardChannel) ProtoMessage() {}
+
+func (x *UnheardChannel) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_observe_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnheardChannel.ProtoReflect.Descriptor instead.
+func (*UnheardChannel) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_observe_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *UnheardChannel) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *UnheardChannel) GetChannel() string {
+	if x != nil {
+		return x.Channel
+	}
+	return ""
+}
+
+func (x *UnheardChannel) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
 // BusyChannel holds one node's statistics for a channel. Since 1.5.
 type BusyChannel struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -1262,7 +1343,7 @@ type BusyChannel struct {
 
 func (x *BusyChannel) Reset() {
 	*x = BusyChannel{}
-	mi := &file_cluster_v1_observe_proto_msgTypes[16]
+	mi := &file_cluster_v1_observe_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1274,7 +1355,7 @@ func (x *BusyChannel) String() string {
 func (*BusyChannel) ProtoMessage() {}
 
 func (x *BusyChannel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_observe_proto_msgTypes[16]
+	mi := &file_cluster_v1_observe_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1287,7 +1368,7 @@ func (x *BusyChannel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BusyChannel.ProtoReflect.Descriptor instead.
 func (*BusyChannel) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_observe_proto_rawDescGZIP(), []int{16}
+	return file_cluster_v1_observe_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *BusyChannel) GetTenant() string {
@@ -1394,9 +1475,10 @@ const file_cluster_v1_observe_proto_rawDesc = "" +
 	"\x04user\x18\x03 \x01(\tR\x04user\x12\x18\n" +
 	"\asession\x18\x04 \x01(\tR\asession\x12\x18\n" +
 	"\achannel\x18\x05 \x01(\tR\achannel\x12\x12\n" +
-	"\x04stop\x18\x06 \x01(\bR\x04stop\"(\n" +
+	"\x04stop\x18\x06 \x01(\bR\x04stop\"O\n" +
 	"\fFollowAnswer\x12\x18\n" +
-	"\arefused\x18\x01 \x01(\tR\arefused\"x\n" +
+	"\arefused\x18\x01 \x01(\tR\arefused\x12%\n" +
+	"\x0etraces_tenants\x18\x02 \x01(\bR\rtracesTenants\"x\n" +
 	"\n" +
 	"FollowNews\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12<\n" +
@@ -1429,9 +1511,14 @@ const file_cluster_v1_observe_proto_rawDesc = "" +
 	"\n" +
 	"BusiestAsk\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\rR\x05limit\"K\n" +
+	"\x05limit\x18\x02 \x01(\rR\x05limit\"\x88\x01\n" +
 	"\rBusiestAnswer\x12:\n" +
-	"\bchannels\x18\x01 \x03(\v2\x1e.hawser.cluster.v1.BusyChannelR\bchannels\"u\n" +
+	"\bchannels\x18\x01 \x03(\v2\x1e.hawser.cluster.v1.BusyChannelR\bchannels\x12;\n" +
+	"\aunheard\x18\x02 \x03(\v2!.hawser.cluster.v1.UnheardChannelR\aunheard\"[\n" +
+	"\x0eUnheardChannel\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
+	"\achannel\x18\x02 \x01(\tR\achannel\x12\x17\n" +
+	"\atime_ms\x18\x03 \x01(\x03R\x06timeMs\"u\n" +
 	"\vBusyChannel\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\x12 \n" +
@@ -1450,42 +1537,44 @@ func file_cluster_v1_observe_proto_rawDescGZIP() []byte {
 	return file_cluster_v1_observe_proto_rawDescData
 }
 
-var file_cluster_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_cluster_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_cluster_v1_observe_proto_goTypes = []any{
-	(*TrafficAsk)(nil),    // 0: hawser.cluster.v1.TrafficAsk
-	(*TrafficAnswer)(nil), // 1: hawser.cluster.v1.TrafficAnswer
-	(*TrafficStep)(nil),   // 2: hawser.cluster.v1.TrafficStep
-	(*LinksAsk)(nil),      // 3: hawser.cluster.v1.LinksAsk
-	(*LinksAnswer)(nil),   // 4: hawser.cluster.v1.LinksAnswer
-	(*BalancerLink)(nil),  // 5: hawser.cluster.v1.BalancerLink
-	(*ProbeAsk)(nil),      // 6: hawser.cluster.v1.ProbeAsk
-	(*ProbeAnswer)(nil),   // 7: hawser.cluster.v1.ProbeAnswer
-	(*FollowAsk)(nil),     // 8: hawser.cluster.v1.FollowAsk
-	(*FollowAnswer)(nil),  // 9: hawser.cluster.v1.FollowAnswer
-	(*FollowNews)(nil),    // 10: hawser.cluster.v1.FollowNews
-	(*Happening)(nil),     // 11: hawser.cluster.v1.Happening
-	(*FateAsk)(nil),       // 12: hawser.cluster.v1.FateAsk
-	(*FateAnswer)(nil),    // 13: hawser.cluster.v1.FateAnswer
-	(*BusiestAsk)(nil),    // 14: hawser.cluster.v1.BusiestAsk
-	(*BusiestAnswer)(nil), // 15: hawser.cluster.v1.BusiestAnswer
-	(*BusyChannel)(nil),   // 16: hawser.cluster.v1.BusyChannel
-	nil,                   // 17: hawser.cluster.v1.TrafficStep.ClosedEntry
-	nil,                   // 18: hawser.cluster.v1.LinksAnswer.RelayedEntry
-	nil,                   // 19: hawser.cluster.v1.LinksAnswer.ProtocolsEntry
+	(*TrafficAsk)(nil),     // 0: hawser.cluster.v1.TrafficAsk
+	(*TrafficAnswer)(nil),  // 1: hawser.cluster.v1.TrafficAnswer
+	(*TrafficStep)(nil),    // 2: hawser.cluster.v1.TrafficStep
+	(*LinksAsk)(nil),       // 3: hawser.cluster.v1.LinksAsk
+	(*LinksAnswer)(nil),    // 4: hawser.cluster.v1.LinksAnswer
+	(*BalancerLink)(nil),   // 5: hawser.cluster.v1.BalancerLink
+	(*ProbeAsk)(nil),       // 6: hawser.cluster.v1.ProbeAsk
+	(*ProbeAnswer)(nil),    // 7: hawser.cluster.v1.ProbeAnswer
+	(*FollowAsk)(nil),      // 8: hawser.cluster.v1.FollowAsk
+	(*FollowAnswer)(nil),   // 9: hawser.cluster.v1.FollowAnswer
+	(*FollowNews)(nil),     // 10: hawser.cluster.v1.FollowNews
+	(*Happening)(nil),      // 11: hawser.cluster.v1.Happening
+	(*FateAsk)(nil),        // 12: hawser.cluster.v1.FateAsk
+	(*FateAnswer)(nil),     // 13: hawser.cluster.v1.FateAnswer
+	(*BusiestAsk)(nil),     // 14: hawser.cluster.v1.BusiestAsk
+	(*BusiestAnswer)(nil),  // 15: hawser.cluster.v1.BusiestAnswer
+	(*UnheardChannel)(nil), // 16: hawser.cluster.v1.UnheardChannel
+	(*BusyChannel)(nil),    // 17: hawser.cluster.v1.BusyChannel
+	nil,                    // 18: hawser.cluster.v1.TrafficStep.ClosedEntry
+	nil,                    // 19: hawser.cluster.v1.LinksAnswer.RelayedEntry
+	nil,                    // 20: hawser.cluster.v1.LinksAnswer.ProtocolsEntry
 }
 var file_cluster_v1_observe_proto_depIdxs = []int32{
 	2,  // 0: hawser.cluster.v1.TrafficAnswer.steps:type_name -> hawser.cluster.v1.TrafficStep
-	17, // 1: hawser.cluster.v1.TrafficStep.closed:type_name -> hawser.cluster.v1.TrafficStep.ClosedEntry
-	18, // 2: hawser.cluster.v1.LinksAnswer.relayed:type_name -> hawser.cluster.v1.LinksAnswer.RelayedEntry
+	18, // 1: hawser.cluster.v1.TrafficStep.closed:type_name -> hawser.cluster.v1.TrafficStep.ClosedEntry
+	19, // 2: hawser.cluster.v1.LinksAnswer.relayed:type_name -> hawser.cluster.v1.LinksAnswer.RelayedEntry
 	5,  // 3: hawser.cluster.v1.LinksAnswer.balancers:type_name -> hawser.cluster.v1.BalancerLink
-	19, // 4: hawser.cluster.v1.LinksAnswer.protocols:type_name -> hawser.cluster.v1.LinksAnswer.ProtocolsEntry
+	20, // 4: hawser.cluster.v1.LinksAnswer.protocols:type_name -> hawser.cluster.v1.LinksAnswer.ProtocolsEntry
 	11, // 5: hawser.cluster.v1.FollowNews.happenings:type_name -> hawser.cluster.v1.Happening
-	16, // 6: hawser.cluster.v1.BusiestAnswer.channels:type_name -> hawser.cluster.v1.BusyChannel
-	7,  // [7:7] is the sub-list for method output_type
-	7,  // [7:7] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	17, // 6: hawser.cluster.v1.BusiestAnswer.channels:type_name -> hawser.cluster.v1.BusyChannel
+	16, // 7: hawser.cluster.v1.BusiestAnswer.unheard:type_name -> hawser.cluster.v1.UnheardChannel
+	8,  // [8:8] is the sub-list for method output_type
+	8,  // [8:8] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_cluster_v1_observe_proto_init() }
@@ -1499,7 +1588,7 @@ func file_cluster_v1_observe_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_v1_observe_proto_rawDesc), len(file_cluster_v1_observe_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -2,6 +2,7 @@
 import { change, get } from "./api.js";
 import { $, bytes, count, element, notice, number, put, reconcile, reveal } from "./dom.js";
 import { addLine, line, toggle } from "./live.js";
+import { showUnheard } from "./mistakes.js";
 import { address, paced } from "./pages.js";
 import { initPurge } from "./purge.js";
 import { clearKeys, refreshKeys } from "./state.js";
@@ -76,7 +77,8 @@ async function readMessages(history) {
 
 /** The busiest channels, to choose from. */
 const refreshBusiest = paced(5000, async () => {
-  const { channels } = await get("/v1/channels?limit=20");
+  const { channels, unheard } = await get("/v1/channels?limit=20");
+  showUnheard(path ? [] : unheard);
   $("busiest-table").hidden = channels.length === 0 || Boolean(path);
   put($("busiest-text"), channels.length === 0 ? "No channels have subscribers. You can still open a channel by name to watch it or publish to it." : "These are the busiest channels. Open one to view its publications or publish a message.");
   reconcile($("busiest"), channels, (c) => `${c.tenant} ${c.channel}`, (c) => {
@@ -137,6 +139,7 @@ export function initChannels() {
     clearKeys();
     $("busiest-text").hidden = Boolean(path);
     $("busiest-table").hidden = true; // until they are read
+    showUnheard();
     if (!path) {
       refreshBusiest.now().catch((error) => notice(error.message, true));
       return;

@@ -1,5 +1,6 @@
 // The page: reads the state when an event says that it changed, and every few
 // seconds while it is seen, as sessions and drains make no events.
+import { initActivity } from "./activity.js";
 import { change, get, token } from "./api.js";
 import { initChannels, refreshChannel } from "./channels.js";
 import { $, clock, count, element, notice, number, percent, put, reconcile } from "./dom.js";
@@ -180,6 +181,7 @@ function useToken(value) {
 addPage("overview", () => Promise.all([refreshTraffic(), refreshTopology(), refreshLost(), refreshRegions(), refreshForecast()]));
 addPage("channels", refreshChannel, initChannels());
 addPage("sessions", refreshSession, initSessions());
+addPage("activity", async () => {}, initActivity());
 addPage("tenants", refreshTenants, initTenants());
 addPage("cluster", readCluster);
 addPage("runbook", async () => {}, initRunbook());

@@ -3,6 +3,7 @@ import { change, get } from "./api.js";
 import { facts } from "./channels.js";
 import { $, bytes, clock, element, notice, number, put, reconcile, reveal } from "./dom.js";
 import { addLine, line, toggle } from "./live.js";
+import { showRefusals } from "./mistakes.js";
 import { address } from "./pages.js";
 import { normalizeTime } from "./text.js";
 import { sessions } from "./verdict.js";
@@ -54,6 +55,7 @@ export async function refreshSession() {
     const s = await get(path());
     if (open !== asked) return; // another one was opened meanwhile
     $("kick").hidden = false;
+    showRefusals(s.state?.refusals);
     facts($("session-facts"), {
       User: s.user || "anonymous",
       Node: s.node,
@@ -103,6 +105,7 @@ export function initSessions() {
   });
   return async ([tenant, id]) => {
     live.end();
+    showRefusals();
     open = tenant && id ? { tenant, id } : null;
     for (const section of ["session", "session-live"]) $(section).hidden = !open;
     if (!open) return;

@@ -136,4 +136,7 @@ func stateRows(w io.Writer, s *api.SessionState) {
 	command.Row(w, "recovering", strings.Join(s.CatchingUp, ", "))
 	command.Row(w, "send queue", fmt.Sprintf("%d bytes", s.OutboxBytes))
 	command.Row(w, "dropped", formatPublicationCount(uint64(s.Dropped)))
+	for _, r := range s.Refusals {
+		command.Row(w, "refused", fmt.Sprintf("%s %q: %d %q (count: %d)", r.Command, r.Channel, r.Code, r.Message, r.Count))
+	}
 }

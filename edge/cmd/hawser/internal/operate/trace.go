@@ -21,25 +21,42 @@ import (
 func newTrace(p command.Process) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "trace",
-		Short: "Trace a user, session, channel or publication",
-	}, newTraceUser(p), newTraceSession(p), newTraceChannel(p), newTraceMessage(p))
+		Short: "Trace a tenant, user, session, channel or publication",
+	}, newTraceTenant(p), newTraceUser(p), newTraceSession(p), newTraceChannel(p), newTraceMessage(p))
+}
+
+func newTraceTenant(p command.Process) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "tenant TENANT",
+		Short:   "Trace all clients of a tenant, and the publications of its backend",
+		Example: "  hawser trace tenant demo",
+		Args:    cobra.ExactArgs(1),
+	}
+	return followLive(p, cmd, func(_ context.Context, _ *adminclient.Client, args []string) (api.TraceQuery, error) {
+		return api.TraceQuery{Tenant: args[0], All: true}, nil
+	})
 }
 
 func newTraceUser(p command.Process) *cobra.Command {
 	var tenant string
 	cmd := &cobra.Command{
-		Use:     "user USER",
+		Use:     "user [TENANT] USER",
 		Short:   "Trace a user's connections, subscriptions, publications and deliveries",
-		Example: "  hawser trace user ann --tenant demo",
-		Args:    cobra.ExactArgs(1),
+		Example: "  hawser trace user demo ann",
+		Args:    cobra.RangeArgs(1, 2),
 	}
 	cmd.Flags().StringVar(&tenant, "tenant", "", "`tenant` of the user (default: the tenant of the user's current sessions)")
 	return followLive(p, cmd, func(ctx context.Context, c *adminclient.Client, args []string) (api.TraceQuery, error) {
 		var err error
-		if tenant == "" {
+		switch {
+		case len(args) == 2 && tenant != "":
+			err = command.Usagef("specify the tenant either as an argument or with --tenant")
+		case len(args) == 2:
+			tenant = args[0]
+		case tenant == "":
 			tenant, err = tenantOf(ctx, c, args[0])
 		}
-		return api.TraceQuery{Tenant: tenant, User: args[0]}, err
+		return api.TraceQuery{Tenant: tenant, User: args[len(args)-1]}, err
 	})
 }
 
