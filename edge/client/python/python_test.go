@@ -87,6 +87,7 @@ channels:
   - {pattern: "private.>", subscribe: token}
   - {pattern: "doc.*", subscribe: token, class: history}
   - {pattern: "state:*", class: state, subscribe: allow, publish: allow, presence: true, state_lease: 2m}
+  - {pattern: "team.*", class: state, subscribe: token, publish: token}
   - {pattern: "answer.*", class: state, subscribe: allow}
   - {pattern: ">", subscribe: allow, publish: allow, publish_to: channel, class: history, presence: true, tags: true}
 `
@@ -137,7 +138,7 @@ func unittest(t *testing.T, modules []string, environ ...string) {
 func TestSDK(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
-	for _, module := range []string{"answer", "client", "groups", "login", "moves", "readers", "regions", "route", "state", "values", "vectors", "websocket"} {
+	for _, module := range []string{"answer", "client", "groups", "login", "moves", "readers", "regions", "route", "state", "values", "vectors", "websocket", "writes"} {
 		t.Run(module, func(t *testing.T) {
 			t.Parallel()
 			unittest(t, []string{"tests.test_" + module})

@@ -58,6 +58,8 @@ class Writer:
         """The thread has sent its last request."""
         self.on_progress: Callable[[], None] = lambda: None
         """Called by the thread when it has taken text, and when it has stopped."""
+        self.failed = False
+        """The source has raised an exception. It must be set before ``finish`` is called."""
         self._first, self._send, self._close = first, send, close
         self._changed = threading.Condition()
         self._decoder = codecs.getincrementaldecoder("utf-8")("replace")
@@ -111,7 +113,7 @@ class Writer:
             # Readers should not have to wait for the lease. After a conflict, the key belongs to another writer.
             if self._stored and not error.temporary and error.code not in (CONFLICT, ENDED):
                 with contextlib.suppress(HawserError):
-                    self._send([ops.End(self._first.key, "cancelled", fence=self._fence)])
+                    self._send_compatibly([ops.End(self._first.key, "cancelled", fence=self._fence, failed=True)])
         except Exception as error:
             self._error = error
         finally:
@@ -128,7 +130,7 @@ class Writer:
             operations: list[ops.Operation] = [replace(self._first, text=text, offset=offset, fence=self._fence)] if text or not ending else []
             offset += len(text.encode())
             if ending:
-                operations.append(ops.End(self._first.key, ending, offset=offset if ending == "done" else None, fence=self._fence))
+                operations.append(ops.End(self._first.key, ending, offset=offset if ending == "done" else None, fence=self._fence, failed=self.failed))
             position = self._send_with_retries(operations)
             self._fence = self._fence or position.seq
             self._stored.append(text)
@@ -156,11 +158,21 @@ class Writer:
         is_last = self._ending and count == len(self._pending)
         return count - 1 if not is_last and "\ud800" <= self._pending[count - 1 : count] <= "\udbff" else count
 
+    def _send_compatibly(self, operations: list[ops.Operation]) -> Position:
+        """Omits ``failed`` if the node runs an earlier release, which rejects that field."""
+        try:
+            return self._send(operations)
+        except HawserError as error:
+            end = operations[-1]
+            if error.code != 400 or not isinstance(end, ops.End) or not end.failed:
+                raise
+            return self._send([*operations[:-1], replace(end, failed=False)])
+
     def _send_with_retries(self, operations: list[ops.Operation]) -> Position:
         deadline, pause = time.monotonic() + RETRY, 0.05
         while True:
             try:
-                return self._send(operations)
+                return self._send_compatibly(operations)
             except HawserError as error:
                 # If the source has failed, the caller should not wait. The lease cancels the answer instead.
                 if not error.temporary or time.monotonic() >= deadline or self._ending == "cancelled":
@@ -192,6 +204,9 @@ def stream_answer(writer: Writer, source: Iterable[Chunk]) -> Answer:
                 break
         else:
             exhausted = True
+    except Exception:
+        writer.failed = True
+        raise
     finally:
         writer.finish("done" if exhausted else "cancelled")
         try:
@@ -231,6 +246,9 @@ async def stream_answer_async(writer: Writer, source: AsyncIterable[Chunk]) -> A
                     break
             else:
                 exhausted = True
+        except Exception:
+            writer.failed = True
+            raise
         finally:
             reading = False
             writer.finish("done" if exhausted else "cancelled")

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncGenerator, Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from ._encoding import Encoder
-from ._errors import HawserError, usage_error
+from ._errors import HawserError, mark_not_sent, usage_error
 from ._link import FIRST_CALL_ID, TOO_BIG, Link, server_error
 from ._settings import MAX_BUFFERED, MAX_QUEUE
 from ._wire import Message, encode
+from ._writes import Write, Writers
 
 MAX_ID = 2**32 - 1  # uint32 in client.proto
 
@@ -38,6 +39,10 @@ class Call:
     """A part of a stream has arrived, so the call must not be repeated."""
     link: Link | None = None
     """That it was sent by; None while it waits for one."""
+    write: Write | None = None
+    """Set for an update of a state channel."""
+    replaced: list[Done] = field(default_factory=lambda: [])
+    """The waiting updates that this one has replaced. They share its outcome."""
 
 
 class Calls:
@@ -57,8 +62,9 @@ class Calls:
         self._max_bytes = 0  # of a message, as far as it was learned from servers that do not say
         self._ready = False  # the link takes what is not urgent, too
         self._last_id = FIRST_CALL_ID - 1
+        self._writers = Writers()
 
-    async def call(self, command: Message, timeout: float, urgent: bool = False) -> Message:
+    async def call(self, command: Message, timeout: float, urgent: bool = False, write: Write | None = None) -> Message:
         """Sends ``command``, now or once there is a link, and returns its answer. Cancelled before it was sent, it is not."""
         answer: asyncio.Future[Message] = self._loop.create_future()
 
@@ -70,7 +76,7 @@ class Calls:
             else:
                 answer.set_result(outcome)
 
-        call_id = self.start(command, timeout, done, self._link if urgent else None, urgent)
+        call_id = self.start(command, timeout, done, self._link if urgent else None, urgent, write=write)
         try:
             return await answer
         finally:
@@ -121,7 +127,14 @@ class Calls:
             call.link.send(encode({"id": call_id, "stream": stream}))
 
     def start(
-        self, command: Message, timeout: float, done: Done, by: Link | None = None, urgent: bool = True, streams: bool = False
+        self,
+        command: Message,
+        timeout: float,
+        done: Done,
+        by: Link | None = None,
+        urgent: bool = True,
+        streams: bool = False,
+        write: Write | None = None,
     ) -> int:
         """The same with a callback, which is called once, before the message behind the answer is looked at.
 
@@ -130,16 +143,34 @@ class Calls:
         """
         call_id = self._next_id()
         text = encode({"id": call_id, **command}, self._encoder)
+        if write and (old := self._find_replaceable(write)):
+            return self._replace(old, Call(call_id, text, done, timeout, old.timer, urgent, write=write))
         link = by or (self._link if self._ready and not self._queued and self._link and self._link.pace.take() else None)
         if full := self._overflow(link):
             done(full)
             return call_id
-        call = Call(call_id, text, done, timeout, self._start_timer(call_id, timeout), urgent, streams)
+        call = Call(call_id, text, done, timeout, self._start_timer(call_id, timeout), urgent, streams, write=write)
         self._calls[call_id] = call
         self._queued += 1
         if link:
             self._send(call, link)
         return call_id
+
+    def _find_replaceable(self, write: Write) -> Call | None:
+        """Returns the last update of the same key if that is waiting, and both only set an ephemeral key."""
+        for call in reversed(self._calls.values()) if write.disposable and self._queued else ():
+            if call.write and call.write.channel == write.channel and call.write.keys & write.keys:
+                return call if call.write.disposable and not call.link else None
+        return None
+
+    def _replace(self, old: Call, new: Call) -> int:
+        """Gives ``new`` the place and the deadline of ``old``, so that neither the wait nor the number of callers grows without limit."""
+        new.replaced = old.replaced
+        new.replaced.append(old.done)
+        new.timer = self._start_timer(new.id, new.timeout, old.timer.when())
+        old.timer.cancel()
+        self._calls = {call.id: call for call in (new if call is old else call for call in self._calls.values())}
+        return new.id
 
     def attach(self, link: Link) -> None:
         """Urgent calls go out by ``link`` from now on."""
@@ -172,8 +203,14 @@ class Calls:
             self._max_bytes = len(longest.text) - 1
             self._settle(longest.id, too_long(longest.text))
         for call in under:
-            self._settle(call.id, error)
+            if call.write and call.write.writer and link.numbered and call.id in self._calls:
+                call.write.lost, call.link = error, None
+                self._queued += 1
+            else:
+                self._settle(call.id, error)
         self._drains.pop(link, None)
+        if self._ready:  # the link was the old one of a move
+            self.flush()
 
     def drain(self, link: Link, done: Callable[[], None]) -> None:
         """Calls ``done`` once nothing sent by ``link`` waits for an answer."""
@@ -205,20 +242,27 @@ class Calls:
         self._drained(link)
         return True
 
-    def _start_timer(self, call_id: int, timeout: float) -> asyncio.TimerHandle:
+    def _start_timer(self, call_id: int, timeout: float, deadline: float = 0) -> asyncio.TimerHandle:
         late = HawserError("timeout", 504, f"no response within {timeout:g} s", True)
-        return self._loop.call_later(timeout, self._settle, call_id, late)
+        return self._loop.call_at(deadline or self._loop.time() + timeout, self._settle, call_id, late)
 
     def _send(self, call: Call, link: Link) -> None:
         """What the server would end the connection for ends only its call."""
         most = link.max_bytes or self._max_bytes
-        if most and len(call.text) > most:
-            return self._settle(call.id, too_long(call.text, most))
+        text, write = call.text, call.write
+        if write and not write.disposable and link.numbered:
+            if not write.writer:
+                self._writers.assign(write, (other.write for other in self._calls.values() if other.write))
+            text = write.add_numbering(text)
+        elif write and write.lost:
+            return self._settle(call.id, write.lost)
+        if most and len(text) > most:
+            return self._settle(call.id, too_long(text, most))
         call.link = link
         self._queued -= 1
         if call.streams:
             call.timer.cancel()
-        link.send(call.text)
+        link.send(text)
 
     def _settle(self, call_id: int, outcome: Message | HawserError) -> None:
         call = self._calls.pop(call_id, None)
@@ -227,7 +271,11 @@ class Calls:
         if not call.link:
             self._queued -= 1
         call.timer.cancel()
-        call.done(outcome)
+        if isinstance(outcome, HawserError):
+            sent = bool(call.link or (call.write and call.write.lost))
+            outcome = mark_not_sent(call.write.explain(outcome) if call.write else outcome, not sent)
+        for done in (*call.replaced, call.done):
+            done(outcome)
         if call.link:
             self._drained(call.link)
 

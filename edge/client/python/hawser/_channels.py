@@ -17,6 +17,7 @@ from ._link import Link, server_error
 from ._member import build_member, encode_member, send_member
 from ._permit import Permit
 from ._presence import Ears, Roll
+from ._renewals import Mark, Renewals
 from ._replica import EpochMismatch, Replica
 from ._settings import BACKOFF_MAX, BACKOFF_MIN, Settings
 from ._shared import SendUpdate, SharedState, Watcher, check_class
@@ -105,6 +106,8 @@ class Channel:
     permit: Permit | None = None
     fetching: asyncio.Task[None] | None = None
     """Fetches a subscription token."""
+    renewed: bool = False
+    """A new connection token has been tried since the subscription was last accepted."""
 
     def has(self, read: Position | None, begins: Position | None) -> bool:
         """Whether all between two positions was read.
@@ -153,6 +156,8 @@ class Channels:
         self._loop = asyncio.get_running_loop()
         self.spawn: Callable[[Coroutine[Any, Any, None]], asyncio.Task[None]] = self._loop.create_task
         """Starts a task. The connection replaces it, so that closing waits for the task."""
+        self.renewals: Renewals
+        """Set by the connection."""
         self._update = update
         self._settings = settings
         self._calls = calls
@@ -189,6 +194,11 @@ class Channels:
             replays = not serving and feed.starts_now and not asking.from_now and can_skip(channel, asking.link)
             if needs_presence or replays or not asking.cover.includes(feed):
                 self._replace(channel)
+
+    def replica_of(self, name: str) -> Replica | None:
+        """Returns the copy of a state channel, if the channel is watched."""
+        channel = self._channels.get(name)
+        return channel.replica if channel else None
 
     def _enlist(self, channel: Channel, feed: Feed) -> None:
         channel.feeds[feed] = None
@@ -437,6 +447,16 @@ class Channels:
             channel.fetching = channel.asking = None
             self._ask(channel)
 
+    async def _retry_with_token(self, channel: Channel, asking: Asking, denial: HawserError, before: Mark) -> None:
+        changed = await self.renewals.renew(channel.name, before)
+        if not self._wants(channel, asking):
+            return
+        channel.fetching = None
+        if not changed:
+            return self._refused(channel, denial)
+        channel.asking = None
+        self._ask(channel)
+
     def _read(self, channel: Channel, asking: Asking, leader: Feed, begin: Begin) -> None:
         """Asks for the last publications, and then for what follows them: so nothing is missing or double in between."""
 
@@ -481,6 +501,7 @@ class Channels:
             latest = asking.cover.latest
             if latest:
                 subscribe["recover"] = "latest"
+            before = self.renewals.mark()
 
             def done(outcome: Message | HawserError) -> None:
                 answered()
@@ -488,6 +509,9 @@ class Channels:
                     if isinstance(outcome, HawserError) and has_other_token(channel, permit, outcome):
                         channel.asking = None
                         self._ask(channel)
+                    elif isinstance(outcome, HawserError) and not permit and not channel.renewed and self.renewals.may_help(outcome):
+                        channel.renewed, asking.told = True, False
+                        channel.fetching = self.spawn(self._retry_with_token(channel, asking, outcome, before))
                     elif isinstance(outcome, HawserError):
                         self._refused(channel, outcome)
                     else:
@@ -518,6 +542,7 @@ class Channels:
         if not channel.feeds:
             return
         asking.accepted = True
+        channel.renewed = False
         send_member(channel, self._send)
         broken, replaced, page, source = channel.broken, channel.replacing, channel.page, channel.source
         channel.source, channel.cover = asking.link, asking.cover

@@ -14,7 +14,7 @@ from ._channels import Channels, explained
 from ._commands import build_history, build_tags, build_trace, check_page
 from ._connection import Connection
 from ._encoding import Encoder
-from ._errors import HawserError, closed_error, usage_error
+from ._errors import HawserError, closed_error, mark_not_sent, usage_error
 from ._login import Login
 from ._member import encode_member
 from ._permit import Permit, SubscriptionToken
@@ -26,6 +26,7 @@ from ._tags import compile_filter
 from ._types import Degraded, Filter, Page, Position, Presence, Session, State, StateChange, TagValues
 from ._update import Condition, build_update, read_position
 from ._wire import NOTHING, Message, data_of, page_of, payload, position_of, presence_of
+from ._writes import Write, prepare_write
 from .ops import Operation
 
 
@@ -181,10 +182,14 @@ class Client:
 
         Returns a position at which the state includes the operations. Only ephemeral keys require a subscription.
 
+        If the connection is lost before the response arrives, the update is sent again within its timeout, and the server
+        applies it only once. A waiting update that only sets an ephemeral key is replaced by the next one for that key.
+
         :param if_position: The update fails with error 409 if the state has changed since this position.
         """
         check_channel("update", channel)
-        answer = await self._channel_call(channel, {"update": build_update(channel, operations, if_position)}, timeout)
+        update = build_update(channel, operations, if_position)
+        answer = await self._channel_call(channel, {"update": update}, timeout, prepare_write(update, self._channels.replica_of(channel)))
         return read_position(answer.get("updated", {}))
 
     async def publish(
@@ -307,17 +312,40 @@ class Client:
         await self._calls.call({"ping": {}}, self._timeout(timeout), urgent=True)
         return self._loop.time() - sent
 
+    async def refresh_token(self) -> None:
+        """Calls the token function, and returns when the permissions of the new token apply. Existing subscriptions continue.
+
+        The client also does this by itself, once, if a command on a channel fails with error 403.
+        """
+        if not callable(self._settings.token):
+            raise usage_error("refresh_token: the token of the client must be a function")
+        if self.state != "connected":
+            await self._call({"ping": {}}, None)  # waits for a connection
+        await self._connection.refresh_token()
+
     def _timeout(self, given: float | None) -> float:
         return self._settings.command_timeout if given is None else check_seconds("timeout", given)
 
-    async def _call(self, command: Message, timeout: float | None) -> Message:
+    async def _call(self, command: Message, timeout: float | None, write: Write | None = None) -> Message:
         if self.state in ("closed", "failed"):
-            raise closed_error()
-        return await self._calls.call(command, self._timeout(timeout))
+            raise mark_not_sent(closed_error())
+        return await self._calls.call(command, self._timeout(timeout), write=write)
 
-    async def _channel_call(self, channel: str, command: Message, timeout: float | None) -> Message:
+    async def _call_with_renewal(self, channel: str, command: Message, timeout: float | None, write: Write | None) -> Message:
+        renewals = self._connection.renewals
+        before = renewals.mark()
         try:
-            return await self._call(command, timeout)
+            return await self._call(command, timeout, write)
+        except HawserError as error:
+            if not renewals.may_help(error) or not await renewals.renew(channel, before):
+                raise
+        if write:
+            write.writer = ""  # another update may be using that writer by now
+        return await self._call(command, timeout, write)
+
+    async def _channel_call(self, channel: str, command: Message, timeout: float | None, write: Write | None = None) -> Message:
+        try:
+            return await self._call_with_renewal(channel, command, timeout, write)
         except HawserError as error:
             raise (explained(channel, error) if error.kind == "server" else error) from None
 

@@ -15,6 +15,7 @@ from ._errors import HawserError, closed_error
 from ._groups import Groups
 from ._link import WELL, Link, Loss, loss_of, server_error
 from ._race import Race
+from ._renewals import Renewals
 from ._route import Departure, Round, Route
 from ._settings import BACKOFF_MAX, BACKOFF_MIN, FIRST_RETRY, MAX_REFUSALS, STABLE, Settings, elsewhere
 from ._stream import Way
@@ -104,6 +105,7 @@ class Connection:
         self._channels = channels
         channels.spawn = self._spawn
         self._tokens = Tokens(settings, self._spawn)
+        self.renewals = channels.renewals = Renewals(self._tokens)
         self.welcome: asyncio.Future[None] = self._loop.create_future()
         """Done with the first welcome; with an exception when there will be none."""
         self.welcome.add_done_callback(lambda welcome: welcome.cancelled() or welcome.exception())
@@ -382,6 +384,11 @@ class Connection:
 
         self._tokens.watch(connected.get("expires_ms", 0) / 1000, present)
 
+    async def refresh_token(self) -> None:
+        """Implements ``Client.refresh_token``."""
+        async with self._tokens.replacing:
+            await self._tokens.replace()
+
     def _look_at(self, link: Link | None) -> None:
         """Tells what the node of the link in use says of itself, once for each change."""
         now = link.degraded if link else WELL
@@ -581,6 +588,8 @@ class Connection:
                 self._inherit(move, move.heir)
             return
         connected = self.state == "connected"
+        if connected and error.code == TOKEN_EXPIRED and self._tokens.unexpired:  # the backend has demanded a new token
+            self._refusals = 0
         if advice == "token":
             self._refusals += 1
         hopeless = advice == "token" and (not self._tokens.renewable or self._refusals >= MAX_REFUSALS)

@@ -32,12 +32,16 @@ class HawserError(Exception):
     ``temporary`` says that the same call may succeed later.
     """
 
+    not_sent = False
+    """True if the command has certainly not left the client, so that it is safe to repeat."""
+
     def __init__(self, kind: Kind, code: int, message: str, temporary: bool = False) -> None:
         super().__init__(kind, code, message, temporary)  # all of them, so that it can be pickled
         self.kind: Kind = kind
         self.code = code
         self.message = message
         self.temporary = temporary
+        self.not_sent = kind in ("queue_full", "usage")
 
     def __str__(self) -> str:
         return f"{self.message} (server {self.code})" if self.kind == "server" else self.message
@@ -49,3 +53,10 @@ def closed_error() -> HawserError:
 
 def usage_error(message: str, code: int = 400) -> HawserError:
     return HawserError("usage", code, message)
+
+
+def mark_not_sent(error: HawserError, not_sent: bool = True) -> HawserError:
+    """Returns a copy with ``not_sent`` set, because several calls can end with the same error."""
+    marked = HawserError(error.kind, error.code, error.message, error.temporary)
+    marked.not_sent, marked.__cause__ = not_sent, error.__cause__
+    return marked

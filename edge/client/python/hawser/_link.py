@@ -125,6 +125,8 @@ class Link:
         """The server has taken the connection."""
         self.silent = False
         """It was lost as nothing came any more: its host may have vanished."""
+        self.numbered = False
+        """The node detects repeated updates."""
         self.max_bytes = 0
         """Of a message; 0 when the server does not say."""
         self.degraded = WELL
@@ -265,6 +267,7 @@ class Link:
         self._pong = connected.get("pong_ms", 0) / 1000 or PONG
         limits = limits_of(connected.get("limits"))
         self.max_bytes = limits.message_bytes if limits else 0
+        self.numbered = bool((connected.get("limits") or {}).get("numbered_updates"))
         self.pace = Pace(limits, self._slower)
         self._watch()
         self._owner.welcomed(self, connected)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, Literal, cast
 
 from ._types import Position
@@ -24,6 +24,10 @@ class Entry:
     """The session that owns an ephemeral key."""
     user: str = ""
     """The user of that session. Empty for an anonymous client."""
+    failed: bool = field(default=False, compare=False, repr=False)
+    """The status is ``cancelled`` because the writer failed, and not because someone stopped it."""
+    version: int = field(default=0, compare=False, repr=False)
+    """Increases with each change of the key. See ``hawser.ops.Check``."""
 
 
 Touched = dict[str, bool]
@@ -75,19 +79,19 @@ class Replica:
         position = Position(self._incarnation, part.get("seq", 0))
         operations = [operation for one in parts for operation in one.get("ops", ())]
         if parts[0].get("snapshot"):
-            touched, self._rewound = self._replace_entries(operations), False
+            touched, self._rewound = self._replace_entries(operations, position.seq), False
         elif self._rewound or not self.position or self.position.incarnation != position.incarnation:
             raise EpochMismatch
         elif position.seq > self.position.seq:
-            touched = apply_operations(self.entries, operations)
+            touched = apply_operations(self.entries, operations, position.seq)
         else:  # the previous connection has delivered these changes
             touched, position = {}, self.position
         self.position, self.synced = position, True
         return touched
 
-    def _replace_entries(self, operations: list[Message]) -> Touched:
+    def _replace_entries(self, operations: list[Message], seq: int) -> Touched:
         fresh: dict[str, Entry] = {}
-        apply_operations(fresh, operations)
+        apply_operations(fresh, operations, seq)
         old = self.entries
         touched = {key: True for key in old if key not in fresh}
         touched.update((key, key in old) for key, entry in fresh.items() if key not in old or not is_same(old[key], entry))
@@ -101,25 +105,27 @@ def is_same(first: object, second: object) -> bool:
     return first == second and repr(first) == repr(second)
 
 
-def read_entry(wire: Message) -> Entry:
-    return Entry(wire.get("data"), wire.get("status") or None, wire.get("session", ""), wire.get("user", ""))
+def read_entry(wire: Message, seq: int = 0) -> Entry:
+    """Converts a ``set`` operation of the message with the given seq."""
+    failed, version = wire.get("failed", False), wire.get("version") or seq
+    return Entry(wire.get("data"), wire.get("status") or None, wire.get("session", ""), wire.get("user", ""), failed, version)
 
 
-def apply_operations(entries: dict[str, Entry], operations: list[Message]) -> Touched:
+def apply_operations(entries: dict[str, Entry], operations: list[Message], seq: int = 0) -> Touched:
     """Applies operations in order. An operation of a newer server is ignored."""
     touched: Touched = {}
     for operation in operations:
         kind, key = operation.get("op"), operation.get("key", "")
         old = entries.get(key)
         if kind == "set":
-            entries[key] = read_entry(operation)
+            entries[key] = read_entry(operation, seq)
         elif kind == "patch" and old:
-            entries[key] = replace(old, value=merge_patch(old.value, operation.get("data")))
+            entries[key] = replace(old, value=merge_patch(old.value, operation.get("data")), version=seq)
         elif kind == "append":
             text = operation.get("text", "")
-            entries[key] = replace(old, value=old.value + text) if old else Entry(text, "streaming")
+            entries[key] = replace(old, value=old.value + text, version=seq) if old else Entry(text, "streaming", version=seq)
         elif kind == "end":
-            entries[key] = replace(old or Entry(""), status=operation.get("status") or "done")
+            entries[key] = replace(old or Entry(""), status=operation.get("status") or "done", failed=operation.get("failed", False), version=seq)
         elif kind == "delete" and old:
             del entries[key]
         else:

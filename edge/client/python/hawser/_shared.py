@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from datetime import timedelta
-from types import MappingProxyType
+from types import EllipsisType, MappingProxyType
 from typing import Any, Protocol, TypeVar
 
 from . import ops
@@ -94,6 +94,10 @@ def check_class(feed: Feed, has_state: bool) -> HawserError | None:
     return usage_error(f"{feed.channel}: this is not a state channel; set class: state in its rule, or use subscribe()")
 
 
+def with_check(operation: ops.Operation, version: int | EllipsisType) -> list[ops.Operation]:
+    return [operation] if isinstance(version, EllipsisType) else [ops.Check(operation.key, version), operation]
+
+
 class SharedState(Mapping[str, Any]):
     """A read-only mapping of the keys and values of a state channel. ``Client.watch`` creates it.
 
@@ -163,18 +167,31 @@ class SharedState(Mapping[str, Any]):
         return await self._send(self.channel, operations, if_position=if_position, timeout=timeout)
 
     async def set(
-        self, key: str, value: Any, *, ttl: float | timedelta | None = None, ephemeral: bool = False, if_position: Condition = ...
+        self,
+        key: str,
+        value: Any,
+        *,
+        ttl: float | timedelta | None = None,
+        ephemeral: bool = False,
+        if_position: Condition = ...,
+        if_version: int | EllipsisType = ...,
     ) -> Position:
-        """Sets the value of a key. See ``hawser.ops.Set``."""
-        return await self.update(ops.Set(key, value, ttl=ttl, ephemeral=ephemeral), if_position=if_position)
+        """Sets the value of a key. See ``hawser.ops.Set``, and ``hawser.ops.Check`` for ``if_version``."""
+        return await self.update(with_check(ops.Set(key, value, ttl=ttl, ephemeral=ephemeral), if_version), if_position=if_position)
 
-    async def patch(self, key: str, patch: Any, *, ttl: float | timedelta | None = None, if_position: Condition = ...) -> Position:
+    async def patch(
+        self, key: str, patch: Any, *, ttl: float | timedelta | None = None, if_position: Condition = ..., if_version: int | EllipsisType = ...
+    ) -> Position:
         """Merges an object into the value of a key. A member that is ``None`` is removed."""
-        return await self.update(ops.Patch(key, patch, ttl=ttl), if_position=if_position)
+        return await self.update(with_check(ops.Patch(key, patch, ttl=ttl), if_version), if_position=if_position)
 
-    async def delete(self, key: str, *, if_position: Condition = ...) -> Position:
+    async def increment(self, key: str, by: float = 1, *, ttl: float | timedelta | None = None) -> Position:
+        """Adds to the value of a key. See ``hawser.ops.Increment``."""
+        return await self.update(ops.Increment(key, by, ttl=ttl))
+
+    async def delete(self, key: str, *, if_position: Condition = ..., if_version: int | EllipsisType = ...) -> Position:
         """Deletes a key."""
-        return await self.update(ops.Delete(key), if_position=if_position)
+        return await self.update(with_check(ops.Delete(key), if_version), if_position=if_position)
 
     async def cancel(self, key: str) -> Position:
         """Cancels a streamed answer. The key keeps its text, and the backend's next append fails."""

@@ -36,6 +36,13 @@ class Tokens:
         self._token = ""
         self._expires = 0.0  # by the loop's time; 0: never
         self._refreshing: asyncio.Task[None] | None = None
+        self._present: Present | None = None  # of the live connection
+        self.replacing = asyncio.Lock()
+        """Held while a token is fetched and presented, because the server accepts one refresh at a time."""
+        self.fetches = 0
+        """The number of calls to ``replace``."""
+        self.changes = 0
+        """How many of those calls have changed the token."""
 
     @property
     def renewable(self) -> bool:
@@ -46,6 +53,11 @@ class Tokens:
     def absent(self) -> bool:
         """Whether the client has none: then the application knows it by its cookie."""
         return not self._source
+
+    @property
+    def unexpired(self) -> bool:
+        """Whether the token is known to expire later."""
+        return self._expires > self._loop.time() + LAST_REFRESH
 
     async def get(self) -> str:
         """The token to connect with: the one kept, or a new one; empty where the client has none."""
@@ -63,15 +75,30 @@ class Tokens:
     def watch(self, life: float, present: Present) -> None:
         """The token was accepted, and lives for ``life`` seconds (0: for ever): refreshes it in time."""
         self.pause()
+        self._present = present
         self._expires = self._loop.time() + life if life else 0.0
         if life and self.renewable:
             self._refreshing = self._spawn(self._refresh(life, present))
 
     def pause(self) -> None:
         """The connection is gone: no refresh until the next watch."""
+        self._present = None
         if self._refreshing:
             self._refreshing.cancel()
             self._refreshing = None
+
+    async def replace(self) -> None:
+        """Fetches a token and presents it. Without a connection, it is kept for the next one. The caller holds ``replacing``."""
+        self.fetches += 1
+        token = await self._ask()
+        if present := self._present:
+            life = await present(token)
+            if present is self._present:
+                self.watch(life, present)
+        else:
+            self._expires = 0.0
+        self.changes += token != self._token
+        self._token = token
 
     async def _refresh(self, life: float, present: Present) -> None:
         # Somewhere in 70 to 85 % of its life: early enough for a few tries, and spread, as a crowd may
@@ -80,8 +107,9 @@ class Tokens:
         while True:
             await asyncio.sleep(wait)
             try:
-                token = await self._ask()
-                life = await present(token)
+                async with self.replacing:
+                    token = await self._ask()
+                    life = await present(token)
             except HawserError as error:
                 left = self._expires - self._loop.time()
                 log.warning("cannot refresh the token, which expires in %.0f s: %s", left, error)

@@ -51,6 +51,12 @@ def build_operation(operation: object) -> Message:
             wire["cancellable"] = True
     elif isinstance(operation, ops.End):
         wire = {"op": "end", "status": check_text("update: status", operation.status)}
+        if operation.failed:
+            wire["failed"] = True
+    elif isinstance(operation, ops.Increment):
+        wire = {"op": "increment", "data": operation.by, **build_ttl(operation.ttl)}
+    elif isinstance(operation, ops.Check):
+        wire = {"op": "check", "version": check_integer("update: version", operation.version, 0, MAX_UINT64)}
     elif isinstance(operation, ops.Delete):
         wire = {"op": "delete"}
     else:

@@ -16,6 +16,7 @@ import math
 import os
 import re
 import selectors
+import socket
 import ssl
 import threading
 from collections.abc import AsyncIterable, Iterable, Mapping, Sequence
@@ -29,7 +30,7 @@ from ._answer import Answer, Chunk, Writer, stream_answer, stream_answer_async
 from ._arguments import check_callback, check_integer, check_seconds, check_text, format_id, invalid_argument, list_values
 from ._commands import build_history, build_tags, check_page
 from ._encoding import Encoder, decode_json
-from ._errors import HawserError, usage_error
+from ._errors import HawserError, mark_not_sent, usage_error
 from ._replica import read_entry
 from ._results import BatchResult, BroadcastResult, Snapshot
 from ._settings import VERSION, check_ssl
@@ -297,14 +298,15 @@ class App:
         wanted = None if keys is None else [check_text("state: keys", key) for key in list_values(keys)]
         answer = self._call("state", {"channel": format_id("state: channel", channel), "keys": wanted or []})
         entries = [] if wanted == [] else answer.get("entries", [])  # the server reads all keys for an empty list
-        return Snapshot({entry["key"]: read_entry(entry) for entry in entries}, read_position(answer))
+        position = read_position(answer)
+        return Snapshot({entry["key"]: read_entry(entry, position.seq) for entry in entries}, position)
 
     def append(self, channel: str, key: str, source: Iterable[Chunk], *, cancellable: bool = False, ttl: float | timedelta | None = None) -> Answer:
         """Streams text into a key of a state channel, and ends the key when the source ends.
 
         Temporary failures are retried without duplicating text. If a client cancels the answer, or if the key is
         deleted or replaced, the source is closed after its next piece, and the result has the status
-        ``cancelled``. If the source raises an exception, the answer is cancelled and the exception propagates.
+        ``cancelled``. If the source raises an exception, the answer is cancelled and marked as failed, and the exception propagates.
 
         :param cancellable: Every subscriber of the channel may cancel the answer.
         :param ttl: Deletes the key this many seconds after the answer has ended.
@@ -350,6 +352,10 @@ class App:
     def refresh(self, *, user: Id = "", session: str = "", expires: float = 0, claims: Mapping[str, Any] | None = None) -> int:
         """Has the login of present connections hold for so many seconds, and changes what others see of the user."""
         return int(self._call("refresh", Refresh(user, session, expires, claims).wire()).get("sessions", 0))
+
+    def demand_token(self, user: Id) -> int:
+        """Revokes the tokens of a user, whose clients then resume their sessions with new ones. Returns how many were connected."""
+        return int(self._call("refresh", {**target("demand_token", user, ""), "new_token": True}).get("sessions", 0))
 
     def block(self, user: Id, seconds: float) -> int:
         """Closes the connections of a user, and lets no new one in for so long. Returns how many there were."""
@@ -448,7 +454,7 @@ class App:
         except (OSError, UnicodeError, http.client.HTTPException) as why:  # UnicodeError: a host name that IDNA rejects
             self.close()
             message = f"{method}: no response from {self._host}: {why!r}; check that the address matches applications.listen"
-            raise HawserError("disconnected", 1006, message, True) from why
+            raise mark_not_sent(HawserError("disconnected", 1006, message, True), isinstance(why, (ConnectionRefusedError, socket.gaierror))) from why
         try:
             answer: Any = decode_json(text)
             if response.status == 200:

@@ -13,7 +13,7 @@ from dataclasses import KW_ONLY, dataclass
 from datetime import timedelta
 from typing import Any, Literal
 
-__all__ = ["Append", "Delete", "End", "Operation", "Patch", "Set"]
+__all__ = ["Append", "Check", "Delete", "End", "Increment", "Operation", "Patch", "Set"]
 
 
 @dataclass(frozen=True)
@@ -36,6 +36,25 @@ class Patch:
     patch: Any
     _: KW_ONLY
     ttl: float | timedelta | None = None
+
+
+@dataclass(frozen=True)
+class Increment:
+    """Adds to a value that is a number. A key that does not exist counts as 0. The sum of two 64-bit integers is exact."""
+
+    key: str
+    by: float = 1
+    _: KW_ONLY
+    ttl: float | timedelta | None = None
+
+
+@dataclass(frozen=True)
+class Check:
+    """Makes its update fail with error 409 if the key has changed. Put it before the operations that change the key."""
+
+    key: str
+    version: int
+    """The ``version`` of the key's Entry, or 0 to require that the key does not exist."""
 
 
 @dataclass(frozen=True)
@@ -66,6 +85,8 @@ class End:
     """The length that the text must have, in UTF-8 bytes."""
     fence: int = 0
     """See ``Append.fence``."""
+    failed: bool = False
+    """With the status ``cancelled``, sets ``Entry.failed``."""
 
 
 @dataclass(frozen=True)
@@ -75,4 +96,4 @@ class Delete:
     key: str
 
 
-Operation = Set | Patch | Append | End | Delete
+Operation = Set | Patch | Increment | Append | End | Delete | Check

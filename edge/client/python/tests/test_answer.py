@@ -78,7 +78,7 @@ class Answers(unittest.IsolatedAsyncioTestCase):
         source = tokens()
         with self.assertRaisesRegex(HawserError, "too large"):
             app.append("c", "k", source)
-        self.assertEqual(app.requests[2:], [[{"key": "k", "op": "end", "status": "cancelled"}]])
+        self.assertEqual(app.requests[2:], [[{"key": "k", "op": "end", "status": "cancelled", "failed": True}]])
         self.assertLess(read, 3 * _answer.MAX_PENDING)
         self.assertEqual(list(source), [])
 

@@ -69,6 +69,42 @@ class Node(unittest.IsolatedAsyncioTestCase):
         self.app.purge("state:ops")
         await board.wait_for(lambda: not board)
 
+    async def test_versions_and_increment(self) -> None:
+        async with self.ann.watch("state:versions") as board:
+            created = await board.set("a", 1, if_version=0)
+            await asyncio.gather(*(board.increment("n", 0.5) for _ in range(20)))
+            await board.wait_for(lambda: board.get("n") == 10)
+            self.assertEqual({board.entries["a"].version, self.app.state(board.channel).entries["a"].version}, {created.seq})
+            self.app.update(board.channel, [ops.Check("a", created.seq), ops.Increment("a")])
+            with self.assertRaisesRegex(hawser.HawserError, "409"):
+                await board.delete("a", if_version=created.seq)
+
+    async def test_a_failed_source_marks_its_answer(self) -> None:
+        async with self.ann.watch("answer.failed") as answers:
+            with self.assertRaises(ZeroDivisionError):
+                self.app.append(answers.channel, "text", (str(1 // n) for n in (1, 0)))
+            await answers.wait_for(lambda: "text" in answers and answers.entries["text"].status == "cancelled")
+            self.assertTrue(answers.entries["text"].failed and self.app.state(answers.channel).entries["text"].failed)
+
+    async def test_permissions_change(self) -> None:
+        grants: dict[str, str] = {}
+        async with hawser.connect(URL, token=lambda: sign(sub="editor", iat=int(time.time()), hw=grants)) as client:
+            with self.assertRaisesRegex(hawser.HawserError, "403"):
+                await client.watch("team.0").ready()
+            grants["sub"] = "team.1"
+            async with client.watch("team.1") as board:
+                grants["pub"] = "team.2"
+                await client.update("team.2", ops.Increment("n"))
+                grants["pub"] = "team.1"
+                await client.refresh_token()
+                del grants["pub"]
+                await board.increment("n")
+                self.assertEqual(self.app.demand_token("editor"), 1)
+                self.app.update("team.1", ops.Increment("n"))
+                await board.wait_for(lambda: board.get("n") == 2)
+                with self.assertRaisesRegex(hawser.HawserError, "403"):
+                    await board.increment("n")
+
     async def test_five_thousand_keys(self) -> None:
         values = {f"key-{n}": {"n": n} for n in range(5000)}
         position = self.app.update("state:large", (ops.Set(key, value) for key, value in values.items()))
