@@ -34,6 +34,7 @@ channels:
   - {pattern: 'board.>', class: state, subscribe: allow, publish: allow, presence: true}
   - {pattern: 'answer.>', class: state, subscribe: allow}
   - {pattern: 'inbox.>', class: state, subscribe: token}
+  - {pattern: 'team.>', class: state, subscribe: token, publish: token}
   - {pattern: 'doc.>', class: history, subscribe: token, presence: true}
   - {pattern: 'chat.>', class: history, subscribe: allow, publish: allow, publish_to: channel, presence: true}
 `

@@ -13,7 +13,6 @@ import (
 	"hawser/edge/client/httpstream"
 	"hawser/edge/client/machine"
 	"hawser/proto/names"
-	"hawser/proto/trace"
 )
 
 // State is the connection state of a client. The package documentation describes each
@@ -80,6 +79,8 @@ type Client struct {
 	kill          context.Context
 	cancelSockets context.CancelFunc // cancels the sockets' context, which closes the sockets without a close frame
 
+	renewals renewals
+
 	reportedState State // last state passed to OnState; owned by the dispatch goroutine
 
 	closing      chan struct{} // closed by the run goroutine when the state becomes Closed
@@ -116,19 +117,21 @@ type Client struct {
 
 	assumed limits // guarded by mu; server limits to assume if the server does not report any
 
-	rand        *rand.Rand               // guarded by mu
-	closeCalled bool                     // guarded by mu
-	started     bool                     // guarded by mu; the run and dispatch goroutines have been started
-	state       State                    // guarded by mu
-	err         *DisconnectError         // guarded by mu; reason the last connection ended
-	changed     chan struct{}            // guarded by mu; closed and replaced on every state change
-	socket      *socket                  // guarded by mu; the current socket, or nil
-	joining     *socket                  // guarded by mu; the socket to the node that the client is moving to, once the session has resumed there
-	held        bool                     // guarded by mu; commands are waiting for a new connection
-	session     Session                  // guarded by mu
-	subs        map[string]*Subscription // guarded by mu
-	leaving     []*Subscription          // guarded by mu; subscriptions that have ended but whose unsubscribe command has not been sent
-	stats       Stats                    // guarded by mu; the Stalls counter is maintained separately by the queue
+	rand        *rand.Rand                    // guarded by mu
+	closeCalled bool                          // guarded by mu
+	started     bool                          // guarded by mu; the run and dispatch goroutines have been started
+	state       State                         // guarded by mu
+	err         *DisconnectError              // guarded by mu; reason the last connection ended
+	changed     chan struct{}                 // guarded by mu; closed and replaced on every state change
+	socket      *socket                       // guarded by mu; the current socket, or nil
+	joining     *socket                       // guarded by mu; the socket to the node that the client is moving to, once the session has resumed there
+	held        bool                          // guarded by mu; commands are waiting for a new connection
+	session     Session                       // guarded by mu
+	subs        map[string]*Subscription      // guarded by mu
+	leaving     []*Subscription               // guarded by mu; subscriptions that have ended but whose unsubscribe command has not been sent
+	writers     writers                       // guarded by mu
+	ephemeral   map[ephemeralKey]*waitingSets // guarded by mu
+	stats       Stats                         // guarded by mu; the Stalls counter is maintained separately by the queue
 }
 
 // New returns a client that is not yet connected. It returns an error if cfg is invalid.
@@ -154,6 +157,9 @@ func New(cfg Config) (*Client, error) {
 		rand:         cfg.Rand,
 		changed:      make(chan struct{}),
 		subs:         make(map[string]*Subscription),
+		renewals:     renewals{slot: make(chan struct{}, 1), denied: make(map[string]time.Time)},
+		writers:      writers{channels: make(map[string]*channelWriters)},
+		ephemeral:    make(map[ephemeralKey]*waitingSets),
 	}
 	c.life, c.end = context.WithCancelCause(context.Background())
 	c.kill, c.cancelSockets = context.WithCancel(context.Background())
@@ -244,7 +250,8 @@ func (c *Client) Stats() Stats {
 // allow publishing, Publish returns an *Error.
 //
 // A *DisconnectError means that the connection ended before the response arrived, so the
-// data may or may not have been published. With the JSON subprotocol, data that is not
+// data may or may not have been published, unless the error matches ErrNotSent.
+// With the JSON subprotocol, data that is not
 // valid JSON is sent as a string.
 func (c *Client) Publish(ctx context.Context, channel string, data []byte) error {
 	return c.PublishTagged(ctx, channel, data, nil)
@@ -294,29 +301,6 @@ func (c *Client) RPC(ctx context.Context, method string, data []byte) ([]byte, e
 	m, err := c.call(ctx, &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Rpc{
 		Rpc: &clientv1.Rpc{Method: method, Data: data}}})
 	return m.GetRpc().GetData(), err
-}
-
-// call waits for a connection, sends m and returns the response. If the command was not
-// executed because the client moved to another node, call resends the command on the new
-// connection.
-func (c *Client) call(ctx context.Context, m *clientv1.ClientMessage) (*clientv1.ServerMessage, error) {
-	m.Traceparent, m.Tracestate = trace.Split(trace.CarrierOf(ctx))
-	ctx, cancel := c.withCommandTimeout(ctx)
-	defer cancel()
-	for {
-		s, err := c.waitForSocket(ctx)
-		if err == nil && m.GetUpdate() != nil {
-			err = c.awaitWatch(ctx, m.GetUpdate().Channel)
-		}
-		if err != nil {
-			return nil, err
-		}
-		answer, err := s.call(ctx, m)
-		if !isSafeToResend(err) {
-			return answer, err
-		}
-		c.abandonSocket(s)
-	}
 }
 
 // withCommandTimeout applies Config.CommandTimeout to a context that has no deadline.

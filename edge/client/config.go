@@ -45,9 +45,9 @@ type TokenReason string
 // The reasons passed to Config.Token.
 const (
 	TokenConnect  TokenReason = "connect"  // the client does not have a token yet
-	TokenRefresh  TokenReason = "refresh"  // the current token expires soon
+	TokenRefresh  TokenReason = "refresh"  // the current token expires soon, or RefreshToken was called
 	TokenExpired  TokenReason = "expired"  // the current token has expired
-	TokenRejected TokenReason = "rejected" // the server rejected the current token
+	TokenRejected TokenReason = "rejected" // the server rejected the current token, or the token lacks a permission
 )
 
 // Config configures a Client. Only URL is required. A zero value in any other field selects

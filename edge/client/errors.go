@@ -16,7 +16,10 @@ var (
 	// ErrClosed is returned by every call after Close.
 	ErrClosed = errors.New("client: closed")
 	// ErrNotConnected is returned by calls made before the first call to Connect.
-	ErrNotConnected = errors.New("client: not connected: call Connect first")
+	ErrNotConnected error = unsentError{errors.New("client: not connected: call Connect first")}
+	// ErrNotSent matches, with errors.Is, the error of a valid command that has certainly not been
+	// executed, because the call ended while it was waiting to be sent. It is safe to repeat the command.
+	ErrNotSent = errors.New("client: the command was not sent")
 	// ErrSubscribed is returned by Subscribe if the client is already subscribed to the
 	// channel. Share the existing Subscription, or unsubscribe first.
 	ErrSubscribed = errors.New("client: already subscribed to the channel")
@@ -25,7 +28,8 @@ var (
 	// ErrNotStateChannel is wrapped by the error that Watch returns for any other channel.
 	ErrNotStateChannel = errors.New(`client: Watch requires a channel whose rule has the class "state"`)
 	// ErrNoAnswer is returned if a call without a deadline does not receive a response
-	// within Config.CommandTimeout. The command may or may not have been executed.
+	// within Config.CommandTimeout. The command may or may not have been executed, unless
+	// the error also matches ErrNotSent.
 	ErrNoAnswer = errors.New("client: timed out waiting for a response from the server")
 	// ErrUnauthorized can be returned or wrapped by Config.Token to indicate that the user
 	// is not allowed to obtain a token. The client then enters the Failed state instead of
@@ -51,9 +55,30 @@ type Error struct {
 // Error returns the message and the code.
 func (e *Error) Error() string { return fmt.Sprintf("client: %s (code %d)", e.Message, e.Code) }
 
+// unsentError makes an error match ErrNotSent without changing its text.
+type unsentError struct{ error }
+
+// Unwrap returns the original error and ErrNotSent.
+func (e unsentError) Unwrap() []error { return []error{e.error, ErrNotSent} }
+
+// markUnsent returns an error that also matches ErrNotSent. A *DisconnectError keeps its type.
+func markUnsent(err error) error {
+	switch e := err.(type) {
+	case nil, unsentError:
+		return err
+	case *DisconnectError:
+		marked := *e
+		marked.original = e
+		return &marked
+	}
+	return unsentError{err}
+}
+
 // badRequest returns a 400 error for a value that the server would reject or the codec
 // would alter.
-func badRequest(err error) *Error { return &Error{Code: http.StatusBadRequest, Message: err.Error()} }
+func badRequest(err error) *Error {
+	return &Error{Code: http.StatusBadRequest, Message: err.Error()}
+}
 
 // errorFrom converts a protocol error to an *Error. It returns nil if e is nil.
 func errorFrom(e *clientv1.Error) error {
@@ -84,6 +109,8 @@ type DisconnectError struct {
 	// Err is the underlying local error, if any.
 	Err error
 
+	original *DisconnectError // set in a copy that matches ErrNotSent
+
 	unanswered         bool // the server did not respond to the connect command
 	blocked            bool // the server is reachable, but the WebSocket upgrade failed
 	blockedPermanently bool // the response shows that WebSockets are permanently blocked
@@ -106,6 +133,12 @@ func (e *DisconnectError) Error() string {
 
 // Unwrap returns the underlying error.
 func (e *DisconnectError) Unwrap() error { return e.Err }
+
+// Is reports whether target is ErrNotSent and the client had failed before the command could be sent.
+// Such an error also matches the one that Client.State returns.
+func (e *DisconnectError) Is(target error) bool {
+	return e.original != nil && (target == ErrNotSent || target == error(e.original))
+}
 
 // toMachineEnd converts e to the form that the state machine uses.
 func (e *DisconnectError) toMachineEnd() machine.End {

@@ -26,9 +26,10 @@ const (
 
 // limits holds the server's limits for one connection.
 type limits struct {
-	messageBytes int // maximum message size; 0 if unknown
-	perSecond    int // commands per second; 0 means unlimited
-	burst        int // maximum burst of commands
+	messageBytes int  // maximum message size; 0 if unknown
+	perSecond    int  // commands per second; 0 means unlimited
+	burst        int  // maximum burst of commands
+	numbered     bool // the server detects repeated updates
 }
 
 // usualLimits holds the limits that the client assumes if the server does not report any.
@@ -70,7 +71,7 @@ func (c *Client) limitsOf(answer *clientv1.Connected) (l limits, told bool) {
 	if m := answer.GetLimits(); m != nil {
 		const most = 1_000_000 // larger limits would overflow the rate limit calculations
 		return limits{messageBytes: int(min(m.MessageBytes, math.MaxInt32)), perSecond: int(min(m.CommandsPerSecond, most)),
-			burst: int(min(m.CommandBurst, most))}, true
+			burst: int(min(m.CommandBurst, most)), numbered: m.NumberedUpdates}, true
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -99,6 +100,10 @@ func (c *Client) learnLimits(s *socket, err *DisconnectError) *DisconnectError {
 	}
 	if err.Cause.Code == cause.TokenExpired && c.cfg.Token == nil {
 		return err.withRetryAdvice() // return a copy, because the socket may still read the original error
+	}
+	if err.Cause.Code == cause.TokenExpired && time.Until(c.tokenExpires) > expiryMargin {
+		c.tokenExpires = time.Now() // the backend has demanded a new token, which does not count toward Config.MaxRejections
+		return err.withRetryAdvice()
 	}
 	if told {
 		return err
@@ -133,6 +138,7 @@ func (s *socket) setLimits(l limits, told bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.messageBytes, s.pace, s.limitsReported = l.messageBytes, newPace(l), told
+	s.numbered.Store(l.numbered)
 	now := time.Now()
 	s.pace.takeToken(now) // account for the connect command
 	s.pace.own = now

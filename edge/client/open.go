@@ -132,7 +132,9 @@ func (c *Client) sendConnect(ctx context.Context, r *round, o opening, before fu
 	}
 	s.start()
 	c.setStep("while waiting for %s to respond to the connect command", o.target.addr())
-	m, err := s.call(ctx, c.connectCommand(r))
+	command := c.connectCommand(r)
+	s.token = command.GetConnect().GetToken()
+	m, err := s.call(ctx, command)
 	answer := m.GetConnected()
 	if err == nil && answer == nil {
 		err = errors.New("unexpected response type for the connect command")
@@ -223,6 +225,7 @@ func (c *Client) newSocket(conn net.Conn, attempt int) *socket {
 		pingTimer:      time.NewTimer(never),
 		ended:          make(chan struct{}),
 		nudge:          make(chan struct{}, 1),
+		lifetimes:      make(chan time.Duration, 1),
 		drained:        make(chan struct{}),
 		quit:           make(chan struct{}),
 		waiting:        make(map[uint32]sent),

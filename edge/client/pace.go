@@ -65,6 +65,12 @@ func (p *pace) commandBudget(now time.Time) int {
 	return 0
 }
 
+// hasSpareToken reports whether at least three quarters of the bucket are full. Ephemeral keys use
+// only the last quarter, so they delay neither internal commands nor the application's other commands.
+func (p *pace) hasSpareToken(now time.Time) bool {
+	return p.perSecond == 0 || p.full.Sub(now) <= time.Duration(p.burst/4)*p.tokenInterval()
+}
+
 // leastAfter returns the delay until the client may send its next automatic command, even
 // if the application's commands use up the whole rate limit.
 func (p *pace) leastAfter(now time.Time) time.Duration {

@@ -19,10 +19,15 @@ type permit struct {
 	fetched    bool // the token comes from the fetch function and has not been rejected
 	accepted   bool // the server has accepted the token before
 	rejections int  // consecutive rejections
+
+	// These fields serve a subscription that relies on the connection's token. Client.mu guards them.
+	before  renewalMark // from when the subscribe command was sent
+	denial  *Error      // the error after which the connection needs a new token, or nil
+	renewed bool        // a new token has been tried since the subscription was last active
 }
 
 // needsFetch reports whether a token has to be fetched before the next subscribe command.
-func (p *permit) needsFetch() bool { return p.fetch != nil && !p.fetched }
+func (p *permit) needsFetch() bool { return p.fetch != nil && !p.fetched || p.denial != nil }
 
 // discard drops a token that caused err, and reports whether a new token may succeed. Error 403
 // is final for a new token. A reused token may merely be outdated, for example because its
@@ -36,11 +41,13 @@ func (p *permit) discard(err *Error, maxRejections int) bool {
 	return p.rejections < maxRejections
 }
 
-// requestToken returns a request that calls SubscriptionConfig.TokenFunc. The caller must hold
-// c.mu.
+// requestToken returns a request that calls SubscriptionConfig.TokenFunc, or Config.Token after a
+// denial. The caller must hold c.mu.
 func (c *Client) requestToken(on *socket, sub *Subscription) request {
 	c.markPending(on, sub, paging)
 	on.own[ownToken]++
+	denial, before := sub.permit.denial, sub.permit.before
+	sub.permit.denial = nil
 	return request{start: func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
 		on.loops.Go(func() {
@@ -53,6 +60,10 @@ func (c *Client) requestToken(on *socket, sub *Subscription) request {
 		})
 		on.loops.Go(func() {
 			defer cancel()
+			if denial != nil {
+				c.retryWithToken(ctx, on, sub, denial, before)
+				return
+			}
 			token, err := sub.permit.fetch(ctx, sub.channel)
 			c.finishTokenFetch(on, sub, token, err, ctx.Err() == context.Canceled)
 		})

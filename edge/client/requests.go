@@ -162,6 +162,7 @@ func (c *Client) buildRequest(s *socket, sub *Subscription, kind ownKind) reques
 		return c.requestToggle(s, sub)
 	}
 	c.markPending(s, sub, asked)
+	sub.permit.before = c.renewals.mark()
 	since := sub.read.clone()
 	if sub.skip {
 		since = nil

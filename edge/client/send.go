@@ -51,7 +51,7 @@ func (s *socket) send(ctx context.Context, m *clientv1.ClientMessage, done answe
 		return m.Id, nil // readLoop is responsible for calling the done callback
 	case <-ctx.Done():
 		if s.cancelPending(m.Id) {
-			return 0, context.Cause(ctx)
+			return 0, markUnsent(context.Cause(ctx))
 		}
 		return m.Id, nil
 	}

@@ -64,7 +64,7 @@ func (c *Client) serve(ctx context.Context, s *socket, life time.Duration, retir
 	if group := c.notifyGroup(s); group > 0 {
 		renewal.Go(func() { c.monitorPreferred(renewing, s, group) })
 	}
-	renewed := make(chan time.Duration, 1) // delay until the next token refresh
+	renewed := make(chan time.Duration, 1) // delay until a failed token refresh is retried
 	look, later, passes := stoppedTimer(), httpstream.FirstLook, make(chan bool, 1)
 	defer look.Stop()
 	if s.streams {
@@ -85,7 +85,17 @@ func (c *Client) serve(ctx context.Context, s *socket, life time.Duration, retir
 			cancel()
 			return c.retireSocket(ctx, s, within)
 		case <-refresh.C:
-			renewal.Go(func() { renewed <- c.refresh(renewing, s) })
+			renewal.Go(func() {
+				select {
+				case renewed <- c.refresh(renewing, s):
+				case <-renewing.Done():
+				}
+			})
+			continue
+		case life := <-s.lifetimes:
+			if refresh.Stop(); life > 0 {
+				refresh.Reset(c.refreshAfter(life))
+			}
 			continue
 		case next := <-renewed:
 			if next > 0 {

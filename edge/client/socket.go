@@ -25,6 +25,10 @@ type answer func(*clientv1.ServerMessage, error)
 
 // socket is a single WebSocket connection. It runs two goroutines, readLoop and writeLoop.
 type socket struct {
+	numbered  atomic.Bool        // see limits
+	lifetimes chan time.Duration // receives the lifetime of each new token; capacity 1, never closed
+	token     string             // the token that the server has accepted; guarded by renewals.slot once the socket is connected
+
 	gws.BuiltinEventHandler
 
 	// These fields do not change after the socket is opened.

@@ -27,11 +27,15 @@ type Entry struct {
 	Status  Status // empty unless the key was created by appending text
 	Session string // the session that owns an ephemeral key; otherwise empty
 	User    string // the user of that session; empty for an anonymous client
+	Failed  bool   // the status is StatusCancelled because the writer failed, and not because someone stopped it
+	Version uint64 // increases with each change of the key; see Check
 
 	value replica.Entry
 }
 
-func entryOf(e replica.Entry) Entry { return Entry{Status(e.Status), e.Session, e.User, e} }
+func entryOf(e replica.Entry) Entry {
+	return Entry{Status(e.Status), e.Session, e.User, e.Failed, e.Version, e}
+}
 
 // Data returns the value as JSON.
 func (e Entry) Data() []byte { return e.value.JSON() }

@@ -91,7 +91,7 @@ func (c *Client) beginStream(ctx context.Context, rpc *clientv1.Rpc, done answer
 	ctx, cancel := c.withCommandTimeout(ctx)
 	defer cancel()
 	for {
-		s, err := c.waitForSocket(ctx)
+		s, err := c.awaitTurn(ctx, m)
 		if err != nil {
 			return nil, 0, err
 		}

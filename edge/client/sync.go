@@ -120,7 +120,7 @@ func (c *Client) activateSubscription(s *socket, sub *Subscription, since *Posit
 	// though the connections overlap. Report a gap unless the channel recovers from a position.
 	crossed := sub.source != nil && sub.source != s && s.arrival.goal.Failback
 	s.phases[sub], sub.source, sub.broken, sub.skip = live, s, false, false
-	sub.permit.accepted, sub.permit.rejections = true, 0
+	sub.permit.accepted, sub.permit.rejections, sub.permit.renewed = true, 0, false
 	if state := sub.state; state != nil { // handleState completes the subscription when the keys arrive
 		state.feed, state.behind = feed, state.behind || broken
 		if broken {
@@ -196,6 +196,9 @@ func (c *Client) refuseAnswer(s *socket, sub *Subscription, err *Error) {
 	case sub.permit.discard(err, c.cfg.MaxRejections):
 		delete(s.phases, sub)
 		sub.refusal = err
+	case c.mayNeedToken(err) && !sub.permit.renewed && sub.permit.fetch == nil && sub.permit.token == "":
+		delete(s.phases, sub)
+		sub.refusal, sub.permit.denial, sub.permit.renewed = err, err, true
 	default:
 		ended = c.handleSubscribeError(s, sub, err)
 	}

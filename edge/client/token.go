@@ -101,29 +101,19 @@ func (c *Client) refreshAfter(life time.Duration) time.Duration {
 }
 
 // refresh sends a new token on the current connection. It returns the delay until the next
-// refresh, or 0 if no further refresh is needed. A failed refresh is retried, because the
+// attempt, or 0 if none is needed. A failed refresh is retried, because the
 // old token is still valid for a while. If that token expires, the server closes the
 // connection with token_expired.
 func (c *Client) refresh(ctx context.Context, s *socket) time.Duration {
 	again := machine.BackoffFirst + c.jitter(machine.BackoffMost)
-	if err := c.fetchToken(ctx, TokenRefresh); err != nil {
-		c.cfg.Logger.Info("client token refresh failed", "err", err)
-		if errors.Is(err, ErrUnauthorized) {
-			return 0
-		}
-		return again
-	}
-	call, cancel := c.withCommandTimeout(ctx)
-	defer cancel()
-	m, err := s.call(call, c.refreshCommand())
+	err := c.renewals.exclusively(ctx, func() error { return c.replaceToken(ctx, s, TokenRefresh) })
 	if err != nil {
 		c.cfg.Logger.Info("client token refresh failed", "err", err)
-		return again
 	}
-	if life := c.recordExpiry(m.GetRefreshed().GetExpiresMs()); life > 0 {
-		return c.refreshAfter(life)
+	if err == nil || errors.Is(err, ErrUnauthorized) {
+		return 0
 	}
-	return 0
+	return again
 }
 
 func (c *Client) refreshCommand() *clientv1.ClientMessage {

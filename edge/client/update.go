@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -10,22 +11,23 @@ import (
 
 	clientv1 "hawser/proto/client/v1"
 
+	"hawser/edge/client/replica"
 	"hawser/proto/names"
 	"hawser/proto/support/mergepatch"
 )
 
-// Operation changes one key of a state channel. Create it with [Set], [Patch], [Append], [End],
-// [Cancel] or [Delete]. Its methods return modified copies. A key has 1 to 255 bytes of UTF-8.
+// Operation changes one key of a state channel. Create it with [Set], [Patch], [Increment], [Append],
+// [End], [Cancel], [Fail], [Delete] or [Check]. Its methods return modified copies. A key has 1 to 255 bytes of UTF-8.
 //
-//	client.Set("cursor-ann", []byte(`[3,4]`)).Ephemeral()
+//	client.Set("cursor:"+c.Session().ID, []byte(`[3,4]`)).Ephemeral()
 type Operation struct {
-	op, key, text          string
-	data                   []byte
-	status                 Status
-	offset                 *int
-	fence                  uint64
-	ttl                    time.Duration
-	ephemeral, cancellable bool
+	op, key, text                  string
+	data                           []byte
+	status                         Status
+	offset                         *int
+	fence, version                 uint64
+	ttl                            time.Duration
+	ephemeral, cancellable, failed bool
 }
 
 // Set replaces the value of a key with data, which must be JSON.
@@ -34,6 +36,19 @@ func Set(key string, data []byte) Operation { return Operation{op: "set", key: k
 // Patch applies a JSON merge patch (RFC 7396) to a key whose value is an object. A member that
 // is null in the patch is removed.
 func Patch(key string, patch []byte) Operation { return Operation{op: "patch", key: key, data: patch} }
+
+// Increment adds to a key whose value is a number. A key that does not exist counts as 0. The sum of
+// two integers is exact.
+func Increment[N int | int64 | float64](key string, by N) Operation {
+	data, _ := json.Marshal(by) // an update with NaN or an infinity fails because it has no data
+	return Operation{op: "increment", key: key, data: data}
+}
+
+// Check makes its update fail with code 409 if the key has changed since the given Entry.Version. The
+// version 0 requires that the key does not exist. Put it before the operations that change the key.
+func Check(key string, version uint64) Operation {
+	return Operation{op: "check", key: key, version: version}
+}
 
 // Append adds text to a streamed key. The first append creates the key with StatusStreaming. The
 // server cancels the key if no append arrives within the channel's lease, 20 seconds by default.
@@ -46,10 +61,15 @@ func End(key string) Operation { return Operation{op: "end", key: key, status: S
 // Cancel ends a streamed key with StatusCancelled. It has no effect on a key that has ended.
 func Cancel(key string) Operation { return Operation{op: "end", key: key, status: StatusCancelled} }
 
+// Fail is like Cancel, but also sets Entry.Failed.
+func Fail(key string) Operation {
+	return Operation{op: "end", key: key, status: StatusCancelled, failed: true}
+}
+
 // Delete removes a key. It succeeds even if the key does not exist.
 func Delete(key string) Operation { return Operation{op: "delete", key: key} }
 
-// TTL makes the server delete the key after d. It applies to Set, Patch and Append. A Set without
+// TTL makes the server delete the key after d. It applies to Set, Patch, Increment and Append. A Set without
 // a TTL removes an earlier expiry, and the other operations keep it. For Append, the time starts
 // when the key ends.
 func (o Operation) TTL(d time.Duration) Operation {
@@ -93,7 +113,7 @@ func (o Operation) check() error {
 		return errors.New("the key and the text must be valid UTF-8")
 	case o.ttl < 0 || o.offset != nil && *o.offset < 0:
 		return errors.New("the TTL and the offset must not be negative")
-	case o.op != "set" && o.op != "patch":
+	case o.op != "set" && o.op != "patch" && o.op != "increment":
 		return nil
 	}
 	if err := mergepatch.Check(o.data); err != nil {
@@ -104,7 +124,7 @@ func (o Operation) check() error {
 
 func (o Operation) proto() *clientv1.Operation {
 	m := &clientv1.Operation{Op: o.op, Key: o.key, Data: bytes.TrimSpace(o.data), Text: o.text, Status: string(o.status),
-		TtlMs: uint64(o.ttl.Milliseconds()), Ephemeral: o.ephemeral, Cancellable: o.cancellable, Fence: o.fence}
+		TtlMs: uint64(o.ttl.Milliseconds()), Ephemeral: o.ephemeral, Cancellable: o.cancellable, Fence: o.fence, Version: o.version, Failed: o.failed}
 	if o.ttl%time.Millisecond != 0 {
 		m.TtlMs++ // round up, because 0 means that the key does not expire
 	}
@@ -122,11 +142,18 @@ func (o Operation) proto() *clientv1.Operation {
 //
 //	400  An operation is malformed, or the channel is not a state channel.
 //	403  The key belongs to another session, or is not cancellable.
-//	409  A patch or an append does not fit the key's value.
+//	409  A Check has failed, or an operation does not fit the key's value.
 //	410  The streamed key has ended, or was deleted or replaced.
+//	412  The response was lost, and the server no longer knows whether it applied the update.
 //	413  The state would exceed its size limit.
 //
-// After a *DisconnectError, a timeout or error 503, the update may have been stored.
+// Update waits for a connection until ctx ends, or for Config.CommandTimeout if ctx has no deadline. If
+// the connection is lost before the response arrives, Update sends the update again, and the server
+// applies it only once. After a *DisconnectError, a timeout or error 503, the update may have been
+// stored, unless the error matches ErrNotSent.
+//
+// An update that only sets one ephemeral key also waits for the rate limit. While it waits, the next
+// such update of the key replaces it, and both calls return the result of the later one.
 func (c *Client) Update(ctx context.Context, channel string, ops ...Operation) (Position, error) {
 	return c.update(ctx, channel, nil, ops)
 }
@@ -154,7 +181,34 @@ func (c *Client) update(ctx context.Context, channel string, at *Position, ops [
 		}
 		update.Ops[i] = op.proto()
 	}
-	m, err := c.call(ctx, &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Update{Update: update}})
+	c.completeChecks(update)
+	m, err := c.sendUpdate(ctx, update)
 	stored := m.GetUpdated().GetPosition()
 	return Position{Incarnation: stored.GetIncarnation(), Seq: stored.GetSeq()}, err
+}
+
+// completeChecks ties the checks of an update to the client's copy of the channel, if it has one. See
+// "Versions" in PROTOCOL.md.
+func (c *Client) completeChecks(u *clientv1.Update) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	copied := c.replicaOf(u.Channel)
+	for _, op := range u.Ops {
+		if op.Version == 0 {
+			continue
+		}
+		op.Incarnation = copied.Position().GetIncarnation()
+		if e, _ := copied.Get(op.Key); e.Version == op.Version {
+			op.Version = copied.Position().GetSeq()
+		}
+	}
+}
+
+// replicaOf returns the copy of a channel, which is empty unless the channel is watched. The caller
+// must hold c.mu.
+func (c *Client) replicaOf(channel string) *replica.Replica {
+	if sub := c.subs[channel]; sub != nil && sub.state != nil {
+		return &sub.state.replica
+	}
+	return new(replica.Replica)
 }

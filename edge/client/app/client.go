@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -15,6 +16,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	appv1 "hawser/proto/app/v1"
 )
 
 const (
@@ -44,6 +47,9 @@ type Client struct {
 	http        http.Client
 	current     atomic.Int64 // index of the URL in use
 }
+
+// ErrNotSent is wrapped by the error of a call that could not connect, and therefore had no effect.
+var ErrNotSent = errors.New("the request was not sent")
 
 // Error is the error response to a call.
 type Error struct {
@@ -103,6 +109,9 @@ func (c *Client) withTenant(request proto.Message) proto.Message {
 		return request
 	}
 	m := request.ProtoReflect()
+	if batch, ok := request.(*appv1.BatchRequest); ok && m.IsValid() {
+		return c.withTenants(batch)
+	}
 	field := m.Descriptor().Fields().ByName("tenant")
 	if !m.IsValid() || field == nil || m.Has(field) {
 		return request
@@ -110,6 +119,19 @@ func (c *Client) withTenant(request proto.Message) proto.Message {
 	request = proto.Clone(request)
 	request.ProtoReflect().Set(field, protoreflect.ValueOfString(c.tenant))
 	return request
+}
+
+// withTenants is like withTenant for a batch, in which each command names its own tenant.
+func (c *Client) withTenants(batch *appv1.BatchRequest) proto.Message {
+	batch = proto.CloneOf(batch)
+	for _, command := range batch.Commands {
+		m := command.ProtoReflect()
+		m.Range(func(field protoreflect.FieldDescriptor, request protoreflect.Value) bool {
+			m.Set(field, protoreflect.ValueOfMessage(c.withTenant(request.Message().Interface()).ProtoReflect()))
+			return false
+		})
+	}
+	return batch
 }
 
 // post sends one request and returns the body of a successful response.
@@ -127,6 +149,9 @@ func (c *Client) post(ctx context.Context, method string, body []byte) (_ []byte
 	r.Header.Set("Authorization", "Bearer "+c.key)
 	r.Header.Set("Content-Type", contentType)
 	response, err := c.http.Do(r)
+	if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" {
+		return nil, fmt.Errorf("%w: %w", ErrNotSent, err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -138,6 +163,9 @@ func (c *Client) post(ctx context.Context, method string, body []byte) (_ []byte
 	case response.StatusCode != http.StatusOK:
 		var failure struct{ Message string }
 		_ = json.Unmarshal(body, &failure) // a proxy's response has no message
+		if response.StatusCode == http.StatusNotFound && failure.Message == "" {
+			failure.Message = "the response does not come from the application API; check that Config.URLs matches applications.listen"
+		}
 		return nil, &Error{response.StatusCode, cmp.Or(failure.Message, http.StatusText(response.StatusCode))}
 	case response.Header.Get("Content-Type") != contentType:
 		return nil, &Error{http.StatusBadGateway, "the response does not come from the application API; check Config.URLs"}

@@ -42,7 +42,7 @@ type Answer struct {
 // Stream calls generate and appends the text that it writes to a key of a state channel. When
 // generate returns nil and all text is stored, the key gets the status "done" and Stream returns
 // nil. If generate returns an error or ctx ends, the key gets the status "cancelled" and Stream
-// returns that error.
+// returns that error. Unless ctx was canceled, the key is also marked as failed.
 //
 // If the answer is cancelled or cannot be stored, the context of generate is canceled and its
 // writes fail. Stream waits for generate to return, and then returns ErrCancelled or the error
@@ -105,10 +105,12 @@ func (s *stream) run(ctx context.Context) error {
 	case rejected.Code == http.StatusGone:
 		return ErrCancelled
 	}
+	end := s.endOperation("cancelled")
+	end.Failed = ctx.Err() != context.Canceled
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), attemptTimeout)
 	defer cancel()
 	// The append applies the TTL if the key does not exist yet. If the update fails, the lease ends the key.
-	_ = s.send(ctx, s.appendOperation(""), s.endOperation("cancelled"))
+	_ = s.send(ctx, s.appendOperation(""), end)
 	return err
 }
 
@@ -118,6 +120,7 @@ func (s *stream) sendAll(ctx context.Context) error {
 		ops := []*clientv1.Operation{s.appendOperation(text)}
 		if status != "" {
 			end := s.endOperation(status)
+			end.Failed = status == "cancelled"
 			if status == "done" { // a repeated call must not end a longer text
 				end.Offset = new(s.offset + uint64(len(text)))
 			}

@@ -119,7 +119,7 @@ func (r *Replica) update(parts []*clientv1.State) ([]Change, error) {
 			if _, seen := existed[op.Key]; !seen {
 				_, existed[op.Key] = r.Get(op.Key)
 			}
-			if err := r.keys.apply(op); err != nil {
+			if err := r.keys.apply(op, r.seq); err != nil {
 				return nil, err
 			}
 		}
@@ -133,12 +133,12 @@ func (r *Replica) update(parts []*clientv1.State) ([]Change, error) {
 	return changes, nil
 }
 
-// replace applies a snapshot. Keys whose entries stay the same are not reported.
+// replace applies a snapshot. Keys whose entries differ at most in their versions are not reported.
 func (r *Replica) replace(parts []*clientv1.State) ([]Change, error) {
 	var next table
 	for _, part := range parts {
 		for _, op := range part.Ops {
-			if err := next.apply(op); err != nil {
+			if err := next.apply(op, r.seq); err != nil {
 				return nil, err
 			}
 		}
@@ -150,7 +150,8 @@ func (r *Replica) replace(parts []*clientv1.State) ([]Change, error) {
 		}
 	}
 	for key, e := range next.entries {
-		if old, existed := r.Get(key); !existed || old != e {
+		old, existed := r.Get(key)
+		if old.Version = e.Version; !existed || old != e {
 			changes = append(changes, Change{key, existed})
 		}
 	}

@@ -19,6 +19,8 @@ type Entry struct {
 	Status  string // "streaming", "done" or "cancelled"; empty unless the key is a stream
 	Session string // the owner of an ephemeral key
 	User    string // the user of that session
+	Failed  bool   // the stream is cancelled because its writer failed
+	Version uint64 // the seq at which the key last changed
 }
 
 // JSON returns the value as JSON.
@@ -39,15 +41,16 @@ type table struct {
 	growing map[string]*strings.Builder // the buffers behind the values that were last changed by an append
 }
 
-// apply applies one operation. It ignores operations that a newer server may add.
-func (t *table) apply(op *clientv1.Operation) error {
+// apply applies one operation of the message with the given seq. It ignores operations that a newer server may add.
+func (t *table) apply(op *clientv1.Operation, seq uint64) error {
 	if t.entries == nil {
 		t.entries, t.growing = make(map[string]Entry), make(map[string]*strings.Builder)
 	}
 	e := t.entries[op.Key]
+	e.Version = cmp.Or(op.Version, seq)
 	switch op.Op {
 	case "set":
-		e = Entry{Value: cmp.Or(string(op.Data), "null"), Status: op.Status, Session: op.Session, User: op.User}
+		e = Entry{Value: cmp.Or(string(op.Data), "null"), Status: op.Status, Session: op.Session, User: op.User, Failed: op.Failed, Version: e.Version}
 		if e.Status != "" {
 			if err := json.Unmarshal(op.Data, &e.Value); err != nil {
 				return fmt.Errorf("set stream %q: %w", op.Key, err)
@@ -63,7 +66,7 @@ func (t *table) apply(op *clientv1.Operation) error {
 		t.appendText(op.Key, e, op.Text)
 		return nil
 	case "end":
-		e.Status = cmp.Or(op.Status, "done")
+		e.Status, e.Failed = cmp.Or(op.Status, "done"), op.Failed
 	case "delete":
 		delete(t.entries, op.Key)
 		delete(t.growing, op.Key)
