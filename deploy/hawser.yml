@@ -933,14 +933,14 @@ webhooks:
   # secrets_file: A file that contains additional secrets, one per line. The node
   # rereads the file on SIGHUP. (live)
   # events: The event types to send, such as session.closed. An empty list selects all
-  # types except member.joined and member.left, which are sent only if they are listed.
-  # (live)
+  # types except member.joined, member.left and state.changed, which are sent only if
+  # they are listed. (live)
   # tenants: The tenants whose events are sent. An empty list selects all tenants.
   # (live)
   # channels: Patterns for the channels that generate channel events, such as
-  # channel.occupied, and member events, such as member.joined. If the list is empty,
-  # these events are not sent. A new pattern applies only to subscriptions that start
-  # after you add it. (live)
+  # channel.occupied, member events, such as member.joined, and state.changed. If the
+  # list is empty, these events are not sent. A new pattern applies only to
+  # subscriptions that start after you add it. (live)
   # batch: The maximum number of events in one request. Default 1. If the value is 1,
   # the request body is the event itself. If the value is higher, the body is always a
   # JSON array. Accepts 1 to 100. (live)

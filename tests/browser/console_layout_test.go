@@ -123,6 +123,7 @@ func TestConsoleLongNames(t *testing.T) {
 		{"channels", "busiest", longChannel},
 		{"channels/" + longTenant + "/" + longChannel, "channel-facts", longChannel},
 		{"sessions/acme/s1", "session-facts", longChannel},
+		{"activity/acme", "activity-text", "acme"},
 		{"runbook/a-node-is-not-ready", "runbook-title", "A node is not ready"},
 		{"channels/demo/a_room.with_a_name.of_several.short_tokens.1", "channel-facts", "short_tokens"},
 	} {

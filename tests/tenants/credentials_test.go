@@ -33,6 +33,7 @@ hooks: {url: %q, connect: true, headers: [Cookie], timeout: 9s}
 centrifugo: {tenant: alpha, token_secret: centrifugo-secret-of-thirty-two-bytes}
 pusher: {apps: [{id: shop, key: shop-key, secret: pusher-secret-of-thirty-two-bytes, tenant: shop}]}
 channels:
+  - {pattern: "room.board", class: state, subscribe: allow, publish: allow}
   - {pattern: "room.>", subscribe: allow, publish: allow, publish_to: channel, class: history, presence: true}
   - {pattern: "doc.>", subscribe: token}
   - {pattern: "team.>", subscribe: app}
@@ -246,10 +247,11 @@ func testWebhooks(t *testing.T, n credentialsNode) {
 	for _, tenant := range []string{"hanging", "unregistered", "watching"} {
 		s, _ := n.open(t, tenant, signAs(t, nodeWide, tenant, ""))
 		wantText(t, s.ask(`{"id":2,"subscribe":{"channel":"room.1"}}`), `"subscribed"`)
+		wantText(t, s.ask(`{"id":3,"update":{"channel":"room.board","ops":[{"op":"set","key":"k","data":1}]}}`), `"updated"`)
 	}
 	wantText(t, early.ask(`{"id":3,"unsubscribe":{"channel":"room.early"}}`), `"unsubscribed"`)
 	stuck.await(t, `"tenant":"hanging"`)
-	for _, part := range []string{webhook.SessionOpened, webhook.ChannelOccupied, webhook.MemberJoined, webhook.ChannelVacated, "Webhook-Signature:[v1,"} {
+	for _, part := range []string{webhook.SessionOpened, webhook.ChannelOccupied, webhook.MemberJoined, webhook.ChannelVacated, webhook.StateChanged, "Webhook-Signature:[v1,"} {
 		own.await(t, part)
 	}
 	for tenant, b := range map[string]*recordingBackend{"watching": own, "hanging": stuck} {

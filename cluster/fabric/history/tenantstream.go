@@ -243,3 +243,11 @@ func (s *Stream) closeError() *status.Error {
 }
 
 func isMissing(err error) bool { return errors.Is(err, jetstream.ErrStreamNotFound) }
+
+// Tenant returns the registered tenant that owns the stream, or "" for a shared stream.
+func (s *Stream) Tenant() string {
+	if s.own == nil {
+		return ""
+	}
+	return s.own.tenant
+}

@@ -39,10 +39,10 @@ func (j *Journal) takeBreaks() (all []*clusterv1.JournalBreak) {
 }
 
 // pendingExtras returns the number of subscription changes, member changes, TCP failure
-// records and corrections that can be written now. The caller must hold mu.
+// records, corrections and state changes that can be written now. The caller must hold mu.
 func (j *Journal) pendingExtras() int {
 	if j.current == nil || j.current.sealed {
 		return 0
 	}
-	return len(j.holds.due) + j.members.countDue() + len(j.breaks) + len(j.corrections)
+	return len(j.holds.due) + j.members.countDue() + len(j.breaks) + len(j.corrections) + len(j.states.list())
 }

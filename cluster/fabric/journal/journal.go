@@ -147,6 +147,7 @@ type Journal struct {
 	members     members                    // presence members that webhooks report
 	breaks      []*clusterv1.JournalBreak  // unwritten TCP failure records for the current segment
 	corrections []*clusterv1.JournalRecord // unwritten corrections for earlier segments
+	states      *stateChanges              // unwritten changes of state channels, or nil
 	opens       int                        // number of new connections whose records have not been written yet
 	inFlight    int                        // number of records in the batch being written
 	waiting     []waiter                   // connections that may still be waiting for their records to be written, oldest first

@@ -34,7 +34,8 @@ const (
 type batch struct {
 	segment *segmentState
 	entries []*queuedRecord
-	opens   uint64 // number of entries that record a new connection
+	opens   uint64        // number of entries that record a new connection
+	states  *stateChanges // may be nil
 	message *clusterv1.JournalBatch
 }
 
@@ -144,6 +145,7 @@ func (j *Journal) nextBatch() *batch {
 	if b.segment == j.current {
 		b.message.Holds, b.message.Breaks = j.holds.takeDue(journalBatch), j.takeBreaks()
 		b.message.Corrections, b.message.Members = j.takeCorrections(), j.members.takeDue()
+		b.states, b.message.StateChanges = j.states, j.states.list()
 	}
 	return b
 }
@@ -350,6 +352,10 @@ func (j *Journal) finishBatch(b *batch) {
 	j.count.records.Add(uint64(len(b.entries)))
 	j.mu.Lock()
 	j.opens, j.inFlight, j.appending, j.skipWait = j.opens-int(b.opens), 0, false, false
+	if b.states != nil && b.states == j.states {
+		close(b.states.written)
+		j.states = nil
+	}
 	j.mu.Unlock()
 	for _, e := range b.entries {
 		if e.isOpen() {

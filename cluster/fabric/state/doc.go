@@ -7,6 +7,7 @@
 //   - Read returns keys consistently, whether or not the channel is watched.
 //   - Purge deletes all keys of a channel.
 //   - WaitEnded tells the writer of a streaming key that the key has ended.
+//   - NewScanner finds the channels that have changed, for webhooks.
 //   - Describe, Has and Stats serve operators.
 //
 // # Terms

@@ -1,4 +1,4 @@
-// Package webhook notifies application backends of session, channel and member events over
+// Package webhook notifies application backends of session, channel, member and state events over
 // HTTP. It derives the events from the cluster's session journal, so it also reports the sessions of
 // a node that has crashed.
 //

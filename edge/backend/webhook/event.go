@@ -35,13 +35,17 @@ const (
 	MemberLeft   = "member.left"   // a session left a channel's presence list
 )
 
+// StateChanged reports that keys of a state channel have changed. It is sent only to receivers that
+// set Channels and list the type in Events.
+const StateChanged = "state.changed"
+
 // Types lists all event types.
-var Types = []string{SessionOpened, SessionMoved, SessionClosed, SessionReplaced, ChannelOccupied, ChannelVacated, MemberJoined, MemberLeft}
+var Types = []string{SessionOpened, SessionMoved, SessionClosed, SessionReplaced, ChannelOccupied, ChannelVacated, MemberJoined, MemberLeft, StateChanged}
 
 // NeedsChannels reports whether events of the given type are sent only for the channels that
 // match Receiver.Channels.
 func NeedsChannels(kind string) bool {
-	return kind == ChannelOccupied || kind == ChannelVacated || kind == MemberJoined || kind == MemberLeft
+	return kind == ChannelOccupied || kind == ChannelVacated || kind == MemberJoined || kind == MemberLeft || kind == StateChanged
 }
 
 // position identifies a record in the journal.
@@ -81,15 +85,21 @@ type message struct {
 	Data      session `json:"data"`
 }
 
-// channelMessage is the JSON body of a channel event.
+// channelMessage is the JSON body of a channel event or a state event.
 type channelMessage struct {
 	Type      string `json:"type"`
 	ID        string `json:"id"`
 	Timestamp string `json:"timestamp"`
 	Data      struct {
-		Tenant  string `json:"tenant"`
-		Channel string `json:"channel"`
+		Tenant   string         `json:"tenant"`
+		Channel  string         `json:"channel"`
+		Position *statePosition `json:"position,omitempty"`
 	} `json:"data"`
+}
+
+type statePosition struct {
+	Incarnation string `json:"incarnation"`
+	Seq         uint64 `json:"seq"`
 }
 
 // timeFormat is RFC 3339 with milliseconds.
@@ -135,11 +145,12 @@ func newEvent(kind string, b *clusterv1.JournalBatch, r *clusterv1.JournalRecord
 	return e
 }
 
-// newChannelEvent builds the event for a channel that became occupied or vacant.
-func newChannelEvent(c change, b *clusterv1.JournalBatch, at position) *event {
+// newChannelEvent builds the event for a channel that became occupied or vacant, or whose state has
+// changed. The state is nil in the first case.
+func newChannelEvent(c change, state *statePosition, b *clusterv1.JournalBatch, at position) *event {
 	e := &event{at: at, id: idOf(b, at.index), origin: originOfChannel(c), channel: c.channelKey, time: time.UnixMilli(b.GetTimeMs()).UTC()}
 	m := channelMessage{Type: c.kind, ID: e.id, Timestamp: e.time.Format(timeFormat)}
-	m.Data.Tenant, m.Data.Channel = c.tenant, c.channel
+	m.Data.Tenant, m.Data.Channel, m.Data.Position = c.tenant, c.channel, state
 	body, err := json.Marshal(m)
 	if err != nil {
 		panic("webhook: cannot encode event: " + err.Error()) // cannot happen for strings

@@ -66,7 +66,7 @@ func (r *eventReader) read(batch uint64, b *clusterv1.JournalBatch) iter.Seq[can
 		}
 		for _, c := range r.channels.add(b, memberHolds...) {
 			at := position{batch, c.index}
-			next := candidate{origin: originOfChannel(c), at: at, build: func() *event { return newChannelEvent(c, b, at) },
+			next := candidate{origin: originOfChannel(c), at: at, build: func() *event { return newChannelEvent(c, nil, b, at) },
 				kind: c.kind, channel: c.channel, timeMs: b.GetTimeMs()}
 			if r.receiver.isEventAccepted(c.kind, c.tenant) && r.receiver.applyFormat(&next, c.describe(written)) && !yield(next) {
 				return
@@ -79,6 +79,22 @@ func (r *eventReader) read(batch uint64, b *clusterv1.JournalBatch) iter.Seq[can
 			if r.receiver.isEventAccepted(c.kind, c.entry.GetTenant()) && r.receiver.applyFormat(&next, c.describe(written)) && !yield(next) {
 				return
 			}
+		}
+		r.readStateChanges(batch, b, yield)
+	}
+}
+
+// firstStateIndex is the index of the first state event in a batch. It follows those of all member events.
+const firstStateIndex = 7 << 60
+
+func (r *eventReader) readStateChanges(batch uint64, b *clusterv1.JournalBatch, yield func(candidate) bool) {
+	for i, s := range b.GetStateChanges() {
+		c := change{channelKey{s.GetTenant(), s.GetChannel()}, StateChanged, firstStateIndex + i}
+		at := position{batch, c.index}
+		build := func() *event { return newChannelEvent(c, &statePosition{s.GetIncarnation(), s.GetSeq()}, b, at) }
+		if r.receiver.WatchesState(c.tenant, c.channel) &&
+			!yield(candidate{origin: originOfChannel(c), at: at, build: build, kind: c.kind, channel: c.channel, timeMs: b.GetTimeMs()}) {
+			return
 		}
 	}
 }

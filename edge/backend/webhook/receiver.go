@@ -21,7 +21,7 @@ type Receiver struct {
 	// Secrets holds the keys that sign each request, newest first. See ParseSecret.
 	Secrets [][]byte
 	// Events and Tenants restrict the receiver to the listed event types and tenants. An
-	// empty list does not impose any restriction, except that member events must be listed.
+	// empty list does not impose any restriction, except that member and state events must be listed.
 	Events, Tenants []string
 	// Channels lists channel patterns. Channel events and member events are sent only for
 	// matching channels, so an empty list disables them.
@@ -104,6 +104,19 @@ func (r Receiver) MemberChannels() []string {
 // receiver. Without a Format, Tenants is ignored, so that tenants can be added without a gap.
 func (r Receiver) Watches(tenant, channel string) bool {
 	return (r.Format == nil || slices.Contains(r.Tenants, tenant)) && slices.ContainsFunc(r.Channels, func(p string) bool { return names.Match(p, channel) })
+}
+
+// StateChannels returns the patterns of the channels for which the receiver gets state events.
+func (r Receiver) StateChannels() []string {
+	if slices.Contains(r.Events, StateChanged) {
+		return r.Channels
+	}
+	return nil
+}
+
+// WatchesState reports whether the receiver gets the state events of a tenant's channel.
+func (r Receiver) WatchesState(tenant, channel string) bool {
+	return len(r.StateChannels()) > 0 && r.isEventAccepted(StateChanged, tenant) && r.Watches(tenant, channel)
 }
 
 // redactedURL returns the URL without its password and query, for logs and status output.

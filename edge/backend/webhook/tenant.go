@@ -53,7 +53,7 @@ func (r *tenantReceiver) accepts(c candidate) bool {
 	switch {
 	case c.timeMs < r.created, c.cause == cause.TenantRemoved, !r.isEventAccepted(c.kind, c.tenant):
 		return false
-	case (c.kind == MemberJoined || c.kind == MemberLeft) && len(r.Events) == 0:
+	case (c.kind == MemberJoined || c.kind == MemberLeft || c.kind == StateChanged) && len(r.Events) == 0:
 		return false
 	case r.Format != nil && !r.Format.Accepts(c.change):
 		return false

@@ -36,12 +36,12 @@ type Webhook struct {
 	// rereads the file on SIGHUP.
 	SecretsFile string `yaml:"secrets_file,omitempty"`
 	// Events are the event types to send, such as session.closed. An empty list selects all
-	// types except member.joined and member.left, which are sent only if they are listed.
+	// types except member.joined, member.left and state.changed, which are sent only if they are listed.
 	Events []string `yaml:"events,omitempty"`
 	// Tenants are the tenants whose events are sent. An empty list selects all tenants.
 	Tenants []string `yaml:"tenants,omitempty"`
 	// Channels are patterns for the channels that generate channel events, such as
-	// channel.occupied, and member events, such as member.joined. If the list is empty, these
+	// channel.occupied, member events, such as member.joined, and state.changed. If the list is empty, these
 	// events are not sent. A new pattern applies only to subscriptions that start after you add
 	// it.
 	Channels []string `yaml:"channels,omitempty"`

@@ -90,6 +90,11 @@ func (wh *Webhooks) applyTenantWebhooks(old, next *tenants.Set) {
 			wh.service.SetTenantReceivers(t.Name, t.Created, nil)
 		}
 	}
+	watchState := false
+	for _, receivers := range wh.ofTenants {
+		watchState = watchState || slices.ContainsFunc(receivers, wantsState)
+	}
+	wh.tenantsWatchState.Store(watchState)
 	if len(watchesMore) == 0 {
 		return
 	}

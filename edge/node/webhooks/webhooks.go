@@ -6,15 +6,18 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"hawser/actors"
 	"hawser/cluster/fabric/journal"
+	"hawser/cluster/fabric/state"
 	"hawser/cluster/membership"
 	"hawser/cluster/presence"
 	"hawser/cluster/tenants"
 	"hawser/edge/backend/webhook"
 	"hawser/edge/node/component"
 	"hawser/edge/node/config"
+	"hawser/edge/observe/metrics"
 	"hawser/edge/sessions/credentials"
 	"hawser/proto/support/conditions"
 )
@@ -28,6 +31,7 @@ type Deps struct {
 	Credentials *credentials.Store
 	Presence    *presence.Service
 	System      *actors.System
+	States      *state.Store // nil if the node cannot have state channels
 }
 
 // Webhooks delivers events to the configured webhooks and to those of the registered tenants.
@@ -39,6 +43,9 @@ type Webhooks struct {
 	marks   *journal.Marks   // stores the delivery progress; nil if the service is nil
 
 	ofTenants map[string][]webhook.Receiver // owned by applyTenantWebhooks
+
+	tenantsWatchState atomic.Bool // a webhook in ofTenants requests state events
+	stateCount        stateCounters
 
 	mu     sync.Mutex    // held while the watchers of the Broker change
 	config config.Config // guarded by mu
@@ -56,6 +63,7 @@ var (
 func Open(env component.Env, deps Deps) (*Webhooks, error) {
 	cfg, j := env.Config(), deps.Journal
 	wh := &Webhooks{env: env, deps: deps, config: cfg, ofTenants: map[string][]webhook.Receiver{}}
+	metrics.Register(env.Registry, wh.stateCount.stats)
 	if j == nil || env.IsSimulated {
 		return wh, nil
 	}
@@ -111,9 +119,15 @@ func (wh *Webhooks) Stats() webhook.Stats {
 
 // Run implements component.Runner.
 func (wh *Webhooks) Run(ctx context.Context) {
-	if wh.service != nil {
-		wh.service.Run(ctx)
+	if wh.service == nil {
+		return
 	}
+	var recorder sync.WaitGroup
+	defer recorder.Wait()
+	if wh.deps.States != nil {
+		recorder.Go(func() { wh.recordStateChanges(ctx) })
+	}
+	wh.service.Run(ctx)
 }
 
 // Stage implements component.Stager. It rereads the secrets of the receivers.

@@ -175,7 +175,10 @@ type JournalBatch struct {
 	// Anonymous connections in this segment whose clients have signed in. Each entry has the
 	// fields of an open record and provides the connection's user from then on. The entries are
 	// not counted in the opened field. Since 1.6.
-	SignIns       []*JournalRecord `protobuf:"bytes,16,rep,name=sign_ins,json=signIns,proto3" json:"sign_ins,omitempty"`
+	SignIns []*JournalRecord `protobuf:"bytes,16,rep,name=sign_ins,json=signIns,proto3" json:"sign_ins,omitempty"`
+	// State channels that have changed and that a webhook watches. The leader node
+	// records them for the whole cluster. Since 1.6.
+	StateChanges  []*JournalStateChange `protobuf:"bytes,17,rep,name=state_changes,json=stateChanges,proto3" json:"state_changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -322,6 +325,83 @@ func (x *JournalBatch) GetSignIns() []*JournalRecord {
 	return nil
 }
 
+func (x *JournalBatch) GetStateChanges() []*JournalStateChange {
+	if x != nil {
+		return x.StateChanges
+	}
+	return nil
+}
+
+// JournalStateChange records that the shared keys of a state channel have changed. Since 1.6.
+type JournalStateChange struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Tenant  string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Channel string                 `protobuf:"bytes,2,opt,name=channel,proto3" json:"channel,omitempty"`
+	// The position of the last change.
+	Incarnation   string `protobuf:"bytes,3,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	Seq           uint64 `protobuf:"varint,4,opt,name=seq,proto3" json:"seq,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JournalStateChange) Reset() {
+	*x = JournalStateChange{}
+	mi := &file_cluster_v1_journal_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JournalStateChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JournalStateChange) ProtoMessage() {}
+
+func (x *JournalStateChange) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_journal_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JournalStateChange.ProtoReflect.Descriptor instead.
+func (*JournalStateChange) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *JournalStateChange) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *JournalStateChange) GetChannel() string {
+	if x != nil {
+		return x.Channel
+	}
+	return ""
+}
+
+func (x *JournalStateChange) GetIncarnation() string {
+	if x != nil {
+		return x.Incarnation
+	}
+	return ""
+}
+
+func (x *JournalStateChange) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
 // JournalMember records that a session on the node has joined or left a channel's presence
 // list. Since 1.5.
 type JournalMember struct {
@@ -350,7 +430,7 @@ type JournalMember struct {
 
 func (x *JournalMember) Reset() {
 	*x = JournalMember{}
-	mi := &file_cluster_v1_journal_proto_msgTypes[1]
+	mi := &file_cluster_v1_journal_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -362,7 +442,7 @@ func (x *JournalMember) String() string {
 func (*JournalMember) ProtoMessage() {}
 
 func (x *JournalMember) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_journal_proto_msgTypes[1]
+	mi := &file_cluster_v1_journal_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -375,7 +455,7 @@ func (x *JournalMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalMember.ProtoReflect.Descriptor instead.
 func (*JournalMember) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{1}
+	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *JournalMember) GetTenant() string {
@@ -465,7 +545,7 @@ type JournalHold struct {
 
 func (x *JournalHold) Reset() {
 	*x = JournalHold{}
-	mi := &file_cluster_v1_journal_proto_msgTypes[2]
+	mi := &file_cluster_v1_journal_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -477,7 +557,7 @@ func (x *JournalHold) String() string {
 func (*JournalHold) ProtoMessage() {}
 
 func (x *JournalHold) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_journal_proto_msgTypes[2]
+	mi := &file_cluster_v1_journal_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -490,7 +570,7 @@ func (x *JournalHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalHold.ProtoReflect.Descriptor instead.
 func (*JournalHold) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{2}
+	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *JournalHold) GetTenant() string {
@@ -534,7 +614,7 @@ type JournalBreak struct {
 
 func (x *JournalBreak) Reset() {
 	*x = JournalBreak{}
-	mi := &file_cluster_v1_journal_proto_msgTypes[3]
+	mi := &file_cluster_v1_journal_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -546,7 +626,7 @@ func (x *JournalBreak) String() string {
 func (*JournalBreak) ProtoMessage() {}
 
 func (x *JournalBreak) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_journal_proto_msgTypes[3]
+	mi := &file_cluster_v1_journal_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -559,7 +639,7 @@ func (x *JournalBreak) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalBreak.ProtoReflect.Descriptor instead.
 func (*JournalBreak) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{3}
+	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *JournalBreak) GetConn() uint64 {
@@ -623,7 +703,7 @@ type JournalRecord struct {
 
 func (x *JournalRecord) Reset() {
 	*x = JournalRecord{}
-	mi := &file_cluster_v1_journal_proto_msgTypes[4]
+	mi := &file_cluster_v1_journal_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -635,7 +715,7 @@ func (x *JournalRecord) String() string {
 func (*JournalRecord) ProtoMessage() {}
 
 func (x *JournalRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_journal_proto_msgTypes[4]
+	mi := &file_cluster_v1_journal_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -648,7 +728,7 @@ func (x *JournalRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalRecord.ProtoReflect.Descriptor instead.
 func (*JournalRecord) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{4}
+	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *JournalRecord) GetKind() JournalKind {
@@ -813,7 +893,7 @@ type SessionsAsk struct {
 
 func (x *SessionsAsk) Reset() {
 	*x = SessionsAsk{}
-	mi := &file_cluster_v1_journal_proto_msgTypes[5]
+	mi := &file_cluster_v1_journal_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -825,7 +905,7 @@ func (x *SessionsAsk) String() string {
 func (*SessionsAsk) ProtoMessage() {}
 
 func (x *SessionsAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_journal_proto_msgTypes[5]
+	mi := &file_cluster_v1_journal_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -838,7 +918,7 @@ func (x *SessionsAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionsAsk.ProtoReflect.Descriptor instead.
 func (*SessionsAsk) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{5}
+	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SessionsAsk) GetTenant() string {
@@ -896,7 +976,7 @@ type SessionsAnswer struct {
 
 func (x *SessionsAnswer) Reset() {
 	*x = SessionsAnswer{}
-	mi := &file_cluster_v1_journal_proto_msgTypes[6]
+	mi := &file_cluster_v1_journal_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -908,7 +988,7 @@ func (x *SessionsAnswer) String() string {
 func (*SessionsAnswer) ProtoMessage() {}
 
 func (x *SessionsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_journal_proto_msgTypes[6]
+	mi := &file_cluster_v1_journal_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -921,7 +1001,7 @@ func (x *SessionsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionsAnswer.ProtoReflect.Descriptor instead.
 func (*SessionsAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{6}
+	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SessionsAnswer) GetNode() string {
@@ -966,7 +1046,7 @@ type SessionInfo struct {
 
 func (x *SessionInfo) Reset() {
 	*x = SessionInfo{}
-	mi := &file_cluster_v1_journal_proto_msgTypes[7]
+	mi := &file_cluster_v1_journal_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -978,7 +1058,7 @@ func (x *SessionInfo) String() string {
 func (*SessionInfo) ProtoMessage() {}
 
 func (x *SessionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_journal_proto_msgTypes[7]
+	mi := &file_cluster_v1_journal_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -991,7 +1071,7 @@ func (x *SessionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionInfo.ProtoReflect.Descriptor instead.
 func (*SessionInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{7}
+	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SessionInfo) GetTenant() string {
@@ -1063,7 +1143,7 @@ type KnownAsk struct {
 
 func (x *KnownAsk) Reset() {
 	*x = KnownAsk{}
-	mi := &file_cluster_v1_journal_proto_msgTypes[8]
+	mi := &file_cluster_v1_journal_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1075,7 +1155,7 @@ func (x *KnownAsk) String() string {
 func (*KnownAsk) ProtoMessage() {}
 
 func (x *KnownAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_journal_proto_msgTypes[8]
+	mi := &file_cluster_v1_journal_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1088,7 +1168,7 @@ func (x *KnownAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownAsk.ProtoReflect.Descriptor instead.
 func (*KnownAsk) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{8}
+	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *KnownAsk) GetTenant() string {
@@ -1116,7 +1196,7 @@ type KnownAnswer struct {
 
 func (x *KnownAnswer) Reset() {
 	*x = KnownAnswer{}
-	mi := &file_cluster_v1_journal_proto_msgTypes[9]
+	mi := &file_cluster_v1_journal_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1128,7 +1208,7 @@ func (x *KnownAnswer) String() string {
 func (*KnownAnswer) ProtoMessage() {}
 
 func (x *KnownAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_journal_proto_msgTypes[9]
+	mi := &file_cluster_v1_journal_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1141,7 +1221,7 @@ func (x *KnownAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownAnswer.ProtoReflect.Descriptor instead.
 func (*KnownAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{9}
+	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *KnownAnswer) GetKnown() bool {
@@ -1166,7 +1246,7 @@ type KickAsk struct {
 
 func (x *KickAsk) Reset() {
 	*x = KickAsk{}
-	mi := &file_cluster_v1_journal_proto_msgTypes[10]
+	mi := &file_cluster_v1_journal_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1178,7 +1258,7 @@ func (x *KickAsk) String() string {
 func (*KickAsk) ProtoMessage() {}
 
 func (x *KickAsk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_journal_proto_msgTypes[10]
+	mi := &file_cluster_v1_journal_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1191,7 +1271,7 @@ func (x *KickAsk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KickAsk.ProtoReflect.Descriptor instead.
 func (*KickAsk) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{10}
+	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *KickAsk) GetTenant() string {
@@ -1227,7 +1307,7 @@ type KickAnswer struct {
 
 func (x *KickAnswer) Reset() {
 	*x = KickAnswer{}
-	mi := &file_cluster_v1_journal_proto_msgTypes[11]
+	mi := &file_cluster_v1_journal_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1239,7 +1319,7 @@ func (x *KickAnswer) String() string {
 func (*KickAnswer) ProtoMessage() {}
 
 func (x *KickAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_v1_journal_proto_msgTypes[11]
+	mi := &file_cluster_v1_journal_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1252,7 +1332,7 @@ func (x *KickAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KickAnswer.ProtoReflect.Descriptor instead.
 func (*KickAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{11}
+	return file_cluster_v1_journal_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *KickAnswer) GetNode() string {
@@ -1273,7 +1353,7 @@ var File_cluster_v1_journal_proto protoreflect.FileDescriptor
 
 const file_cluster_v1_journal_proto_rawDesc = "" +
 	"\n" +
-	"\x18cluster/v1/journal.proto\x12\x11hawser.cluster.v1\x1a\x18cluster/v1/inquiry.proto\"\x90\x05\n" +
+	"\x18cluster/v1/journal.proto\x12\x11hawser.cluster.v1\x1a\x18cluster/v1/inquiry.proto\"\xdc\x05\n" +
 	"\fJournalBatch\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x16\n" +
@@ -1291,7 +1371,13 @@ const file_cluster_v1_journal_proto_rawDesc = "" +
 	"\x06breaks\x18\r \x03(\v2\x1f.hawser.cluster.v1.JournalBreakR\x06breaks\x12B\n" +
 	"\vcorrections\x18\x0e \x03(\v2 .hawser.cluster.v1.JournalRecordR\vcorrections\x12:\n" +
 	"\amembers\x18\x0f \x03(\v2 .hawser.cluster.v1.JournalMemberR\amembers\x12;\n" +
-	"\bsign_ins\x18\x10 \x03(\v2 .hawser.cluster.v1.JournalRecordR\asignIns\"\x88\x02\n" +
+	"\bsign_ins\x18\x10 \x03(\v2 .hawser.cluster.v1.JournalRecordR\asignIns\x12J\n" +
+	"\rstate_changes\x18\x11 \x03(\v2%.hawser.cluster.v1.JournalStateChangeR\fstateChanges\"z\n" +
+	"\x12JournalStateChange\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
+	"\achannel\x18\x02 \x01(\tR\achannel\x12 \n" +
+	"\vincarnation\x18\x03 \x01(\tR\vincarnation\x12\x10\n" +
+	"\x03seq\x18\x04 \x01(\x04R\x03seq\"\x88\x02\n" +
 	"\rJournalMember\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\x12\x18\n" +
@@ -1399,40 +1485,42 @@ func file_cluster_v1_journal_proto_rawDescGZIP() []byte {
 }
 
 var file_cluster_v1_journal_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_cluster_v1_journal_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_cluster_v1_journal_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_cluster_v1_journal_proto_goTypes = []any{
-	(JournalState)(0),      // 0: hawser.cluster.v1.JournalState
-	(JournalKind)(0),       // 1: hawser.cluster.v1.JournalKind
-	(*JournalBatch)(nil),   // 2: hawser.cluster.v1.JournalBatch
-	(*JournalMember)(nil),  // 3: hawser.cluster.v1.JournalMember
-	(*JournalHold)(nil),    // 4: hawser.cluster.v1.JournalHold
-	(*JournalBreak)(nil),   // 5: hawser.cluster.v1.JournalBreak
-	(*JournalRecord)(nil),  // 6: hawser.cluster.v1.JournalRecord
-	(*SessionsAsk)(nil),    // 7: hawser.cluster.v1.SessionsAsk
-	(*SessionsAnswer)(nil), // 8: hawser.cluster.v1.SessionsAnswer
-	(*SessionInfo)(nil),    // 9: hawser.cluster.v1.SessionInfo
-	(*KnownAsk)(nil),       // 10: hawser.cluster.v1.KnownAsk
-	(*KnownAnswer)(nil),    // 11: hawser.cluster.v1.KnownAnswer
-	(*KickAsk)(nil),        // 12: hawser.cluster.v1.KickAsk
-	(*KickAnswer)(nil),     // 13: hawser.cluster.v1.KickAnswer
-	(*SessionState)(nil),   // 14: hawser.cluster.v1.SessionState
+	(JournalState)(0),          // 0: hawser.cluster.v1.JournalState
+	(JournalKind)(0),           // 1: hawser.cluster.v1.JournalKind
+	(*JournalBatch)(nil),       // 2: hawser.cluster.v1.JournalBatch
+	(*JournalStateChange)(nil), // 3: hawser.cluster.v1.JournalStateChange
+	(*JournalMember)(nil),      // 4: hawser.cluster.v1.JournalMember
+	(*JournalHold)(nil),        // 5: hawser.cluster.v1.JournalHold
+	(*JournalBreak)(nil),       // 6: hawser.cluster.v1.JournalBreak
+	(*JournalRecord)(nil),      // 7: hawser.cluster.v1.JournalRecord
+	(*SessionsAsk)(nil),        // 8: hawser.cluster.v1.SessionsAsk
+	(*SessionsAnswer)(nil),     // 9: hawser.cluster.v1.SessionsAnswer
+	(*SessionInfo)(nil),        // 10: hawser.cluster.v1.SessionInfo
+	(*KnownAsk)(nil),           // 11: hawser.cluster.v1.KnownAsk
+	(*KnownAnswer)(nil),        // 12: hawser.cluster.v1.KnownAnswer
+	(*KickAsk)(nil),            // 13: hawser.cluster.v1.KickAsk
+	(*KickAnswer)(nil),         // 14: hawser.cluster.v1.KickAnswer
+	(*SessionState)(nil),       // 15: hawser.cluster.v1.SessionState
 }
 var file_cluster_v1_journal_proto_depIdxs = []int32{
 	0,  // 0: hawser.cluster.v1.JournalBatch.state:type_name -> hawser.cluster.v1.JournalState
-	6,  // 1: hawser.cluster.v1.JournalBatch.records:type_name -> hawser.cluster.v1.JournalRecord
-	4,  // 2: hawser.cluster.v1.JournalBatch.holds:type_name -> hawser.cluster.v1.JournalHold
-	5,  // 3: hawser.cluster.v1.JournalBatch.breaks:type_name -> hawser.cluster.v1.JournalBreak
-	6,  // 4: hawser.cluster.v1.JournalBatch.corrections:type_name -> hawser.cluster.v1.JournalRecord
-	3,  // 5: hawser.cluster.v1.JournalBatch.members:type_name -> hawser.cluster.v1.JournalMember
-	6,  // 6: hawser.cluster.v1.JournalBatch.sign_ins:type_name -> hawser.cluster.v1.JournalRecord
-	1,  // 7: hawser.cluster.v1.JournalRecord.kind:type_name -> hawser.cluster.v1.JournalKind
-	9,  // 8: hawser.cluster.v1.SessionsAnswer.sessions:type_name -> hawser.cluster.v1.SessionInfo
-	14, // 9: hawser.cluster.v1.SessionInfo.state:type_name -> hawser.cluster.v1.SessionState
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	7,  // 1: hawser.cluster.v1.JournalBatch.records:type_name -> hawser.cluster.v1.JournalRecord
+	5,  // 2: hawser.cluster.v1.JournalBatch.holds:type_name -> hawser.cluster.v1.JournalHold
+	6,  // 3: hawser.cluster.v1.JournalBatch.breaks:type_name -> hawser.cluster.v1.JournalBreak
+	7,  // 4: hawser.cluster.v1.JournalBatch.corrections:type_name -> hawser.cluster.v1.JournalRecord
+	4,  // 5: hawser.cluster.v1.JournalBatch.members:type_name -> hawser.cluster.v1.JournalMember
+	7,  // 6: hawser.cluster.v1.JournalBatch.sign_ins:type_name -> hawser.cluster.v1.JournalRecord
+	3,  // 7: hawser.cluster.v1.JournalBatch.state_changes:type_name -> hawser.cluster.v1.JournalStateChange
+	1,  // 8: hawser.cluster.v1.JournalRecord.kind:type_name -> hawser.cluster.v1.JournalKind
+	10, // 9: hawser.cluster.v1.SessionsAnswer.sessions:type_name -> hawser.cluster.v1.SessionInfo
+	15, // 10: hawser.cluster.v1.SessionInfo.state:type_name -> hawser.cluster.v1.SessionState
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_cluster_v1_journal_proto_init() }
@@ -1447,7 +1535,7 @@ func file_cluster_v1_journal_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_v1_journal_proto_rawDesc), len(file_cluster_v1_journal_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -147,7 +147,7 @@ func newTenantWebhookAdd(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{Use: "add TENANT NAME", Short: "Add a webhook and print its signing secret once",
 		Example: "  hawser tenant webhook add acme crm --url https://acme.example/events --channel 'room.*'"}
 	cmd.Flags().StringVar(&w.URL, "url", "", "`URL` that events are posted to (required)")
-	cmd.Flags().StringSliceVar(&w.Events, "event", nil, "event types to send (default: all except member.joined and member.left)")
+	cmd.Flags().StringSliceVar(&w.Events, "event", nil, "event types to send (default: all except member.joined, member.left and state.changed)")
 	cmd.Flags().StringSliceVar(&w.Channels, "channel", nil, "patterns for the channels that generate channel events and member events")
 	return newTenantEdit(p, cmd, "has a new webhook", func(_ string, s tenants.Settings, change *tenantChange) (api.TenantSettings, error) {
 		change.SigningSecret = webhook.NewSecret()
