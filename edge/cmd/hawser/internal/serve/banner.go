@@ -38,10 +38,7 @@ func writeBanner(w io.Writer, members []member) {
 	if cfg.ServesTLS() {
 		web, socket = "https://", "wss://"
 	}
-	admin := "http://" + at.Admin
-	if cfg.Admin.TLSCertFile != "" {
-		admin = "https://" + at.Admin
-	}
+	admin := adminURL(cfg, at)
 	fmt.Fprintf(w, "\nhawser dev is up: %s\n\n", clusterTitle(members))
 	fmt.Fprintf(w, "  demo page  %s/\n", web+at.Edge)
 	fmt.Fprintf(w, "  WebSocket  %s/ws/%s     (any tenant name works)\n", socket+at.Edge, devTenant)
@@ -70,6 +67,13 @@ func writeBanner(w io.Writer, members []member) {
 		writeDrainExample(w, admin, members)
 	}
 	fmt.Fprintf(w, "\nNext steps: deploy/manual/start/quickstart.md. Press Ctrl-C to drain and stop.\n\n")
+}
+
+func adminURL(cfg config.Config, at node.Addrs) string {
+	if cfg.Admin.TLSCertFile != "" {
+		return "https://" + at.Admin
+	}
+	return "http://" + at.Admin
 }
 
 // describeAPI returns the URL of the backend API, the shell-quoted Authorization header,

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -24,8 +25,8 @@ const (
 )
 
 func newDev(p command.Process, open opener) *cobra.Command {
-	nodes := 0
-	s := &command.Sources{Base: config.Dev(), Environ: p.Environ, Adapt: adaptDev(), Check: config.CheckDev}
+	data := new(devData)
+	s := &command.Sources{Base: config.Dev(), Environ: p.Environ, Adapt: adaptDev(data), Check: config.CheckDev}
 	cmd := &cobra.Command{
 		Use:   "dev",
 		Short: "Run a local development cluster with a demo page",
@@ -46,20 +47,30 @@ func newDev(p command.Process, open opener) *cobra.Command {
 			"ports, also set --applications.listen. The NATS servers connect to each other on ports that start\n" +
 			"at 6222, or on free ports if those are in use.",
 		Example: "  hawser dev\n" +
-			"  hawser dev --nodes 1 --config hawser.yml",
+			"  hawser dev --nodes 1 --config hawser.yml\n" +
+			"  hawser dev --nodes 1 --temporary",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if nodes < 1 || nodes > maxDevNodes {
+			if nodes := data.nodes; nodes < 1 || nodes > maxDevNodes {
 				return command.Usagef("--nodes %d: must be between 1 and %d", nodes, maxDevNodes)
+			}
+			if data.temporary {
+				dir, err := os.MkdirTemp("", "hawser-dev-")
+				if err != nil {
+					return err
+				}
+				defer os.RemoveAll(dir)
+				data.temporaryDir = dir
 			}
 			cfg, err := s.Load()
 			if err != nil {
 				return err
 			}
-			return runDev(cmd, p, s, cfg, nodes, open)
+			return runDev(cmd, p, s, cfg, data, open)
 		},
 	}
-	cmd.Flags().IntVar(&nodes, "nodes", defaultDevNodes, fmt.Sprintf("number of nodes, from 1 to %d", maxDevNodes))
+	cmd.Flags().IntVar(&data.nodes, "nodes", defaultDevNodes, fmt.Sprintf("number of nodes, from 1 to %d", maxDevNodes))
+	cmd.Flags().BoolVar(&data.temporary, "temporary", false, "for tests: use free ports and a temporary data directory, and print the addresses as one line of JSON")
 	s.AddFileFlag(cmd)
 	s.AddKeyFlags(cmd)
 	return cmd
@@ -69,10 +80,11 @@ func newDev(p command.Process, open opener) *cobra.Command {
 const appListen = "127.0.0.1:8060"
 
 // adaptDev returns a function that adjusts each loaded configuration for development mode.
-func adaptDev() func(*config.Config) {
+func adaptDev(data *devData) func(*config.Config) {
 	chosen := "" // the address is chosen only on the first load, because during a reload the node itself is using the port
 	return func(cfg *config.Config) {
 		allowLocalPages(cfg)
+		data.adapt(cfg)
 		if cfg.Applications.Listen != "" {
 			return
 		}
@@ -107,7 +119,8 @@ func allowLocalPages(cfg *config.Config) {
 }
 
 // runDev runs a single node or a fleet of nodes, and prints the banner once they are ready.
-func runDev(cmd *cobra.Command, p command.Process, s *command.Sources, cfg config.Config, nodes int, open opener) error {
+func runDev(cmd *cobra.Command, p command.Process, s *command.Sources, cfg config.Config, data *devData, open opener) error {
+	nodes := data.nodes
 	members := func(n server) []member { return []member{{cfg.Resolve(), n.Addrs()}} }
 	if nodes > 1 {
 		plan, err := newPlan(cfg, nodes)
@@ -129,9 +142,14 @@ func runDev(cmd *cobra.Command, p command.Process, s *command.Sources, cfg confi
 	quietly := func(cfg config.Config, log *slog.Logger) (server, error) {
 		return open(cfg, withStartupFilter(log, cfg, greeted))
 	}
-	writeStarting(p.Stdout, nodes)
+	greet := writeAddresses
+	if !data.temporary {
+		greet = writeBanner
+		writeStarting(p.Stdout, nodes)
+	}
 	return newService(p, s, cfg, quietly).run(cmd.Context(), whenReady(func(n server) {
-		writeBanner(p.Stdout, members(n))
+		data.saveSecret(cfg.Node.DataDir)
+		greet(p.Stdout, members(n))
 		greeted.Store(true)
 	}))
 }
