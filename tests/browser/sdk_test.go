@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -12,6 +13,7 @@ import (
 
 	"hawser/edge/auth"
 	"hawser/edge/node/config"
+	"hawser/tests/harness"
 )
 
 // sdk is the directory of the JavaScript SDK.
@@ -48,6 +50,24 @@ func TestSDKTokens(t *testing.T) {
 		t.Fatal(err)
 	}
 	runSDK("integration-tokens.test.js", "HAWSER_URL="+n.addrs.WebSocket("demo"), "HAWSER_TOKENS="+string(list), "HAWSER_SECRET="+secret)
+}
+
+// TestSDKState runs the SDK's tests of shared state, of the Yjs provider and of the backend
+// client against a real node.
+func TestSDKState(t *testing.T) {
+	t.Parallel()
+	runSDK := buildSDKTests(t)
+	api := harness.FreeAddresses(t, 1)[0]
+	n := startNode(t, func(c *config.Config) {
+		c.Auth.HMACSecret = harness.Secret
+		c.Applications.Listen = api
+		private := c.Channels[slices.IndexFunc(c.Channels, func(r config.ChannelRule) bool { return r.Class == config.State })]
+		private.Pattern, private.Subscribe, private.Publish = "private:*", "token", "token"
+		c.Channels = slices.Insert(c.Channels, 0, private)
+	})
+	for _, name := range []string{"state", "app", "yjs"} {
+		runSDK("integration-"+name+".test.js", "HAWSER_URL="+n.addrs.WebSocket("demo"), "HAWSER_API=http://"+api, "HAWSER_SECRET="+harness.Secret)
+	}
 }
 
 func mint(t *testing.T, o auth.MintOptions) string {

@@ -2,7 +2,7 @@
 // same minified for the demo page, the hooks for React, and the types. `node build.mjs test`
 // bundles the tests into build/ for node's own runner instead.
 import { execFileSync } from "node:child_process";
-import { readdirSync, readFileSync, rmSync } from "node:fs";
+import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 
@@ -17,20 +17,33 @@ async function buildDist() {
   await build({ ...bundle, entryPoints, outfile: "dist/hawser.js" });
   // Beside the SDK and not with it: an application has one, whichever it imports.
   // The directive lets pages of Next.js import it where they are rendered on a server.
-  const external = ["./hawser.js", "react"];
+  const external = ["./hawser.js", "react", "yjs", "y-protocols/awareness"];
   await build({ ...bundle, entryPoints: ["src/react.ts"], outfile: "dist/react.js", external, banner: { js: '"use client";' } });
   await build({ ...bundle, entryPoints: ["src/app.ts"], outfile: "dist/app.js", external });
+  await build({ ...bundle, entryPoints: ["src/yjs.ts"], outfile: "dist/yjs.js", external });
   // Node prints the whole line of an uncaught error: let it be a short one.
   await build({ ...bundle, entryPoints, outfile: "dist/hawser.min.js", minify: true, legalComments: "none", lineLimit: 160 });
   const tsc = fileURLToPath(new URL("node_modules/typescript/bin/tsc", import.meta.url));
   execFileSync(process.execPath, [tsc, "-p", "tsconfig.build.json"], { cwd: here, stdio: "inherit" });
   pruneTypes();
+  await buildCommonJs();
+}
+
+/** Converts the entries for loaders that cannot require an ES module, such as Jest. TypeScript needs a copy of the types beside them. */
+async function buildCommonJs() {
+  const entryPoints = ["hawser", "react", "app", "yjs"].map((name) => `dist/${name}.js`);
+  await build({ ...bundle, bundle: false, format: "cjs", entryPoints, outdir: "dist/cjs" });
+  const dist = new URL("dist/", import.meta.url);
+  writeFileSync(new URL("cjs/package.json", dist), '{ "type": "commonjs", "sideEffects": false }\n');
+  for (const name of readdirSync(dist)) {
+    if (name.endsWith(".d.ts")) copyFileSync(new URL(name, dist), new URL(`cjs/${name}`, dist));
+  }
 }
 
 /** Keeps the declarations that the entry reaches: the rest is nobody's business. */
 function pruneTypes() {
   const dist = new URL("dist/", import.meta.url);
-  const reached = new Set(["hawser.d.ts", "react.d.ts", "app.d.ts"]);
+  const reached = new Set(["hawser.d.ts", "react.d.ts", "app.d.ts", "yjs.d.ts"]);
   for (const name of reached) {
     const text = readFileSync(new URL(name, dist), "utf8");
     for (const [, module] of text.matchAll(/from "\.\/(\w+)\.js"/g)) reached.add(`${module}.d.ts`);

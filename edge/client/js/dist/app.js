@@ -8,14 +8,32 @@ var HawserError = class extends Error {
     this.kind = kind;
     this.code = code;
     this.temporary = temporary;
+    this.notSent = options?.notSent ?? (kind === "usage" || kind === "queue_full");
   }
   kind;
   code;
   temporary;
   name = "HawserError";
+  /** True if the command was certainly not sent, so that repeating it cannot execute it twice. */
+  notSent;
 };
 function usageError(message, cause) {
   return new HawserError("usage", 400, message, false, cause === void 0 ? void 0 : { cause });
+}
+
+// src/json.ts
+function parseMessage(text, json) {
+  const message = JSON.parse(text);
+  if (json) copyData(message, json.parse(text));
+  return message;
+}
+function copyData(to, from) {
+  if (typeof to !== "object" || to === null) return;
+  for (const [name, value] of Object.entries(to)) {
+    const exact = from?.[name];
+    if (name === "data" || name === "claims") to[name] = exact;
+    else copyData(value, exact);
+  }
 }
 
 // src/wire.ts
@@ -74,6 +92,13 @@ function isWellFormed(text) {
 function checkName(call, kind, value) {
   if (typeof value !== "string" || value === "") throw invalidValue(`${call}: the ${kind} name`, "a non-empty string", value);
 }
+function checkFunction(name, value) {
+  if (value && typeof value !== "function") throw invalidValue(name, "a function", value);
+}
+function checkJson(json) {
+  if (json && typeof json.parse !== "function") throw invalidValue("json", "an object with the functions parse and stringify", json);
+  checkFunction("json.stringify", json?.stringify);
+}
 function readPosition(name, value) {
   if (!value) return void 0;
   const { incarnation, seq = 0 } = value;
@@ -84,10 +109,10 @@ function readPosition(name, value) {
 function checkData(data) {
   if (OPAQUE_TYPES.test(typeOf(data)) && !data.toJSON) throw invalidValue("data", "a JSON value or bytes", data);
 }
-function encodeCommand(command) {
+function encodeCommand(command, json) {
   let text;
   try {
-    text = JSON.stringify(command);
+    text = json?.stringify ? json.stringify(command) : JSON.stringify(command);
   } catch (cause) {
     throw usageError(`the data cannot be encoded as JSON: ${describe(cause)}`, cause);
   }
@@ -126,7 +151,7 @@ async function streamAnswer(send, key, source, { cancellable, ttlMs }) {
       const { text, ended } = reader.take();
       const length = offset + byteLength(text);
       const ops = [{ op: "append", key, text, offset, fence, cancellable, ttlMs }];
-      if (ended) ops.push(reader.failure ? { op: "end", key, status: "cancelled", fence } : { op: "end", key, status: "done", offset: length, fence });
+      if (ended) ops.push(reader.failure ? { op: "end", key, status: "cancelled", failed: true, fence } : { op: "end", key, status: "done", offset: length, fence });
       const joined = delay(ended ? 0 : JOIN_MS);
       const { seq } = await sendWithRetries(send, ops);
       fence ??= seq;
@@ -139,7 +164,7 @@ async function streamAnswer(send, key, source, { cancellable, ttlMs }) {
   } catch (error) {
     const { code, temporary } = error;
     if (isCancellation(error) && !reader.failure) return { status: "cancelled", text: stored };
-    if (!temporary && code !== ENDED && code !== 409 && fence) await send([{ op: "end", key, status: "cancelled", fence }]).catch(() => {
+    if (!temporary && code !== ENDED && code !== 409 && fence) await sendCompatibly(send, [{ op: "end", key, status: "cancelled", failed: true, fence }]).catch(() => {
     });
     throw reader.failure ? reader.failure.cause : error;
   } finally {
@@ -155,11 +180,19 @@ async function sendWithRetries(send, ops) {
   const deadline = Date.now() + RETRY_MS;
   for (let pauseMs = 50; ; pauseMs = Math.min(2 * pauseMs, 1e3)) {
     try {
-      return await send(ops);
+      return await sendCompatibly(send, ops);
     } catch (error) {
       if (!error.temporary || Date.now() >= deadline) throw error;
     }
     await delay(pauseMs);
+  }
+}
+async function sendCompatibly(send, ops) {
+  try {
+    return await send(ops);
+  } catch (error) {
+    if (error.code !== 400 || !ops.some((op) => op.op === "end" && op.failed)) throw error;
+    return send(ops.map((op) => op.op === "end" ? { ...op, failed: false } : op));
   }
 }
 function delay(ms) {
@@ -204,6 +237,8 @@ var Reader = class {
   async #read(source, signal) {
     const decoder = new TextDecoder();
     for await (const chunk of typeof source === "function" ? await source(signal) : source) {
+      if (signal.aborted) return;
+      if (chunk === null || chunk === void 0 || chunk === "") continue;
       if (typeof chunk !== "string" && !ArrayBuffer.isView(chunk)) throw new HawserError2("usage", 400, `append: the source must yield strings or bytes, got ${describe(chunk)}`, false);
       this.#pending += typeof chunk === "string" ? chunk : decoder.decode(chunk, { stream: true });
       this.#wakeWriter();
@@ -218,8 +253,8 @@ var Reader = class {
 import { HawserError as HawserError3 } from "./hawser.js";
 
 // src/operation.ts
-var MEMBERS = ["op", "key", "data", "text", "offset", "fence", "status", "ttlMs", "ephemeral", "cancellable"];
-var OPTIONS = ["ifPosition", "timeoutMs", "traceparent", "tracestate", "ttlMs", "ephemeral"];
+var MEMBERS = ["op", "key", "data", "text", "offset", "fence", "status", "ttlMs", "ephemeral", "cancellable", "failed", "version"];
+var OPTIONS = ["ifPosition", "ifVersion", "timeoutMs", "traceparent", "tracestate", "ttlMs", "ephemeral"];
 function checkMembers(name, value, known) {
   const unknown = Object.keys(value ?? {}).find((member) => !known.includes(member));
   if (unknown !== void 0) throw usageError(`${name}: unknown member ${JSON.stringify(unknown)}; the members are ${known.join(", ")}`);
@@ -230,13 +265,20 @@ function toUpdate(channel, ops, options) {
   checkMembers("update: the options", options, OPTIONS);
   const position = readPosition("ifPosition", options?.ifPosition);
   if (!position && options && "ifPosition" in options) throw usageError("ifPosition is not a position yet: wait until the state is ready, or omit the option");
-  return { channel, ops: Array.from(ops, toWireOperation), ...position && { if_position: position } };
+  const wire = Array.from(ops, toWireOperation);
+  if (options && "ifVersion" in options) {
+    if (new Set(wire.map(({ key }) => key)).size !== 1) throw usageError("ifVersion applies to an update of one key: for several keys, add check operations");
+    wire.unshift({ op: "check", key: wire[0].key, version: readCount("ifVersion", options.ifVersion) });
+  }
+  return { channel, ops: wire, ...position && { if_position: position } };
 }
 function toWireOperation(operation) {
   if (typeOf(operation) !== "Object") throw invalidValue("update: an operation", "an object", operation);
   checkMembers("update: an operation", operation, MEMBERS);
-  const { op, key, data, text, offset, fence, status, ttlMs, ephemeral, cancellable } = operation;
+  const { op, key, data, text, offset, fence, status, ttlMs, ephemeral, cancellable, failed, version } = operation;
   checkData(data);
+  if (op === "increment" && typeof data !== "bigint" && !Number.isFinite(data)) throw invalidValue("increment: the amount", "a finite number", data);
+  if (op !== "check" && isPresent(version)) throw usageError("update: only a check operation has a version");
   if (data instanceof ArrayBuffer || ArrayBuffer.isView(data)) throw invalidValue("data", "a JSON value", data);
   return {
     op: readString("op", op),
@@ -248,7 +290,9 @@ function toWireOperation(operation) {
     ...isPresent(status) && { status: readString("status", status) },
     ...isPresent(ttlMs) && { ttl_ms: readCount("ttlMs", ttlMs) },
     ...!!ephemeral && { ephemeral: true },
-    ...!!cancellable && { cancellable: true }
+    ...!!cancellable && { cancellable: true },
+    ...!!failed && { failed: true },
+    ...op === "check" && { version: readCount("version", version) }
   };
 }
 function isPresent(value) {
@@ -263,9 +307,69 @@ function readCount(name, value) {
   return value;
 }
 
+// src/proxies.ts
+var TARGET = /* @__PURE__ */ Symbol("hawser.target");
+var prepared = /* @__PURE__ */ new WeakSet();
+function allowProxies(instance, { prototype }) {
+  Object.defineProperty(instance, TARGET, { value: () => instance, configurable: true });
+  if (prepared.has(prototype)) return;
+  prepared.add(prototype);
+  for (const [name, { get, value }] of Object.entries(Object.getOwnPropertyDescriptors(prototype))) {
+    if (name !== "constructor") Object.defineProperty(prototype, name, get ? { get: onTarget(get) } : { value: onTarget(value) });
+  }
+  Object.defineProperty(prototype, "__v_skip", { value: true, configurable: true, writable: true });
+}
+function onTarget(method) {
+  return function(...args) {
+    return method.apply(this?.[TARGET]?.() ?? this, args);
+  };
+}
+
+// src/replica.ts
+function withVersion(entry, version) {
+  Reflect.defineProperty(entry, "version", { value: version, configurable: true });
+  return entry;
+}
+
+// src/sign.ts
+var MIN_SECRET_BYTES = 32;
+function encodeClaims(options) {
+  checkMembers("signToken: the options", options, ["secret", "tenant", "user", "subscribe", "publish", "channel", "ttlMs", "claims"]);
+  const { secret, tenant, user, subscribe, publish, channel, ttlMs = 9e5, claims } = options;
+  if (typeof secret !== "string" || byteLength(secret.trim()) < MIN_SECRET_BYTES) throw usageError(`signToken: secret must be a string of at least ${MIN_SECRET_BYTES} bytes`);
+  if (!isName(tenant)) throw invalidValue("signToken: tenant", "a non-empty string", tenant);
+  if (!isName(user) && !Number.isSafeInteger(user)) throw invalidValue("signToken: user", "a non-empty string or an integer", user);
+  if (!Number.isFinite(ttlMs) || ttlMs < 1e3) throw invalidValue("signToken: ttlMs", "a number of at least 1000", ttlMs);
+  for (const [name, list = []] of Object.entries({ subscribe, publish })) {
+    if (!Array.isArray(list) || !list.every(isName)) throw invalidValue(`signToken: ${name}`, "an array of channels or patterns", list);
+  }
+  if (channel !== void 0 && (!isName(channel) || subscribe || publish)) throw usageError("signToken: channel must be a channel name, and cannot be combined with subscribe or publish");
+  const iat = Math.floor(Date.now() / 1e3);
+  const own = { sub: String(user), aud: tenant, iat, exp: iat + Math.ceil(ttlMs / 1e3), hw: { sub: subscribe, pub: publish, channel } };
+  const reserved = Object.keys(own).find((name) => claims?.[name] !== void 0);
+  if (reserved) throw usageError(`signToken: claims must not contain "${reserved}", which the other options set`);
+  return encodeCommand({ ...claims, ...own });
+}
+async function signClaims(claims, secret) {
+  const utf8 = new TextEncoder();
+  const content = ['{"alg":"HS256","typ":"JWT"}', claims].map((part) => toBase64Url(utf8.encode(part))).join(".");
+  const key = await crypto.subtle.importKey("raw", utf8.encode(secret.trim()), { name: "HMAC", hash: "SHA-256" }, false, ["sign"]);
+  return `${content}.${toBase64Url(new Uint8Array(await crypto.subtle.sign("HMAC", key, utf8.encode(content))))}`;
+}
+function isName(value) {
+  return typeof value === "string" && value !== "";
+}
+function toBase64Url(bytes) {
+  return toPayload(bytes).data_base64.replace(/=/g, "").replace(/\+/g, "-").replace(/\//g, "_");
+}
+
 // src/app.ts
+async function signToken(options) {
+  return signClaims(checked(() => encodeClaims(options)), options.secret);
+}
 var TEMPORARY = [408, 429, 502, 503, 504];
-var App = class {
+var NOT_CONNECTED = ["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "UND_ERR_CONNECT_TIMEOUT"];
+var App = class _App {
   #urls;
   #options;
   #current = 0;
@@ -275,13 +379,14 @@ var App = class {
     const urls = [options?.url].flat().map(String);
     if (urls.length === 0 || !urls.every((url) => /^https?:\/\/[^/]/.test(url))) throw usageError2(`url must be an http:// or https:// address, got ${describe(options?.url)}`);
     if (typeof options.key !== "string" || !/^[!-~]+$/.test(options.key.trim())) throw usageError2("key must be an API key from 'hawser token app'");
+    checked(() => checkJson(options.json));
+    allowProxies(this, _App);
     this.#urls = urls.map((url) => url.replace(/\/+$/, ""));
     this.#options = options;
   }
-  /** Calls any method of the API, such as `disconnect`, with the JSON request that the API reference describes. It does not retry. */
   async call(method, request = {}) {
-    const { key, tenant, timeoutMs = 1e4 } = this.#options;
-    const body = checked(() => encodeCommand({ tenant, ...request }));
+    const { key, tenant, json, timeoutMs = 1e4 } = this.#options;
+    const body = checked(() => encodeCommand(addTenant(method, request, tenant), json));
     const used = this.#current;
     let error;
     try {
@@ -294,10 +399,10 @@ var App = class {
         signal: AbortSignal.timeout(timeoutMs)
       });
       const text = await response.text();
-      if (response.ok) return JSON.parse(text);
-      error = new HawserError3("server", response.status, messageOf(text) ?? `HTTP status ${response.status}`, TEMPORARY.includes(response.status));
+      if (response.ok) return parseMessage(text, json);
+      error = new HawserError3("server", response.status, messageOf(text) ?? describeStatus(response.status, this.#urls[used]), TEMPORARY.includes(response.status));
     } catch (cause) {
-      error = cause.name === "TimeoutError" ? new HawserError3("timeout", 504, `no response within ${timeoutMs} ms`, true, { cause }) : new HawserError3("disconnected", 1006, `cannot call ${this.#urls[used]}: ${describe(cause.cause ?? cause)}`, true, { cause });
+      error = cause.name === "TimeoutError" ? new HawserError3("timeout", 504, `no response within ${timeoutMs} ms`, true, { cause }) : new HawserError3("disconnected", 1006, `cannot call ${this.#urls[used]}: ${describe(cause.cause ?? cause)}`, true, { cause, notSent: NOT_CONNECTED.includes(cause.cause?.code ?? "") });
     }
     if (error.temporary) this.#current = (used + 1) % this.#urls.length;
     throw error;
@@ -310,7 +415,7 @@ var App = class {
     const request = { channel, ...toPayload(data), event, exclude_session: excludeSession, idempotency_key: idempotencyKey, sender, tags };
     return toPosition((await this.call("publish", request)).position);
   }
-  /** Applies operations to a state channel, either all of them or none. With `ifPosition`, it fails with code 409 if the state has changed since then. */
+  /** Applies operations to a state channel, either all of them or none. It fails with code 409 if a condition does not hold. */
   async update(channel, ops, options) {
     const request = checked(() => toUpdate(channel, ops, options));
     return toPosition((await this.call("update", request)).position ?? {});
@@ -318,19 +423,32 @@ var App = class {
   /** Reads the given keys of a state channel, or all of its keys. */
   async state(channel, keys) {
     const { entries = [], position = {} } = await this.call("state", { channel, keys });
-    return { entries: new Map(entries.map(({ key, data = null, ...rest }) => [key, { value: data, ...rest }])), position: toPosition(position) };
+    const at = toPosition(position);
+    const pairs = entries.map(({ key, data = null, version, failed, ...rest }) => [key, withVersion({ value: data, ...rest, ...failed && { failed } }, version || at.seq)]);
+    return { entries: new Map(pairs), position: at };
   }
   /**
    * Streams text into a key of a state channel, and ends the key when the source ends. Temporary
    * failures are retried without duplicating text. If a client cancels the answer, or if the key is
    * deleted or replaced, the source is closed and the result has the status `cancelled`. If the
-   * source throws, the answer is cancelled and the call rejects with the source's error.
+   * source throws, the answer ends as failed and the call rejects with the source's error.
    */
   async append(channel, key, source, options = {}) {
     checked(() => checkMembers("append: the options", options, ["cancellable", "ttlMs"]));
     return streamAnswer((ops) => this.update(channel, ops), key, source, options);
   }
 };
+function addTenant(method, request, tenant) {
+  if (method !== "batch") return { ...request, tenant: request?.tenant ?? tenant };
+  const { commands } = request;
+  if (!Array.isArray(commands)) return request;
+  const add = (command) => Object.fromEntries(Object.entries(command).map(([name, body]) => [name, body && addTenant(name, body, tenant)]));
+  return { ...request, commands: commands.map(add) };
+}
+function describeStatus(status, url) {
+  const advice = status === 404 || status === 405 ? ": url must be the address of applications.listen (port 8060 in hawser dev), not the address for clients" : "";
+  return `HTTP status ${status} from ${url}${advice}`;
+}
 function messageOf(body) {
   try {
     const { message } = JSON.parse(body);
@@ -350,5 +468,6 @@ function checked(check) {
   }
 }
 export {
-  App
+  App,
+  signToken
 };

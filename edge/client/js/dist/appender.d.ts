@@ -1,5 +1,5 @@
-/** Pieces of text. Bytes are decoded as UTF-8, and a character may be split between two pieces. */
-export type AnswerChunks = AsyncIterable<string | Uint8Array> | Iterable<string | Uint8Array>;
+/** Pieces of text. Bytes are decoded as UTF-8, and a character may be split between two pieces. `null` and `undefined` are skipped. */
+export type AnswerChunks = AsyncIterable<string | Uint8Array | null | undefined> | Iterable<string | Uint8Array | null | undefined>;
 /** The text of an answer, or a function that starts it. The function's signal is aborted when the answer is cancelled or fails. */
 export type AnswerSource = AnswerChunks | ((signal: AbortSignal) => AnswerChunks | Promise<AnswerChunks>);
 /** Options of `App.append`. */

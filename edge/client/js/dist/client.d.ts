@@ -47,6 +47,11 @@ export declare class Hawser {
      */
     close(): Promise<void>;
     /**
+     * Calls the token function and applies the new token's permissions without reconnecting. If the client
+     * is offline, the call resolves at once, and the next connection fetches a new token.
+     */
+    refreshToken(): Promise<void>;
+    /**
      * Calls `handler` for each publication of `channel`, from now until
      * `unsubscribe()`, over all reconnects. Several may share a channel. On one
      * with history each publication comes once and in order, or `recover` is
@@ -69,8 +74,9 @@ export declare class Hawser {
     watch<T = unknown>(channel: string, watcher?: Watcher<T> | null, options?: WatchOptions): SharedState<T>;
     /**
      * Applies operations to a state channel, either all of them or none. It resolves with a position at
-     * which the state includes them. It rejects like `publish`. Code 409 means that `ifPosition` is stale
-     * or that an operation does not fit the key's value, and code 413 means that the state is full.
+     * which the state includes them. The update waits for a connection, and takes effect once even if it has to
+     * be sent again. Code 409 means that a condition failed or that an operation does not fit the key's value,
+     * and code 413 means that the state is full.
      */
     update(channel: string, ops: readonly Operation[], options?: UpdateOptions): Promise<Position>;
     /**

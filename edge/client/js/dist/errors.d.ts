@@ -23,11 +23,16 @@ export declare class HawserError extends Error {
     /** True: the same call may succeed later. */
     readonly temporary: boolean;
     readonly name = "HawserError";
+    /** True if the command was certainly not sent, so that repeating it cannot execute it twice. */
+    readonly notSent: boolean;
     constructor(kind: ErrorKind, 
     /** After HTTP; a WebSocket close code when `kind` is `disconnected`; 1000 and above for an application's own. */
     code: number, message: string, 
     /** True: the same call may succeed later. */
-    temporary: boolean, options?: ErrorOptions);
+    temporary: boolean, options?: {
+        cause?: unknown;
+        notSent?: boolean;
+    });
 }
 /** The error of a call on a client that is closed. */
 export declare function closedError(): HawserError;

@@ -5,12 +5,26 @@ var HawserError = class extends Error {
     this.kind = kind;
     this.code = code;
     this.temporary = temporary;
+    this.notSent = options?.notSent ?? (kind === "usage" || kind === "queue_full");
   }
   kind;
   code;
   temporary;
   name = "HawserError";
+  /** True if the command was certainly not sent, so that repeating it cannot execute it twice. */
+  notSent;
 };
+function toNotSent(error) {
+  if (error.notSent) return error;
+  const message = error.kind === "timeout" ? `${error.message}; the command was not sent` : error.message;
+  return new HawserError(error.kind, error.code, message, error.temporary, { ..."cause" in error && { cause: error.cause }, notSent: true });
+}
+function notConnectedError() {
+  return new HawserError("disconnected", 1006, "not connected", true, { notSent: true });
+}
+function timeoutError(ms) {
+  return new HawserError("timeout", 504, `no response within ${ms} ms`, true);
+}
 function closedError() {
   return new HawserError("closed", 1e3, "the client is closed: call connect() first", false);
 }
@@ -150,10 +164,10 @@ var Pace = class {
     (read ? this.#reads : this.#subscribes).jobs.push(job);
     this.#run();
   }
-  /** Takes the place of an application's command. False: it has to wait for `more`. */
-  take() {
+  /** Takes the place of an application's command. False: it has to wait for `more`. `reserve` is the share of the burst that must remain. */
+  take(reserve = 0) {
     this.#refill();
-    if (this.#strict && this.#level < 1) {
+    if (this.#strict && this.#level < 1 + reserve * (this.#burst - 1)) {
       this.#tickSoon();
       return false;
     }
@@ -217,6 +231,46 @@ var Pace = class {
   }
 };
 
+// src/json.ts
+function parseMessage(text, json) {
+  const message = JSON.parse(text);
+  if (json) copyData(message, json.parse(text));
+  return message;
+}
+function copyData(to, from) {
+  if (typeof to !== "object" || to === null) return;
+  for (const [name, value] of Object.entries(to)) {
+    const exact = from?.[name];
+    if (name === "data" || name === "claims") to[name] = exact;
+    else copyData(value, exact);
+  }
+}
+function withFallback(json, report) {
+  return {
+    stringify: (value) => json.stringify ? json.stringify(value) : JSON.stringify(value),
+    parse(text) {
+      try {
+        return json.parse(text);
+      } catch (cause) {
+        report(cause);
+        return JSON.parse(text);
+      }
+    }
+  };
+}
+function isObject(value) {
+  if (typeof value !== "object" || value === null) return false;
+  const prototype = Object.getPrototypeOf(value);
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
+}
+function isEqual(a, b) {
+  if (a === b) return true;
+  if (typeof a !== "object" || typeof b !== "object" || !a || !b || Array.isArray(a) !== Array.isArray(b) || isObject(a) !== isObject(b)) return false;
+  if (!Array.isArray(a) && !isObject(a) && (String(a) !== String(b) || a instanceof Date && +a !== +b)) return false;
+  const members = Object.entries(a);
+  return members.length === Object.keys(b).length && members.every(([name, value]) => name in b && isEqual(value, b[name]));
+}
+
 // src/wire.ts
 var SUBPROTOCOL = "hawser.v1.json";
 var MAX_MESSAGES_PER_FRAME = 128;
@@ -242,8 +296,8 @@ function byteLength(text) {
   }
   return bytes;
 }
-function decode(frame) {
-  const parsed = JSON.parse(frame);
+function decode(frame, json) {
+  const parsed = parseMessage(frame, json);
   const messages = Array.isArray(parsed) ? parsed : [parsed];
   if (!messages.every((m) => typeof m === "object" && m !== null)) throw new TypeError("expected JSON objects");
   return messages;
@@ -314,6 +368,10 @@ function checkName(call, kind, value) {
 function checkFunction(name, value) {
   if (value && typeof value !== "function") throw invalidValue(name, "a function", value);
 }
+function checkJson(json) {
+  if (json && typeof json.parse !== "function") throw invalidValue("json", "an object with the functions parse and stringify", json);
+  checkFunction("json.stringify", json?.stringify);
+}
 function readOptions(name, value) {
   if (value && typeOf(value) !== "Object") throw invalidValue(name, "an object", value);
   return value || {};
@@ -337,10 +395,10 @@ function readText(name, value) {
 function checkData(data) {
   if (OPAQUE_TYPES.test(typeOf(data)) && !data.toJSON) throw invalidValue("data", "a JSON value or bytes", data);
 }
-function encodeCommand(command) {
+function encodeCommand(command, json) {
   let text;
   try {
-    text = JSON.stringify(command);
+    text = json?.stringify ? json.stringify(command) : JSON.stringify(command);
   } catch (cause) {
     throw usageError(`the data cannot be encoded as JSON: ${describe(cause)}`, cause);
   }
@@ -390,12 +448,19 @@ var Link = class {
   made;
   /** How fast commands may go out; there from the welcome on. */
   pace;
+  /** The token with which the link connects. */
+  token;
+  /** The user that the server has accepted. */
+  user = "";
+  /** True if the node recognizes a repeated update. */
+  numbersUpdates = false;
   #env;
   #owner;
   #socket;
   #maxBufferedBytes;
   #slower;
   #login;
+  #json;
   #early;
   // connected and what follows it, while the login is pending
   #maxBytes = 0;
@@ -430,11 +495,13 @@ var Link = class {
   constructor(env, settings, made, url, hello, slower, owner) {
     this.url = url;
     this.made = made;
+    this.token = hello.token;
     this.#env = env;
     this.#owner = owner;
     this.#maxBufferedBytes = settings.maxBufferedBytes;
     this.#slower = slower;
     this.#login = settings.login;
+    this.#json = settings.json;
     const socket = this.#socket = new made(url, [SUBPROTOCOL]);
     socket.onopen = () => {
       this.#opened = true;
@@ -531,7 +598,7 @@ var Link = class {
     this.#readAt = this.#env.now();
     let messages;
     try {
-      messages = decode(data);
+      messages = decode(data, this.#json);
     } catch (cause) {
       const error = new HawserError("disconnected", 1002, "the server sent a message that is not valid hawser.v1.json", true, { cause });
       this.#drop(lossOf(error));
@@ -577,6 +644,8 @@ var Link = class {
     this.#pingMs = connected.ping_ms || PING_MS;
     this.#pongMs = connected.pong_ms || PONG_MS;
     this.#maxBytes = connected.limits?.message_bytes ?? 0;
+    this.user = connected.user ?? "";
+    this.numbersUpdates = !!connected.limits?.numbered_updates;
     this.pace = new Pace(this.#env, connected.limits, this.#slower);
     this.#watch();
     this.#owner.welcomed(connected);
@@ -633,7 +702,10 @@ function notOpened(code, why) {
 // src/calls.ts
 var MAX_ID = 2 ** 32 - 1;
 var Calls = class {
+  /** The updates of state channels, which have their own queue. */
+  writes;
   #env;
+  #json;
   #maxQueue;
   #calls = /* @__PURE__ */ new Map();
   // by id; in the order of the calls
@@ -647,9 +719,15 @@ var Calls = class {
   #ready = false;
   // the link takes what is not urgent, too
   #lastId = FIRST_CALL_ID - 1;
-  constructor(env, maxQueue) {
+  #order = 0;
+  constructor(env, maxQueue, json) {
+    this.#json = json;
     this.#env = env;
     this.#maxQueue = maxQueue;
+  }
+  /** Returns an increasing number, by which calls and writes are sent in the order in which they were made. */
+  nextOrder() {
+    return ++this.#order;
   }
   /** Sends `command`, now or once there is a link, and resolves with its answer. */
   call(command, timeoutMs, urgent = false) {
@@ -686,26 +764,32 @@ var Calls = class {
   #start(id, command, timeoutMs, done, by, urgent, streams = false) {
     let text;
     try {
-      text = encodeCommand({ id, ...command });
+      text = encodeCommand({ id, ...command }, this.#json);
     } catch (error) {
       return done({ error });
     }
-    const link = by || (this.#ready && this.#queued === 0 && this.#link?.pace.take() ? this.#link : void 0);
+    const order = this.nextOrder();
+    const link = by || (this.#ready && this.#queued === 0 && this.#link && this.#takeTurn(this.#link, order) ? this.#link : void 0);
     const full = this.#overflow(link);
     if (full) return done({ error: full });
-    const call = { id, text, done, timeoutMs, stopTimer: this.#startTimer(id, timeoutMs), urgent, streams, link: void 0 };
+    const call = { id, order, text, done, timeoutMs, stopTimer: this.#startTimer(id, timeoutMs), urgent, streams, link: void 0 };
     this.#calls.set(id, call);
     this.#queued++;
     if (link) this.#send(call, link);
   }
+  /** Sends the earlier writes, and reports whether the rate limit then admits a call. */
+  #takeTurn(link, order) {
+    return this.writes?.flush(link, order) !== false && link.pace.take();
+  }
   #startTimer(id, timeoutMs) {
     return this.#env.after(timeoutMs, () => {
-      this.#settle(id, { error: new HawserError("timeout", 504, `no response within ${timeoutMs} ms`, true) });
+      this.#settle(id, { error: timeoutError(timeoutMs) });
     });
   }
   /** Urgent calls go out by `link` from now on. */
   attach(link) {
     this.#link = link;
+    this.writes?.attach(link);
     link.pace.more = () => this.#ready && this.#link === link && this.flush();
   }
   /** What is not urgent waits: another link is about to come. */
@@ -717,12 +801,16 @@ var Calls = class {
     const link = this.#link;
     if (!link) return;
     this.#ready = true;
-    if (this.#queued === 0) return;
-    for (const call of this.#calls.values()) {
+    for (const call of this.#queued > 0 ? this.#calls.values() : []) {
       if (call.link) continue;
-      if (!link.pace.take()) return;
+      if (!this.#takeTurn(link, call.order)) return;
       this.#send(call, link);
     }
+    this.writes?.flush(link, Infinity);
+  }
+  /** Sends what is waiting, if a link is ready for it. */
+  resume() {
+    if (this.#ready) this.flush();
   }
   /** `link` is gone: calls without an answer end with `error`, those not sent wait for the next one. */
   detach(error, link) {
@@ -748,6 +836,7 @@ var Calls = class {
   /** Every call ends with `error`. There is no link by now. */
   end(error) {
     for (const id of this.#calls.keys()) this.#settle(id, { error });
+    this.writes?.end(error);
   }
   /** Takes a message that may be an answer. Late and unknown ids are ignored. */
   answer(message) {
@@ -786,7 +875,7 @@ var Calls = class {
     this.#calls.delete(id);
     if (!call.link) this.#queued--;
     call.stopTimer();
-    call.done(outcome);
+    call.done(outcome.error && !call.link ? { error: toNotSent(outcome.error) } : outcome);
     if (call.link) this.#drained(call.link);
   }
   #drained(link) {
@@ -811,7 +900,7 @@ var Calls = class {
 };
 function tooLong(bytes, most) {
   const limit = most ? `which exceeds the server's limit of ${most}` : "which exceeds the server's limit";
-  return new HawserError("usage", 413, `the message is ${bytes} bytes long, ${limit} (edge.max_message_bytes)`, false);
+  return new HawserError("usage", 413, `the message is ${bytes} bytes long, ${limit} (edge.max_message_bytes)`, false, { notSent: most !== void 0 });
 }
 
 // src/decimal.ts
@@ -1062,6 +1151,24 @@ var Recovery = class {
   }
 };
 
+// src/proxies.ts
+var TARGET = /* @__PURE__ */ Symbol("hawser.target");
+var prepared = /* @__PURE__ */ new WeakSet();
+function allowProxies(instance, { prototype }) {
+  Object.defineProperty(instance, TARGET, { value: () => instance, configurable: true });
+  if (prepared.has(prototype)) return;
+  prepared.add(prototype);
+  for (const [name, { get, value }] of Object.entries(Object.getOwnPropertyDescriptors(prototype))) {
+    if (name !== "constructor") Object.defineProperty(prototype, name, get ? { get: onTarget(get) } : { value: onTarget(value) });
+  }
+  Object.defineProperty(prototype, "__v_skip", { value: true, configurable: true, writable: true });
+}
+function onTarget(method) {
+  return function(...args) {
+    return method.apply(this?.[TARGET]?.() ?? this, args);
+  };
+}
+
 // src/subscription.ts
 function toPublication(channel, from) {
   const { seq = 0, sender, tags, traceparent, tracestate, time_ms: timeMs, event } = from;
@@ -1078,7 +1185,7 @@ function checkSubscribeOptions(handler, { history, since, recover, join, leave, 
   if (history !== "all") checkLimit("subscribe: history", history);
   if (history && since) throw usageError("subscribe: history and since cannot be combined");
 }
-var Subscription = class {
+var Subscription = class _Subscription {
   channel;
   #handler;
   #announcer;
@@ -1112,6 +1219,7 @@ var Subscription = class {
   #ready = new Deferred();
   /** @internal */
   constructor(channel, handler, options, filter, announcer, leave, setMember) {
+    allowProxies(this, _Subscription);
     this.channel = channel;
     this.#handler = handler || (() => {
     });
@@ -1158,7 +1266,7 @@ var Subscription = class {
     this.#heard = true;
     return this.#ready.promise;
   }
-  /** Hears every change of state; the result stops that. */
+  /** Adds a listener for changes of state or for gaps, and returns a function that removes it. */
   on(name, listener) {
     return this.#events.on(name, listener);
   }
@@ -1218,6 +1326,7 @@ var Subscription = class {
   /** @internal */
   lose(gap) {
     this.cursor = gap.from;
+    this.#events.emit("gap", gap);
     this.#announcer.announce(() => this.#state !== "ended" && this.#recovery.lose(gap));
   }
   #hears(tell, member) {
@@ -1548,7 +1657,7 @@ var Roll = class {
   }
   #joined(member, all) {
     const known = this.#members.get(member.session);
-    if (JSON.stringify(known) === JSON.stringify(member)) return;
+    if (isEqual(known, member)) return;
     this.#members.set(member.session, member);
     this.#tell(all, known ? "change" : "join", member);
   }
@@ -1567,6 +1676,10 @@ var Replica = class {
   position;
   /** True once the current subscription has delivered its first message. */
   synced = false;
+  /** True if the last message was a snapshot. */
+  replaced = false;
+  /** The numbered updates that the last message has reported. */
+  applied = [];
   #incarnation = "";
   // the epoch of the current subscription
   #rewound = false;
@@ -1590,6 +1703,8 @@ var Replica = class {
     const { incarnation = this.#incarnation, snapshot } = this.#parts[0];
     const { seq = 0 } = part;
     const ops = this.#parts.flatMap(({ ops: ops2 = [] }) => ops2);
+    this.applied = this.#parts.flatMap(({ applied = [] }) => applied);
+    this.replaced = !!snapshot;
     this.#parts = [];
     this.#incarnation = incarnation;
     if (!snapshot && (this.#rewound || incarnation !== this.position?.incarnation)) return "stale";
@@ -1599,49 +1714,62 @@ var Replica = class {
     this.position = { incarnation, seq };
     return snapshot ? this.#replace(ops) : this.#applyAll(ops);
   }
+  /** Ties a `check` operation to this replica's epoch. The position is equivalent to a current version, and also survives a compaction. */
+  completeCheck(check2) {
+    if (!this.position || !check2.version) return;
+    check2.incarnation = this.position.incarnation;
+    if (check2.version === this.entries.get(check2.key)?.version) check2.version = this.position.seq;
+  }
   #applyAll(ops) {
     const changed = /* @__PURE__ */ new Set();
-    for (const op of ops) if (apply(this.entries, op)) changed.add(op.key);
+    for (const op of ops) if (apply(this.entries, op, this.position.seq)) changed.add(op.key);
     return [...changed];
   }
   /** Replaces all entries. Unchanged entries keep their identity, so that a page need not render them again. */
   #replace(ops) {
     const { entries } = this;
     const next = /* @__PURE__ */ new Map();
-    for (const op of ops) apply(next, op);
+    for (const op of ops) apply(next, op, this.position.seq);
     const changed = [...entries.keys()].filter((key) => !next.has(key));
     for (const key of changed) entries.delete(key);
     for (const [key, entry] of next) {
-      if (entries.has(key) && JSON.stringify(entries.get(key)) === JSON.stringify(entry)) continue;
+      if (isEqual(entries.get(key), entry)) {
+        withVersion(entries.get(key), entry.version);
+        continue;
+      }
       entries.set(key, entry);
       changed.push(key);
     }
     return changed;
   }
 };
-function apply(entries, { op, key, data = null, text = "", status, session, user }) {
-  const old = entries.get(key);
-  let entry;
+function apply(entries, op, seq) {
+  const old = entries.get(op.key);
+  const entry = applyOperation(old, op);
+  if (entry === old) return false;
+  if (entry) entries.set(op.key, withVersion(entry, op.version ?? seq));
+  else entries.delete(op.key);
+  return true;
+}
+function applyOperation(old, { op, data = null, text = "", status, failed, session, user }) {
   switch (op) {
     case "set":
-      entry = { value: data, ...status && { status }, ...session && { session }, ...user && { user } };
-      break;
+      return { value: data, ...status && { status }, ...failed && { failed }, ...session && { session }, ...user && { user } };
     case "patch":
-      entry = { ...old, value: mergePatch(old?.value, data) };
-      break;
+      return { ...old, value: mergePatch(old?.value, data) };
     case "append":
-      entry = { status: "streaming", ...old, value: (old?.value ?? "") + text };
-      break;
+      return { status: "streaming", ...old, value: (old?.value ?? "") + text };
     case "end":
-      entry = { value: "", ...old, status: status ?? "done" };
-      break;
+      return { value: "", ...old, status: status ?? "done", ...failed && { failed } };
     case "delete":
-      return entries.delete(key);
+      return void 0;
     default:
-      return false;
+      return old;
   }
-  entries.set(key, entry);
-  return true;
+}
+function withVersion(entry, version) {
+  Reflect.defineProperty(entry, "version", { value: version, configurable: true });
+  return entry;
 }
 function mergePatch(target, patch) {
   if (!isObject(patch)) return patch;
@@ -1651,9 +1779,6 @@ function mergePatch(target, patch) {
     else members.set(name, mergePatch(members.get(name), value));
   }
   return Object.fromEntries(members);
-}
-function isObject(value) {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 // src/channels.ts
@@ -1665,6 +1790,10 @@ function neededCover({ subscriptions }) {
   return readers.length > 0 ? coverOf(readers) : { ...coverOf(all), latest: false };
 }
 var Channels = class {
+  /** Provides a new token after error 403. */
+  tokens;
+  /** Called synchronously after a replica has applied a message. */
+  onState;
   #env;
   #settings;
   #calls;
@@ -1716,6 +1845,14 @@ var Channels = class {
   /** Returns the keys of a channel that has a watcher. */
   replicaOf(name) {
     return this.#channels.get(name).replica ??= new Replica();
+  }
+  findReplica(name) {
+    return this.#channels.get(name)?.replica;
+  }
+  /** Reports whether the channel has readers, but the server has not accepted its subscription yet. */
+  isJoining(name) {
+    const channel = this.#channels.get(name);
+    return !!channel && !channel.asking?.accepted;
   }
   #newReader(name, handler, options, filter) {
     return new Subscription(name, handler, options, filter, this.#announcer, (s, error) => this.#remove(s, error), (json) => this.#setMember(name, json));
@@ -1830,6 +1967,7 @@ var Channels = class {
     const keys = channel.replica?.receive(message);
     if (keys === "stale") return this.#askAnew(channel);
     if (!keys) return;
+    this.onState?.(channel.name, channel.replica, keys);
     for (const s of channel.subscriptions) {
       if (!s.watcher) continue;
       if (s.joined && keys.length > 0) s.notify(keys);
@@ -1975,6 +2113,7 @@ var Channels = class {
       const since = channel.position ?? channel.replica?.position;
       const { name, grant, roll, permit } = channel;
       const token = permit?.token;
+      const mark = channel.renewed || permit || grant ? void 0 : this.tokens?.mark();
       const subscribe = {
         channel: name,
         ...since && { since },
@@ -1992,8 +2131,10 @@ var Channels = class {
           if (retry) {
             channel.asking = void 0;
             this.#ask(channel);
-          } else if (error) this.#refused(channel, error);
+          } else if (error?.code === 403 && mark) this.#renewToken(channel, asking, mark, error);
+          else if (error) this.#refused(channel, error);
           else {
+            channel.renewed = false;
             permit?.accepted();
             if (latest && !answer?.subscribed?.recoverable) this.#reports.hint(`${name}: recover: "latest" has no effect because the channel has no history (set class: history in the channel rule)`);
             this.#accepted(channel, asking, answer?.subscribed ?? { channel: name }, since);
@@ -2002,6 +2143,17 @@ var Channels = class {
         over();
       });
       return true;
+    });
+  }
+  /** Repeats a refused subscribe once with a new connection token, which may grant the channel. */
+  #renewToken(channel, asking, mark, refusal) {
+    const { permit } = channel;
+    void this.tokens.renewAfterRefusal(mark, `subscribe ${channel.name}`).then((retry) => {
+      if (!this.#wants(channel, asking)) return;
+      if (!retry && channel.permit === permit) return this.#refused(channel, refusal);
+      channel.renewed = true;
+      channel.asking = void 0;
+      this.#ask(channel);
     });
   }
   #send(link, command, done) {
@@ -2795,7 +2947,7 @@ function lost(machine, loss, rules) {
   const effects = givingUp(machine);
   if (state === "connected") effects.push({ do: "detach" });
   if (loss.advice === "token") {
-    refusals++;
+    refusals = loss.demanded ? 0 : refusals + 1;
     effects.push({ do: "discard_token" });
   }
   const hopeless = loss.advice === "token" && (!rules.renewable || refusals >= rules.maxTokenRefusals);
@@ -2981,7 +3133,25 @@ function toLimits({ message_bytes = 0, channels = 0, commands_per_second = 0, co
   return { messageBytes: message_bytes, channels, commandsPerSecond: commands_per_second, commandBurst: command_burst };
 }
 
+// src/jwt.ts
+function readClaims(token) {
+  try {
+    const bytes = fromPayload({ data_base64: token.split(".")[1].replace(/-/g, "+").replace(/_/g, "/") });
+    return JSON.parse(Array.from(bytes, (byte) => String.fromCharCode(byte)).join("")) ?? void 0;
+  } catch {
+    return void 0;
+  }
+}
+function lifetimeMs(token, acceptedMs) {
+  const { exp, iat } = readClaims(token) ?? {};
+  const issuedMs = 1e3 * (Number(exp) - Number(iat));
+  const leftMs = 1e3 * Number(exp) - Date.now();
+  return Math.min(acceptedMs, issuedMs >= 1e3 ? issuedMs : Infinity, leftMs >= acceptedMs / 2 ? leftMs : Infinity);
+}
+
 // src/tokens.ts
+var MAX_RENEWALS = 3;
+var RENEWAL_WINDOW_MS = 1e4;
 var LAST_REFRESH_MS = 1e3;
 var Tokens = class {
   #env;
@@ -2998,8 +3168,19 @@ var Tokens = class {
   // fences answers of an earlier watch
   #stopTimer = () => {
   };
-  constructor(env, settings, report) {
+  #present;
+  #accepted;
+  // the token of the current connection
+  #renewals = 0;
+  // the number of renewals that have started
+  #renewal = Promise.resolve();
+  // the newest renewal
+  #queued = false;
+  // the newest renewal has not started
+  #refusals = { since: -Infinity, counts: /* @__PURE__ */ new Map() };
+  constructor(env, settings, present, report) {
     this.#env = env;
+    this.#present = present;
     this.#settings = settings;
     this.#report = report;
   }
@@ -3010,6 +3191,10 @@ var Tokens = class {
   /** Whether the client has none: then the application knows it by its cookie. */
   get absent() {
     return !this.#settings.token;
+  }
+  /** True if the accepted token has an expiry that is not imminent. */
+  get unexpired() {
+    return this.#expiresAt !== Infinity && this.#expiresAt - this.#env.now() > LAST_REFRESH_MS;
   }
   /** The token to connect with: the one kept, or a new one; undefined where the client has none. */
   async get() {
@@ -3028,36 +3213,75 @@ var Tokens = class {
     this.#expiresAt = Infinity;
   }
   /** The token was accepted and lives for `lifeMs` (0: for ever): refreshes it in time. */
-  watch(lifeMs, present) {
+  watch(lifeMs, accepted) {
     this.pause();
+    this.#accepted = accepted;
     this.#expiresAt = lifeMs > 0 ? this.#env.now() + lifeMs : Infinity;
-    if (lifeMs > 0 && this.renewable) this.#schedule(lifeMs * (0.7 + 0.15 * this.#env.random()), present);
+    if (lifeMs > 0 && this.renewable) this.#schedule(lifetimeMs(accepted, lifeMs) * (0.7 + 0.15 * this.#env.random()));
+    if (this.renewable && this.#token !== void 0 && (this.#token || void 0) !== accepted) this.renew().catch(this.#report);
+  }
+  /** Fetches a token and presents it. Renewals run one at a time, and callers share a renewal that has not started. */
+  renew() {
+    if (this.#queued) return this.#renewal;
+    this.#queued = true;
+    const start = () => {
+      this.#queued = false;
+      this.#renewals++;
+      return this.#replace();
+    };
+    return this.#renewal = this.#renewal.then(start, start);
+  }
+  /** Returns the argument for `renewAfterRefusal`, or undefined if the token cannot be replaced. */
+  mark() {
+    return this.renewable ? { token: this.#accepted, renewals: this.#renewals } : void 0;
+  }
+  /** Gets a token that is newer than a command that failed with 403, and reports whether the command should be repeated. */
+  async renewAfterRefusal(mark, command) {
+    try {
+      if (this.#queued || this.#renewals > mark.renewals) await this.#renewal;
+      else if (this.#countRefusal(command) <= MAX_RENEWALS) await this.renew();
+    } catch (error) {
+      if (error.kind === "disconnected") return true;
+    }
+    return this.#accepted !== mark.token;
+  }
+  #countRefusal(command) {
+    const now = this.#env.now();
+    if (now - this.#refusals.since >= RENEWAL_WINDOW_MS) this.#refusals = { since: now, counts: /* @__PURE__ */ new Map() };
+    const count = (this.#refusals.counts.get(command) ?? 0) + 1;
+    this.#refusals.counts.set(command, count);
+    return count;
   }
   /** The connection is gone: no refresh until the next watch. */
   pause() {
     this.#watch++;
     this.#stopTimer();
   }
-  #schedule(ms, present) {
+  #schedule(ms) {
     const watch = this.#watch;
-    this.#stopTimer = this.#env.after(Math.round(ms), () => void this.#refresh(watch, present));
+    this.#stopTimer = this.#env.after(Math.round(ms), () => {
+      this.renew().catch((error) => watch === this.#watch && this.#retryRefresh(error));
+    });
   }
-  async #refresh(watch, present) {
+  async #replace() {
+    const life = this.#life;
+    const token = await this.#ask("refresh");
+    if (life !== this.#life) return;
+    if (!token) throw tokenError("returned no token");
     try {
-      const token = await this.#ask("refresh");
-      if (watch !== this.#watch) return;
-      const lifeMs = await present(token);
-      if (watch !== this.#watch) return;
+      const lifeMs = await this.#present(token);
+      if (life !== this.#life) return;
       this.#token = token;
-      this.watch(lifeMs, present);
+      this.watch(lifeMs, token);
     } catch (error) {
-      if (watch === this.#watch) this.#retryRefresh(error, present);
+      if (life === this.#life && error.kind === "disconnected") this.discard("refresh");
+      throw error;
     }
   }
-  #retryRefresh(error, present) {
+  #retryRefresh(error) {
     this.#report(error);
     const leftMs = this.#expiresAt - this.#env.now();
-    if (error.temporary && leftMs > LAST_REFRESH_MS) this.#schedule(leftMs / 2, present);
+    if (error.temporary && leftMs > LAST_REFRESH_MS) this.#schedule(leftMs / 2);
   }
   #ask(reason) {
     const source = this.#settings.token;
@@ -3155,7 +3379,8 @@ var Connection = class {
     this.#health = new Health((now) => reports.degraded(now));
     this.#way = new Way(env, settings.WebSocket, (url) => this.#upgrade(url));
     this.#groups = new Groups(env, settings, this.#way);
-    this.#tokens = new Tokens(env, settings, (error) => reports.error(error));
+    this.#tokens = new Tokens(env, settings, (token) => this.#present(token), (error) => reports.error(error));
+    channels.tokens = this.#tokens;
   }
   get state() {
     return this.#machine.state;
@@ -3171,6 +3396,20 @@ var Connection = class {
   }
   get health() {
     return this.#health;
+  }
+  get tokens() {
+    return this.#tokens;
+  }
+  async refreshToken() {
+    if (!this.#tokens.renewable) throw usageError("refreshToken: the option token must be a function");
+    if (this.state === "suspended") this.#tokens.discard("refresh");
+    else if (this.state === "connected" || this.state === "connecting") await this.#tokens.renew();
+  }
+  async #present(token) {
+    if (this.state === "suspended") throw notConnectedError();
+    if (this.state === "closed" || this.state === "failed") throw toNotSent(closedError());
+    const { refreshed } = await this.#calls.call({ refresh: { token } }, this.#settings.commandTimeoutMs, !this.#held);
+    return refreshed?.expires_ms ?? 0;
   }
   connect() {
     this.#dispatch({ type: "connect" });
@@ -3317,6 +3556,7 @@ var Connection = class {
   }
   #lost(loss, link) {
     if (loss.error.code === TOKEN_EXPIRED && this.#tokens.absent) loss = { ...loss, advice: "retry" };
+    if (loss.error.code === TOKEN_EXPIRED && link.welcomed && this.#tokens.unexpired) loss = { ...loss, demanded: true };
     if (link.unanswered) this.#dispatch({ type: "stray" });
     if (loss.error.code === RATE_LIMITED) this.#slower++;
     if (link === this.#link) {
@@ -3364,10 +3604,7 @@ var Connection = class {
       if (this.#machine.moving) return;
       this.#dispatch({ type: "move", goal: { url: "", withinMs: FAILBACK_WITHIN_MS, round }, heir: false });
     });
-    this.#tokens.watch(connected.expires_ms ?? 0, async (token) => {
-      const { refreshed } = await this.#calls.call({ refresh: { token } }, this.#settings.commandTimeoutMs, true);
-      return refreshed?.expires_ms ?? 0;
-    });
+    this.#tokens.watch(connected.expires_ms ?? 0, this.#link.token);
   }
   /** Subscriptions first: an application that published while offline wants to see it come back. */
   #greet() {
@@ -3408,6 +3645,10 @@ var Connection = class {
   #answered(message, link) {
     const { id = 0, error } = message;
     if (error?.code !== 409 || !error.temporary || !this.#calls.repeat(id)) return this.#calls.answer(message);
+    this.abandon(link);
+  }
+  /** Handles the response that the session has a newer connection than `link`. */
+  abandon(link) {
     if (this.#held) return;
     if (link !== this.#link) return this.#calls.flush();
     link.fail(new HawserError("disconnected", 1006, "disconnected: the session has moved", true));
@@ -3777,8 +4018,8 @@ function onWake(callback) {
 }
 
 // src/operation.ts
-var MEMBERS = ["op", "key", "data", "text", "offset", "fence", "status", "ttlMs", "ephemeral", "cancellable"];
-var OPTIONS = ["ifPosition", "timeoutMs", "traceparent", "tracestate", "ttlMs", "ephemeral"];
+var MEMBERS = ["op", "key", "data", "text", "offset", "fence", "status", "ttlMs", "ephemeral", "cancellable", "failed", "version"];
+var OPTIONS = ["ifPosition", "ifVersion", "timeoutMs", "traceparent", "tracestate", "ttlMs", "ephemeral"];
 function checkMembers(name, value, known) {
   const unknown = Object.keys(value ?? {}).find((member) => !known.includes(member));
   if (unknown !== void 0) throw usageError(`${name}: unknown member ${JSON.stringify(unknown)}; the members are ${known.join(", ")}`);
@@ -3789,13 +4030,20 @@ function toUpdate(channel, ops, options) {
   checkMembers("update: the options", options, OPTIONS);
   const position = readPosition("ifPosition", options?.ifPosition);
   if (!position && options && "ifPosition" in options) throw usageError("ifPosition is not a position yet: wait until the state is ready, or omit the option");
-  return { channel, ops: Array.from(ops, toWireOperation), ...position && { if_position: position } };
+  const wire = Array.from(ops, toWireOperation);
+  if (options && "ifVersion" in options) {
+    if (new Set(wire.map(({ key }) => key)).size !== 1) throw usageError("ifVersion applies to an update of one key: for several keys, add check operations");
+    wire.unshift({ op: "check", key: wire[0].key, version: readCount("ifVersion", options.ifVersion) });
+  }
+  return { channel, ops: wire, ...position && { if_position: position } };
 }
 function toWireOperation(operation) {
   if (typeOf(operation) !== "Object") throw invalidValue("update: an operation", "an object", operation);
   checkMembers("update: an operation", operation, MEMBERS);
-  const { op, key, data, text, offset, fence, status, ttlMs, ephemeral, cancellable } = operation;
+  const { op, key, data, text, offset, fence, status, ttlMs, ephemeral, cancellable, failed, version } = operation;
   checkData(data);
+  if (op === "increment" && typeof data !== "bigint" && !Number.isFinite(data)) throw invalidValue("increment: the amount", "a finite number", data);
+  if (op !== "check" && isPresent(version)) throw usageError("update: only a check operation has a version");
   if (data instanceof ArrayBuffer || ArrayBuffer.isView(data)) throw invalidValue("data", "a JSON value", data);
   return {
     op: readString("op", op),
@@ -3807,7 +4055,9 @@ function toWireOperation(operation) {
     ...isPresent(status) && { status: readString("status", status) },
     ...isPresent(ttlMs) && { ttl_ms: readCount("ttlMs", ttlMs) },
     ...!!ephemeral && { ephemeral: true },
-    ...!!cancellable && { cancellable: true }
+    ...!!cancellable && { cancellable: true },
+    ...!!failed && { failed: true },
+    ...op === "check" && { version: readCount("version", version) }
   };
 }
 function isPresent(value) {
@@ -3893,6 +4143,7 @@ function check(settings) {
   }
   if (settings.recover !== "latest") checkFunction("recover", settings.recover);
   if (settings.login) checkName("login", "method", settings.login.method);
+  checkJson(settings.json);
   checkFunction("accept", settings.accept);
   if (settings.AppState && typeof settings.AppState.addEventListener !== "function") throw invalidValue("AppState", "the AppState of React Native", settings.AppState);
   if (settings.backoffMaxMs < settings.backoffMinMs) {
@@ -3900,25 +4151,109 @@ function check(settings) {
   }
 }
 
+// src/overlay.ts
+var Overlay = class {
+  entries;
+  #replica;
+  constructor(replica) {
+    this.#replica = replica;
+    this.entries = new Map(replica.entries);
+  }
+  /** Computes the entries of `keys` again, and returns the keys whose entries have changed. */
+  refresh(keys, writes, session) {
+    const confirmed = this.#replica.entries;
+    const next = new Map([...keys].map((key) => [key, confirmed.get(key)]));
+    for (const { visible, command } of next.size > 0 ? writes : []) {
+      for (const op of visible ? command.update.ops : []) {
+        if (next.has(op.key)) next.set(op.key, predict(next.get(op.key), op, session));
+      }
+    }
+    const changed = [];
+    for (const [key, entry] of next) {
+      const old = this.entries.get(key);
+      const version = confirmed.get(key)?.version ?? 0;
+      const same = isEqual(old, entry);
+      if (!same) changed.push(key);
+      if (!entry) this.entries.delete(key);
+      else if (!same || old.version !== version) this.entries.set(key, withVersion(entry, version));
+    }
+    return changed;
+  }
+};
+function predict(old, op, session) {
+  switch (op.op) {
+    case "set":
+      return applyOperation(old, op.ephemeral && session ? { ...op, session: session.id, user: session.user } : op);
+    case "increment": {
+      const value = add(old ? old.value : 0, op.data);
+      return value === void 0 ? old : { ...old, value };
+    }
+    case "patch":
+      return isObject(old?.value) && isObject(op.data) ? applyOperation(old, op) : old;
+    case "append":
+      return !old || old.status === "streaming" ? applyOperation(old, op) : old;
+    case "end":
+      return old?.status === "streaming" ? applyOperation(old, op) : old;
+    default:
+      return applyOperation(old, op);
+  }
+}
+function add(a, b) {
+  if (typeof a === "number" && typeof b === "number") return a + b;
+  return [a, b].every((n) => typeof n === "bigint" || Number.isInteger(n)) ? BigInt(a) + BigInt(b) : void 0;
+}
+
 // src/shared.ts
-var SharedState = class {
+var SharedState = class _SharedState {
+  /** @internal Called synchronously when the writes have changed. `inCall` is true during the call that makes a write. */
+  onWrites;
   #subscription;
   #replica;
+  #overlay;
   #send;
+  #pending = 0;
+  #writeError;
   /** @internal */
-  constructor(subscription, replica, send) {
+  constructor(subscription, replica, optimistic, send, observe, session) {
+    allowProxies(this, _SharedState);
     this.#subscription = subscription;
     this.#replica = replica;
+    this.#overlay = optimistic ? new Overlay(replica) : void 0;
     this.#send = send;
+    const isEnded = () => subscription.state === "ended";
+    const release = observe({ optimistic, isEnded, changed: (lane, keys, cause) => this.#refresh(lane, keys, cause, session()) });
+    subscription.on("state", () => isEnded() && release());
+  }
+  #refresh(lane, keys, cause, session) {
+    const changed = this.#overlay?.refresh(keys, lane.writes, session) ?? [];
+    if (cause === "state") return;
+    const pending = lane.unsettled.filter((write) => !write.disposable).length;
+    if (changed.length === 0 && pending === this.#pending && lane.failure?.error === this.#writeError) return;
+    this.#pending = pending;
+    this.#writeError = lane.failure?.error;
+    if (this.#overlay) this.#subscription.notify(changed);
+    this.onWrites?.(cause === "call");
   }
   get channel() {
     return this.#subscription.channel;
   }
   /** All keys, in no particular order. The map is updated in place, and keeps its contents while the client is offline. */
   get entries() {
+    return (this.#overlay ?? this.#replica).entries;
+  }
+  /** The keys as the server has sent them, without pending writes. */
+  get confirmed() {
     return this.#replica.entries;
   }
-  /** The position of `entries`, for use as `ifPosition`. It is undefined until the state has arrived. */
+  /** The number of this client's writes to the channel that are not stored yet. Writes to ephemeral keys do not count. */
+  get pending() {
+    return this.#pending;
+  }
+  /** The error of the last write that failed, until a write that was made after the failure is stored. Writes to ephemeral keys do not count. */
+  get writeError() {
+    return this.#writeError;
+  }
+  /** The position of `confirmed`, for use as `ifPosition`. It is undefined until the state has arrived. */
   get position() {
     return this.#replica.position;
   }
@@ -3946,6 +4281,10 @@ var SharedState = class {
   patch(key, patch, options) {
     return this.#send([{ op: "patch", key, data: patch, ttlMs: options?.ttlMs }], options);
   }
+  /** Adds `amount` to a number. A missing key counts as 0. Concurrent increments do not conflict. */
+  increment(key, amount = 1, options) {
+    return this.#send([{ op: "increment", key, data: amount, ttlMs: options?.ttlMs }], options);
+  }
   /** Deletes a key. */
   delete(key, options) {
     return this.#send([{ op: "delete", key }], options);
@@ -3972,14 +4311,440 @@ var SharedState = class {
   }
 };
 
+// src/write.ts
+function isConditional({ ops, if_position }) {
+  return !!if_position || ops.some(({ op, offset, fence }) => op === "check" || offset !== void 0 || fence !== void 0);
+}
+function overlaps(a, b) {
+  for (const key of a.keys) if (b.keys.has(key)) return true;
+  return false;
+}
+function supersedes(later, earlier) {
+  const [next, previous] = [later.command.update.ops, earlier.command.update.ops];
+  return later.disposable === earlier.disposable && next.length === previous.length && next.every((op, i) => overwrites(op, previous[i]));
+}
+function absorb(later, earlier) {
+  const [next, previous] = [later.command.update.ops, earlier.command.update.ops];
+  const [patch, base] = [next[0], previous[0]];
+  if (next.length !== 1 || previous.length !== 1 || patch.op !== "patch" || !isObject(patch.data) || !isObject(base.data) || supersedes(later, earlier)) return;
+  next[0] = { ...base, ...patch, op: base.op, data: (base.op === "set" ? mergePatch : joinPatches)(base.data, patch.data) };
+}
+function joinPatches(earlier, later) {
+  if (!isObject(earlier) || !isObject(later)) return later;
+  const members = new Map(Object.entries(earlier));
+  for (const [name, value] of Object.entries(later)) members.set(name, joinPatches(members.get(name), value));
+  return Object.fromEntries(members);
+}
+function overwrites(later, earlier) {
+  if (later.key !== earlier.key || !["set", "patch", "delete"].includes(earlier.op)) return false;
+  if (later.op === "patch") return earlier.op === "patch" && later.ttl_ms === earlier.ttl_ms && coversPatch(later.data, earlier.data);
+  return later.op === "set" || later.op === "delete";
+}
+function coversPatch(later, earlier) {
+  if (!isObject(later) || !isObject(earlier)) return false;
+  const members = new Map(Object.entries(later));
+  return Object.entries(earlier).every(([name, value]) => members.has(name) && (!isObject(members.get(name)) || coversPatch(members.get(name), value)));
+}
+
+// src/lane.ts
+var MAX_IN_FLIGHT = 200;
+var Lane = class {
+  constructor(channel) {
+    this.channel = channel;
+  }
+  channel;
+  /** The writes that are unsettled, or that are stored but not in the replica yet. */
+  writes = /* @__PURE__ */ new Set();
+  observers = /* @__PURE__ */ new Set();
+  /** The last failure, and the number of the client's newest command at that time. */
+  failure;
+  /** The limit on unanswered writes. It shrinks after a refusal, because the server then returns all later writes too. */
+  window = MAX_IN_FLIGHT;
+  /** The number of writes that wait for a new token. Nothing is sent in the meantime. */
+  renewals = 0;
+  /** Set during a backoff. */
+  stopBackoff;
+  /** The current series of temporary failures. */
+  trouble;
+  get unsettled() {
+    return [...this.writes].filter((write) => !write.storedAt);
+  }
+  get isWatched() {
+    return [...this.observers].some((observer) => !observer.isEnded());
+  }
+  get isOptimistic() {
+    return [...this.observers].some((observer) => observer.optimistic);
+  }
+  notify(keys, cause) {
+    for (const observer of this.observers) observer.changed(this, keys, cause);
+  }
+  /** Returns the next numbered write that may be sent on `link`, and the number of its unsettled predecessor. */
+  nextNumbered(link) {
+    const all = this.unsettled;
+    const numbered = all.filter((write2) => !write2.disposable);
+    const index = numbered.findIndex((write2) => write2.link !== link);
+    const write = numbered[index];
+    if (!write || index >= this.window || numbered.some((later, i) => i >= index && later.link)) return void 0;
+    if (all.some((other) => other.disposable && other.number < write.number && overlaps(other, write))) return void 0;
+    return { write, after: numbered[index - 1]?.number };
+  }
+  /** Returns the next disposable write that may be sent on `link`. It can overtake writes to other keys. */
+  nextDisposable(link) {
+    const last = /* @__PURE__ */ new Map();
+    for (const write of this.unsettled) {
+      const mayFollow = (earlier) => !earlier || earlier.link === link && supersedes(write, earlier);
+      if (write.disposable && !write.link && [...write.keys].every((key) => mayFollow(last.get(key)))) return write;
+      for (const key of write.keys) last.set(key, write);
+    }
+    return void 0;
+  }
+  /** Returns the waiting write that a new write can replace. A disposable patch is extended for that purpose. */
+  findReplaceable(write) {
+    const previous = this.unsettled.filter((other) => overlaps(other, write) || !write.disposable && !other.disposable).at(-1);
+    if (!previous || previous.link || previous.sentAt && !previous.disposable) return void 0;
+    if (!write.disposable && write.command.update.ops.some((op) => op.ephemeral)) return void 0;
+    if (!write.plain || !previous.plain || write.reported !== previous.reported) return void 0;
+    if (write.disposable && previous.disposable) absorb(write, previous);
+    return supersedes(write, previous) ? previous : void 0;
+  }
+};
+
+// src/random.ts
+var ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+function randomId(length) {
+  const bytes = globalThis.crypto?.getRandomValues?.(new Uint8Array(length)) ?? Uint8Array.from({ length }, () => Math.random() * 256);
+  return Array.from(bytes, (byte) => ALPHABET[byte & 63]).join("");
+}
+
+// src/writes.ts
+var MAX_WRITES = 1e3;
+var MAX_SIZE = 8 << 20;
+var MAX_DISPOSABLE_IN_FLIGHT = 48;
+var RESERVE = 0.5;
+var RETRY_MS = 6e4;
+var POLL_MS = 50;
+var TOO_EARLY = 425;
+var Writes = class {
+  #env;
+  #settings;
+  #calls;
+  #channels;
+  #connection;
+  #reports;
+  #lanes = /* @__PURE__ */ new Map();
+  // the channels that have writes or observers
+  #numbered = { count: 0, size: 0, inFlight: 0 };
+  #disposable = { count: 0, size: 0, inFlight: 0 };
+  #writer;
+  #user;
+  // the user of the last connection
+  #stopPoll;
+  constructor(env, settings, calls, channels, connection, reports) {
+    this.#env = env;
+    this.#settings = settings;
+    this.#calls = calls;
+    this.#channels = channels;
+    this.#connection = connection;
+    this.#reports = reports;
+    calls.writes = this;
+    channels.onState = (name, replica, keys) => this.#applyState(name, replica, keys);
+  }
+  /**
+   * Queues an update. Without `timeoutMs`, it waits until the client is closed.
+   *
+   * @throws HawserError `usage` if the data cannot be encoded.
+   */
+  add(command, timeoutMs) {
+    const text = encodeCommand(command, this.#settings.json);
+    const lane = this.#laneOf(command.update.channel);
+    const write = this.#newWrite(lane, text, timeoutMs);
+    const usage = this.#usageOf(write);
+    const replaced = write.disposable || this.#hasBacklog ? lane.findReplaceable(write) : void 0;
+    if (replaced && write.disposable) write.size = encodeCommand(write.command, this.#settings.json).length;
+    const growth = write.size - (replaced?.size ?? 0);
+    if (!replaced && usage.count >= MAX_WRITES || usage.count > 0 && usage.size + growth > MAX_SIZE) {
+      this.#fail(lane, write, new HawserError("queue_full", 429, `not sent: ${MAX_WRITES} writes or ${MAX_SIZE >> 20} MiB are already waiting to be stored`, true));
+      return write.result;
+    }
+    usage.size += growth;
+    if (replaced) {
+      Object.assign(replaced, { command: write.command, size: write.size, mark: write.mark });
+    } else {
+      usage.count++;
+      lane.writes.add(write);
+      if (timeoutMs !== void 0) write.stopTimer = this.#env.after(timeoutMs, () => this.#expire(lane, write, timeoutMs));
+    }
+    this.#calls.resume();
+    lane.notify(write.keys, "call");
+    return (replaced ?? write).result;
+  }
+  /** Returns the result of an update that could not be queued, and reports it like any other failure. */
+  refuse(channel, error) {
+    const result = Promise.reject(error);
+    const lane = this.#lanes.get(channel);
+    if (!lane) return result;
+    if (lane.isOptimistic) {
+      result.catch(() => {
+      });
+      this.#reports.error(error, `${channel}: `);
+    }
+    if (lane.failure?.error.message !== error.message) lane.failure = { error, number: this.#calls.nextOrder() };
+    lane.notify([], "response");
+    return result;
+  }
+  /** Adds an observer, and returns a function to call when the observer has ended. */
+  observe(channel, observer) {
+    const lane = this.#laneOf(channel);
+    lane.observers.add(observer);
+    observer.changed(lane, [...lane.writes].flatMap((write) => [...write.keys]), "response");
+    return () => this.#tidy(lane);
+  }
+  /** Discards the writes of a previous user, for example after a change of the login cookie. */
+  attach({ user }) {
+    if (this.#user !== void 0 && this.#user !== user) this.end(new HawserError("closed", 1e3, "the client has reconnected as a different user", false));
+    this.#user = user;
+    for (const lane of this.#lanes.values()) lane.trouble = void 0;
+  }
+  /** Sends the writes that were made before the command `before`. It returns false if that command must wait for the rate limit. */
+  flush(link, before) {
+    if (before !== Infinity && this.#hasBacklog) return true;
+    let spare = true;
+    for (let next = this.#next(link, spare); next && next.write.number < before; next = this.#next(link, spare)) {
+      const { lane, write, after } = next;
+      if (!link.writable) {
+        this.#poll();
+        break;
+      }
+      if (write.doubt && !write.disposable && !link.numbersUpdates) this.#fail(lane, write, write.doubt);
+      else if (link.pace.take(write.disposable ? RESERVE : 0)) this.#send(lane, write, link, after);
+      else if (write.disposable) spare = false;
+      else return false;
+    }
+    return true;
+  }
+  /** Fails all unsettled writes. */
+  end(error) {
+    this.#stopPoll?.();
+    this.#stopPoll = this.#user = void 0;
+    for (const lane of this.#lanes.values()) {
+      for (const write of lane.writes) {
+        if (write.storedAt) this.#remove(lane, write);
+        else this.#fail(lane, write, error);
+      }
+    }
+  }
+  get #hasBacklog() {
+    return this.#numbered.count - this.#numbered.inFlight > this.#settings.maxQueue;
+  }
+  #usageOf({ disposable }) {
+    return disposable ? this.#disposable : this.#numbered;
+  }
+  #laneOf(channel) {
+    if (!this.#lanes.has(channel)) this.#lanes.set(channel, new Lane(channel));
+    return this.#lanes.get(channel);
+  }
+  /** The write holds a copy of the data, exactly as the server will see it. */
+  #newWrite(lane, text, timeoutMs) {
+    const command = parseMessage(text, this.#settings.json);
+    const { ops } = command.update;
+    const replica = this.#channels.findReplica(lane.channel);
+    for (const op of ops) if (op.op === "check") replica?.completeCheck(op);
+    const visible = !isConditional(command.update);
+    let settle2;
+    const result = new Promise((resolve, reject) => settle2 = { resolve, reject });
+    const reported = lane.isOptimistic;
+    if (reported) result.catch(() => {
+    });
+    return {
+      ...settle2,
+      command,
+      keys: new Set(ops.map((op) => op.key)),
+      size: text.length,
+      number: this.#calls.nextOrder(),
+      disposable: visible && ops.length > 0 && ops.every((op) => this.#isEphemeral(lane, replica, op)),
+      plain: visible && timeoutMs === void 0,
+      reported,
+      result,
+      visible,
+      mark: this.#connection.tokens.mark()
+    };
+  }
+  #isEphemeral(lane, replica, { op, key, ephemeral }) {
+    if (op !== "patch" && op !== "delete") return op === "set" && !!ephemeral;
+    const previous = [...lane.writes].filter((write) => write.keys.has(key)).at(-1);
+    const owner = replica?.entries.get(key)?.session;
+    return previous ? previous.disposable : !!owner && owner === this.#connection.session?.id;
+  }
+  /** Returns the oldest write that may be sent. */
+  #next(link, spare) {
+    let oldest;
+    if (this.#numbered.count + this.#disposable.count === 0) return void 0;
+    for (const lane of this.#lanes.values()) {
+      if (lane.writes.size === 0 || lane.renewals > 0 || lane.stopBackoff) continue;
+      const disposable = spare && this.#disposable.count > 0 && this.#disposable.inFlight < MAX_DISPOSABLE_IN_FLIGHT && lane.nextDisposable(link);
+      for (const next of [this.#numbered.inFlight < MAX_IN_FLIGHT && lane.nextNumbered(link), disposable && { write: disposable }]) {
+        if (!next || oldest && oldest.write.number < next.write.number) continue;
+        if (next.write.command.update.ops.some((op) => op.ephemeral) && this.#channels.isJoining(lane.channel)) this.#poll();
+        else oldest = { lane, ...next };
+      }
+    }
+    return oldest;
+  }
+  #poll() {
+    this.#stopPoll ??= this.#env.after(POLL_MS, () => {
+      this.#stopPoll = void 0;
+      this.#calls.resume();
+    });
+  }
+  #send(lane, write, link, after) {
+    const { command, sentAt, number } = write;
+    const update = { ...command.update };
+    if (link.numbersUpdates && !write.disposable) {
+      Object.assign(update, { writer: this.#writer ??= randomId(24), number, after, retry_since: write.doubt && sentAt });
+    } else if (update.ops.some(({ op }) => op === "append")) {
+      write.visible = false;
+      lane.notify(write.keys, "response");
+    }
+    write.sentAt ??= this.#channels.findReplica(lane.channel)?.position ?? {};
+    write.link = link;
+    this.#usageOf(write).inFlight++;
+    const done = (outcome) => {
+      write.link = void 0;
+      this.#usageOf(write).inFlight--;
+      if (lane.writes.has(write) && !write.storedAt) this.#handle(lane, write, link, outcome);
+      queueMicrotask(() => this.#calls.resume());
+    };
+    this.#calls.start({ ...command, update }, this.#settings.commandTimeoutMs, done, link);
+  }
+  #handle(lane, write, link, { answer, error }) {
+    if (!error) return this.#store(lane, write, link, toPosition(answer.updated?.position ?? {}));
+    const { kind, code, temporary } = error;
+    const responded = kind === "server";
+    const moved = responded && code === 409 && temporary;
+    if (responded ? code >= 500 : !error.notSent) write.doubt = error;
+    const successor = write.disposable && lane.unsettled.find((other) => other.number > write.number && overlaps(other, write));
+    if (successor && supersedes(successor, write)) {
+      write.resolve(successor.result);
+      return this.#remove(lane, write);
+    }
+    if (responded && code === 403 && write.mark) return this.#renewToken(lane, write, error);
+    if (!temporary || !link.numbersUpdates && !moved) return this.#fail(lane, write, error);
+    if (responded && code === TOO_EARLY) lane.window = 1;
+    else if (moved) this.#connection.abandon(link);
+    else if (kind !== "disconnected") this.#backOff(lane, write, error);
+  }
+  #renewToken(lane, write, refusal) {
+    const mark = write.mark;
+    write.mark = void 0;
+    lane.renewals++;
+    void this.#connection.tokens.renewAfterRefusal(mark, `update ${lane.channel}`).then((retry) => {
+      lane.renewals--;
+      if (!retry && lane.writes.has(write) && !write.storedAt) this.#fail(lane, write, refusal);
+      this.#calls.resume();
+    });
+  }
+  #backOff(lane, write, error) {
+    const now = this.#env.now();
+    const trouble = lane.trouble ??= { since: now, attempts: 0 };
+    if (this.#connection.health.now.on) trouble.since = now;
+    if (now - trouble.since >= RETRY_MS) return this.#fail(lane, write, error);
+    if (!write.disposable) lane.window = 1;
+    lane.stopBackoff ??= this.#env.after(backoffMs(trouble.attempts++, 50, this.#env.random(), { minMs: 100, maxMs: 2e3 }), () => {
+      lane.stopBackoff = void 0;
+      this.#calls.resume();
+    });
+  }
+  /** Settles a write together with the earlier writes that its success implies. */
+  #store(lane, last, link, position) {
+    const implies = (write) => write.number < last.number && write.disposable === last.disposable && (last.disposable ? overlaps(write, last) : link.numbersUpdates);
+    const stored = lane.unsettled.filter((write) => write === last || implies(write));
+    if (!last.disposable || lane.unsettled.every((write) => write.disposable)) lane.trouble = void 0;
+    if (!last.disposable) {
+      lane.window = Math.min(MAX_IN_FLIGHT, lane.window + 1);
+      if (lane.failure && last.number > lane.failure.number) lane.failure = void 0;
+    }
+    for (const write of stored) {
+      write.stopTimer?.();
+      write.storedAt = position;
+      write.resolve(position);
+      if (write.visible && lane.isOptimistic && !includes(this.#channels.findReplica(lane.channel), position)) this.#awaitState(lane, write);
+      else this.#remove(lane, write);
+    }
+    lane.notify([], "response");
+    this.#tidy(lane);
+  }
+  /** Limits the wait for the change, which never arrives if the channel was purged or restored in the meantime. */
+  #awaitState(lane, write) {
+    const isSynced = () => !!this.#channels.findReplica(lane.channel)?.synced;
+    const wasSynced = isSynced();
+    write.stopTimer = this.#env.after(RETRY_MS, () => wasSynced && isSynced() ? this.#remove(lane, write) : this.#awaitState(lane, write));
+  }
+  #applyState(channel, replica, changed) {
+    const lane = this.#lanes.get(channel);
+    if (!lane) return;
+    const applied = Math.max(0, ...replica.applied.filter(({ writer }) => writer && this.#writer?.startsWith(writer)).map(({ number = 0 }) => number));
+    const keys = /* @__PURE__ */ new Set();
+    for (const write of lane.writes) {
+      const { storedAt } = write;
+      if (storedAt && (includes(replica, storedAt) || replica.replaced && !isSameStream(storedAt, replica.position))) this.#release(lane, write);
+      else if (write.sentAt && !write.disposable && write.number <= applied) write.visible = false;
+      else if (!replica.replaced) continue;
+      for (const key of write.keys) keys.add(key);
+    }
+    lane.notify(changed, "state");
+    if (keys.size > 0) lane.notify(keys, "response");
+  }
+  #expire(lane, write, timeoutMs) {
+    this.#fail(lane, write, timeoutError(timeoutMs));
+    this.#calls.resume();
+  }
+  #fail(lane, write, cause) {
+    let error = write.sentAt ? cause : toNotSent(cause);
+    if (write.doubt && write.doubt !== cause) {
+      error = new HawserError(cause.kind, cause.code, `${cause.message}; an earlier attempt may have been stored`, cause.temporary, { cause: write.doubt, notSent: false });
+    }
+    write.reject(error);
+    if (!write.disposable) lane.failure = { error, number: this.#calls.nextOrder() };
+    if (write.reported && (!write.disposable || lane.isWatched && error.kind === "server")) this.#reports.error(error, `${lane.channel}: `);
+    this.#remove(lane, write);
+  }
+  #remove(lane, write) {
+    this.#release(lane, write);
+    lane.notify(write.keys, "response");
+    this.#tidy(lane);
+  }
+  #release(lane, write) {
+    write.stopTimer?.();
+    if (!lane.writes.delete(write)) return;
+    const usage = this.#usageOf(write);
+    usage.count--;
+    usage.size -= write.size;
+  }
+  /** Frees what an idle lane does not need. An observer that has ended stays until then, so that it learns the outcome of its writes. */
+  #tidy(lane) {
+    for (const write of lane.writes) if (!write.storedAt) return;
+    lane.stopBackoff?.();
+    lane.stopBackoff = lane.trouble = void 0;
+    lane.window = MAX_IN_FLIGHT;
+    for (const observer of lane.observers) if (observer.isEnded()) lane.observers.delete(observer);
+    if (lane.observers.size > 0) return;
+    for (const write of lane.writes) this.#release(lane, write);
+    if (this.#lanes.get(lane.channel) === lane) this.#lanes.delete(lane.channel);
+  }
+};
+function includes(replica, position) {
+  return isSameStream(position, replica?.position) && replica.position.seq >= position.seq;
+}
+
 // src/client.ts
-var Hawser = class {
+var Hawser = class _Hawser {
   #settings;
   #env;
   #reports;
   #calls;
   #channels;
   #connection;
+  #writes;
   #stopUnload;
   // set once the session has ephemeral keys
   /**
@@ -3988,13 +4753,16 @@ var Hawser = class {
    * @throws HawserError `usage`, naming the option that cannot work.
    */
   constructor(options, environment = realEnvironment) {
+    allowProxies(this, _Hawser);
     const settings = this.#settings = settle(options);
     const announcer = new Announcer();
     this.#env = environment;
     this.#reports = new Reports(environment, announcer);
-    this.#calls = new Calls(environment, settings.maxQueue);
+    settings.json &&= withFallback(settings.json, (cause) => this.#reports.error(usageError(`json.parse failed, so JSON.parse was used for a message: ${describe(cause)}`, cause)));
+    this.#calls = new Calls(environment, settings.maxQueue, settings.json);
     this.#channels = new Channels(environment, settings, this.#calls, announcer, this.#reports);
     this.#connection = new Connection(environment, settings, this.#calls, this.#channels, this.#reports);
+    this.#writes = new Writes(environment, settings, this.#calls, this.#channels, this.#connection, this.#reports);
   }
   get state() {
     return this.#connection.state;
@@ -4033,6 +4801,13 @@ var Hawser = class {
     return this.#connection.close();
   }
   /**
+   * Calls the token function and applies the new token's permissions without reconnecting. If the client
+   * is offline, the call resolves at once, and the next connection fetches a new token.
+   */
+  refreshToken() {
+    return this.#connection.refreshToken();
+  }
+  /**
    * Calls `handler` for each publication of `channel`, from now until
    * `unsubscribe()`, over all reconnects. Several may share a channel. On one
    * with history each publication comes once and in order, or `recover` is
@@ -4058,21 +4833,32 @@ var Hawser = class {
   watch(channel, watcher, options = {}) {
     checkName("watch", "channel", channel);
     checkFunction("watch: the watcher", watcher);
-    const { token, member, join, leave, change } = readOptions("watch: the options", options);
+    const { token, member, join, leave, change, optimistic } = readOptions("watch: the options", options);
     const subscription = this.#channels.add(channel, null, { token, member, join, leave, change }, (keys) => watcher?.(shared, keys));
-    const shared = new SharedState(subscription, this.#channels.replicaOf(channel), (ops, options2) => this.update(channel, ops, options2));
+    const shared = new SharedState(
+      subscription,
+      this.#channels.replicaOf(channel),
+      !!optimistic,
+      (ops, options2) => this.update(channel, ops, options2),
+      (observer) => this.#writes.observe(channel, observer),
+      () => this.session
+    );
     return shared;
   }
   /**
    * Applies operations to a state channel, either all of them or none. It resolves with a position at
-   * which the state includes them. It rejects like `publish`. Code 409 means that `ifPosition` is stale
-   * or that an operation does not fit the key's value, and code 413 means that the state is full.
+   * which the state includes them. The update waits for a connection, and takes effect once even if it has to
+   * be sent again. Code 409 means that a condition failed or that an operation does not fit the key's value,
+   * and code 413 means that the state is full.
    */
-  async update(channel, ops, options) {
-    const update = toUpdate(channel, ops, options);
-    if (update.ops.some((op) => op.ephemeral)) this.#stopUnload ??= this.#env.onUnload?.(() => void this.close());
-    const { updated } = await this.#call({ update }, options);
-    return toPosition(updated?.position ?? {});
+  update(channel, ops, options) {
+    try {
+      const [command, timeoutMs] = this.#prepare({ update: toUpdate(channel, ops, options) }, options);
+      if (command.update.ops.some((op) => op.ephemeral)) this.#stopUnload ??= this.#env.onUnload?.(() => void this.close());
+      return this.#writes.add(command, (options?.timeoutMs ?? void 0) === void 0 ? void 0 : timeoutMs);
+    } catch (error) {
+      return this.#writes.refuse(channel, error);
+    }
   }
   /**
    * Publishes `data`, any JSON value or bytes, to `channel`. Resolves once
@@ -4149,17 +4935,32 @@ var Hawser = class {
   }
   /** Measures a round trip to the node, in milliseconds. Rejects at once when not connected. */
   async ping(options) {
-    if (this.state !== "connected") throw new HawserError("disconnected", 1006, "not connected", true);
+    if (this.state !== "connected") throw notConnectedError();
     const sentAt = this.#env.now();
     await this.#calls.call({ ping: {} }, readTimeout(options?.timeoutMs, this.#settings.commandTimeoutMs), true);
     return this.#env.now() - sentAt;
   }
   async #call(command, options) {
-    return this.#calls.call(...this.#prepare(command, options));
+    const [prepared2, timeoutMs] = this.#prepare(command, options);
+    const { tokens } = this.#connection;
+    const mark = tokens.mark();
+    const deadline = this.#env.now() + timeoutMs;
+    try {
+      return await this.#calls.call(prepared2, timeoutMs);
+    } catch (error) {
+      const channel = (command.publish ?? command.history ?? command.presence)?.channel;
+      if (!mark || !channel || error.code !== 403) throw error;
+      const retry = await new Promise((resolve) => {
+        const stop = this.#env.after(deadline - this.#env.now(), () => resolve(false));
+        void tokens.renewAfterRefusal(mark, `call ${channel}`).then(resolve).finally(stop);
+      });
+      if (!retry || !this.session) throw error;
+      return this.#calls.call(prepared2, Math.max(0, Math.round(deadline - this.#env.now())));
+    }
   }
   /** Checks the options of a call, and returns its command with the trace context, and its timeout. */
   #prepare(command, options) {
-    if (this.state === "closed" || this.state === "failed") throw closedError();
+    if (this.state === "closed" || this.state === "failed") throw toNotSent(closedError());
     const { traceparent, tracestate, timeoutMs } = readOptions("call options", options);
     const trace = { traceparent: readText("traceparent", traceparent), tracestate: readText("tracestate", tracestate) };
     return [{ ...trace, ...command }, readTimeout(timeoutMs, this.#settings.commandTimeoutMs)];

@@ -1,3 +1,4 @@
+import type { Json } from "./json.js";
 import type { Recover } from "./recovery.js";
 import type { RpcLogin } from "./rpclogin.js";
 import type { Handler, Subscription } from "./subscription.js";
@@ -109,10 +110,12 @@ export interface Options {
      * the foreground, a lost connection is retried soon and another one checked.
      */
     AppState?: AppStateLike | undefined;
+    /** Parses and encodes application data in place of the built-in `JSON`, for example to keep integers above 2⁵³ exact. */
+    json?: Json | undefined;
 }
 /** Options with every default filled in. */
 export type Settings = {
-    [K in Exclude<keyof Options, "url" | "failoverUrls" | "token" | "login" | "recover" | "accept" | "AppState">]-?: Exclude<Options[K], undefined>;
+    [K in Exclude<keyof Options, "url" | "failoverUrls" | "token" | "login" | "recover" | "accept" | "AppState" | "json">]-?: Exclude<Options[K], undefined>;
 } & {
     /** All of `url`, absolute; at least one. */
     readonly urls: readonly string[];
@@ -123,6 +126,7 @@ export type Settings = {
     readonly recover: Recover | undefined;
     readonly accept: Options["accept"];
     readonly AppState: AppStateLike | undefined;
+    json: Json | undefined;
 };
 /** Version of this SDK; a test holds it equal to package.json's. */
 export declare const VERSION = "0.1.0";

@@ -1,5 +1,5 @@
 import { type ReactElement, type ReactNode } from "react";
-import { Hawser, HawserError, type Degraded, type Filter, type Handler, type HistoryResult, type KeyOptions, type Member, type Operation, type Options, type Position, type Publication, type Published, type PublishOptions, type Session, type State, type Status, type SubscriptionState, type SubscriptionToken, type UpdateOptions } from "./hawser.js";
+import { Hawser, HawserError, type Degraded, type Filter, type Gap, type Handler, type HistoryResult, type KeyOptions, type Member, type Operation, type Options, type Patch, type Position, type Publication, type Published, type PublishOptions, type Recover, type Session, type State, type Status, type SubscriptionState, type SubscriptionToken, type UpdateOptions } from "./hawser.js";
 import { type View } from "./view.js";
 /** Either the options of a client, or a client of yours. */
 export type HawserProviderProps = {
@@ -26,7 +26,7 @@ export interface Connection {
     readonly state: State;
     /** When `suspended`: milliseconds from that moment to the next try. */
     readonly retryInMs?: number;
-    /** Why it, or a try at one, ended. */
+    /** The reason why the connection, or the last attempt to connect, ended. */
     readonly error?: HawserError;
     readonly session?: Session;
     /** The priority group after a failover. It is absent while the client uses `url`. */
@@ -48,6 +48,10 @@ export interface ChannelOptions<T = unknown> extends AccessOptions {
     latest?: boolean | undefined;
     /** Shows only publications whose tags match. Each component may have its own filter. */
     filter?: Filter | undefined;
+    /** Starts after this position, such as the position of a database snapshot. It cannot be combined with `history`. */
+    since?: Position | undefined;
+    /** Reloads your data after a gap. Later publications wait for its promise, and then start a new list. Passing a new function does not restart the subscription. */
+    recover?: Recover | "latest" | undefined;
     /** How many publications are kept, the newest. Default 100, or `history` where that is more; 1 with `latest`. */
     keep?: number | undefined;
     /** Called for each that comes, as well. */
@@ -63,6 +67,8 @@ export interface Channel<T = unknown> {
     readonly error?: HawserError;
     /** The outcome of the option `history`, once its publications have arrived. */
     readonly history?: HistoryResult;
+    /** The most recent gap, if publications may have been missed. Each gap is a new object. */
+    readonly gap?: Gap;
     /** Publishes to this channel, as `Hawser.publish` does. */
     readonly publish: <R extends Published | void = Published>(data: unknown, options?: PublishOptions) => Promise<R>;
 }
@@ -88,28 +94,38 @@ export interface PresenceOptions extends AccessOptions {
 }
 /** The members of a channel, each session once: this one too, while a component has it. Empty where the channel keeps no presence. */
 export declare function usePresence(channel: string | null | undefined, options?: PresenceOptions): Members;
+/** Options of `useSharedState`. */
+export interface SharedStateOptions extends AccessOptions {
+    /** If false, `entries` shows a write only after the server has confirmed it. The default is true. */
+    optimistic?: boolean | undefined;
+}
 /** The result of `useSharedState`. Its write functions work like the methods of `SharedState`. */
 export interface SharedStateResult<T = unknown> extends View<T> {
     readonly set: (key: string, value: T, options?: KeyOptions & UpdateOptions) => Promise<Position>;
-    readonly patch: (key: string, patch: object, options?: Pick<KeyOptions, "ttlMs"> & UpdateOptions) => Promise<Position>;
+    readonly patch: (key: string, patch: Patch<T>, options?: Pick<KeyOptions, "ttlMs"> & UpdateOptions) => Promise<Position>;
+    /** Adds to a number. The default amount is 1. */
+    readonly increment: (key: string, amount?: number | bigint, options?: Pick<KeyOptions, "ttlMs"> & UpdateOptions) => Promise<Position>;
     /** Deletes a key. */
     readonly remove: (key: string, options?: UpdateOptions) => Promise<Position>;
     readonly update: (ops: readonly Operation<T>[], options?: UpdateOptions) => Promise<Position>;
 }
 /**
  * Returns the current keys of a state channel, and functions that change them. If `channel` is null,
- * the hook does not subscribe.
+ * the hook does not subscribe. A write appears in `entries` at once. If it fails, it is rolled back and
+ * reported as `writeError`.
  *
  * @example
  * const { entries, set } = useSharedState<{ title: string }>("state:board.1");
  */
-export declare function useSharedState<T = unknown>(channel: string | null | undefined, options?: AccessOptions): SharedStateResult<T>;
+export declare function useSharedState<T = unknown>(channel: string | null | undefined, options?: SharedStateOptions): SharedStateResult<T>;
 /** The result of `useAnswer`. */
 export interface Answer extends Pick<View<string>, "state" | "error"> {
     /** The text so far. */
     readonly text: string;
     /** Undefined until the backend has started the answer. */
     readonly status: Status | undefined;
+    /** True if the status is `cancelled` because the backend failed, and not because a user stopped the answer. */
+    readonly failed: boolean;
     /** Asks the backend to stop. */
     readonly cancel: () => Promise<Position>;
 }

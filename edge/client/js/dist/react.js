@@ -8,12 +8,13 @@ import {
 } from "./hawser.js";
 
 // src/feed.ts
-function followChannel(client, channel, { history, latest, filter, token }, keep, onPublication, show) {
+function followChannel(client, channel, { history, latest, filter, token, since, recover }, keep, onPublication, show) {
   let subscription;
   let shown = [];
   let arrived = [];
   let reloading = false;
   let heard;
+  let gap;
   let scheduled = false;
   let stopped = false;
   const update = () => {
@@ -28,7 +29,7 @@ function followChannel(client, channel, { history, latest, filter, token }, keep
       shown = [...shown, ...arrived].slice(-keep);
       arrived = [];
     }
-    show({ publications: shown, state, ...error && { error }, ...result && { history: result } });
+    show({ publications: shown, state, ...error && { error }, ...result && { history: result }, ...gap && { gap } });
   };
   const scheduleUpdate = () => {
     if (!scheduled) queueMicrotask(update);
@@ -45,9 +46,22 @@ function followChannel(client, channel, { history, latest, filter, token }, keep
       if (heardBefore && heard?.incarnation === heardBefore.incarnation && heard.seq <= heardBefore.seq) heard = heardBefore;
       else onPublication(data, publication);
     };
-    const next = client.subscribe(channel, add, { history, filter, token, ...latest ? { recover: "latest" } : history && { recover: reload } });
+    const onGap = latest ? "latest" : typeof recover === "function" ? recoverAndRestart : recover || (history ? reload : void 0);
+    const next = client.subscribe(channel, add, { history, filter, token, since, recover: onGap });
     next.on("state", scheduleUpdate);
+    next.on("gap", (reported) => {
+      gap = reported;
+      scheduleUpdate();
+    });
     return next;
+  };
+  const recoverAndRestart = async (reported) => {
+    await recover(reported);
+    if (stopped) return;
+    if (history) return reload();
+    shown = [];
+    arrived = [];
+    scheduleUpdate();
   };
   const reload = () => {
     const former = subscription;
@@ -100,6 +114,16 @@ function keyOf(value, depth = 0) {
   if (typeOf(value) === "URL") return keyOf(String(value));
   const members = Object.entries(value).filter(([, member]) => member !== void 0);
   return `${typeOf(value)}{${members.map(([name, member]) => `${JSON.stringify(name)}:${keyOf(member, depth + 1)}`).sort()}}`;
+}
+
+// src/jwt.ts
+function readClaims(token) {
+  try {
+    const bytes = fromPayload({ data_base64: token.split(".")[1].replace(/-/g, "+").replace(/_/g, "/") });
+    return JSON.parse(Array.from(bytes, (byte) => String.fromCharCode(byte)).join("")) ?? void 0;
+  } catch {
+    return void 0;
+  }
 }
 
 // src/login.ts
@@ -169,9 +193,7 @@ var Login = class {
 function userOf(token) {
   try {
     if (!token?.trim()) return "";
-    const bytes = fromPayload({ data_base64: token.split(".")[1].replace(/-/g, "+").replace(/_/g, "/") });
-    const claims = JSON.parse(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
-    return String(claims.sub);
+    return String(readClaims(token)["sub"]);
   } catch {
     return void 0;
   }
@@ -211,22 +233,29 @@ var Store = class {
 };
 
 // src/view.ts
-function followState(client, channel, key, token, show) {
+function followState(client, channel, key, options, show) {
   let scheduled = false;
   let stopped = false;
+  let shown;
+  const copy = (from, previous) => {
+    const entries = key === void 0 ? [...from] : from.has(key) ? [[key, from.get(key)]] : [];
+    return previous?.size === entries.length && entries.every(([name, entry]) => previous.get(name) === entry) ? previous : new Map(entries);
+  };
   const update = () => {
     scheduled = false;
     if (stopped) return;
-    const { position, state, error } = shared;
-    const entry = key === void 0 ? void 0 : shared.entries.get(key);
-    const entries = new Map(key === void 0 ? shared.entries : entry && [[key, entry]]);
-    show({ entries, state, ...position && { position }, ...error && { error } });
+    const { position, state, error, pending, writeError } = shared;
+    const entries = copy(shared.entries, shown?.entries);
+    const confirmed = options.optimistic ? copy(shared.confirmed, shown?.confirmed) : entries;
+    const next = { entries, confirmed, pending, state, ...position && { position }, ...error && { error }, ...writeError && { writeError } };
+    if (Object.keys({ ...shown, ...next }).some((name) => next[name] !== shown?.[name])) show(shown = next);
   };
   const scheduleUpdate = () => {
     if (!scheduled) queueMicrotask(update);
     scheduled = true;
   };
-  const shared = client.watch(channel, (_, keys) => (key === void 0 || keys.includes(key)) && scheduleUpdate(), { token });
+  const shared = client.watch(channel, (_, keys) => (key === void 0 || keys.includes(key)) && scheduleUpdate(), options);
+  if (key === void 0) shared.onWrites = (inCall) => inCall ? update() : scheduleUpdate();
   shared.on("state", scheduleUpdate);
   update();
   return () => {
@@ -328,20 +357,21 @@ function connectionOf({ client, error: invalid }) {
     return () => stops.forEach((stop) => stop());
   });
 }
-function useToken(token) {
-  const latest = useRef(token);
-  if (typeof token === "function") latest.current = token;
-  const stable = useCallback((channel) => latest.current(channel), []);
-  return typeof token === "function" ? stable : token;
+function useLatest(value) {
+  const latest = useRef(value);
+  if (typeof value === "function") latest.current = value;
+  const stable = useCallback((argument) => latest.current(argument), []);
+  return typeof value === "function" ? stable : value;
 }
 function useChannel(channel, options) {
   const scope = useScope();
   const { client } = scope;
-  const { history, latest, filter, keep, onPublication } = options ?? {};
+  const { history, latest, filter, keep, since, onPublication } = options ?? {};
+  const recover = useLatest(options?.recover);
   const hear = useRef(onPublication);
   useEffect(() => void (hear.current = onPublication));
-  const token = useToken(options?.token);
-  const wanted = { history, token, latest: !!latest, filter, keep, onPublication: typeof onPublication === "function" ? void 0 : onPublication || void 0 };
+  const token = useLatest(options?.token);
+  const wanted = { history, token, latest: !!latest || recover === "latest", filter, keep, since, recover, onPublication: typeof onPublication === "function" ? void 0 : onPublication || void 0 };
   const store = useMemo(() => feedOf(scope, channel, wanted, (...heard) => hear.current && hear.current(...heard)), [scope, keyOf({ channel, ...wanted })]);
   const feed = useStore(store);
   const publish = useCallback(
@@ -370,7 +400,7 @@ function feedOf({ client, error }, channel, options, hear) {
 }
 function usePresence(channel, options) {
   const scope = useScope();
-  const token = useToken(options?.token);
+  const token = useLatest(options?.token);
   const own = useRef({}).current;
   useEffect(() => {
     if (own.data === options?.member) return;
@@ -415,12 +445,13 @@ function membersOf({ client, error }, channel, token, own) {
 }
 function useSharedState(channel, options) {
   const client = useHawser();
-  const view = useView(channel, void 0, options);
+  const view = useView(channel, void 0, options, options?.optimistic ?? true);
   const writes = useMemo(() => {
     const update = (ops, options2) => client.update(channel ?? "", ops, options2);
     return {
       set: (key, data, options2) => update([{ op: "set", key, data, ttlMs: options2?.ttlMs, ephemeral: options2?.ephemeral }], options2),
       patch: (key, data, options2) => update([{ op: "patch", key, data, ttlMs: options2?.ttlMs }], options2),
+      increment: (key, data = 1, options2) => update([{ op: "increment", key, data, ttlMs: options2?.ttlMs }], options2),
       remove: (key, options2) => update([{ op: "delete", key }], options2),
       update
     };
@@ -434,22 +465,23 @@ function useAnswer(channel, key, options) {
   return useMemo(() => {
     const { entries, state, error } = view;
     const entry = entries.get(key ?? "");
-    return { text: typeof entry?.value === "string" ? entry.value : "", status: entry?.status, state, ...error && { error }, cancel };
+    return { text: typeof entry?.value === "string" ? entry.value : "", status: entry?.status, failed: !!entry?.failed, state, ...error && { error }, cancel };
   }, [view, key, cancel]);
 }
-function useView(channel, key, options) {
+function useView(channel, key, options, optimistic = false) {
   const scope = useScope();
-  const token = useToken(options?.token);
-  return useStore(useMemo(() => viewOf(scope, channel, key, token), [scope, keyOf({ channel, key }), token]));
+  const token = useLatest(options?.token);
+  return useStore(useMemo(() => viewOf(scope, channel, key, { token, optimistic }), [scope, keyOf({ channel, key }), token, !optimistic]));
 }
-function viewOf({ client, error }, channel, key, token) {
-  return new Store({ entries: /* @__PURE__ */ new Map(), state: "pending" }, (set) => {
+function viewOf({ client, error }, channel, key, options) {
+  const empty = { entries: /* @__PURE__ */ new Map(), confirmed: /* @__PURE__ */ new Map(), pending: 0, state: "pending" };
+  return new Store(empty, (set) => {
     try {
       if (error) throw error;
-      return channel ? followState(client, channel, key, token, set) : () => {
+      return channel ? followState(client, channel, key, options, set) : () => {
       };
     } catch (cause) {
-      set({ entries: /* @__PURE__ */ new Map(), state: "ended", error: toHawserError(cause) });
+      set({ ...empty, state: "ended", error: toHawserError(cause) });
       return () => {
       };
     }

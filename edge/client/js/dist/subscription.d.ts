@@ -1,7 +1,7 @@
 import { HawserError } from "./errors.js";
 import type { Stop } from "./environment.js";
 import type { SubscriptionToken } from "./permit.js";
-import { type Recover } from "./recovery.js";
+import { type Gap, type Recover } from "./recovery.js";
 import type { Attendance } from "./presence.js";
 import { type Claims, type Filter, type Position, type Tags } from "./wire.js";
 /** A message of a channel. */
@@ -99,6 +99,8 @@ export interface HistoryResult {
 }
 export interface SubscriptionEvents {
     state: SubscriptionChange;
+    /** Publications for this subscription may be missing. */
+    gap: Gap;
 }
 /** One handler on one channel. It survives reconnects. `Hawser.subscribe` makes it. */
 export declare class Subscription<T = unknown> {
@@ -120,7 +122,7 @@ export declare class Subscription<T = unknown> {
      * or when the client or the subscription is closed before.
      */
     get ready(): Promise<void>;
-    /** Hears every change of state; the result stops that. */
+    /** Adds a listener for changes of state or for gaps, and returns a function that removes it. */
     on<K extends keyof SubscriptionEvents>(name: K, listener: (detail: SubscriptionEvents[K]) => void): Stop;
     /**
      * Replaces this session's member data in the channel. `undefined` removes the data. The client sends

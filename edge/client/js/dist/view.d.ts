@@ -1,9 +1,15 @@
-import type { Entry, Hawser, HawserError, Position, SubscriptionState, SubscriptionToken } from "./hawser.js";
+import type { Entry, Hawser, HawserError, Position, SubscriptionState, WatchOptions } from "./hawser.js";
 /** The values that the hooks for state channels show. */
 export interface View<T> {
     /** The keys. Each change produces a new map, in which unchanged entries keep their identity. */
     readonly entries: ReadonlyMap<string, Entry<T>>;
-    /** The position of `entries`, for use as `ifPosition`. */
+    /** The keys as the server has sent them, without pending writes. */
+    readonly confirmed: ReadonlyMap<string, Entry<T>>;
+    /** The number of this client's writes that are not stored yet. Writes to ephemeral keys do not count. */
+    readonly pending: number;
+    /** The error of the last write that failed, until a write that was made after the failure is stored. */
+    readonly writeError?: HawserError;
+    /** The position of `confirmed`, for use as `ifPosition`. */
     readonly position?: Position;
     /** `active` while `entries` is current. */
     readonly state: SubscriptionState;
@@ -16,4 +22,4 @@ export interface View<T> {
  *
  * @throws HawserError `usage` for an invalid argument.
  */
-export declare function followState<T>(client: Hawser, channel: string, key: string | undefined, token: SubscriptionToken | undefined, show: (view: View<T>) => void): () => void;
+export declare function followState<T>(client: Hawser, channel: string, key: string | undefined, options: WatchOptions, show: (view: View<T>) => void): () => void;

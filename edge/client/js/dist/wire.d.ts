@@ -1,3 +1,4 @@
+import { type Json } from "./json.js";
 /** Sec-WebSocket-Protocol of this wire. */
 export declare const SUBPROTOCOL = "hawser.v1.json";
 /** Messages a frame may carry, as in proto/codec. */
@@ -106,6 +107,9 @@ export interface WireOperation {
     ephemeral?: boolean;
     cancellable?: boolean;
     fence?: number;
+    failed?: boolean;
+    version?: number;
+    incarnation?: string;
     session?: string;
     user?: string;
 }
@@ -114,6 +118,10 @@ export interface Update {
     channel: string;
     ops: WireOperation[];
     if_position?: Position;
+    writer?: string;
+    number?: number;
+    after?: number;
+    retry_since?: WirePosition;
 }
 /** The contents of a state channel or changes to them, or one part of either. */
 export interface StateMessage {
@@ -122,6 +130,11 @@ export interface StateMessage {
     seq?: number;
     snapshot?: boolean;
     ops?: WireOperation[];
+    /** The numbered updates that the state now includes, by the beginning of their writer's ID. */
+    applied?: {
+        writer?: string;
+        number?: number;
+    }[];
     more?: boolean;
 }
 /** Asks for a page of what a channel keeps. */
@@ -173,6 +186,7 @@ export interface WireLimits {
     channels?: number;
     commands_per_second?: number;
     command_burst?: number;
+    numbered_updates?: boolean;
 }
 /** Answers presence. Absent members are zero. */
 export interface Presence {
@@ -284,7 +298,7 @@ export declare function byteLength(text: string): number;
  *
  * @throws Error when it is not an object or an array of objects.
  */
-export declare function decode(frame: unknown): ServerMessage[];
+export declare function decode(frame: unknown, json?: Json): ServerMessage[];
 /** The whole position; undefined for a channel without history. */
 export declare function toPosition(from: WirePosition | undefined): Position | undefined;
 /** Reports whether both positions exist and their sequence numbers can be compared. */

@@ -2,8 +2,8 @@ import { HawserError, type Operation, type Position } from "./hawser.js";
 import { describe } from "./values.js";
 import { byteLength } from "./wire.js";
 
-/** Pieces of text. Bytes are decoded as UTF-8, and a character may be split between two pieces. */
-export type AnswerChunks = AsyncIterable<string | Uint8Array> | Iterable<string | Uint8Array>;
+/** Pieces of text. Bytes are decoded as UTF-8, and a character may be split between two pieces. `null` and `undefined` are skipped. */
+export type AnswerChunks = AsyncIterable<string | Uint8Array | null | undefined> | Iterable<string | Uint8Array | null | undefined>;
 
 /** The text of an answer, or a function that starts it. The function's signal is aborted when the answer is cancelled or fails. */
 export type AnswerSource = AnswerChunks | ((signal: AbortSignal) => AnswerChunks | Promise<AnswerChunks>);
@@ -52,7 +52,7 @@ export async function streamAnswer(send: Send, key: string, source: AnswerSource
       const { text, ended } = reader.take();
       const length = offset + byteLength(text);
       const ops: Operation[] = [{ op: "append", key, text, offset, fence, cancellable, ttlMs }];
-      if (ended) ops.push(reader.failure ? { op: "end", key, status: "cancelled", fence } : { op: "end", key, status: "done", offset: length, fence });
+      if (ended) ops.push(reader.failure ? { op: "end", key, status: "cancelled", failed: true, fence } : { op: "end", key, status: "done", offset: length, fence });
       const joined = delay(ended ? 0 : JOIN_MS);
       const { seq } = await sendWithRetries(send, ops);
       fence ??= seq;
@@ -66,7 +66,7 @@ export async function streamAnswer(send: Send, key: string, source: AnswerSource
     const { code, temporary } = error as HawserError;
     if (isCancellation(error as HawserError) && !reader.failure) return { status: "cancelled", text: stored };
     // Readers should not have to wait for the lease. A conflict means that the key belongs to another writer.
-    if (!temporary && code !== ENDED && code !== 409 && fence) await send([{ op: "end", key, status: "cancelled", fence }]).catch(() => {});
+    if (!temporary && code !== ENDED && code !== 409 && fence) await sendCompatibly(send, [{ op: "end", key, status: "cancelled", failed: true, fence }]).catch(() => {});
     throw reader.failure ? reader.failure.cause : error;
   } finally {
     stop.abort();
@@ -84,11 +84,21 @@ async function sendWithRetries(send: Send, ops: readonly Operation[]): Promise<P
   const deadline = Date.now() + RETRY_MS;
   for (let pauseMs = 50; ; pauseMs = Math.min(2 * pauseMs, 1_000)) {
     try {
-      return await send(ops);
+      return await sendCompatibly(send, ops);
     } catch (error) {
       if (!(error as HawserError).temporary || Date.now() >= deadline) throw error;
     }
     await delay(pauseMs);
+  }
+}
+
+/** An older node refuses the field `failed`. The answer then ends as an ordinary cancellation. */
+async function sendCompatibly(send: Send, ops: readonly Operation[]): Promise<Position> {
+  try {
+    return await send(ops);
+  } catch (error) {
+    if ((error as HawserError).code !== 400 || !ops.some((op) => op.op === "end" && op.failed)) throw error;
+    return send(ops.map((op) => (op.op === "end" ? { ...op, failed: false } : op)));
   }
 }
 
@@ -140,6 +150,8 @@ class Reader {
   async #read(source: AnswerSource, signal: AbortSignal): Promise<void> {
     const decoder = new TextDecoder();
     for await (const chunk of typeof source === "function" ? await source(signal) : source) {
+      if (signal.aborted) return;
+      if (chunk === null || chunk === undefined || chunk === "") continue;
       if (typeof chunk !== "string" && !ArrayBuffer.isView(chunk)) throw new HawserError("usage", 400, `append: the source must yield strings or bytes, got ${describe(chunk)}`, false);
       this.#pending += typeof chunk === "string" ? chunk : decoder.decode(chunk, { stream: true });
       this.#wakeWriter();

@@ -1,9 +1,11 @@
 import type { Environment, Stop } from "./environment.js";
-import { HawserError } from "./errors.js";
+import { HawserError, timeoutError, toNotSent } from "./errors.js";
+import type { Json } from "./json.js";
 import { FIRST_CALL_ID, type Link } from "./link.js";
 import { serverError, TOO_BIG } from "./loss.js";
 import { encodeCommand } from "./values.js";
 import { byteLength, type Command, type ServerMessage } from "./wire.js";
+import type { Writes } from "./writes.js";
 
 const MAX_ID = 2 ** 32 - 1; // uint32 in client.proto
 
@@ -16,6 +18,8 @@ export interface Outcome {
 /** One command that waits for its answer, or for a connection. */
 interface Call {
   readonly id: number;
+  /** See `nextOrder`. */
+  readonly order: number;
   readonly text: string;
   readonly done: (outcome: Outcome) => void;
   readonly timeoutMs: number;
@@ -38,7 +42,10 @@ interface Call {
  * whatever happens.
  */
 export class Calls {
+  /** The updates of state channels, which have their own queue. */
+  writes: Pick<Writes, "attach" | "flush" | "end"> | undefined;
   readonly #env: Environment;
+  readonly #json: Json | undefined;
   readonly #maxQueue: number;
   readonly #calls = new Map<number, Call>(); // by id; in the order of the calls
   readonly #drains = new Map<Link, () => void>(); // links that wait for their last answer
@@ -47,10 +54,17 @@ export class Calls {
   #maxBytes = Infinity; // of a message, as far as it was learned from servers that do not say
   #ready = false; // the link takes what is not urgent, too
   #lastId = FIRST_CALL_ID - 1;
+  #order = 0;
 
-  constructor(env: Environment, maxQueue: number) {
+  constructor(env: Environment, maxQueue: number, json?: Json) {
+    this.#json = json;
     this.#env = env;
     this.#maxQueue = maxQueue;
+  }
+
+  /** Returns an increasing number, by which calls and writes are sent in the order in which they were made. */
+  nextOrder(): number {
+    return ++this.#order;
   }
 
   /** Sends `command`, now or once there is a link, and resolves with its answer. */
@@ -93,28 +107,35 @@ export class Calls {
   #start(id: number, command: Command, timeoutMs: number, done: Call["done"], by: Link | false | undefined, urgent: boolean, streams = false): void {
     let text: string;
     try {
-      text = encodeCommand({ id, ...command });
+      text = encodeCommand({ id, ...command }, this.#json);
     } catch (error) {
       return done({ error: error as HawserError });
     }
-    const link = by || (this.#ready && this.#queued === 0 && this.#link?.pace.take() ? this.#link : undefined);
+    const order = this.nextOrder();
+    const link = by || (this.#ready && this.#queued === 0 && this.#link && this.#takeTurn(this.#link, order) ? this.#link : undefined);
     const full = this.#overflow(link);
     if (full) return done({ error: full });
-    const call: Call = { id, text, done, timeoutMs, stopTimer: this.#startTimer(id, timeoutMs), urgent, streams, link: undefined };
+    const call: Call = { id, order, text, done, timeoutMs, stopTimer: this.#startTimer(id, timeoutMs), urgent, streams, link: undefined };
     this.#calls.set(id, call);
     this.#queued++;
     if (link) this.#send(call, link);
   }
 
+  /** Sends the earlier writes, and reports whether the rate limit then admits a call. */
+  #takeTurn(link: Link, order: number): boolean {
+    return this.writes?.flush(link, order) !== false && link.pace.take();
+  }
+
   #startTimer(id: number, timeoutMs: number): Stop {
     return this.#env.after(timeoutMs, () => {
-      this.#settle(id, { error: new HawserError("timeout", 504, `no response within ${timeoutMs} ms`, true) });
+      this.#settle(id, { error: timeoutError(timeoutMs) });
     });
   }
 
   /** Urgent calls go out by `link` from now on. */
   attach(link: Link): void {
     this.#link = link;
+    this.writes?.attach(link);
     link.pace.more = () => this.#ready && this.#link === link && this.flush();
   }
 
@@ -128,12 +149,17 @@ export class Calls {
     const link = this.#link;
     if (!link) return;
     this.#ready = true;
-    if (this.#queued === 0) return;
-    for (const call of this.#calls.values()) {
+    for (const call of this.#queued > 0 ? this.#calls.values() : []) {
       if (call.link) continue;
-      if (!link.pace.take()) return;
+      if (!this.#takeTurn(link, call.order)) return;
       this.#send(call, link);
     }
+    this.writes?.flush(link, Infinity);
+  }
+
+  /** Sends what is waiting, if a link is ready for it. */
+  resume(): void {
+    if (this.#ready) this.flush();
   }
 
   /** `link` is gone: calls without an answer end with `error`, those not sent wait for the next one. */
@@ -162,6 +188,7 @@ export class Calls {
   /** Every call ends with `error`. There is no link by now. */
   end(error: HawserError): void {
     for (const id of this.#calls.keys()) this.#settle(id, { error });
+    this.writes?.end(error);
   }
 
   /** Takes a message that may be an answer. Late and unknown ids are ignored. */
@@ -204,7 +231,7 @@ export class Calls {
     this.#calls.delete(id);
     if (!call.link) this.#queued--;
     call.stopTimer();
-    call.done(outcome);
+    call.done(outcome.error && !call.link ? { error: toNotSent(outcome.error) } : outcome);
     if (call.link) this.#drained(call.link);
   }
 
@@ -237,5 +264,5 @@ export class Calls {
 
 function tooLong(bytes: number, most?: number): HawserError {
   const limit = most ? `which exceeds the server's limit of ${most}` : "which exceeds the server's limit";
-  return new HawserError("usage", 413, `the message is ${bytes} bytes long, ${limit} (edge.max_message_bytes)`, false);
+  return new HawserError("usage", 413, `the message is ${bytes} bytes long, ${limit} (edge.max_message_bytes)`, false, { notSent: most !== undefined });
 }

@@ -66,6 +66,8 @@ export interface Channel {
   permit: Permit | undefined;
   /** This session's member data as JSON, or the empty string if there is none. */
   member: string;
+  /** True if a new connection token was tried after the last error 403. */
+  renewed?: boolean;
   /** Temporary refusals in a row. */
   attempt: number;
   /** Of what is tried again. */

@@ -19,6 +19,7 @@ import { Roll, toPresence } from "./presence.js";
 import { Replica } from "./replica.js";
 import type { Reports } from "./reports.js";
 import { checkSubscribeOptions, Subscription, toPublication, type Handler, type SubscribeOptions } from "./subscription.js";
+import type { TokenMark, Tokens } from "./tokens.js";
 import { readPosition } from "./values.js";
 import { toPosition, type Command, type Position, type ServerMessage, type Attended, type StateMessage, type Subscribed, type WireError } from "./wire.js";
 
@@ -45,6 +46,10 @@ type Begin = () => () => void;
  * reads it after that subscription has been accepted, see catchup.ts.
  */
 export class Channels {
+  /** Provides a new token after error 403. */
+  tokens: Tokens | undefined;
+  /** Called synchronously after a replica has applied a message. */
+  onState: ((name: string, replica: Replica, keys: readonly string[]) => void) | undefined;
   readonly #env: Environment;
   readonly #settings: Settings;
   readonly #calls: Calls;
@@ -95,6 +100,16 @@ export class Channels {
   /** Returns the keys of a channel that has a watcher. */
   replicaOf(name: string): Replica {
     return (this.#channels.get(name)!.replica ??= new Replica());
+  }
+
+  findReplica(name: string): Replica | undefined {
+    return this.#channels.get(name)?.replica;
+  }
+
+  /** Reports whether the channel has readers, but the server has not accepted its subscription yet. */
+  isJoining(name: string): boolean {
+    const channel = this.#channels.get(name);
+    return !!channel && !channel.asking?.accepted;
   }
 
   #newReader<T>(name: string, handler: Handler<T> | null, options: SubscribeOptions, filter: Matcher): Subscription<T> {
@@ -221,6 +236,7 @@ export class Channels {
     const keys = channel.replica?.receive(message);
     if (keys === "stale") return this.#askAnew(channel);
     if (!keys) return;
+    this.onState?.(channel.name, channel.replica!, keys);
     for (const s of channel.subscriptions) {
       if (!s.watcher) continue;
       if (s.joined && keys.length > 0) s.notify(keys);
@@ -381,6 +397,7 @@ export class Channels {
       const since = channel.position ?? channel.replica?.position;
       const { name, grant, roll, permit } = channel;
       const token = permit?.token;
+      const mark = channel.renewed || permit || grant ? undefined : this.tokens?.mark();
       const subscribe = {
         channel: name,
         ...(since && { since }),
@@ -399,8 +416,10 @@ export class Channels {
           if (retry) {
             channel.asking = undefined;
             this.#ask(channel);
-          } else if (error) this.#refused(channel, error);
+          } else if (error?.code === 403 && mark) this.#renewToken(channel, asking, mark, error);
+          else if (error) this.#refused(channel, error);
           else {
+            channel.renewed = false;
             permit?.accepted();
             if (latest && !answer?.subscribed?.recoverable) this.#reports.hint(`${name}: recover: "latest" has no effect because the channel has no history (set class: history in the channel rule)`);
             this.#accepted(channel, asking, answer?.subscribed ?? { channel: name }, since);
@@ -409,6 +428,18 @@ export class Channels {
         over();
       });
       return true;
+    });
+  }
+
+  /** Repeats a refused subscribe once with a new connection token, which may grant the channel. */
+  #renewToken(channel: Channel, asking: Asking, mark: TokenMark, refusal: HawserError): void {
+    const { permit } = channel;
+    void this.tokens!.renewAfterRefusal(mark, `subscribe ${channel.name}`).then((retry) => {
+      if (!this.#wants(channel, asking)) return;
+      if (!retry && channel.permit === permit) return this.#refused(channel, refusal);
+      channel.renewed = true;
+      channel.asking = undefined;
+      this.#ask(channel);
     });
   }
 

@@ -3,21 +3,24 @@ import { Calls } from "./calls.js";
 import { Channels } from "./channels.js";
 import { Connection } from "./connection.js";
 import { realEnvironment, type Environment, type Stop } from "./environment.js";
-import { closedError, HawserError } from "./errors.js";
+import { closedError, notConnectedError, toNotSent, usageError, type HawserError } from "./errors.js";
 import { Announcer } from "./events.js";
 import type { Degraded } from "./health.js";
 import { toGetHistory, toPage, type HistoryPage, type HistoryQuery } from "./history.js";
+import { withFallback } from "./json.js";
 import type { State } from "./machine.js";
 import { toUpdate, type Operation } from "./operation.js";
 import { settle, type Options, type Settings } from "./options.js";
 import { toPresence, type Presence } from "./presence.js";
+import { allowProxies } from "./proxies.js";
 import { Reports } from "./reports.js";
 import { SharedState, type UpdateOptions, type Watcher, type WatchOptions } from "./shared.js";
 import type { CallOptions, HawserEvents, Published, PublishOptions, Session } from "./story.js";
 import type { Handler, SubscribeOptions, Subscription } from "./subscription.js";
 import { toTags } from "./tags.js";
-import { checkData, checkFunction, checkName, readOptions, readText, readTimeout } from "./values.js";
+import { checkData, checkFunction, checkName, describe, readOptions, readText, readTimeout } from "./values.js";
 import { fromPayload, toPayload, toPosition, type Command, type Position, type ServerMessage } from "./wire.js";
+import { Writes } from "./writes.js";
 
 /**
  * A client of hawser. Make it, `connect()`, and use it at once: commands wait
@@ -35,6 +38,7 @@ export class Hawser {
   readonly #calls: Calls;
   readonly #channels: Channels;
   readonly #connection: Connection;
+  readonly #writes: Writes;
   #stopUnload: Stop | undefined; // set once the session has ephemeral keys
 
   /**
@@ -43,13 +47,16 @@ export class Hawser {
    * @throws HawserError `usage`, naming the option that cannot work.
    */
   constructor(options: string | Options, environment: Environment = realEnvironment) {
+    allowProxies(this, Hawser);
     const settings = (this.#settings = settle(options));
     const announcer = new Announcer();
     this.#env = environment;
     this.#reports = new Reports(environment, announcer);
-    this.#calls = new Calls(environment, settings.maxQueue);
+    settings.json &&= withFallback(settings.json, (cause) => this.#reports.error(usageError(`json.parse failed, so JSON.parse was used for a message: ${describe(cause)}`, cause)));
+    this.#calls = new Calls(environment, settings.maxQueue, settings.json);
     this.#channels = new Channels(environment, settings, this.#calls, announcer, this.#reports);
     this.#connection = new Connection(environment, settings, this.#calls, this.#channels, this.#reports);
+    this.#writes = new Writes(environment, settings, this.#calls, this.#channels, this.#connection, this.#reports);
   }
 
   get state(): State {
@@ -96,6 +103,14 @@ export class Hawser {
   }
 
   /**
+   * Calls the token function and applies the new token's permissions without reconnecting. If the client
+   * is offline, the call resolves at once, and the next connection fetches a new token.
+   */
+  refreshToken(): Promise<void> {
+    return this.#connection.refreshToken();
+  }
+
+  /**
    * Calls `handler` for each publication of `channel`, from now until
    * `unsubscribe()`, over all reconnects. Several may share a channel. On one
    * with history each publication comes once and in order, or `recover` is
@@ -122,23 +137,34 @@ export class Hawser {
   watch<T = unknown>(channel: string, watcher?: Watcher<T> | null, options: WatchOptions = {}): SharedState<T> {
     checkName("watch", "channel", channel);
     checkFunction("watch: the watcher", watcher);
-    const { token, member, join, leave, change } = readOptions("watch: the options", options);
+    const { token, member, join, leave, change, optimistic } = readOptions("watch: the options", options);
     const subscription = this.#channels.add(channel, null, { token, member, join, leave, change }, (keys) => watcher?.(shared, keys));
-    const shared: SharedState<T> = new SharedState<T>(subscription, this.#channels.replicaOf(channel), (ops, options) => this.update(channel, ops, options));
+    const shared: SharedState<T> = new SharedState<T>(
+      subscription,
+      this.#channels.replicaOf(channel),
+      !!optimistic,
+      (ops, options) => this.update(channel, ops, options),
+      (observer) => this.#writes.observe(channel, observer),
+      () => this.session,
+    );
     return shared;
   }
 
   /**
    * Applies operations to a state channel, either all of them or none. It resolves with a position at
-   * which the state includes them. It rejects like `publish`. Code 409 means that `ifPosition` is stale
-   * or that an operation does not fit the key's value, and code 413 means that the state is full.
+   * which the state includes them. The update waits for a connection, and takes effect once even if it has to
+   * be sent again. Code 409 means that a condition failed or that an operation does not fit the key's value,
+   * and code 413 means that the state is full.
    */
-  async update(channel: string, ops: readonly Operation[], options?: UpdateOptions): Promise<Position> {
-    const update = toUpdate(channel, ops, options);
-    // The browser's own close frame does not end the session, so the keys would stay for their lease.
-    if (update.ops.some((op) => op.ephemeral)) this.#stopUnload ??= this.#env.onUnload?.(() => void this.close());
-    const { updated } = await this.#call({ update }, options);
-    return toPosition(updated?.position ?? {})!;
+  update(channel: string, ops: readonly Operation[], options?: UpdateOptions): Promise<Position> {
+    try {
+      const [command, timeoutMs] = this.#prepare({ update: toUpdate(channel, ops, options) }, options);
+      // The browser's own close frame does not end the session, so the keys would stay for their lease.
+      if (command.update.ops.some((op) => op.ephemeral)) this.#stopUnload ??= this.#env.onUnload?.(() => void this.close());
+      return this.#writes.add(command, (options?.timeoutMs ?? undefined) === undefined ? undefined : timeoutMs);
+    } catch (error) {
+      return this.#writes.refuse(channel, error as HawserError);
+    }
   }
 
   /**
@@ -222,19 +248,35 @@ export class Hawser {
 
   /** Measures a round trip to the node, in milliseconds. Rejects at once when not connected. */
   async ping(options?: CallOptions): Promise<number> {
-    if (this.state !== "connected") throw new HawserError("disconnected", 1006, "not connected", true);
+    if (this.state !== "connected") throw notConnectedError();
     const sentAt = this.#env.now();
     await this.#calls.call({ ping: {} }, readTimeout(options?.timeoutMs, this.#settings.commandTimeoutMs), true);
     return this.#env.now() - sentAt;
   }
 
   async #call(command: Parameters<Calls["call"]>[0], options?: CallOptions): Promise<ServerMessage> {
-    return this.#calls.call(...this.#prepare(command, options));
+    const [prepared, timeoutMs] = this.#prepare(command, options);
+    const { tokens } = this.#connection;
+    const mark = tokens.mark();
+    const deadline = this.#env.now() + timeoutMs;
+    try {
+      return await this.#calls.call(prepared, timeoutMs);
+    } catch (error) {
+      // An rpc is not repeated, because its 403 can come from a backend that has already acted.
+      const channel = (command.publish ?? command.history ?? command.presence)?.channel;
+      if (!mark || !channel || (error as HawserError).code !== 403) throw error;
+      const retry = await new Promise<boolean>((resolve) => {
+        const stop = this.#env.after(deadline - this.#env.now(), () => resolve(false));
+        void tokens.renewAfterRefusal(mark, `call ${channel}`).then(resolve).finally(stop);
+      });
+      if (!retry || !this.session) throw error;
+      return this.#calls.call(prepared, Math.max(0, Math.round(deadline - this.#env.now())));
+    }
   }
 
   /** Checks the options of a call, and returns its command with the trace context, and its timeout. */
   #prepare<C extends Command>(command: C, options: CallOptions | undefined): [C, number] {
-    if (this.state === "closed" || this.state === "failed") throw closedError();
+    if (this.state === "closed" || this.state === "failed") throw toNotSent(closedError());
     const { traceparent, tracestate, timeoutMs } = readOptions("call options", options);
     const trace = { traceparent: readText("traceparent", traceparent), tracestate: readText("tracestate", tracestate) };
     return [{ ...trace, ...command }, readTimeout(timeoutMs, this.#settings.commandTimeoutMs)];

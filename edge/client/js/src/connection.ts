@@ -2,7 +2,7 @@ import { retryMs, backoffMs, type Wait } from "./backoff.js";
 import type { Calls } from "./calls.js";
 import type { Channels } from "./channels.js";
 import type { Environment, Stop } from "./environment.js";
-import { closedError, HawserError } from "./errors.js";
+import { closedError, HawserError, notConnectedError, toNotSent, usageError } from "./errors.js";
 import { Deferred } from "./events.js";
 import { Groups } from "./groups.js";
 import { blocksDelivery, Health } from "./health.js";
@@ -97,7 +97,8 @@ export class Connection {
     this.#health = new Health((now) => reports.degraded(now));
     this.#way = new Way(env, settings.WebSocket, (url) => this.#upgrade(url));
     this.#groups = new Groups(env, settings, this.#way);
-    this.#tokens = new Tokens(env, settings, (error) => reports.error(error));
+    this.#tokens = new Tokens(env, settings, (token) => this.#present(token), (error) => reports.error(error));
+    channels.tokens = this.#tokens;
   }
 
   get state(): State {
@@ -118,6 +119,24 @@ export class Connection {
 
   get health(): Health {
     return this.#health;
+  }
+
+  get tokens(): Tokens {
+    return this.#tokens;
+  }
+
+  async refreshToken(): Promise<void> {
+    if (!this.#tokens.renewable) throw usageError("refreshToken: the option token must be a function");
+    if (this.state === "suspended") this.#tokens.discard("refresh");
+    else if (this.state === "connected" || this.state === "connecting") await this.#tokens.renew();
+  }
+
+  async #present(token: string): Promise<number> {
+    if (this.state === "suspended") throw notConnectedError();
+    if (this.state === "closed" || this.state === "failed") throw toNotSent(closedError());
+    // During a move, the command waits for the new connection.
+    const { refreshed } = await this.#calls.call({ refresh: { token } }, this.#settings.commandTimeoutMs, !this.#held);
+    return refreshed?.expires_ms ?? 0;
   }
 
   connect(): Promise<void> {
@@ -279,6 +298,7 @@ export class Connection {
   #lost(loss: Loss, link: Link): void {
     // A login by cookie has run out: the application decides anew when we come back.
     if (loss.error.code === TOKEN_EXPIRED && this.#tokens.absent) loss = { ...loss, advice: "retry" };
+    if (loss.error.code === TOKEN_EXPIRED && link.welcomed && this.#tokens.unexpired) loss = { ...loss, demanded: true };
     if (link.unanswered) this.#dispatch({ type: "stray" });
     if (loss.error.code === RATE_LIMITED) this.#slower++;
     if (link === this.#link) {
@@ -330,10 +350,7 @@ export class Connection {
       if (this.#machine.moving) return;
       this.#dispatch({ type: "move", goal: { url: "", withinMs: FAILBACK_WITHIN_MS, round }, heir: false });
     });
-    this.#tokens.watch(connected.expires_ms ?? 0, async (token) => {
-      const { refreshed } = await this.#calls.call({ refresh: { token } }, this.#settings.commandTimeoutMs, true);
-      return refreshed?.expires_ms ?? 0;
-    });
+    this.#tokens.watch(connected.expires_ms ?? 0, this.#link!.token);
   }
 
   /** Subscriptions first: an application that published while offline wants to see it come back. */
@@ -378,6 +395,11 @@ export class Connection {
   #answered(message: ServerMessage, link: Link): void {
     const { id = 0, error } = message;
     if (error?.code !== 409 || !error.temporary || !this.#calls.repeat(id)) return this.#calls.answer(message);
+    this.abandon(link);
+  }
+
+  /** Handles the response that the session has a newer connection than `link`. */
+  abandon(link: Link): void {
     if (this.#held) return;
     if (link !== this.#link) return this.#calls.flush();
     // The move has failed here, but not for the server: the link is of no more use.

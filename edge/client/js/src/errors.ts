@@ -19,6 +19,8 @@ export type ErrorKind = "server" | "timeout" | "queue_full" | "disconnected" | "
 /** The one error class of this SDK. */
 export class HawserError extends Error {
   override readonly name = "HawserError";
+  /** True if the command was certainly not sent, so that repeating it cannot execute it twice. */
+  readonly notSent: boolean;
 
   constructor(
     readonly kind: ErrorKind,
@@ -27,10 +29,28 @@ export class HawserError extends Error {
     message: string,
     /** True: the same call may succeed later. */
     readonly temporary: boolean,
-    options?: ErrorOptions,
+    options?: { cause?: unknown; notSent?: boolean },
   ) {
     super(message, options);
+    this.notSent = options?.notSent ?? (kind === "usage" || kind === "queue_full");
   }
+}
+
+/** @internal Returns the error for a command that failed with `error` before it was sent. */
+export function toNotSent(error: HawserError): HawserError {
+  if (error.notSent) return error;
+  const message = error.kind === "timeout" ? `${error.message}; the command was not sent` : error.message;
+  return new HawserError(error.kind, error.code, message, error.temporary, { ...("cause" in error && { cause: error.cause }), notSent: true });
+}
+
+/** @internal The error of a call that does not wait for a connection. */
+export function notConnectedError(): HawserError {
+  return new HawserError("disconnected", 1006, "not connected", true, { notSent: true });
+}
+
+/** @internal */
+export function timeoutError(ms: number): HawserError {
+  return new HawserError("timeout", 504, `no response within ${ms} ms`, true);
 }
 
 /** The error of a call on a client that is closed. */

@@ -1,4 +1,4 @@
-import type { Filter, Handler, Hawser, HawserError, HistoryResult, Position, Publication, Subscription, SubscriptionState, SubscriptionToken } from "./hawser.js";
+import type { Filter, Gap, Handler, Hawser, HawserError, HistoryResult, Position, Publication, Recover, Subscription, SubscriptionState, SubscriptionToken } from "./hawser.js";
 
 /** The options of `useChannel` that define its subscription. */
 export interface FeedOptions {
@@ -6,6 +6,8 @@ export interface FeedOptions {
   readonly token?: SubscriptionToken | undefined;
   readonly latest?: boolean | undefined;
   readonly filter?: Filter | undefined;
+  readonly since?: Position | undefined;
+  readonly recover?: Recover | "latest" | undefined;
 }
 
 /** The values that `useChannel` shows. */
@@ -14,19 +16,21 @@ export interface Feed<T> {
   readonly state: SubscriptionState;
   readonly error?: HawserError;
   readonly history?: HistoryResult;
+  readonly gap?: Gap;
 }
 
 /**
  * Subscribes, and calls `show` with the newest `keep` publications and the state
  * after each change. It returns a function that unsubscribes. With `history`, a gap
- * starts a new subscription whose publications replace the list.
+ * starts a new subscription whose publications replace the list. Otherwise, the list is
+ * emptied when `recover` has finished, because the reloaded data includes its publications.
  *
  * @throws HawserError `usage` for an invalid option.
  */
 export function followChannel<T>(
   client: Hawser,
   channel: string,
-  { history, latest, filter, token }: FeedOptions,
+  { history, latest, filter, token, since, recover }: FeedOptions,
   keep: number,
   onPublication: Handler<T>,
   show: (feed: Feed<T>) => void,
@@ -36,6 +40,7 @@ export function followChannel<T>(
   let arrived: Publication<T>[] = []; // not shown yet
   let reloading = false; // `arrived` replaces `shown` when the subscription is active
   let heard: Position | undefined; // of the last call of onPublication
+  let gap: Gap | undefined;
   let scheduled = false;
   let stopped = false;
 
@@ -51,7 +56,7 @@ export function followChannel<T>(
       shown = [...shown, ...arrived].slice(-keep);
       arrived = [];
     }
-    show({ publications: shown, state, ...(error && { error }), ...(result && { history: result }) });
+    show({ publications: shown, state, ...(error && { error }), ...(result && { history: result }), ...(gap && { gap }) });
   };
   // One update serves a batch, so that a long history is not copied once per publication.
   const scheduleUpdate = (): void => {
@@ -69,9 +74,22 @@ export function followChannel<T>(
       if (heardBefore && heard?.incarnation === heardBefore.incarnation && heard.seq <= heardBefore.seq) heard = heardBefore;
       else onPublication(data, publication);
     };
-    const next: Subscription<T> = client.subscribe(channel, add, { history, filter, token, ...(latest ? { recover: "latest" } : history && { recover: reload }) });
+    const onGap = latest ? "latest" : typeof recover === "function" ? recoverAndRestart : recover || (history ? reload : undefined);
+    const next: Subscription<T> = client.subscribe(channel, add, { history, filter, token, since, recover: onGap });
     next.on("state", scheduleUpdate);
+    next.on("gap", (reported) => {
+      gap = reported;
+      scheduleUpdate();
+    });
     return next;
+  };
+  const recoverAndRestart: Recover = async (reported) => {
+    await (recover as Recover)(reported);
+    if (stopped) return;
+    if (history) return reload();
+    shown = [];
+    arrived = [];
+    scheduleUpdate();
   };
   const reload = (): void => {
     const former = subscription;

@@ -49,12 +49,19 @@ export class Link {
   readonly made: WebSocketConstructor;
   /** How fast commands may go out; there from the welcome on. */
   pace!: Pace;
+  /** The token with which the link connects. */
+  readonly token: string | undefined;
+  /** The user that the server has accepted. */
+  user = "";
+  /** True if the node recognizes a repeated update. */
+  numbersUpdates = false;
   readonly #env: Environment;
   readonly #owner: LinkOwner;
   readonly #socket: WebSocketLike;
   readonly #maxBufferedBytes: number;
   readonly #slower: number;
   readonly #login: RpcLogin | undefined;
+  readonly #json: Settings["json"];
   #early: ServerMessage[] | undefined; // connected and what follows it, while the login is pending
   #maxBytes = 0; // of a message; 0: the server does not say
   #out: string[] = []; // commands of this turn; emptied by the microtask that the first one starts
@@ -81,11 +88,13 @@ export class Link {
   constructor(env: Environment, settings: Settings, made: WebSocketConstructor, url: string, hello: Connect, slower: number, owner: LinkOwner) {
     this.url = url;
     this.made = made;
+    this.token = hello.token;
     this.#env = env;
     this.#owner = owner;
     this.#maxBufferedBytes = settings.maxBufferedBytes;
     this.#slower = slower;
     this.#login = settings.login;
+    this.#json = settings.json;
     const socket = (this.#socket = new made(url, [SUBPROTOCOL]));
     socket.onopen = () => {
       this.#opened = true;
@@ -196,7 +205,7 @@ export class Link {
     this.#readAt = this.#env.now();
     let messages: ServerMessage[];
     try {
-      messages = decode(data);
+      messages = decode(data, this.#json);
     } catch (cause) {
       const error = new HawserError("disconnected", 1002, "the server sent a message that is not valid hawser.v1.json", true, { cause });
       this.#drop(lossOf(error));
@@ -246,6 +255,8 @@ export class Link {
     this.#pingMs = connected.ping_ms || PING_MS;
     this.#pongMs = connected.pong_ms || PONG_MS;
     this.#maxBytes = connected.limits?.message_bytes ?? 0;
+    this.user = connected.user ?? "";
+    this.numbersUpdates = !!connected.limits?.numbered_updates;
     this.pace = new Pace(this.#env, connected.limits, this.#slower);
     this.#watch();
     this.#owner.welcomed(connected);

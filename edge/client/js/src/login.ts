@@ -1,5 +1,5 @@
 import type { Hawser, HawserError, TokenReason, TokenSource } from "./hawser.js";
-import { fromPayload } from "./wire.js";
+import { readClaims } from "./jwt.js";
 
 /** How long a token function may take to show who the user is, in ms. */
 const CHECK_TIMEOUT_MS = 10_000;
@@ -85,9 +85,7 @@ export class Login {
 function userOf(token: string | null | undefined): User {
   try {
     if (!token?.trim()) return "";
-    const bytes = fromPayload({ data_base64: token.split(".")[1]!.replace(/-/g, "+").replace(/_/g, "/") }) as Uint8Array;
-    const claims = JSON.parse(Array.from(bytes, (byte) => String.fromCharCode(byte)).join("")) as { sub?: unknown };
-    return String(claims.sub);
+    return String(readClaims(token)!["sub"]);
   } catch {
     return undefined; // the node rejects such a token
   }

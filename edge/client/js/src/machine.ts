@@ -175,7 +175,7 @@ function lost(machine: Machine, loss: Loss, rules: Rules): Step {
   const effects = givingUp(machine);
   if (state === "connected") effects.push({ do: "detach" });
   if (loss.advice === "token") {
-    refusals++;
+    refusals = loss.demanded ? 0 : refusals + 1;
     effects.push({ do: "discard_token" });
   }
   const hopeless = loss.advice === "token" && (!rules.renewable || refusals >= rules.maxTokenRefusals);

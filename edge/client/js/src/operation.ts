@@ -10,18 +10,33 @@ export interface KeyOptions {
   ephemeral?: boolean | undefined;
 }
 
-/** A change to one key of a state channel. */
+/** A JSON merge patch for a value of type `T`. Every member is optional, and `null` removes a member. */
+export type Patch<T> = object & { [K in keyof T]?: MemberPatch<T[K]> | null | undefined };
+
+type MemberPatch<T> = T extends readonly unknown[] ? T : T extends object ? Patch<T> : T;
+
+/** The conditions of an update. If a condition is present but undefined, the update fails with code 400. */
+export interface Conditions {
+  /** Makes the update fail with code 409 if any key has changed since this position. */
+  ifPosition?: Position | undefined;
+  /** Makes an update of one key fail with code 409 if that key has changed since this version. With 0, the key must not exist. */
+  ifVersion?: number | undefined;
+}
+
+/** A change to one key of a state channel. `check` changes nothing, and works like the option `ifVersion`. */
 export type Operation<T = unknown> =
   | ({ op: "set"; key: string; data: T } & KeyOptions)
-  | { op: "patch"; key: string; data: object; ttlMs?: number | undefined }
+  | { op: "patch"; key: string; data: Patch<T>; ttlMs?: number | undefined }
+  | { op: "increment"; key: string; data: number | bigint; ttlMs?: number | undefined }
+  | { op: "check"; key: string; version: number }
   | { op: "append"; key: string; text: string; offset?: number | undefined; fence?: number | undefined; cancellable?: boolean | undefined; ttlMs?: number | undefined }
-  | { op: "end"; key: string; status?: "done" | "cancelled" | undefined; offset?: number | undefined; fence?: number | undefined }
+  | { op: "end"; key: string; status?: "done" | "cancelled" | undefined; failed?: boolean | undefined; offset?: number | undefined; fence?: number | undefined }
   | { op: "delete"; key: string };
 
-const MEMBERS = ["op", "key", "data", "text", "offset", "fence", "status", "ttlMs", "ephemeral", "cancellable"];
+const MEMBERS = ["op", "key", "data", "text", "offset", "fence", "status", "ttlMs", "ephemeral", "cancellable", "failed", "version"];
 
 /** `SharedState.set` passes its options on, so they include those of a key. */
-const OPTIONS = ["ifPosition", "timeoutMs", "traceparent", "tracestate", "ttlMs", "ephemeral"];
+const OPTIONS = ["ifPosition", "ifVersion", "timeoutMs", "traceparent", "tracestate", "ttlMs", "ephemeral"];
 
 /** @internal Rejects unknown members, because a misspelled condition or expiry must not be ignored. */
 export function checkMembers(name: string, value: object | undefined, known: readonly string[]): void {
@@ -35,20 +50,27 @@ export function checkMembers(name: string, value: object | undefined, known: rea
  *
  * @throws HawserError `usage` for an invalid argument.
  */
-export function toUpdate(channel: string, ops: readonly Operation[], options: { ifPosition?: Position | undefined } | undefined): Update {
+export function toUpdate(channel: string, ops: readonly Operation[], options: Conditions | undefined): Update {
   checkName("update", "channel", channel);
   if (!Array.isArray(ops)) throw invalidValue("update: the operations", "an array", ops);
   checkMembers("update: the options", options, OPTIONS);
   const position = readPosition("ifPosition", options?.ifPosition);
   if (!position && options && "ifPosition" in options) throw usageError("ifPosition is not a position yet: wait until the state is ready, or omit the option");
-  return { channel, ops: Array.from(ops, toWireOperation), ...(position && { if_position: position }) };
+  const wire = Array.from(ops, toWireOperation);
+  if (options && "ifVersion" in options) {
+    if (new Set(wire.map(({ key }) => key)).size !== 1) throw usageError("ifVersion applies to an update of one key: for several keys, add check operations");
+    wire.unshift({ op: "check", key: wire[0]!.key, version: readCount("ifVersion", options.ifVersion) });
+  }
+  return { channel, ops: wire, ...(position && { if_position: position }) };
 }
 
 function toWireOperation(operation: unknown): WireOperation {
   if (typeOf(operation) !== "Object") throw invalidValue("update: an operation", "an object", operation);
   checkMembers("update: an operation", operation as object, MEMBERS);
-  const { op, key, data, text, offset, fence, status, ttlMs, ephemeral, cancellable } = operation as Record<string, unknown>;
+  const { op, key, data, text, offset, fence, status, ttlMs, ephemeral, cancellable, failed, version } = operation as Record<string, unknown>;
   checkData(data);
+  if (op === "increment" && typeof data !== "bigint" && !Number.isFinite(data)) throw invalidValue("increment: the amount", "a finite number", data);
+  if (op !== "check" && isPresent(version)) throw usageError("update: only a check operation has a version");
   if (data instanceof ArrayBuffer || ArrayBuffer.isView(data)) throw invalidValue("data", "a JSON value", data);
   return {
     op: readString("op", op),
@@ -61,6 +83,8 @@ function toWireOperation(operation: unknown): WireOperation {
     ...(isPresent(ttlMs) && { ttl_ms: readCount("ttlMs", ttlMs) }),
     ...(!!ephemeral && { ephemeral: true }),
     ...(!!cancellable && { cancellable: true }),
+    ...(!!failed && { failed: true }),
+    ...(op === "check" && { version: readCount("version", version) }),
   };
 }
 

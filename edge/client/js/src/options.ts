@@ -1,9 +1,10 @@
 import { usageError } from "./errors.js";
+import type { Json } from "./json.js";
 import { addressOf } from "./place.js";
 import type { Recover } from "./recovery.js";
 import type { RpcLogin } from "./rpclogin.js";
 import type { Handler, Subscription } from "./subscription.js";
-import { checkFunction, checkName, describe, invalidValue, readOptions } from "./values.js";
+import { checkFunction, checkJson, checkName, describe, invalidValue, readOptions } from "./values.js";
 import { byteLength } from "./wire.js";
 
 /** Why a token is asked for: the first one, before the old one expires, or because hawser refused the old one. */
@@ -118,10 +119,12 @@ export interface Options {
    * the foreground, a lost connection is retried soon and another one checked.
    */
   AppState?: AppStateLike | undefined;
+  /** Parses and encodes application data in place of the built-in `JSON`, for example to keep integers above 2⁵³ exact. */
+  json?: Json | undefined;
 }
 
 /** Options with every default filled in. */
-export type Settings = { [K in Exclude<keyof Options, "url" | "failoverUrls" | "token" | "login" | "recover" | "accept" | "AppState">]-?: Exclude<Options[K], undefined> } & {
+export type Settings = { [K in Exclude<keyof Options, "url" | "failoverUrls" | "token" | "login" | "recover" | "accept" | "AppState" | "json">]-?: Exclude<Options[K], undefined> } & {
   /** All of `url`, absolute; at least one. */
   readonly urls: readonly string[];
   /** `urls`, followed by the groups of `failoverUrls`. */
@@ -131,6 +134,7 @@ export type Settings = { [K in Exclude<keyof Options, "url" | "failoverUrls" | "
   readonly recover: Recover | undefined;
   readonly accept: Options["accept"];
   readonly AppState: AppStateLike | undefined;
+  json: Json | undefined;
 };
 
 /** Version of this SDK; a test holds it equal to package.json's. */
@@ -221,6 +225,7 @@ function check(settings: Settings): void {
   }
   if ((settings.recover as unknown) !== "latest") checkFunction("recover", settings.recover);
   if (settings.login) checkName("login", "method", settings.login.method);
+  checkJson(settings.json);
   checkFunction("accept", settings.accept);
   if (settings.AppState && typeof settings.AppState.addEventListener !== "function") throw invalidValue("AppState", "the AppState of React Native", settings.AppState);
   if (settings.backoffMaxMs < settings.backoffMinMs) {

@@ -68,10 +68,10 @@ export class Pace {
     this.#run();
   }
 
-  /** Takes the place of an application's command. False: it has to wait for `more`. */
-  take(): boolean {
+  /** Takes the place of an application's command. False: it has to wait for `more`. `reserve` is the share of the burst that must remain. */
+  take(reserve = 0): boolean {
     this.#refill();
-    if (this.#strict && this.#level < 1) {
+    if (this.#strict && this.#level < 1 + reserve * (this.#burst - 1)) {
       this.#tickSoon();
       return false;
     }

@@ -1,4 +1,5 @@
 import type { Announcer } from "./events.js";
+import { isEqual } from "./json.js";
 import type { Claims, Presence as WirePresence, WireMember } from "./wire.js";
 
 /** One session that is subscribed to a channel. */
@@ -79,7 +80,7 @@ export class Roll {
 
   #joined(member: Member, all: readonly Ears[]): void {
     const known = this.#members.get(member.session);
-    if (JSON.stringify(known) === JSON.stringify(member)) return;
+    if (isEqual(known, member)) return;
     this.#members.set(member.session, member);
     this.#tell(all, known ? "change" : "join", member);
   }

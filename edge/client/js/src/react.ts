@@ -6,16 +6,19 @@ import {
   HawserError,
   type Degraded,
   type Filter,
+  type Gap,
   type Handler,
   type HistoryResult,
   type KeyOptions,
   type Member,
   type Operation,
   type Options,
+  type Patch,
   type Position,
   type Publication,
   type Published,
   type PublishOptions,
+  type Recover,
   type Session,
   type State,
   type Status,
@@ -23,6 +26,7 @@ import {
   type SubscriptionState,
   type SubscriptionToken,
   type UpdateOptions,
+  type WatchOptions,
   type WebSocketConstructor,
 } from "./hawser.js";
 import { followChannel, type Feed } from "./feed.js";
@@ -149,7 +153,7 @@ export interface Connection {
   readonly state: State;
   /** When `suspended`: milliseconds from that moment to the next try. */
   readonly retryInMs?: number;
-  /** Why it, or a try at one, ended. */
+  /** The reason why the connection, or the last attempt to connect, ended. */
   readonly error?: HawserError;
   readonly session?: Session;
   /** The priority group after a failover. It is absent while the client uses `url`. */
@@ -185,12 +189,12 @@ export interface AccessOptions {
   token?: SubscriptionToken | undefined;
 }
 
-/** Returns a string token unchanged. For a function, it returns a stable function that calls the latest one. */
-function useToken(token: SubscriptionToken | undefined): SubscriptionToken | undefined {
-  const latest = useRef(token);
-  if (typeof token === "function") latest.current = token;
-  const stable = useCallback((channel: string) => (latest.current as Exclude<SubscriptionToken, string>)(channel), []);
-  return typeof token === "function" ? stable : token;
+/** For a function, returns a stable function that calls the latest one. It returns any other value unchanged. */
+function useLatest<T>(value: T): T {
+  const latest = useRef(value);
+  if (typeof value === "function") latest.current = value;
+  const stable = useCallback((argument: unknown) => (latest.current as (argument: unknown) => unknown)(argument), []);
+  return typeof value === "function" ? (stable as T) : value;
 }
 
 /** Options of `useChannel`. */
@@ -201,6 +205,10 @@ export interface ChannelOptions<T = unknown> extends AccessOptions {
   latest?: boolean | undefined;
   /** Shows only publications whose tags match. Each component may have its own filter. */
   filter?: Filter | undefined;
+  /** Starts after this position, such as the position of a database snapshot. It cannot be combined with `history`. */
+  since?: Position | undefined;
+  /** Reloads your data after a gap. Later publications wait for its promise, and then start a new list. Passing a new function does not restart the subscription. */
+  recover?: Recover | "latest" | undefined;
   /** How many publications are kept, the newest. Default 100, or `history` where that is more; 1 with `latest`. */
   keep?: number | undefined;
   /** Called for each that comes, as well. */
@@ -217,6 +225,8 @@ export interface Channel<T = unknown> {
   readonly error?: HawserError;
   /** The outcome of the option `history`, once its publications have arrived. */
   readonly history?: HistoryResult;
+  /** The most recent gap, if publications may have been missed. Each gap is a new object. */
+  readonly gap?: Gap;
   /** Publishes to this channel, as `Hawser.publish` does. */
   readonly publish: <R extends Published | void = Published>(data: unknown, options?: PublishOptions) => Promise<R>;
 }
@@ -234,11 +244,12 @@ export interface Channel<T = unknown> {
 export function useChannel<T = unknown>(channel: string | null | undefined, options?: ChannelOptions<T>): Channel<T> {
   const scope = useScope();
   const { client } = scope;
-  const { history, latest, filter, keep, onPublication } = options ?? {};
+  const { history, latest, filter, keep, since, onPublication } = options ?? {};
+  const recover = useLatest(options?.recover);
   const hear = useRef(onPublication);
   useEffect(() => void (hear.current = onPublication));
-  const token = useToken(options?.token);
-  const wanted = { history, token, latest: !!latest, filter, keep, onPublication: typeof onPublication === "function" ? undefined : onPublication || undefined };
+  const token = useLatest(options?.token);
+  const wanted = { history, token, latest: !!latest || recover === "latest", filter, keep, since, recover, onPublication: typeof onPublication === "function" ? undefined : onPublication || undefined };
   const store = useMemo(() => feedOf<T>(scope, channel, wanted, (...heard) => hear.current && hear.current(...heard)), [scope, keyOf({ channel, ...wanted })]);
   const feed = useStore(store);
   const publish = useCallback<Channel["publish"]>(
@@ -278,7 +289,7 @@ export interface PresenceOptions extends AccessOptions {
 /** The members of a channel, each session once: this one too, while a component has it. Empty where the channel keeps no presence. */
 export function usePresence(channel: string | null | undefined, options?: PresenceOptions): Members {
   const scope = useScope();
-  const token = useToken(options?.token);
+  const token = useLatest(options?.token);
   const own = useRef<OwnMember>({}).current;
   useEffect(() => {
     if (own.data === options?.member) return;
@@ -327,10 +338,18 @@ function membersOf({ client, error }: Scope, channel: string | null | undefined,
   });
 }
 
+/** Options of `useSharedState`. */
+export interface SharedStateOptions extends AccessOptions {
+  /** If false, `entries` shows a write only after the server has confirmed it. The default is true. */
+  optimistic?: boolean | undefined;
+}
+
 /** The result of `useSharedState`. Its write functions work like the methods of `SharedState`. */
 export interface SharedStateResult<T = unknown> extends View<T> {
   readonly set: (key: string, value: T, options?: KeyOptions & UpdateOptions) => Promise<Position>;
-  readonly patch: (key: string, patch: object, options?: Pick<KeyOptions, "ttlMs"> & UpdateOptions) => Promise<Position>;
+  readonly patch: (key: string, patch: Patch<T>, options?: Pick<KeyOptions, "ttlMs"> & UpdateOptions) => Promise<Position>;
+  /** Adds to a number. The default amount is 1. */
+  readonly increment: (key: string, amount?: number | bigint, options?: Pick<KeyOptions, "ttlMs"> & UpdateOptions) => Promise<Position>;
   /** Deletes a key. */
   readonly remove: (key: string, options?: UpdateOptions) => Promise<Position>;
   readonly update: (ops: readonly Operation<T>[], options?: UpdateOptions) => Promise<Position>;
@@ -338,19 +357,21 @@ export interface SharedStateResult<T = unknown> extends View<T> {
 
 /**
  * Returns the current keys of a state channel, and functions that change them. If `channel` is null,
- * the hook does not subscribe.
+ * the hook does not subscribe. A write appears in `entries` at once. If it fails, it is rolled back and
+ * reported as `writeError`.
  *
  * @example
  * const { entries, set } = useSharedState<{ title: string }>("state:board.1");
  */
-export function useSharedState<T = unknown>(channel: string | null | undefined, options?: AccessOptions): SharedStateResult<T> {
+export function useSharedState<T = unknown>(channel: string | null | undefined, options?: SharedStateOptions): SharedStateResult<T> {
   const client = useHawser();
-  const view = useView<T>(channel, undefined, options);
+  const view = useView<T>(channel, undefined, options, options?.optimistic ?? true);
   const writes = useMemo((): Omit<SharedStateResult<T>, keyof View<T>> => {
     const update: SharedStateResult<T>["update"] = (ops, options) => client.update(channel ?? "", ops, options);
     return {
       set: (key, data, options) => update([{ op: "set", key, data, ttlMs: options?.ttlMs, ephemeral: options?.ephemeral }], options),
       patch: (key, data, options) => update([{ op: "patch", key, data, ttlMs: options?.ttlMs }], options),
+      increment: (key, data = 1, options) => update([{ op: "increment", key, data, ttlMs: options?.ttlMs }], options),
       remove: (key, options) => update([{ op: "delete", key }], options),
       update,
     };
@@ -364,6 +385,8 @@ export interface Answer extends Pick<View<string>, "state" | "error"> {
   readonly text: string;
   /** Undefined until the backend has started the answer. */
   readonly status: Status | undefined;
+  /** True if the status is `cancelled` because the backend failed, and not because a user stopped the answer. */
+  readonly failed: boolean;
   /** Asks the backend to stop. */
   readonly cancel: () => Promise<Position>;
 }
@@ -382,23 +405,24 @@ export function useAnswer(channel: string | null | undefined, key: string | null
   return useMemo(() => {
     const { entries, state, error } = view;
     const entry = entries.get(key ?? "");
-    return { text: typeof entry?.value === "string" ? entry.value : "", status: entry?.status, state, ...(error && { error }), cancel };
+    return { text: typeof entry?.value === "string" ? entry.value : "", status: entry?.status, failed: !!entry?.failed, state, ...(error && { error }), cancel };
   }, [view, key, cancel]);
 }
 
-function useView<T>(channel: string | null | undefined, key: string | undefined, options: AccessOptions | undefined): View<T> {
+function useView<T>(channel: string | null | undefined, key: string | undefined, options: AccessOptions | undefined, optimistic = false): View<T> {
   const scope = useScope();
-  const token = useToken(options?.token);
-  return useStore(useMemo(() => viewOf<T>(scope, channel, key, token), [scope, keyOf({ channel, key }), token]));
+  const token = useLatest(options?.token);
+  return useStore(useMemo(() => viewOf<T>(scope, channel, key, { token, optimistic }), [scope, keyOf({ channel, key }), token, !optimistic]));
 }
 
-function viewOf<T>({ client, error }: Scope, channel: string | null | undefined, key: string | undefined, token: SubscriptionToken | undefined): Store<View<T>> {
-  return new Store<View<T>>({ entries: new Map(), state: "pending" }, (set) => {
+function viewOf<T>({ client, error }: Scope, channel: string | null | undefined, key: string | undefined, options: WatchOptions): Store<View<T>> {
+  const empty: View<T> = { entries: new Map(), confirmed: new Map(), pending: 0, state: "pending" };
+  return new Store<View<T>>(empty, (set) => {
     try {
       if (error) throw error;
-      return channel ? followState(client, channel, key, token, set) : () => {};
+      return channel ? followState(client, channel, key, options, set) : () => {};
     } catch (cause) {
-      set({ entries: new Map(), state: "ended", error: toHawserError(cause) });
+      set({ ...empty, state: "ended", error: toHawserError(cause) });
       return () => {};
     }
   });

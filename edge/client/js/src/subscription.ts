@@ -8,6 +8,7 @@ import { encodeMember } from "./member.js";
 import type { SubscriptionToken } from "./permit.js";
 import { Recovery, type Gap, type Recover } from "./recovery.js";
 import type { Attendance, Ears, Member } from "./presence.js";
+import { allowProxies } from "./proxies.js";
 import { checkFunction, describe } from "./values.js";
 import { fromPayload, isSameStream, type Claims, type Filter, type Position, type Tags, type WirePublication } from "./wire.js";
 
@@ -135,6 +136,8 @@ export function checkSubscribeOptions(handler: unknown, { history, since, recove
 
 export interface SubscriptionEvents {
   state: SubscriptionChange;
+  /** Publications for this subscription may be missing. */
+  gap: Gap;
 }
 
 /** One handler on one channel. It survives reconnects. `Hawser.subscribe` makes it. */
@@ -180,6 +183,7 @@ export class Subscription<T = unknown> {
     leave: (subscription: Subscription<T>, error?: HawserError) => void,
     setMember: (json: string) => void,
   ) {
+    allowProxies(this, Subscription);
     this.channel = channel;
     this.#handler = handler || (() => {});
     this.reads = handler !== null;
@@ -231,7 +235,7 @@ export class Subscription<T = unknown> {
     return this.#ready.promise;
   }
 
-  /** Hears every change of state; the result stops that. */
+  /** Adds a listener for changes of state or for gaps, and returns a function that removes it. */
   on<K extends keyof SubscriptionEvents>(name: K, listener: (detail: SubscriptionEvents[K]) => void): Stop {
     return this.#events.on(name, listener);
   }
@@ -301,6 +305,7 @@ export class Subscription<T = unknown> {
   /** @internal */
   lose(gap: Gap): void {
     this.cursor = gap.from;
+    this.#events.emit("gap", gap);
     this.#announcer.announce(() => this.#state !== "ended" && this.#recovery.lose(gap));
   }
 

@@ -1,10 +1,21 @@
 import type { Environment, Stop } from "./environment.js";
 import { HawserError, usageError } from "./errors.js";
+import { lifetimeMs } from "./jwt.js";
 import type { Settings, TokenReason } from "./options.js";
 import { describe } from "./values.js";
 
 /** Presents a token on a live connection; resolves with its life in ms, 0 for unlimited. */
 export type Present = (token: string) => Promise<number>;
+
+/** The state of the token when a command was made. */
+export interface TokenMark {
+  readonly token: string | undefined;
+  readonly renewals: number;
+}
+
+/** The same refusal causes at most MAX_RENEWALS calls of the token function in RENEWAL_WINDOW_MS. */
+const MAX_RENEWALS = 3;
+const RENEWAL_WINDOW_MS = 10_000;
 
 /** A refresh that failed is tried again at half the time left, until less than this is left, in ms. */
 const LAST_REFRESH_MS = 1_000;
@@ -24,9 +35,16 @@ export class Tokens {
   #life = 0; // fences a token that was asked for before the last discard
   #watch = 0; // fences answers of an earlier watch
   #stopTimer: Stop = () => {};
+  readonly #present: Present;
+  #accepted: string | undefined; // the token of the current connection
+  #renewals = 0; // the number of renewals that have started
+  #renewal: Promise<void> = Promise.resolve(); // the newest renewal
+  #queued = false; // the newest renewal has not started
+  #refusals = { since: -Infinity, counts: new Map<string, number>() };
 
-  constructor(env: Environment, settings: Settings, report: (error: HawserError) => void) {
+  constructor(env: Environment, settings: Settings, present: Present, report: (error: HawserError) => void) {
     this.#env = env;
+    this.#present = present;
     this.#settings = settings;
     this.#report = report;
   }
@@ -39,6 +57,11 @@ export class Tokens {
   /** Whether the client has none: then the application knows it by its cookie. */
   get absent(): boolean {
     return !this.#settings.token;
+  }
+
+  /** True if the accepted token has an expiry that is not imminent. */
+  get unexpired(): boolean {
+    return this.#expiresAt !== Infinity && this.#expiresAt - this.#env.now() > LAST_REFRESH_MS;
   }
 
   /** The token to connect with: the one kept, or a new one; undefined where the client has none. */
@@ -60,12 +83,51 @@ export class Tokens {
   }
 
   /** The token was accepted and lives for `lifeMs` (0: for ever): refreshes it in time. */
-  watch(lifeMs: number, present: Present): void {
+  watch(lifeMs: number, accepted: string | undefined): void {
     this.pause();
+    this.#accepted = accepted;
     this.#expiresAt = lifeMs > 0 ? this.#env.now() + lifeMs : Infinity;
     // Somewhere in 70 to 85 % of its life: early enough for a few tries, and
     // spread, as a crowd may hold tokens of one instant.
-    if (lifeMs > 0 && this.renewable) this.#schedule(lifeMs * (0.7 + 0.15 * this.#env.random()), present);
+    if (lifeMs > 0 && this.renewable) this.#schedule(lifetimeMs(accepted, lifeMs) * (0.7 + 0.15 * this.#env.random()));
+    // The token was replaced while this connection was being opened.
+    if (this.renewable && this.#token !== undefined && (this.#token || undefined) !== accepted) this.renew().catch(this.#report);
+  }
+
+  /** Fetches a token and presents it. Renewals run one at a time, and callers share a renewal that has not started. */
+  renew(): Promise<void> {
+    if (this.#queued) return this.#renewal;
+    this.#queued = true;
+    const start = (): Promise<void> => {
+      this.#queued = false;
+      this.#renewals++;
+      return this.#replace();
+    };
+    return (this.#renewal = this.#renewal.then(start, start));
+  }
+
+  /** Returns the argument for `renewAfterRefusal`, or undefined if the token cannot be replaced. */
+  mark(): TokenMark | undefined {
+    return this.renewable ? { token: this.#accepted, renewals: this.#renewals } : undefined;
+  }
+
+  /** Gets a token that is newer than a command that failed with 403, and reports whether the command should be repeated. */
+  async renewAfterRefusal(mark: TokenMark, command: string): Promise<boolean> {
+    try {
+      if (this.#queued || this.#renewals > mark.renewals) await this.#renewal;
+      else if (this.#countRefusal(command) <= MAX_RENEWALS) await this.renew();
+    } catch (error) {
+      if ((error as HawserError).kind === "disconnected") return true; // the next connection has a new token
+    }
+    return this.#accepted !== mark.token;
+  }
+
+  #countRefusal(command: string): number {
+    const now = this.#env.now();
+    if (now - this.#refusals.since >= RENEWAL_WINDOW_MS) this.#refusals = { since: now, counts: new Map() };
+    const count = (this.#refusals.counts.get(command) ?? 0) + 1;
+    this.#refusals.counts.set(command, count);
+    return count;
   }
 
   /** The connection is gone: no refresh until the next watch. */
@@ -74,29 +136,34 @@ export class Tokens {
     this.#stopTimer();
   }
 
-  #schedule(ms: number, present: Present): void {
+  #schedule(ms: number): void {
     const watch = this.#watch;
-    this.#stopTimer = this.#env.after(Math.round(ms), () => void this.#refresh(watch, present));
+    this.#stopTimer = this.#env.after(Math.round(ms), () => {
+      this.renew().catch((error: HawserError) => watch === this.#watch && this.#retryRefresh(error));
+    });
   }
 
-  async #refresh(watch: number, present: Present): Promise<void> {
+  async #replace(): Promise<void> {
+    const life = this.#life;
+    const token = await this.#ask("refresh");
+    if (life !== this.#life) return; // the next connection fetches its own token
+    if (!token) throw tokenError("returned no token");
     try {
-      const token = await this.#ask("refresh");
-      if (watch !== this.#watch) return;
-      const lifeMs = await present(token!);
-      if (watch !== this.#watch) return;
+      const lifeMs = await this.#present(token);
+      if (life !== this.#life) return;
       this.#token = token;
-      this.watch(lifeMs, present);
+      this.watch(lifeMs, token);
     } catch (error) {
-      if (watch === this.#watch) this.#retryRefresh(error as HawserError, present);
+      if (life === this.#life && (error as HawserError).kind === "disconnected") this.discard("refresh");
+      throw error;
     }
   }
 
-  #retryRefresh(error: HawserError, present: Present): void {
+  #retryRefresh(error: HawserError): void {
     this.#report(error);
     const leftMs = this.#expiresAt - this.#env.now();
     // A no that is final, or too late: the server closes with token_expired.
-    if (error.temporary && leftMs > LAST_REFRESH_MS) this.#schedule(leftMs / 2, present);
+    if (error.temporary && leftMs > LAST_REFRESH_MS) this.#schedule(leftMs / 2);
   }
 
   #ask(reason: TokenReason): Promise<string | undefined> {

@@ -2,6 +2,7 @@
 // command is sent, because a node may close the connection if a member has the
 // wrong type. Every check throws a HawserError of kind `usage`.
 import { usageError } from "./errors.js";
+import type { Json } from "./json.js";
 import { byteLength, type Position } from "./wire.js";
 
 /** The longest incarnation that a node accepts, in bytes. */
@@ -50,6 +51,12 @@ export function checkFunction(name: string, value: unknown): void {
   if (value && typeof value !== "function") throw invalidValue(name, "a function", value);
 }
 
+/** Checks the option `json`. */
+export function checkJson(json: Json | undefined): void {
+  if (json && typeof json.parse !== "function") throw invalidValue("json", "an object with the functions parse and stringify", json);
+  checkFunction("json.stringify", json?.stringify);
+}
+
 /** Returns an optional object of options, or an empty object if it is absent. */
 export function readOptions<T extends object>(name: string, value: T | null | undefined): Partial<T> {
   if (value && typeOf(value) !== "Object") throw invalidValue(name, "an object", value);
@@ -84,10 +91,10 @@ export function checkData(data: unknown): void {
 }
 
 /** Encodes a command as JSON. It rejects cyclic data, BigInt, and data that is nested too deeply. */
-export function encodeCommand(command: object): string {
+export function encodeCommand(command: object, json?: Json): string {
   let text: string;
   try {
-    text = JSON.stringify(command);
+    text = json?.stringify ? json.stringify(command)! : JSON.stringify(command);
   } catch (cause) {
     throw usageError(`the data cannot be encoded as JSON: ${describe(cause)}`, cause);
   }

@@ -1,10 +1,16 @@
-import type { Entry, Hawser, HawserError, Position, SharedState, SubscriptionState, SubscriptionToken } from "./hawser.js";
+import type { Entry, Hawser, HawserError, Position, SharedState, SubscriptionState, WatchOptions } from "./hawser.js";
 
 /** The values that the hooks for state channels show. */
 export interface View<T> {
   /** The keys. Each change produces a new map, in which unchanged entries keep their identity. */
   readonly entries: ReadonlyMap<string, Entry<T>>;
-  /** The position of `entries`, for use as `ifPosition`. */
+  /** The keys as the server has sent them, without pending writes. */
+  readonly confirmed: ReadonlyMap<string, Entry<T>>;
+  /** The number of this client's writes that are not stored yet. Writes to ephemeral keys do not count. */
+  readonly pending: number;
+  /** The error of the last write that failed, until a write that was made after the failure is stored. */
+  readonly writeError?: HawserError;
+  /** The position of `confirmed`, for use as `ifPosition`. */
   readonly position?: Position;
   /** `active` while `entries` is current. */
   readonly state: SubscriptionState;
@@ -18,23 +24,32 @@ export interface View<T> {
  *
  * @throws HawserError `usage` for an invalid argument.
  */
-export function followState<T>(client: Hawser, channel: string, key: string | undefined, token: SubscriptionToken | undefined, show: (view: View<T>) => void): () => void {
+export function followState<T>(client: Hawser, channel: string, key: string | undefined, options: WatchOptions, show: (view: View<T>) => void): () => void {
   let scheduled = false;
   let stopped = false;
+  let shown: View<T> | undefined;
+  // An unchanged map keeps its identity, so that a change of `pending` does not run the effects that depend on the map.
+  const copy = (from: View<T>["entries"], previous: View<T>["entries"] | undefined): View<T>["entries"] => {
+    const entries = key === undefined ? [...from] : from.has(key) ? [[key, from.get(key)!] as const] : [];
+    return previous?.size === entries.length && entries.every(([name, entry]) => previous.get(name) === entry) ? previous : new Map(entries);
+  };
   const update = (): void => {
     scheduled = false;
     if (stopped) return;
-    const { position, state, error } = shared;
-    const entry = key === undefined ? undefined : shared.entries.get(key);
-    const entries = new Map(key === undefined ? shared.entries : entry && [[key, entry]]);
-    show({ entries, state, ...(position && { position }), ...(error && { error }) });
+    const { position, state, error, pending, writeError } = shared;
+    const entries = copy(shared.entries, shown?.entries);
+    const confirmed = options.optimistic ? copy(shared.confirmed, shown?.confirmed) : entries;
+    const next: View<T> = { entries, confirmed, pending, state, ...(position && { position }), ...(error && { error }), ...(writeError && { writeError }) };
+    if (Object.keys({ ...shown, ...next }).some((name) => next[name as keyof View<T>] !== shown?.[name as keyof View<T>])) show((shown = next));
   };
   // One update serves a batch of changes, because it copies the map.
   const scheduleUpdate = (): void => {
     if (!scheduled) queueMicrotask(update);
     scheduled = true;
   };
-  const shared: SharedState<T> = client.watch<T>(channel, (_, keys) => (key === undefined || keys.includes(key)) && scheduleUpdate(), { token });
+  const shared: SharedState<T> = client.watch<T>(channel, (_, keys) => (key === undefined || keys.includes(key)) && scheduleUpdate(), options);
+  // React resets a controlled input, and moves its caret, unless the new value is there when the event handler returns.
+  if (key === undefined) shared.onWrites = (inCall) => (inCall ? update() : scheduleUpdate());
   shared.on("state", scheduleUpdate);
   update();
   return () => {

@@ -1,5 +1,6 @@
 // The subprotocol hawser.v1.json: one JSON object per text frame, or an array
 // of them. proto/client/v1/client.proto has the schema.
+import { parseMessage, type Json } from "./json.js";
 
 /** Sec-WebSocket-Protocol of this wire. */
 export const SUBPROTOCOL = "hawser.v1.json";
@@ -92,6 +93,9 @@ export interface WireOperation {
   ephemeral?: boolean;
   cancellable?: boolean;
   fence?: number;
+  failed?: boolean;
+  version?: number;
+  incarnation?: string;
   session?: string;
   user?: string;
 }
@@ -101,6 +105,10 @@ export interface Update {
   channel: string;
   ops: WireOperation[];
   if_position?: Position;
+  writer?: string;
+  number?: number;
+  after?: number;
+  retry_since?: WirePosition;
 }
 
 /** The contents of a state channel or changes to them, or one part of either. */
@@ -110,6 +118,8 @@ export interface StateMessage {
   seq?: number;
   snapshot?: boolean;
   ops?: WireOperation[];
+  /** The numbered updates that the state now includes, by the beginning of their writer's ID. */
+  applied?: { writer?: string; number?: number }[];
   more?: boolean;
 }
 
@@ -168,6 +178,7 @@ export interface WireLimits {
   channels?: number;
   commands_per_second?: number;
   command_burst?: number;
+  numbered_updates?: boolean;
 }
 
 /** Answers presence. Absent members are zero. */
@@ -299,8 +310,8 @@ export function byteLength(text: string): number {
  *
  * @throws Error when it is not an object or an array of objects.
  */
-export function decode(frame: unknown): ServerMessage[] {
-  const parsed: unknown = JSON.parse(frame as string);
+export function decode(frame: unknown, json?: Json): ServerMessage[] {
+  const parsed = parseMessage(frame as string, json);
   const messages = Array.isArray(parsed) ? parsed : [parsed];
   if (!messages.every((m) => typeof m === "object" && m !== null)) throw new TypeError("expected JSON objects");
   return messages;

@@ -14,7 +14,9 @@ async function serve(t: TestContext) {
   const server = createServer(async (request, response) => {
     const reply = (status: number, body: object) => response.writeHead(status).end(JSON.stringify(body));
     if (request.headers.authorization !== "Bearer k") return reply(401, { message: "unknown key" });
-    for (const { op, text = "", offset, status, fence } of ((await json(request)) as any).ops) {
+    const { ops } = (await json(request)) as any;
+    if (ops.some((op: object) => "failed" in op)) return reply(400, { message: "failed: unknown field" }); // like an older node
+    for (const { op, text = "", offset, status, fence } of ops) {
       if (fence < key.created) return reply(410, { message: 'key "k" was deleted or replaced' });
       else if (op === "end" && offset < key.text.length) return reply(409, { message: "wrong length" });
       else if (op === "end") key.status = status;
@@ -31,7 +33,7 @@ async function serve(t: TestContext) {
   await once(server, "listening");
   t.after(() => server.close().closeAllConnections());
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  return { key, url, app: new App({ url, key: "k" }), nextRequest: () => new Promise<void>((resolve) => (key.afterRequest = resolve)) };
+  return { server, key, url, app: new App({ url, key: "k" }), nextRequest: () => new Promise<void>((resolve) => (key.afterRequest = resolve)) };
 }
 
 test("append stores the text once, although responses are lost and characters are split", async (t) => {
@@ -93,6 +95,13 @@ test("a large source is sent in bounded requests", async (t) => {
   const { app, key } = await serve(t);
   await app.append("c", "k", ["x".repeat(150_000)]);
   assert.ok(key.text.length === 150_000 && key.requests >= 3, `${key.text.length} bytes in ${key.requests} requests`);
+});
+
+test("an error says whether the request was certainly not sent", async (t) => {
+  const [running, stopped] = [await serve(t), await serve(t)];
+  running.key.loseResponses = 1;
+  await once(stopped.server.close(), "close");
+  assert.deepEqual([(await failure(running.app.update("c", []))).notSent, (await failure(stopped.app.update("c", []))).notSent], [false, true]);
 });
 
 test("errors are HawserErrors, and a temporary one switches to the next address", async (t) => {

@@ -214,7 +214,7 @@ test("useSharedState and useAnswer share one subscription, and an answer ignores
   const before = renders;
   await say(socket, stateOf(3, [{ op: "set", key: "other", data: 1 }]));
   assert.deepEqual([element.textContent, renders], ["reply,other;The end streaming", before]);
-  cancel().catch(() => {});
+  await act(async () => void cancel().catch(() => {}));
   await rest();
   assert.deepEqual(socket.last("update").update.ops, [{ op: "end", key: "reply", status: "cancelled" }]);
 });
@@ -247,4 +247,47 @@ test("useConnection reports the group after a failover", async () => {
   while (sockets.length < 2) await rest();
   await act(() => sockets[1]!.welcome());
   assert.deepEqual([sockets[1]!.url, element.textContent], ["ws://other/ws/demo", "1"]);
+});
+
+test("useSharedState shows a write before its event handler returns, and rolls it back after a refusal", async () => {
+  const { flushSync } = await import("react-dom");
+  let write!: (key: string, value: string) => unknown;
+  const Form = () => {
+    const { entries, confirmed, pending, writeError, set } = useSharedState<string>("c");
+    const cautious = useSharedState<string>("c", { optimistic: false }).entries;
+    write = set;
+    return h("p", null, `${[entries, confirmed, cautious].map((map) => map.get("a")?.value)} ${pending} ${writeError?.code}`);
+  };
+  const element = await render(h(StrictMode, null, h(HawserProvider, options(), h(Form))));
+  const [socket] = sockets as [Socket];
+  await act(() => socket.welcome());
+  await answer(socket, "subscribe", { subscribed: { channel: "c", state: true } });
+  await say(socket, stateOf(1, [{ op: "set", key: "a", data: "old" }], true));
+  await act(async () => {
+    flushSync(() => void write("a", "new"));
+    assert.equal(element.textContent, "new,old,old 1 undefined");
+  });
+  await answer(socket, "update", { error: { code: 403 } });
+  assert.equal(element.textContent, "old,old,old 0 403");
+});
+
+test("useChannel starts from since, reports a gap, and starts a new list after recover", async () => {
+  const at = (seq: number) => ({ incarnation: "e1", seq });
+  let finish!: () => void;
+  const List = ({ channel }: { channel: string }) => {
+    const { publications, gap } = useChannel(channel, { since: at(3), recover: channel === "b" ? () => new Promise((resolve) => (finish = resolve)) : undefined });
+    return h("p", null, `${publications.map(({ seq }) => seq)} gap ${gap?.from?.seq};`);
+  };
+  const element = await render(h(HawserProvider, options(), h(List, { channel: "a" }), h(List, { channel: "b" })));
+  const [socket] = sockets as [Socket];
+  await act(() => socket.welcome());
+  for (const { id, subscribe } of socket.commands.slice(1)) {
+    const { channel, since } = subscribe!;
+    assert.deepEqual(since, at(3));
+    await say(socket, { id: id!, subscribed: { channel, recoverable: true, recovered: true, position: at(3) } }, { publication: { channel, seq: 4 } });
+    await say(socket, { subscribed: { channel, recoverable: true, position: at(8) } }, { publication: { channel, seq: 9 } });
+  }
+  assert.equal(element.textContent, "4,9 gap 8;4 gap 8;");
+  await act(async () => finish());
+  assert.deepEqual([element.textContent, socket.commands.length], ["4,9 gap 8;9 gap 8;", 3]);
 });

@@ -1,11 +1,12 @@
-// Command gen generates the JavaScript SDK's table of close causes from proto/cause. Run it
-// from the module root:
+// Command gen generates the JavaScript SDK's table of close causes from proto/cause, and the
+// types of its backend client from the OpenAPI document. Run it from the module root:
 //
 //	go run ./edge/client/js/internal/gen
 package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -18,12 +19,23 @@ import (
 const target = "edge/client/js/src/causes.ts"
 
 func main() {
-	var b bytes.Buffer
-	write(&b)
-	if err := os.WriteFile(target, b.Bytes(), 0o644); err != nil {
-		fmt.Fprintln(os.Stderr, "gen: must be run from the module root:", err)
+	if err := generate(); err != nil {
+		fmt.Fprintln(os.Stderr, "gen:", err)
 		os.Exit(1)
 	}
+}
+
+func generate() error {
+	source, err := os.ReadFile(apiSource)
+	if err != nil {
+		return fmt.Errorf("must be run from the module root: %w", err)
+	}
+	var causes, api bytes.Buffer
+	write(&causes)
+	if err := writeAPI(&api, source); err != nil {
+		return err
+	}
+	return errors.Join(os.WriteFile(target, causes.Bytes(), 0o644), os.WriteFile(apiTarget, api.Bytes(), 0o644))
 }
 
 const head = `// Generated from proto/cause by edge/client/js/internal/gen; do not edit.

@@ -1,0 +1,506 @@
+"use strict";
+"use client";
+var __defProp = Object.defineProperty;
+var __getOwnPropDesc = Object.getOwnPropertyDescriptor;
+var __getOwnPropNames = Object.getOwnPropertyNames;
+var __hasOwnProp = Object.prototype.hasOwnProperty;
+var __export = (target, all) => {
+  for (var name in all)
+    __defProp(target, name, { get: all[name], enumerable: true });
+};
+var __copyProps = (to, from, except, desc) => {
+  if (from && typeof from === "object" || typeof from === "function") {
+    for (let key of __getOwnPropNames(from))
+      if (!__hasOwnProp.call(to, key) && key !== except)
+        __defProp(to, key, { get: () => from[key], enumerable: !(desc = __getOwnPropDesc(from, key)) || desc.enumerable });
+  }
+  return to;
+};
+var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
+var react_exports = {};
+__export(react_exports, {
+  HawserProvider: () => HawserProvider,
+  useAnswer: () => useAnswer,
+  useChannel: () => useChannel,
+  useConnection: () => useConnection,
+  useHawser: () => useHawser,
+  usePresence: () => usePresence,
+  useSharedState: () => useSharedState
+});
+module.exports = __toCommonJS(react_exports);
+var import_react = require("react");
+var import_hawser = require("./hawser.js");
+function followChannel(client, channel, { history, latest, filter, token, since, recover }, keep, onPublication, show) {
+  let subscription;
+  let shown = [];
+  let arrived = [];
+  let reloading = false;
+  let heard;
+  let gap;
+  let scheduled = false;
+  let stopped = false;
+  const update = () => {
+    scheduled = false;
+    if (stopped) return;
+    const { state, error, history: result } = subscription;
+    if (reloading && result) {
+      reloading = false;
+      shown = [];
+    }
+    if (!reloading && arrived.length > 0) {
+      shown = [...shown, ...arrived].slice(-keep);
+      arrived = [];
+    }
+    show({ publications: shown, state, ...error && { error }, ...result && { history: result }, ...gap && { gap } });
+  };
+  const scheduleUpdate = () => {
+    if (!scheduled) queueMicrotask(update);
+    scheduled = true;
+  };
+  const subscribe = () => {
+    const heardBefore = heard;
+    const add = (data, publication) => {
+      if (keep > 0) {
+        arrived.push(publication);
+        scheduleUpdate();
+      }
+      heard = next.position;
+      if (heardBefore && heard?.incarnation === heardBefore.incarnation && heard.seq <= heardBefore.seq) heard = heardBefore;
+      else onPublication(data, publication);
+    };
+    const onGap = latest ? "latest" : typeof recover === "function" ? recoverAndRestart : recover || (history ? reload : void 0);
+    const next = client.subscribe(channel, add, { history, filter, token, since, recover: onGap });
+    next.on("state", scheduleUpdate);
+    next.on("gap", (reported) => {
+      gap = reported;
+      scheduleUpdate();
+    });
+    return next;
+  };
+  const recoverAndRestart = async (reported) => {
+    await recover(reported);
+    if (stopped) return;
+    if (history) return reload();
+    shown = [];
+    arrived = [];
+    scheduleUpdate();
+  };
+  const reload = () => {
+    const former = subscription;
+    arrived = [];
+    reloading = true;
+    subscription = subscribe();
+    former.unsubscribe();
+  };
+  subscription = subscribe();
+  update();
+  return () => {
+    stopped = true;
+    subscription.unsubscribe();
+  };
+}
+function fromPayload(payload) {
+  return payload.data_base64 === void 0 ? payload.data : fromBase64(payload.data_base64);
+}
+var DIGITS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+function fromBase64(text) {
+  const digits = text.replace(/=+$/, "");
+  const bytes = new Uint8Array(digits.length * 3 >> 2);
+  let bits = 0;
+  for (let i = 0, next = 0; i < digits.length; i++) {
+    bits = bits << 6 | DIGITS.indexOf(digits[i]);
+    if (i & 3) bytes[next++] = bits >> 6 - 2 * (i & 3);
+  }
+  return bytes;
+}
+function typeOf(value) {
+  return Object.prototype.toString.call(value).slice(8, -1);
+}
+function describe(value) {
+  if (typeof value === "string") return JSON.stringify(value.slice(0, 64));
+  if (value instanceof Error || Object(value) !== value) return String(value);
+  return `a value of type ${typeOf(value)}`;
+}
+var MAX_DEPTH = 4;
+function keyOf(value, depth = 0) {
+  if (typeof value === "string") return JSON.stringify(value);
+  if (value instanceof Date) return `date ${value.getTime()}`;
+  if (typeof value !== "object" || value === null || depth > MAX_DEPTH) return `${typeof value} ${describe(value)}`;
+  if (Array.isArray(value)) return `[${value.map((item) => keyOf(item, depth + 1))}]`;
+  if (typeOf(value) === "URL") return keyOf(String(value));
+  const members = Object.entries(value).filter(([, member]) => member !== void 0);
+  return `${typeOf(value)}{${members.map(([name, member]) => `${JSON.stringify(name)}:${keyOf(member, depth + 1)}`).sort()}}`;
+}
+function readClaims(token) {
+  try {
+    const bytes = fromPayload({ data_base64: token.split(".")[1].replace(/-/g, "+").replace(/_/g, "/") });
+    return JSON.parse(Array.from(bytes, (byte) => String.fromCharCode(byte)).join("")) ?? void 0;
+  } catch {
+    return void 0;
+  }
+}
+var CHECK_TIMEOUT_MS = 1e4;
+var Login = class {
+  /** Called when the client must be replaced, because it may belong to a former user. */
+  onChange = () => {
+  };
+  #source;
+  #verified;
+  // the function that last returned a token of the user
+  #user;
+  #changed = false;
+  #checking = false;
+  #client;
+  constructor(source) {
+    this.#source = source;
+  }
+  /** The token function of the client. It never returns the token of another user. */
+  getToken = async (reason) => {
+    const token = await this.#callSource(reason);
+    if (this.#changed) throw new Error("the user has changed");
+    void this.#check();
+    return token;
+  };
+  /** Sets the newest token function of `client`, and checks its user unless that has been done. */
+  update(source, client) {
+    this.#source = source;
+    this.#client = client;
+    void this.#check();
+  }
+  async #callSource(reason) {
+    const source = this.#source;
+    try {
+      const token = await source(reason);
+      this.#recordUser(source, userOf(token));
+      return token;
+    } catch (error) {
+      const { name, temporary } = error ?? {};
+      if (name === "HawserError" && !temporary) this.#recordUser(source, null);
+      throw error;
+    }
+  }
+  #recordUser(source, user) {
+    this.#verified = source;
+    if (this.#user === void 0) this.#user = user;
+    else if (user !== this.#user) this.#reportChange();
+  }
+  async #check() {
+    const source = this.#source;
+    if (this.#checking || this.#changed || this.#user === void 0 || source === this.#verified) return;
+    this.#checking = true;
+    let timer;
+    const timeout = new Promise((resolve) => timer = setTimeout(resolve, CHECK_TIMEOUT_MS));
+    await Promise.race([this.#callSource("connect").catch(() => {
+    }), timeout]);
+    clearTimeout(timer);
+    this.#checking = false;
+    if (this.#verified !== source && this.#client?.state === "connected") this.#reportChange();
+    else if (this.#source !== source) void this.#check();
+  }
+  #reportChange() {
+    this.#changed = true;
+    this.onChange();
+  }
+};
+function userOf(token) {
+  try {
+    if (!token?.trim()) return "";
+    return String(readClaims(token)["sub"]);
+  } catch {
+    return void 0;
+  }
+}
+var Store = class {
+  #initial;
+  #start;
+  #listeners = /* @__PURE__ */ new Set();
+  #value;
+  #stop;
+  constructor(initial, start) {
+    this.#initial = this.#value = initial;
+    this.#start = start;
+  }
+  get = () => this.#value;
+  /** What a server renders, and so a page at first. */
+  initial = () => this.#initial;
+  subscribe = (listener) => {
+    this.#listeners.add(listener);
+    this.#stop ??= this.#start((value) => {
+      this.#value = value;
+      for (const tell of this.#listeners) tell();
+    });
+    return () => {
+      this.#listeners.delete(listener);
+      queueMicrotask(() => this.stopIfUnused());
+    };
+  };
+  /** Stops now if no component is listening. */
+  stopIfUnused() {
+    if (this.#listeners.size > 0) return;
+    this.#stop?.();
+    this.#stop = void 0;
+  }
+};
+function followState(client, channel, key, options, show) {
+  let scheduled = false;
+  let stopped = false;
+  let shown;
+  const copy = (from, previous) => {
+    const entries = key === void 0 ? [...from] : from.has(key) ? [[key, from.get(key)]] : [];
+    return previous?.size === entries.length && entries.every(([name, entry]) => previous.get(name) === entry) ? previous : new Map(entries);
+  };
+  const update = () => {
+    scheduled = false;
+    if (stopped) return;
+    const { position, state, error, pending, writeError } = shared;
+    const entries = copy(shared.entries, shown?.entries);
+    const confirmed = options.optimistic ? copy(shared.confirmed, shown?.confirmed) : entries;
+    const next = { entries, confirmed, pending, state, ...position && { position }, ...error && { error }, ...writeError && { writeError } };
+    if (Object.keys({ ...shown, ...next }).some((name) => next[name] !== shown?.[name])) show(shown = next);
+  };
+  const scheduleUpdate = () => {
+    if (!scheduled) queueMicrotask(update);
+    scheduled = true;
+  };
+  const shared = client.watch(channel, (_, keys) => (key === void 0 || keys.includes(key)) && scheduleUpdate(), options);
+  if (key === void 0) shared.onWrites = (inCall) => inCall ? update() : scheduleUpdate();
+  shared.on("state", scheduleUpdate);
+  update();
+  return () => {
+    stopped = true;
+    shared.unsubscribe();
+  };
+}
+var Context = (0, import_react.createContext)(void 0);
+var invalidClient = /* @__PURE__ */ new import_hawser.HawserError("usage", 400, "HawserProvider: client must be an instance of Hawser", false);
+function HawserProvider({ children, client: given, ...options }) {
+  const client = typeof given?.subscribe === "function" ? given : void 0;
+  const own = useOwn(client ? void 0 : given ? {} : options);
+  const current = client ?? own.client;
+  const error = given && !client ? invalidClient : own?.error;
+  const userChanges = useUserChanges(current);
+  const value = (0, import_react.useMemo)(() => ({ client: current, error }), [current, error, userChanges]);
+  (0, import_react.useEffect)(() => {
+    if (client?.state === "initialized") void client.connect();
+  }, [client]);
+  return (0, import_react.createElement)(Context.Provider, { value }, children);
+}
+function useUserChanges(client) {
+  const [changes, setChanges] = (0, import_react.useState)(0);
+  (0, import_react.useEffect)(() => {
+    let user = client.session?.user;
+    return client.on("connect", (session) => {
+      if (user !== void 0 && user !== session.user) setChanges((count) => count + 1);
+      user = session.user;
+    });
+  }, [client]);
+  return changes;
+}
+function useOwn(options) {
+  const [logins, setLogins] = (0, import_react.useState)(0);
+  const key = options && keyOf({ ...options, AppState: !!options.AppState, logins });
+  const [kept, keep] = (0, import_react.useState)(() => options && makeOwn(key, options));
+  let own = kept;
+  if (own?.key !== key) keep(own = options && makeOwn(key, options));
+  (0, import_react.useEffect)(() => {
+    if (!own || !options) return void 0;
+    const { client, login } = own;
+    const { token } = own.options.now = options;
+    if (!login || typeof token !== "function") return void 0;
+    login.onChange = () => setLogins(logins + 1);
+    login.update(token, client);
+    return client.on("connect", () => login.update(token, client));
+  });
+  (0, import_react.useEffect)(() => {
+    if (!own) return void 0;
+    clearTimeout(own.closing);
+    void (own.error ? own.client.close() : own.client.connect());
+    return () => void (own.closing = setTimeout(() => void own.client.close()));
+  }, [own]);
+  return own;
+}
+function makeOwn(key, options) {
+  const newest = { now: options };
+  const login = typeof options.token === "function" ? new Login(options.token) : void 0;
+  const current = { ...options, token: login?.getToken ?? options.token };
+  if (typeof options.recover === "function") current.recover = (gap) => newest.now.recover?.(gap);
+  if (typeof options.login?.data === "function") current.login = { ...options.login, data: () => (newest.now.login?.data)() };
+  if (typeof options.accept === "function") current.accept = (subscription) => newest.now.accept?.(subscription);
+  try {
+    return { key, login, options: newest, client: typeof window === "undefined" ? offline() : new import_hawser.Hawser(current) };
+  } catch (error) {
+    return { key, login, options: newest, client: offline(), error };
+  }
+}
+function offline() {
+  return new import_hawser.Hawser({ url: "ws://server.invalid/ws/none", WebSocket: class {
+  } });
+}
+function useHawser() {
+  return useScope().client;
+}
+function useScope() {
+  const scope = (0, import_react.useContext)(Context);
+  if (!scope) throw new Error("hawser: this component must be rendered inside a <HawserProvider>");
+  return scope;
+}
+function useConnection() {
+  const scope = useScope();
+  return useStore((0, import_react.useMemo)(() => connectionOf(scope), [scope]));
+}
+function connectionOf({ client, error: invalid }) {
+  return new Store({ state: "initialized", degraded: { on: false, reason: "" } }, (set) => {
+    const now = (more = {}) => {
+      const { state, session, degraded, group } = client;
+      set({ state, degraded, ...session && { session }, ...group > 0 && { group }, ...more, ...invalid && { state: "failed", error: invalid } });
+    };
+    now();
+    const stops = [
+      client.on("state", ({ retryInMs, error }) => now({ ...retryInMs !== void 0 && { retryInMs }, ...error && { error } })),
+      client.on("degraded", () => now()),
+      client.on("group", () => now())
+    ];
+    return () => stops.forEach((stop) => stop());
+  });
+}
+function useLatest(value) {
+  const latest = (0, import_react.useRef)(value);
+  if (typeof value === "function") latest.current = value;
+  const stable = (0, import_react.useCallback)((argument) => latest.current(argument), []);
+  return typeof value === "function" ? stable : value;
+}
+function useChannel(channel, options) {
+  const scope = useScope();
+  const { client } = scope;
+  const { history, latest, filter, keep, since, onPublication } = options ?? {};
+  const recover = useLatest(options?.recover);
+  const hear = (0, import_react.useRef)(onPublication);
+  (0, import_react.useEffect)(() => void (hear.current = onPublication));
+  const token = useLatest(options?.token);
+  const wanted = { history, token, latest: !!latest || recover === "latest", filter, keep, since, recover, onPublication: typeof onPublication === "function" ? void 0 : onPublication || void 0 };
+  const store = (0, import_react.useMemo)(() => feedOf(scope, channel, wanted, (...heard) => hear.current && hear.current(...heard)), [scope, keyOf({ channel, ...wanted })]);
+  const feed = useStore(store);
+  const publish = (0, import_react.useCallback)(
+    (data, options2) => client.publish(channel ?? "", data, options2),
+    [client, channel]
+  );
+  return (0, import_react.useMemo)(() => ({ ...feed, publish }), [feed, publish]);
+}
+function feedOf({ client, error }, channel, options, hear) {
+  return new Store({ publications: [], state: "pending" }, (set) => {
+    try {
+      if (error) throw error;
+      if (!channel) return () => {
+      };
+      const { history, latest, keep, onPublication } = options;
+      const most = Math.floor(Number(keep ?? (latest ? 1 : history === "all" ? Infinity : Math.max(100, Number(history) || 0))));
+      if (!(most >= 0)) throw new import_hawser.HawserError("usage", 400, `useChannel: keep must be a number of at least 0, got ${describe(keep)}`, false);
+      if (onPublication) throw new import_hawser.HawserError("usage", 400, `useChannel: onPublication must be a function, got ${describe(onPublication)}`, false);
+      return followChannel(client, channel, options, most, hear, set);
+    } catch (cause) {
+      set({ publications: [], state: "ended", error: toHawserError(cause) });
+      return () => {
+      };
+    }
+  });
+}
+function usePresence(channel, options) {
+  const scope = useScope();
+  const token = useLatest(options?.token);
+  const own = (0, import_react.useRef)({}).current;
+  (0, import_react.useEffect)(() => {
+    if (own.data === options?.member) return;
+    own.data = options?.member;
+    own.send?.();
+  });
+  return useStore((0, import_react.useMemo)(() => membersOf(scope, channel, token, own), [scope, keyOf(channel), token]));
+}
+function membersOf({ client, error }, channel, token, own) {
+  return new Store([], (set) => {
+    const members = /* @__PURE__ */ new Map();
+    const tell = () => set([...members.values()]);
+    const join = (member) => {
+      members.set(member.session, member);
+      tell();
+    };
+    const leave = ({ session }) => {
+      members.delete(session);
+      tell();
+    };
+    const fail = (cause) => set(Object.defineProperty([], "error", { value: toHawserError(cause) }));
+    try {
+      if (error) throw error;
+      if (!channel) return () => {
+      };
+      const subscription = client.subscribe(channel, null, { join, leave, change: join, token, member: own.data });
+      own.send = () => {
+        try {
+          subscription.setMember(own.data);
+        } catch (cause) {
+          fail(cause);
+        }
+      };
+      subscription.on("state", (change) => change.state === "ended" && change.error && fail(change.error));
+      return () => subscription.unsubscribe();
+    } catch (cause) {
+      fail(cause);
+      return () => {
+      };
+    }
+  });
+}
+function useSharedState(channel, options) {
+  const client = useHawser();
+  const view = useView(channel, void 0, options, options?.optimistic ?? true);
+  const writes = (0, import_react.useMemo)(() => {
+    const update = (ops, options2) => client.update(channel ?? "", ops, options2);
+    return {
+      set: (key, data, options2) => update([{ op: "set", key, data, ttlMs: options2?.ttlMs, ephemeral: options2?.ephemeral }], options2),
+      patch: (key, data, options2) => update([{ op: "patch", key, data, ttlMs: options2?.ttlMs }], options2),
+      increment: (key, data = 1, options2) => update([{ op: "increment", key, data, ttlMs: options2?.ttlMs }], options2),
+      remove: (key, options2) => update([{ op: "delete", key }], options2),
+      update
+    };
+  }, [client, channel]);
+  return (0, import_react.useMemo)(() => ({ ...view, ...writes }), [view, writes]);
+}
+function useAnswer(channel, key, options) {
+  const client = useHawser();
+  const view = useView(key ? channel : void 0, key ?? "", options);
+  const cancel = (0, import_react.useCallback)(() => client.update(channel ?? "", [{ op: "end", key: key ?? "", status: "cancelled" }]), [client, channel, key]);
+  return (0, import_react.useMemo)(() => {
+    const { entries, state, error } = view;
+    const entry = entries.get(key ?? "");
+    return { text: typeof entry?.value === "string" ? entry.value : "", status: entry?.status, failed: !!entry?.failed, state, ...error && { error }, cancel };
+  }, [view, key, cancel]);
+}
+function useView(channel, key, options, optimistic = false) {
+  const scope = useScope();
+  const token = useLatest(options?.token);
+  return useStore((0, import_react.useMemo)(() => viewOf(scope, channel, key, { token, optimistic }), [scope, keyOf({ channel, key }), token, !optimistic]));
+}
+function viewOf({ client, error }, channel, key, options) {
+  const empty = { entries: /* @__PURE__ */ new Map(), confirmed: /* @__PURE__ */ new Map(), pending: 0, state: "pending" };
+  return new Store(empty, (set) => {
+    try {
+      if (error) throw error;
+      return channel ? followState(client, channel, key, options, set) : () => {
+      };
+    } catch (cause) {
+      set({ ...empty, state: "ended", error: toHawserError(cause) });
+      return () => {
+      };
+    }
+  });
+}
+function toHawserError(cause) {
+  return cause instanceof import_hawser.HawserError ? cause : new import_hawser.HawserError("usage", 400, describe(cause), false, { cause });
+}
+function useStore(store) {
+  const previous = (0, import_react.useRef)(store);
+  (0, import_react.useEffect)(() => {
+    if (previous.current !== store) previous.current.stopIfUnused();
+    previous.current = store;
+  }, [store]);
+  return (0, import_react.useSyncExternalStore)(store.subscribe, store.get, store.initial);
+}

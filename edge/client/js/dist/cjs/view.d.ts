@@ -1,0 +1,25 @@
+import type { Entry, Hawser, HawserError, Position, SubscriptionState, WatchOptions } from "./hawser.js";
+/** The values that the hooks for state channels show. */
+export interface View<T> {
+    /** The keys. Each change produces a new map, in which unchanged entries keep their identity. */
+    readonly entries: ReadonlyMap<string, Entry<T>>;
+    /** The keys as the server has sent them, without pending writes. */
+    readonly confirmed: ReadonlyMap<string, Entry<T>>;
+    /** The number of this client's writes that are not stored yet. Writes to ephemeral keys do not count. */
+    readonly pending: number;
+    /** The error of the last write that failed, until a write that was made after the failure is stored. */
+    readonly writeError?: HawserError;
+    /** The position of `confirmed`, for use as `ifPosition`. */
+    readonly position?: Position;
+    /** `active` while `entries` is current. */
+    readonly state: SubscriptionState;
+    /** The reason why the subscription ended or is delayed. */
+    readonly error?: HawserError;
+}
+/**
+ * Watches a state channel and calls `show` after each batch of changes. If `key` is set, the view
+ * contains only that key, and changes to other keys are ignored. It returns a function that unsubscribes.
+ *
+ * @throws HawserError `usage` for an invalid argument.
+ */
+export declare function followState<T>(client: Hawser, channel: string, key: string | undefined, options: WatchOptions, show: (view: View<T>) => void): () => void;

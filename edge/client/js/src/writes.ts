@@ -1,0 +1,378 @@
+import { backoffMs } from "./backoff.js";
+import type { Calls, Outcome } from "./calls.js";
+import type { Channels } from "./channels.js";
+import type { Environment, Stop } from "./environment.js";
+import { HawserError, timeoutError, toNotSent } from "./errors.js";
+import { parseMessage } from "./json.js";
+import { Lane, MAX_IN_FLIGHT, type Observer } from "./lane.js";
+import type { Link } from "./link.js";
+import type { Settings } from "./options.js";
+import { randomId } from "./random.js";
+import type { Replica } from "./replica.js";
+import type { Reports } from "./reports.js";
+import type { Connection } from "./connection.js";
+import { encodeCommand } from "./values.js";
+import { isSameStream, toPosition, type Position, type WireOperation } from "./wire.js";
+import { isConditional, overlaps, supersedes, type UpdateCommand, type Write } from "./write.js";
+
+/** The limits on a client's writes, by count and by the length of their JSON. Disposable writes are counted separately. */
+const MAX_WRITES = 1_000;
+const MAX_SIZE = 8 << 20;
+
+const MAX_DISPOSABLE_IN_FLIGHT = 48;
+
+/** The share of the server's burst that disposable writes leave to other commands. */
+const RESERVE = 0.5;
+
+/** How long temporary errors of a healthy node are retried, in milliseconds. */
+const RETRY_MS = 60_000;
+
+/** How often a write checks whether the socket has room, or whether its subscription has started, in milliseconds. */
+const POLL_MS = 50;
+
+/** The error for a write whose predecessor has not been applied. */
+const TOO_EARLY = 425;
+
+/**
+ * The client's updates of state channels. They wait for a connection, and are repeated until the server
+ * stores or refuses them. Their numbers let the server apply each one once and in order; see "Numbered
+ * updates" in PROTOCOL.md.
+ */
+export class Writes {
+  readonly #env: Environment;
+  readonly #settings: Settings;
+  readonly #calls: Calls;
+  readonly #channels: Channels;
+  readonly #connection: Connection;
+  readonly #reports: Reports;
+  readonly #lanes = new Map<string, Lane>(); // the channels that have writes or observers
+  readonly #numbered = { count: 0, size: 0, inFlight: 0 };
+  readonly #disposable = { count: 0, size: 0, inFlight: 0 };
+  #writer: string | undefined;
+  #user: string | undefined; // the user of the last connection
+  #stopPoll: Stop | undefined;
+
+  constructor(env: Environment, settings: Settings, calls: Calls, channels: Channels, connection: Connection, reports: Reports) {
+    this.#env = env;
+    this.#settings = settings;
+    this.#calls = calls;
+    this.#channels = channels;
+    this.#connection = connection;
+    this.#reports = reports;
+    calls.writes = this;
+    channels.onState = (name, replica, keys) => this.#applyState(name, replica, keys);
+  }
+
+  /**
+   * Queues an update. Without `timeoutMs`, it waits until the client is closed.
+   *
+   * @throws HawserError `usage` if the data cannot be encoded.
+   */
+  add(command: UpdateCommand, timeoutMs: number | undefined): Promise<Position> {
+    const text = encodeCommand(command, this.#settings.json);
+    const lane = this.#laneOf(command.update.channel);
+    const write = this.#newWrite(lane, text, timeoutMs);
+    const usage = this.#usageOf(write);
+    // Merged writes succeed or fail together, so ordinary writes are merged only in a long queue.
+    const replaced = write.disposable || this.#hasBacklog ? lane.findReplaceable(write) : undefined;
+    if (replaced && write.disposable) write.size = encodeCommand(write.command, this.#settings.json).length;
+    const growth = write.size - (replaced?.size ?? 0);
+    if ((!replaced && usage.count >= MAX_WRITES) || (usage.count > 0 && usage.size + growth > MAX_SIZE)) {
+      this.#fail(lane, write, new HawserError("queue_full", 429, `not sent: ${MAX_WRITES} writes or ${MAX_SIZE >> 20} MiB are already waiting to be stored`, true));
+      return write.result;
+    }
+    usage.size += growth;
+    if (replaced) {
+      Object.assign(replaced, { command: write.command, size: write.size, mark: write.mark });
+    } else {
+      usage.count++;
+      lane.writes.add(write);
+      if (timeoutMs !== undefined) write.stopTimer = this.#env.after(timeoutMs, () => this.#expire(lane, write, timeoutMs));
+    }
+    this.#calls.resume();
+    lane.notify(write.keys, "call");
+    return (replaced ?? write).result;
+  }
+
+  /** Returns the result of an update that could not be queued, and reports it like any other failure. */
+  refuse(channel: string, error: HawserError): Promise<never> {
+    const result = Promise.reject(error);
+    const lane = this.#lanes.get(channel);
+    if (!lane) return result;
+    if (lane.isOptimistic) {
+      result.catch(() => {});
+      this.#reports.error(error, `${channel}: `);
+    }
+    // An effect that writes in every render must not cause another render.
+    if (lane.failure?.error.message !== error.message) lane.failure = { error, number: this.#calls.nextOrder() };
+    lane.notify([], "response");
+    return result;
+  }
+
+  /** Adds an observer, and returns a function to call when the observer has ended. */
+  observe(channel: string, observer: Observer): Stop {
+    const lane = this.#laneOf(channel);
+    lane.observers.add(observer);
+    observer.changed(lane, [...lane.writes].flatMap((write) => [...write.keys]), "response");
+    return () => this.#tidy(lane);
+  }
+
+  /** Discards the writes of a previous user, for example after a change of the login cookie. */
+  attach({ user }: Link): void {
+    if (this.#user !== undefined && this.#user !== user) this.end(new HawserError("closed", 1000, "the client has reconnected as a different user", false));
+    this.#user = user;
+    for (const lane of this.#lanes.values()) lane.trouble = undefined;
+  }
+
+  /** Sends the writes that were made before the command `before`. It returns false if that command must wait for the rate limit. */
+  flush(link: Link, before: number): boolean {
+    // A long queue would make other calls time out, so they overtake it.
+    if (before !== Infinity && this.#hasBacklog) return true;
+    let spare = true; // the rate limit leaves room for disposable writes
+    for (let next = this.#next(link, spare); next && next.write.number < before; next = this.#next(link, spare)) {
+      const { lane, write, after } = next;
+      if (!link.writable) {
+        this.#poll();
+        break;
+      }
+      if (write.doubt && !write.disposable && !link.numbersUpdates) this.#fail(lane, write, write.doubt);
+      else if (link.pace.take(write.disposable ? RESERVE : 0)) this.#send(lane, write, link, after);
+      else if (write.disposable) spare = false;
+      else return false;
+    }
+    return true;
+  }
+
+  /** Fails all unsettled writes. */
+  end(error: HawserError): void {
+    this.#stopPoll?.();
+    this.#stopPoll = this.#user = undefined;
+    for (const lane of this.#lanes.values()) {
+      for (const write of lane.writes) {
+        if (write.storedAt) this.#remove(lane, write);
+        else this.#fail(lane, write, error);
+      }
+    }
+  }
+
+  get #hasBacklog(): boolean {
+    return this.#numbered.count - this.#numbered.inFlight > this.#settings.maxQueue;
+  }
+
+  #usageOf({ disposable }: Write): { count: number; size: number; inFlight: number } {
+    return disposable ? this.#disposable : this.#numbered;
+  }
+
+  #laneOf(channel: string): Lane {
+    if (!this.#lanes.has(channel)) this.#lanes.set(channel, new Lane(channel));
+    return this.#lanes.get(channel)!;
+  }
+
+  /** The write holds a copy of the data, exactly as the server will see it. */
+  #newWrite(lane: Lane, text: string, timeoutMs: number | undefined): Write {
+    const command = parseMessage(text, this.#settings.json) as UpdateCommand;
+    const { ops } = command.update;
+    const replica = this.#channels.findReplica(lane.channel);
+    for (const op of ops) if (op.op === "check") replica?.completeCheck(op);
+    const visible = !isConditional(command.update);
+    let settle!: Pick<Write, "resolve" | "reject">;
+    const result = new Promise<Position>((resolve, reject) => (settle = { resolve, reject }));
+    const reported = lane.isOptimistic;
+    if (reported) result.catch(() => {});
+    return {
+      ...settle,
+      command,
+      keys: new Set(ops.map((op) => op.key)),
+      size: text.length,
+      number: this.#calls.nextOrder(),
+      disposable: visible && ops.length > 0 && ops.every((op) => this.#isEphemeral(lane, replica, op)),
+      plain: visible && timeoutMs === undefined,
+      reported,
+      result,
+      visible,
+      mark: this.#connection.tokens.mark(),
+    };
+  }
+
+  #isEphemeral(lane: Lane, replica: Replica | undefined, { op, key, ephemeral }: WireOperation): boolean {
+    if (op !== "patch" && op !== "delete") return op === "set" && !!ephemeral;
+    const previous = [...lane.writes].filter((write) => write.keys.has(key)).at(-1);
+    const owner = replica?.entries.get(key)?.session;
+    return previous ? previous.disposable : !!owner && owner === this.#connection.session?.id;
+  }
+
+  /** Returns the oldest write that may be sent. */
+  #next(link: Link, spare: boolean): { lane: Lane; write: Write; after?: number | undefined } | undefined {
+    let oldest: { lane: Lane; write: Write; after?: number | undefined } | undefined;
+    if (this.#numbered.count + this.#disposable.count === 0) return undefined;
+    for (const lane of this.#lanes.values()) {
+      if (lane.writes.size === 0 || lane.renewals > 0 || lane.stopBackoff) continue;
+      const disposable = spare && this.#disposable.count > 0 && this.#disposable.inFlight < MAX_DISPOSABLE_IN_FLIGHT && lane.nextDisposable(link);
+      for (const next of [this.#numbered.inFlight < MAX_IN_FLIGHT && lane.nextNumbered(link), disposable && { write: disposable }]) {
+        if (!next || (oldest && oldest.write.number < next.write.number)) continue;
+        if (next.write.command.update.ops.some((op) => op.ephemeral) && this.#channels.isJoining(lane.channel)) this.#poll();
+        else oldest = { lane, ...next };
+      }
+    }
+    return oldest;
+  }
+
+  #poll(): void {
+    this.#stopPoll ??= this.#env.after(POLL_MS, () => {
+      this.#stopPoll = undefined;
+      this.#calls.resume();
+    });
+  }
+
+  #send(lane: Lane, write: Write, link: Link, after: number | undefined): void {
+    const { command, sentAt, number } = write;
+    const update = { ...command.update };
+    if (link.numbersUpdates && !write.disposable) {
+      Object.assign(update, { writer: (this.#writer ??= randomId(24)), number, after, retry_since: write.doubt && sentAt });
+    } else if (update.ops.some(({ op }) => op === "append")) {
+      write.visible = false; // an older node does not say when the state includes the text, so it could appear twice
+      lane.notify(write.keys, "response");
+    }
+    write.sentAt ??= this.#channels.findReplica(lane.channel)?.position ?? {};
+    write.link = link;
+    this.#usageOf(write).inFlight++;
+    const done = (outcome: Outcome): void => {
+      write.link = undefined;
+      this.#usageOf(write).inFlight--;
+      if (lane.writes.has(write) && !write.storedAt) this.#handle(lane, write, link, outcome);
+      queueMicrotask(() => this.#calls.resume());
+    };
+    this.#calls.start({ ...command, update }, this.#settings.commandTimeoutMs, done, link);
+  }
+
+  #handle(lane: Lane, write: Write, link: Link, { answer, error }: Outcome): void {
+    if (!error) return this.#store(lane, write, link, toPosition(answer!.updated?.position ?? {})!);
+    const { kind, code, temporary } = error;
+    const responded = kind === "server";
+    const moved = responded && code === 409 && temporary;
+    if (responded ? code >= 500 : !error.notSent) write.doubt = error;
+    const successor = write.disposable && lane.unsettled.find((other) => other.number > write.number && overlaps(other, write));
+    if (successor && supersedes(successor, write)) {
+      write.resolve(successor.result);
+      return this.#remove(lane, write);
+    }
+    if (responded && code === 403 && write.mark) return this.#renewToken(lane, write, error);
+    if (!temporary || (!link.numbersUpdates && !moved)) return this.#fail(lane, write, error);
+    if (responded && code === TOO_EARLY) lane.window = 1;
+    else if (moved) this.#connection.abandon(link);
+    else if (kind !== "disconnected") this.#backOff(lane, write, error);
+  }
+
+  #renewToken(lane: Lane, write: Write, refusal: HawserError): void {
+    const mark = write.mark!;
+    write.mark = undefined;
+    lane.renewals++;
+    void this.#connection.tokens.renewAfterRefusal(mark, `update ${lane.channel}`).then((retry) => {
+      lane.renewals--;
+      if (!retry && lane.writes.has(write) && !write.storedAt) this.#fail(lane, write, refusal);
+      this.#calls.resume();
+    });
+  }
+
+  #backOff(lane: Lane, write: Write, error: HawserError): void {
+    const now = this.#env.now();
+    const trouble = (lane.trouble ??= { since: now, attempts: 0 });
+    if (this.#connection.health.now.on) trouble.since = now; // an outage behind the node is like a lost connection
+    if (now - trouble.since >= RETRY_MS) return this.#fail(lane, write, error);
+    if (!write.disposable) lane.window = 1; // repeating all writes at once would keep a slow connection congested
+    lane.stopBackoff ??= this.#env.after(backoffMs(trouble.attempts++, 50, this.#env.random(), { minMs: 100, maxMs: 2_000 }), () => {
+      lane.stopBackoff = undefined;
+      this.#calls.resume();
+    });
+  }
+
+  /** Settles a write together with the earlier writes that its success implies. */
+  #store(lane: Lane, last: Write, link: Link, position: Position): void {
+    const implies = (write: Write): boolean => write.number < last.number && write.disposable === last.disposable && (last.disposable ? overlaps(write, last) : link.numbersUpdates);
+    const stored = lane.unsettled.filter((write) => write === last || implies(write));
+    if (!last.disposable || lane.unsettled.every((write) => write.disposable)) lane.trouble = undefined;
+    if (!last.disposable) {
+      lane.window = Math.min(MAX_IN_FLIGHT, lane.window + 1);
+      if (lane.failure && last.number > lane.failure.number) lane.failure = undefined;
+    }
+    for (const write of stored) {
+      write.stopTimer?.();
+      write.storedAt = position;
+      write.resolve(position);
+      if (write.visible && lane.isOptimistic && !includes(this.#channels.findReplica(lane.channel), position)) this.#awaitState(lane, write);
+      else this.#remove(lane, write);
+    }
+    lane.notify([], "response");
+    this.#tidy(lane);
+  }
+
+  /** Limits the wait for the change, which never arrives if the channel was purged or restored in the meantime. */
+  #awaitState(lane: Lane, write: Write): void {
+    const isSynced = (): boolean => !!this.#channels.findReplica(lane.channel)?.synced;
+    const wasSynced = isSynced();
+    // The delay exceeds the time in which the heartbeat detects a dead connection.
+    write.stopTimer = this.#env.after(RETRY_MS, () => (wasSynced && isSynced() ? this.#remove(lane, write) : this.#awaitState(lane, write)));
+  }
+
+  #applyState(channel: string, replica: Replica, changed: readonly string[]): void {
+    const lane = this.#lanes.get(channel);
+    if (!lane) return;
+    const applied = Math.max(0, ...replica.applied.filter(({ writer }) => writer && this.#writer?.startsWith(writer)).map(({ number = 0 }) => number));
+    const keys = new Set<string>();
+    for (const write of lane.writes) {
+      const { storedAt } = write;
+      if (storedAt && (includes(replica, storedAt) || (replica.replaced && !isSameStream(storedAt, replica.position)))) this.#release(lane, write);
+      else if (write.sentAt && !write.disposable && write.number <= applied) write.visible = false;
+      else if (!replica.replaced) continue;
+      for (const key of write.keys) keys.add(key);
+    }
+    lane.notify(changed, "state");
+    if (keys.size > 0) lane.notify(keys, "response");
+  }
+
+  #expire(lane: Lane, write: Write, timeoutMs: number): void {
+    this.#fail(lane, write, timeoutError(timeoutMs));
+    this.#calls.resume();
+  }
+
+  #fail(lane: Lane, write: Write, cause: HawserError): void {
+    let error = write.sentAt ? cause : toNotSent(cause);
+    if (write.doubt && write.doubt !== cause) {
+      error = new HawserError(cause.kind, cause.code, `${cause.message}; an earlier attempt may have been stored`, cause.temporary, { cause: write.doubt, notSent: false });
+    }
+    write.reject(error);
+    if (!write.disposable) lane.failure = { error, number: this.#calls.nextOrder() };
+    if (write.reported && (!write.disposable || (lane.isWatched && error.kind === "server"))) this.#reports.error(error, `${lane.channel}: `);
+    this.#remove(lane, write);
+  }
+
+  #remove(lane: Lane, write: Write): void {
+    this.#release(lane, write);
+    lane.notify(write.keys, "response");
+    this.#tidy(lane);
+  }
+
+  #release(lane: Lane, write: Write): void {
+    write.stopTimer?.();
+    if (!lane.writes.delete(write)) return;
+    const usage = this.#usageOf(write);
+    usage.count--;
+    usage.size -= write.size;
+  }
+
+  /** Frees what an idle lane does not need. An observer that has ended stays until then, so that it learns the outcome of its writes. */
+  #tidy(lane: Lane): void {
+    for (const write of lane.writes) if (!write.storedAt) return;
+    lane.stopBackoff?.();
+    lane.stopBackoff = lane.trouble = undefined;
+    lane.window = MAX_IN_FLIGHT;
+    for (const observer of lane.observers) if (observer.isEnded()) lane.observers.delete(observer);
+    if (lane.observers.size > 0) return;
+    for (const write of lane.writes) this.#release(lane, write);
+    if (this.#lanes.get(lane.channel) === lane) this.#lanes.delete(lane.channel);
+  }
+}
+
+function includes(replica: Replica | undefined, position: Position): boolean {
+  return isSameStream(position, replica?.position) && replica!.position!.seq >= position.seq;
+}

@@ -1,0 +1,168 @@
+// hawser/yjs against a real node.
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+import * as Y from "yjs";
+import { signToken } from "../src/app.js";
+import type { Options } from "../src/hawser.js";
+import { readDocument, YjsProvider } from "../src/yjs.js";
+import { connect, eventually, needsNode, Network, newApp, newChannel, secret } from "./real.js";
+
+async function open(t: TestContext, channel: string, options: Partial<Options> = {}, doc = new Y.Doc()) {
+  const network = new Network();
+  const client = await connect(t, options, network);
+  const provider = new YjsProvider(client, channel, doc);
+  const errors: number[] = [];
+  provider.on("error", ({ code }) => errors.push(code));
+  t.after(() => provider.destroy());
+  await provider.ready;
+  const text = doc.getText();
+  const undo = new Y.UndoManager(text); // as in an editor, deleted text stays in the local document
+  const saved = () => eventually(() => provider.saved);
+  return { client, network, provider, text, undo, errors, saved };
+}
+
+/** Checks the text that a new reader and a backend load. */
+async function checkStored(t: TestContext, channel: string, want: string): Promise<void> {
+  const { text, provider } = await open(t, channel);
+  assert.ok(text.toString() === want, `got ${text.length} characters, want ${want.length}`);
+  provider.destroy();
+  const copy = new Y.Doc();
+  Y.applyUpdate(copy, readDocument((await newApp().state(channel)).entries));
+  assert.ok(copy.getText().toString() === want, "readDocument returns a different text");
+}
+
+const recordKeys = async (channel: string): Promise<string[]> => [...(await newApp().state(channel)).entries.keys()].filter((key) => key.startsWith("y:"));
+
+test("concurrent and offline edits converge, and the log stays short", needsNode, async (t) => {
+  const channel = newChannel();
+  const users = await Promise.all([open(t, channel), open(t, channel), open(t, channel)]);
+  const [ann, bob, offline] = users;
+  offline.network.cut(true);
+  for (let i = 0; i < 1_500; i++) offline.text.insert(i, "c");
+  for (let i = 0; i < 150; i++) {
+    ann.text.insert(0, "a");
+    bob.text.insert(bob.text.length, "b");
+    await Promise.all([ann.saved(), bob.saved()]);
+  }
+  assert.deepEqual([offline.provider.synced, offline.provider.saved], [false, false]);
+  offline.network.cut();
+  await eventually(() => users.every(({ text }) => text.length === 1_800 && text.toString() === ann.text.toString()));
+  await checkStored(t, channel, ann.text.toString());
+  assert.ok((await recordKeys(channel)).length < 110);
+  assert.deepEqual(users.flatMap(({ errors }) => errors), []);
+});
+
+test("a large paste arrives whole through a reconnect, and deleted pastes free their space", needsNode, async (t) => {
+  const channel = newChannel();
+  const [ann, bob] = await Promise.all([open(t, channel), open(t, channel)]);
+  const lengths = new Set<number>();
+  bob.text.observe(() => lengths.add(bob.text.length));
+  let frames = 0;
+  ann.network.onSend = () => ++frames === 5 && ann.network.cut();
+  for (const letter of "abcd") {
+    ann.text.delete(0, ann.text.length);
+    ann.text.insert(0, letter.repeat(300_000));
+    await ann.saved();
+  }
+  await eventually(() => bob.text.toString() === "d".repeat(300_000));
+  assert.deepEqual([[...lengths], ann.errors], [[300_000], []]);
+  await checkStored(t, channel, ann.text.toString());
+});
+
+test("a paste that is too large changes nothing on the server, and saving resumes after it is undone", needsNode, async (t) => {
+  const channel = newChannel();
+  const { text, provider, undo, saved } = await open(t, channel);
+  text.insert(0, "kept");
+  await saved();
+  for (const size of [740_000, 2_000_000]) {
+    undo.stopCapturing();
+    text.delete(0, 4);
+    text.insert(0, "x".repeat(size));
+    await eventually(() => assert.match(provider.error!.message, /not saved: the document is too large/));
+    assert.deepEqual([provider.error!.code, provider.saved, text.length], [413, false, size]);
+    await checkStored(t, channel, "kept");
+    undo.undo();
+    await saved();
+    assert.ok(!provider.error && (await recordKeys(channel)).length < 5);
+  }
+  await checkStored(t, channel, "kept");
+});
+
+test("a deletion is saved even if the channel has no free byte", needsNode, async (t) => {
+  const channel = newChannel();
+  const { text, provider, saved } = await open(t, channel);
+  text.insert(0, "x".repeat(20_000));
+  await saved();
+  for (let size = 1 << 19, key = 0; size >= 1; key++) {
+    await newApp().update(channel, [{ op: "set", key: `${key}`, data: "f".repeat(size) }]).catch(() => (size >>= 1));
+  }
+  text.insert(0, "new");
+  await eventually(() => provider.error?.code === 413);
+  text.delete(3, 1_000);
+  await saved();
+  await checkStored(t, channel, `new${"x".repeat(19_000)}`);
+});
+
+test("an abandoned upload is discarded, and its writer starts again when it returns", needsNode, async (t) => {
+  const channel = newChannel();
+  const [ann, bob] = await Promise.all([open(t, channel), open(t, channel)]);
+  let parts = 0;
+  ann.network.onSend = (frame) => frame.length > 10_000 && ++parts === 3 && ann.network.cut(true);
+  ann.text.insert(0, "x".repeat(150_000));
+  await eventually(() => !ann.provider.synced);
+  const now = performance.now.bind(performance);
+  let skipped = 0;
+  performance.now = () => now() + skipped; // it stays in place, because the clock must not go back
+  await eventually(async () => {
+    skipped += 61_000;
+    bob.provider.doc.getMap("map").set("edit", skipped);
+    await bob.saved();
+    return (await recordKeys(channel)).every((key) => key.endsWith(":0:1"));
+  });
+  ann.network.cut();
+  await ann.saved();
+  await checkStored(t, channel, "x".repeat(150_000));
+});
+
+test("content from before the provider is saved, restored after a purge, and not hidden by an invalid key", needsNode, async (t) => {
+  const [channel, doc] = [newChannel(), new Y.Doc()];
+  doc.getText().insert(0, "draft");
+  const { saved, errors } = await open(t, channel, {}, doc);
+  await saved();
+  const before = await recordKeys(channel);
+  await newApp().call("purge", { channel });
+  await eventually(async () => (await recordKeys(channel)).some((key) => !before.includes(key)));
+  await newApp().update(channel, [{ op: "set", key: "y:bad:0:1", data: { not: "base64" } }, { op: "set", key: "a:1:s", data: "////" }]);
+  await eventually(() => errors.length === 1);
+  await checkStored(t, channel, "draft");
+  assert.equal((await recordKeys(channel)).length, 2, "a reader writes nothing");
+});
+
+test("awareness is shared until destroy, which still saves the earlier edits", needsNode, async (t) => {
+  const channel = newChannel();
+  const ann = await open(t, channel);
+  ann.provider.awareness.setLocalStateField("user", "Ann");
+  const bob = await open(t, channel);
+  const seen = () => bob.provider.awareness.getStates().get(ann.provider.doc.clientID)?.["user"];
+  await eventually(() => seen() === "Ann");
+  await ann.client.close();
+  await eventually(() => !seen());
+  await ann.client.connect();
+  await eventually(() => seen() === "Ann");
+  for (let i = 0; i < 300; i++) ann.text.insert(i, "a");
+  ann.provider.destroy();
+  ann.text.insert(0, "too late");
+  await eventually(() => !seen() && bob.text.toString() === "a".repeat(300));
+});
+
+test("the edits of a viewer are reported, and are saved once the user may write", needsNode, async (t) => {
+  const channel = newChannel("private");
+  const publish: string[] = [];
+  const { client, text, provider, saved } = await open(t, channel, { token: () => signToken({ secret, tenant: "demo", user: "viewer", subscribe: [channel], publish }) });
+  text.insert(0, "a");
+  await eventually(() => provider.error?.code === 403);
+  publish.push(channel);
+  await client.refreshToken();
+  await saved();
+  assert.deepEqual([provider.error, (await recordKeys(channel)).length], [undefined, 1]);
+});
