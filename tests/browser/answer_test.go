@@ -53,12 +53,17 @@ type answerCluster struct {
 }
 
 func startAnswerCluster(t *testing.T) *answerCluster {
-	site := httptest.NewServer(demo.SDK(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "<!doctype html><body>") })))
+	return startSiteCluster(t, answerConfig, demo.SDK(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "<!doctype html><body>") })))
+}
+
+// startSiteCluster starts a cluster with the given configuration, and a site whose pages may connect to it.
+func startSiteCluster(t *testing.T, settings string, pages http.Handler) *answerCluster {
+	site := httptest.NewServer(pages)
 	t.Cleanup(site.Close)
 	at := harness.FreeAddresses(t, 6)
 	routes := map[string]string{"n1": at[0], "n2": at[1], "n3": at[2]}
 	c := &answerCluster{site: site.URL, apis: map[string]string{"n1": at[3], "n2": at[4], "n3": at[5]}}
-	c.Cluster = harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Config: answerConfig, Errors: append(slices.Clone(harness.EvictionErrors), "nats server", "nats error"),
+	c.Cluster = harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Config: settings, Errors: append(slices.Clone(harness.EvictionErrors), "nats server", "nats error"),
 		Args: []string{"--edge.origins=" + site.URL, "--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ",")},
 		Own: func(n *harness.Node) []string {
 			return []string{"--nats.cluster_name=tests", "--nats.cluster_listen=" + routes[n.ID], "--nats.routes=nats://" + strings.Join(at[:3], ",nats://"), "--applications.listen=" + c.apis[n.ID]}

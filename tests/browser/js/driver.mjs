@@ -48,6 +48,7 @@ const commands = {
     await page.locator(selector).blur();
   },
   press: ({ page, selector, value }) => page.press(selector, value),
+  type: ({ page, value }) => page.keyboard.type(value),
   click: ({ page, selector }) => page.click(selector),
   wait: ({ page, selector, value }) => page.locator(selector).filter({ hasText: value }).first().waitFor({ state: "attached" }),
   text: ({ page, selector }) => page.locator(selector).first().innerText(),
