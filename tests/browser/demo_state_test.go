@@ -10,7 +10,8 @@ import (
 )
 
 // TestDemoBoard verifies that notes and cursors appear in a second tab, that notes survive a
-// reload, and that a cursor disappears when its page is reloaded.
+// reload, and that a cursor disappears when its page is reloaded. A vote during an outage
+// appears at once and is saved later.
 func TestDemoBoard(t *testing.T) {
 	t.Parallel()
 	b := newBrowser(t)
@@ -31,10 +32,21 @@ func TestDemoBoard(t *testing.T) {
 	two.Wait("#board .cursor", "Ann")
 	b.do(command{Do: "reload", Tab: "one"}, nil)
 	two.Wait("#board:not(:has(.cursor))", "")
-	two.Click("#board .sticky button")
-	two.Wait("#board:not(:has(.sticky))", "")
+	one.Wait(`#board[data-state="active"]`, "")
 	one.CheckProblems(nil)
 	two.CheckProblems(nil)
+
+	n.stop()
+	two.Click("#board .vote")
+	two.Wait("#board .vote", "1")
+	two.Wait("#board-status", "Saving")
+	n.start()
+	one.Wait("#board .vote", "1")
+	two.Wait("#board-status", "Saved")
+	two.Click("#board .sticky button:last-child")
+	two.Wait("#board:not(:has(.sticky))", "")
+	one.CheckProblems(networkProblem)
+	two.CheckProblems(networkProblem)
 }
 
 // TestDemoAnswer verifies that an answer continues after its writer is reloaded, and that another

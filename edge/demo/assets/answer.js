@@ -11,7 +11,7 @@ const SAMPLE = `This text is being appended to one key of a state channel, a wor
 
 Reload the page now. The answer does not start again and it does not lose its beginning: the page receives the whole text so far, and then the remaining words. Open the page in a second tab, and that tab shows the same text. You can also drain the node that serves this page.
 
-Every append names its offset, so a writer can repeat a request without duplicating text. If you click Stop, the next append fails and tells the writer to stop. If the writer disappears, the answer ends as cancelled after a few seconds.`;
+Every append names its offset, so a writer can repeat a request without duplicating text. If you click Stop, the next append fails and tells the writer to stop. If the writer disappears, the answer ends as failed after a few seconds.`;
 
 /** @type {import("./hawser.js").SharedState<string> | undefined} */
 let answers;
@@ -32,11 +32,11 @@ export function watchAnswer(client) {
 
 function draw() {
   current = [...answers.entries.keys()].sort().at(-1) ?? "";
-  const { value = "", status = "" } = answers.entries.get(current) ?? {};
+  const { value = "", status = "", failed } = answers.entries.get(current) ?? {};
   const box = $("answer");
   follow(box, 40);
   box.textContent = escapeControls(String(value));
-  $("answer-status").textContent = box.dataset.status = status;
+  $("answer-status").textContent = box.dataset.status = failed ? "failed" : status;
   $("answer-start").hidden = status === "streaming";
   $("answer-stop").hidden = status !== "streaming";
 }

@@ -1,41 +1,44 @@
-// The board: each note and each cursor is one key of a state channel.
+// The board: each note, each count of votes and each cursor is one key of a state channel. The
+// view is optimistic, so the page draws its own writes in the same way as those of other users.
 import { $, element, escapeControls, note } from "./dom.js";
 
 const CHANNEL = "state:demo.board";
+const CURSOR = `cursor:${Math.random().toString(36).slice(2)}`;
 const MAX_NOTES = 30; // the page adds no more, and shows at most twice as many keys
-const SEND_MS = 50; // the shortest time between two positions of a cursor or a dragged note
 const STEP = 3; // how far an arrow key moves a note, in percent
 
 /** @type {import("./hawser.js").SharedState | undefined} */
 let board;
-/** @type {import("./hawser.js").Hawser} */
-let client;
 /** @type {Map<string, HTMLElement>} */
 const shown = new Map(); // by key
-/** @type {Map<string, import("./hawser.js").Operation>} */
-const moves = new Map(); // the latest unsent position, by key
-let sending = false;
 
 /** @param {unknown} value */
 const percent = (value) => Math.round(10 * Math.min(100, Math.max(0, Number(value) || 0))) / 10;
 
-/** @param {Error} error */
-const fail = (error) => note("board-note", `Not changed: ${error.message}`, true);
-
 /**
  * Watches the board with a new client.
- * @param {import("./hawser.js").Hawser} next
+ * @param {import("./hawser.js").Hawser} client
  */
-export function watchBoard(next) {
+export function watchBoard(client) {
   board?.unsubscribe();
-  client = next;
   for (const node of shown.values()) node.remove();
   shown.clear();
-  board = client.watch(CHANNEL, ({ entries }, keys) => keys.forEach((key) => draw(key, entries.get(key))));
-  board.on("state", ({ state, error }) => {
-    $("board").dataset.state = state;
-    note("board-note", state === "ended" && error ? `The board is unavailable: ${error.message}` : "", true);
-  });
+  board = client.watch(CHANNEL, (_, keys) => redraw(keys), { optimistic: true });
+  board.on("state", () => redraw([]));
+}
+
+/** @param {readonly string[]} keys */
+function redraw(keys) {
+  const { entries, state, error, pending, writeError } = board;
+  for (const key of keys.map((changed) => changed.replace(/^votes:/, ""))) draw(key, entries.get(key));
+  $("board").dataset.state = state;
+  $("board-status").textContent = pending > 0 ? "Saving" : state === "active" ? "Saved" : "";
+  const full = $("board").querySelectorAll(".sticky").length >= MAX_NOTES;
+  $("board-form").querySelector("button").disabled = full;
+  let problem = full ? "The board is full. To add a note, delete another one." : "";
+  if (writeError) problem = `Not changed: ${writeError.message}`;
+  if (state === "ended" && error) problem = `The board is unavailable: ${error.message}`;
+  if (problem !== $("board-note").textContent) note("board-note", problem, true);
 }
 
 /**
@@ -45,7 +48,7 @@ export function watchBoard(next) {
  */
 function draw(key, entry) {
   const isCursor = !!entry?.session;
-  if (!entry || (isCursor && entry.session === client.session?.id)) {
+  if (!entry || key === CURSOR) {
     shown.get(key)?.remove();
     shown.delete(key);
     return;
@@ -56,6 +59,8 @@ function draw(key, entry) {
   }
   const node = shown.get(key);
   node.firstElementChild.textContent = escapeControls(String(entry.value?.text ?? key).slice(0, 80));
+  const votes = board.get(`votes:${key}`);
+  node.querySelector(".vote")?.replaceChildren(`▲${Number.isSafeInteger(votes) ? votes : 0}`);
   node.style.setProperty("--x", `${percent(entry.value?.x)}%`);
   node.style.setProperty("--y", `${percent(entry.value?.y)}%`);
 }
@@ -65,17 +70,21 @@ function newNote(key) {
   const remove = element("button", { text: "×" });
   remove.type = "button";
   remove.setAttribute("aria-label", "Delete this note");
-  remove.addEventListener("click", () => board.delete(key).catch(fail));
-  const node = element("div", { class: "sticky" }, element("span"), remove);
+  remove.addEventListener("click", () => board.update([{ op: "delete", key }, { op: "delete", key: `votes:${key}` }]));
+  const vote = element("button", { class: "vote" });
+  vote.type = "button";
+  vote.title = "Vote for this note";
+  vote.addEventListener("click", () => board.increment(`votes:${key}`));
+  const node = element("div", { class: "sticky" }, element("span"), vote, remove);
   node.tabIndex = 0;
-  node.addEventListener("pointerdown", (event) => event.target !== remove && node.setPointerCapture(event.pointerId));
-  node.addEventListener("pointermove", (event) => node.hasPointerCapture(event.pointerId) && move({ op: "patch", key, data: placeOf(event) }));
+  node.addEventListener("pointerdown", (event) => !event.target.closest("button") && node.setPointerCapture(event.pointerId));
+  node.addEventListener("pointermove", (event) => node.hasPointerCapture(event.pointerId) && board.patch(key, placeOf(event)));
   node.addEventListener("keydown", (event) => {
     const [dx, dy] = { ArrowLeft: [-STEP, 0], ArrowRight: [STEP, 0], ArrowUp: [0, -STEP], ArrowDown: [0, STEP] }[event.key] ?? [];
     if (dx === undefined) return;
     event.preventDefault();
     const { x, y } = board.get(key) ?? {};
-    move({ op: "patch", key, data: { x: percent(percent(x) + dx), y: percent(percent(y) + dy) } });
+    board.patch(key, { x: percent(percent(x) + dx), y: percent(percent(y) + dy) });
   });
   return node;
 }
@@ -86,34 +95,12 @@ function placeOf({ clientX, clientY }) {
   return { x: percent((100 * (clientX - left)) / width), y: percent((100 * (clientY - top)) / height) };
 }
 
-/**
- * Sends a position. Positions that are superseded before their turn are skipped.
- * @param {import("./hawser.js").Operation} op
- */
-async function move(op) {
-  if (board?.state !== "active") return;
-  moves.set(op.key, op);
-  if (sending) return;
-  sending = true;
-  while (moves.size > 0) {
-    const ops = [...moves.values()];
-    moves.clear();
-    // A lost position does not matter, because the next one replaces it.
-    await Promise.all([board.update(ops).catch(() => {}), new Promise((resolve) => setTimeout(resolve, SEND_MS))]);
-  }
-  sending = false;
-}
-
-const cursorKey = () => `cursor:${client.session?.id}`;
-
-$("board").addEventListener("pointermove", (event) => move({ op: "set", key: cursorKey(), data: { text: $("name").value, ...placeOf(event) }, ephemeral: true }));
-$("board").addEventListener("pointerleave", () => move({ op: "delete", key: cursorKey() }));
+$("board").addEventListener("pointermove", (event) => board?.state === "active" && board.set(CURSOR, { text: $("name").value, ...placeOf(event) }, { ephemeral: true }));
+$("board").addEventListener("pointerleave", () => board?.entries.has(CURSOR) && board.delete(CURSOR));
 $("board-form").addEventListener("submit", (event) => {
   event.preventDefault();
   const text = $("board-text").value.trim();
   if (!text) return;
-  if ($("board").querySelectorAll(".sticky").length >= MAX_NOTES) return note("board-note", "The board is full. Delete a note first.", true);
   $("board-text").value = "";
-  note("board-note", "");
-  board.set(`note:${Math.random().toString(36).slice(2)}`, { text, x: percent(100 * Math.random()), y: percent(100 * Math.random()) }).catch(fail);
+  board.set(`note:${Math.random().toString(36).slice(2)}`, { text, x: percent(100 * Math.random()), y: percent(100 * Math.random()) });
 });
