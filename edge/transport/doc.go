@@ -6,9 +6,9 @@
 //
 //   - A socket is an accepted TCP connection. After the WebSocket handshake, it is attached to a
 //     connection actor (actors.Conn).
-//   - An [Engine] performs the I/O of sockets. The poll engine serves WebSockets over plain TCP
-//     and TLS 1.3 on Linux. The goroutine engine serves all other connections and operating
-//     systems. Both pass the same tests.
+//   - An [Engine] performs the I/O of sockets. The poll engine serves WebSockets and event streams
+//     over plain TCP and TLS 1.3 on Linux. The goroutine engine serves all other connections and
+//     operating systems. Both pass the same tests.
 //   - A handover moves a TLS connection from crypto/tls to the poll engine.
 //   - To carry a socket is to keep it open while the process replaces its binary. See [Carrier].
 //   - A session's home node is the node that the placement ring assigns to it. A [Placer] looks

@@ -111,10 +111,16 @@ type core struct {
 	placer     Placer // nil if all sessions are local
 	guests     *relay.Guests
 	relays     *relay.Entry
+	relayHome  *relay.Home  // set before Serve
 	handover   *tlsHandover // set before Serve; nil unless the poll engine serves TLS
 
 	conns    sync.WaitGroup // counts open sockets, including those still in the handshake
 	stopping atomic.Bool
+
+	kinds          [kindCount]atomic.Int64 // open connections
+	streamRequests atomic.Int64            // sockets on which net/http serves an event stream or its commands
+	acceptPaused   atomic.Bool             // set by Carrier.PauseAccepting
+	writesPaused   atomic.Bool             // set once the state of the sockets has been exported
 
 	acceptErrorLog rate.Sometimes // rate limiter for logAcceptError
 	panicLog       rate.Sometimes // rate limiter for logPanic

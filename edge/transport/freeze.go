@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"errors"
 	"syscall"
 
@@ -20,20 +21,23 @@ type Carrier interface {
 	Listener() syscall.Conn
 	// Conns returns the connections that can be carried.
 	Conns() map[*actors.Conn]bool
+	// Tunnels returns how many of the clients that this node relays can be carried.
+	Tunnels() int
 	// PauseAccepting leaves new sockets in the kernel's accept queue, and closes idle HTTP
 	// connections so that their next request waits there too. The returned function must be
 	// called, after Server.Stop if the server is not to accept again.
 	PauseAccepting() (resume func())
 	// Handshakes returns the number of sockets that cannot be carried until they have completed
-	// their TLS and WebSocket handshakes.
+	// their TLS and WebSocket handshakes, or their request for an event stream or its commands.
 	Handshakes() int
 	// Freeze stops reading from all sockets, and suspends their timeouts. Connections that are
-	// waiting to be placed are first opened on this node.
-	Freeze() Frozen
+	// waiting to be placed are first opened on this node. Clients are closed if they are relayed from or
+	// to a node that has not responded when ctx is done.
+	Freeze(ctx context.Context) Frozen
 	// Adopt serves the sockets of the previous process, and takes ownership of their descriptors.
 	// It does not read from them until Thaw is called. The second result is the number of
 	// connections that were restored. A socket that cannot be restored is closed.
-	Adopt(sockets []*handoverv1.Socket, attach Reattach) (f Frozen, conns int)
+	Adopt(state *handoverv1.Process, attach Reattach) (f Frozen, conns int)
 }
 
 // Reattach restores the connection with the given record number. It must call bind unless it
@@ -44,10 +48,10 @@ type Reattach func(record uint32, t ports.Transport, remote string, bind func(*a
 type Frozen interface {
 	// Conns returns the connections that can be carried.
 	Conns() map[*actors.Conn]bool
-	// Export stops all writes and returns the state of each socket that can be carried. The
-	// callback returns the record number of a connection, or false if the connection cannot be
-	// carried.
-	Export(carry func(*actors.Conn) (record uint32, ok bool)) []*handoverv1.Socket
+	// Export stops all writes, and adds everything that can be carried to the state. The callback returns
+	// the record number of a connection, or false if the connection cannot be carried. The result is
+	// the number of relayed clients that are closed without a call.
+	Export(state *handoverv1.Process, carry func(*actors.Conn) (record uint32, ok bool)) (closed int)
 	// Thaw resumes reading and writing. The result of Export must not be used afterward.
 	Thaw()
 	// Release removes the exported sockets from the server without closing them or notifying
@@ -55,10 +59,22 @@ type Frozen interface {
 	Release()
 }
 
+// Scope says which connections the next binary can take over.
+type Scope uint8
+
+// The values of Scope.
+const (
+	AllKinds       Scope = iota
+	OnlyWebSockets       // release 7398eeef takes neither event streams nor relayed clients
+)
+
+// carrierEngine is an Engine that can carry its sockets.
+type carrierEngine interface{ carrier(Scope) Carrier }
+
 // Carrier returns the server's Carrier, or ErrCannotCarry.
-func (s *Server) Carrier() (Carrier, error) {
-	if c, ok := s.engine.(Carrier); ok {
-		return c, nil
+func (s *Server) Carrier(scope Scope) (Carrier, error) {
+	if e, ok := s.engine.(carrierEngine); ok {
+		return e.carrier(scope), nil
 	}
 	return nil, ErrCannotCarry
 }

@@ -2,12 +2,17 @@ package transport
 
 import (
 	"errors"
+	"fmt"
+	"io"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"hawser/actors"
 	"hawser/actors/ports"
+	"hawser/cluster/peer"
+	"hawser/cluster/peer/peertest"
 	"hawser/proto/cause"
 	handoverv1 "hawser/proto/support/handover/v1"
 	"hawser/tests/testkit"
@@ -19,18 +24,19 @@ func TestFreeze_Thaw(t *testing.T) {
 		t.Run(engine, func(t *testing.T) {
 			r := newRig(t, engine, rigOptions{})
 			sending, kicked := r.connected(t), r.connected(t)
-			carrier, err := r.server.Carrier()
+			carrier, err := r.server.Carrier(AllKinds)
 			if err != nil {
 				t.Fatal(err)
 			}
 			resumeAccepting := carrier.PauseAccepting()
-			frozen := carrier.Freeze()
+			frozen := carrier.Freeze(t.Context())
 			var conns []*actors.Conn
-			states := frozen.Export(func(c *actors.Conn) (uint32, bool) {
+			var state handoverv1.Process
+			frozen.Export(&state, func(c *actors.Conn) (uint32, bool) {
 				conns = append(conns, c)
 				return uint32(len(conns)), true
 			})
-			if len(states) != 2 || (states[0].GetTls() != nil) != (engine == overTLS) {
+			if states := state.Sockets; len(states) != 2 || (states[0].GetTls() != nil) != (engine == overTLS) {
 				t.Errorf("exported %d sockets, want 2 with TLS state only if they use TLS", len(states))
 			}
 
@@ -45,8 +51,8 @@ func TestFreeze_Thaw(t *testing.T) {
 			}
 			r.connected(t)
 
-			frozen = carrier.Freeze()
-			frozen.Export(func(*actors.Conn) (uint32, bool) { return 0, true })
+			frozen = carrier.Freeze(t.Context())
+			frozen.Export(&state, func(*actors.Conn) (uint32, bool) { return 0, true })
 			for _, c := range conns {
 				if c.Kick(cause.Shutdown, 0); c.Outbox().Sealed() && c.Outbox().Queued() == 0 {
 					t.Error("a frame was written after the export")
@@ -62,7 +68,7 @@ func TestFreeze_Thaw(t *testing.T) {
 
 // Serving such a socket would send the client's messages in clear text.
 func TestAdopt_RejectsSocketWithoutTLSState(t *testing.T) {
-	carrier, err := newRig(t, overTLS, rigOptions{}).server.Carrier()
+	carrier, err := newRig(t, overTLS, rigOptions{}).server.Carrier(AllKinds)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,12 +77,60 @@ func TestAdopt_RejectsSocketWithoutTLSState(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer syscall.Close(pair[1])
-	frozen, carried := carrier.Adopt([]*handoverv1.Socket{{Fd: int32(pair[0]), Record: new(uint32)}}, func(uint32, ports.Transport, string, func(*actors.Conn)) error {
+	frozen, carried := carrier.Adopt(&handoverv1.Process{Sockets: []*handoverv1.Socket{{Fd: int32(pair[0]), Record: new(uint32)}}}, func(uint32, ports.Transport, string, func(*actors.Conn)) error {
 		t.Error("the socket was attached to a connection")
 		return errors.ErrUnsupported
 	})
 	frozen.Thaw()
 	if n, err := syscall.Read(pair[1], make([]byte, 1)); carried != 0 || n != 0 || err != nil {
 		t.Errorf("carried %d connections and read %d bytes with %v, want a closed socket", carried, n, err)
+	}
+}
+
+// Both nodes of a relay suspend it again and again, often at the same time, while data flows in both directions.
+func TestFreeze_Relay(t *testing.T) {
+	ca := peertest.NewCA(t)
+	p := newPair(t, overTLS, func(node string) *peer.Files { return ca.Files(t, node) }, rigOptions{})
+	c := p.relayed(t)
+	var freezing sync.WaitGroup
+	defer freezing.Wait()
+	for round := range uint32(30) {
+		for i, r := range []*rig{p.entry, p.home} {
+			if int(round)%3 == i {
+				continue
+			}
+			freezing.Go(func() {
+				carrier, _ := r.server.Carrier(AllKinds)
+				frozen := carrier.Freeze(t.Context())
+				defer frozen.Thaw()
+				if closed := frozen.Export(new(handoverv1.Process), func(*actors.Conn) (uint32, bool) { return 0, true }); closed > 0 {
+					t.Errorf("round %d has closed the client", round)
+				}
+			})
+		}
+		for id := 3*round + 1; id <= 3*round+3; id++ {
+			c.send(fmt.Sprintf(`{"id":%d,"ping":{}}`, id))
+			if m := c.next(); m.GetId() != id {
+				t.Fatalf("got %v, want the response to command %d", m, id)
+			}
+		}
+		freezing.Wait()
+	}
+}
+
+// A client must not wait for a home node that has lost its session.
+func TestFreeze_RelayToRestartedNode(t *testing.T) {
+	p := newPair(t, "poll", func(string) *peer.Files { return nil }, rigOptions{})
+	c := p.relayed(t)
+	carrier, _ := p.entry.server.Carrier(AllKinds)
+	frozen := carrier.Freeze(t.Context())
+	closeNow(t, p.home)
+	again := peertest.Config("home", nil)
+	again.Listen = p.homePort.Addr()
+	p.homePort.Close(t.Context())
+	newRig(t, "poll", rigOptions{second: true, relay: peertest.Open(t, again, peer.Deps{}).Layer(peer.Relay), edge: func(c *Config) { c.NodeID, c.ClusterID = "home", peertest.Cluster }})
+	frozen.Thaw()
+	if _, _, err := c.frame(); !errors.Is(err, io.EOF) {
+		t.Errorf("got %v, want the end of the connection", err)
 	}
 }

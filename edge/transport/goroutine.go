@@ -93,6 +93,7 @@ func (e *goroutineEngine) Serve(ln net.Listener) error {
 // life of the connection.
 func (e *goroutineEngine) adopt(nc net.Conn, s *pendingConn) error {
 	k := newSocket(e, nc, s.remote, s.Deflate)
+	k.kind = s.kind
 	if !e.addSocket(k) {
 		return net.ErrClosed
 	}
@@ -159,6 +160,7 @@ func (e *goroutineEngine) addSocket(k *socket) bool {
 	}
 	e.first = k
 	e.sockets++
+	e.kinds[k.kind].Add(1)
 	return true
 }
 
@@ -189,6 +191,7 @@ func (e *goroutineEngine) removeSocket(k *socket) {
 		k.next.prev = k.prev
 	}
 	e.sockets--
+	e.kinds[k.kind].Add(-1)
 	e.mu.Unlock()
 	e.releaseSlot(k.remote)
 }

@@ -107,8 +107,12 @@ func (e *goroutineEngine) handshake(raw net.Conn, in admission.Entry) {
 		e.refuse(nc, &in, req.HTTP, refusal)
 	case req.Fallback:
 		taken = true
+		web := e.newWebConn(nc, req.HTTP, (*buf)[:len(head)+len(early)], in.Remote, client)
+		if admission.OpensStream(req.HTTP) {
+			e.handOverStream(web, *buf)
+		}
 		tapOf(nc).stop()
-		e.web.Serve(&webConn{Conn: nc, client: client, early: bytes.Clone((*buf)[:len(head)+len(early)]), onClose: func() { e.releaseSlot(in.Remote) }})
+		e.web.Serve(web)
 	case req.Health:
 		e.serveHealth(nc, &in, req.HTTP)
 	default:
@@ -167,7 +171,11 @@ func (e *goroutineEngine) completeUpgrade(nc net.Conn, s *pendingConn, buf []byt
 	}
 	nc.SetDeadline(time.Time{})
 	e.recorder.Handshake(time.Since(in.Accepted), s.Early)
-	return e.handOver(nc, s, buf) || e.startConn(nc, s, buf)
+	if e.handOver(nc, s, buf) {
+		return true
+	}
+	s.kind = blockingKind(nc)
+	return e.startConn(nc, s, buf)
 }
 
 // startConn serves a WebSocket after its handshake, either locally or through its home

@@ -41,6 +41,8 @@ type socket struct {
 	closeCode   atomic.Uint32 // the client's close code, or 0 if it has not sent a close frame
 	endCause    atomic.Uint32 // 1 plus the cause.End that describes how the TCP connection ended; 0 until recorded
 
+	kind connKind // immutable after adopt; declared here to fit in the padding
+
 	next, prev *socket // guarded by goroutineEngine.mu
 }
 

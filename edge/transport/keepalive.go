@@ -33,7 +33,7 @@ type keepAlive struct {
 
 // ServeHTTP implements http.Handler.
 func (k *keepAlive) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	slot := &r.Context().Value(webConnKey{}).(*webConn).kept
+	slot := &webConnOf(r).kept
 	if slot.isHeld() && admission.NeedsEngine(r) {
 		// The peer is a proxy that does not identify itself. Closing the connection without a
 		// response makes it repeat the request on a new connection (RFC 9112 §9.3.1).

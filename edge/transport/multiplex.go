@@ -113,7 +113,7 @@ func (e multiplexEngine) Serve(nc net.Conn, r admission.Request, remote, client 
 			e.releaseSlot(remote)
 		}
 	}()
-	taken = e.startConn(nc, &pendingConn{Request: r, remote: remote, client: client}, *buf)
+	taken = e.startConn(nc, &pendingConn{Request: r, remote: remote, client: client, kind: kindMultiplexed}, *buf)
 }
 
 // Health implements h2.Engine.

@@ -8,6 +8,7 @@ import (
 	"hawser/actors/ports"
 	"hawser/edge/transport/admission"
 	"hawser/edge/transport/message"
+	"hawser/edge/transport/sse"
 )
 
 // Values for Config.Placement.
@@ -68,6 +69,8 @@ type pendingConn struct {
 	early       []byte           // bytes already read from the client
 	first       *message.Decoded // the decoded form of the first message in s.early; nil if not decoded yet
 	entryNode   string           // ID of the relaying node; empty for a direct client
+	stream      *sse.Direct      // nil unless the poll engine is to serve an event stream
+	kind        connKind         // why the goroutine engine serves the connection
 }
 
 // placementEnabled reports whether connections may have to be relayed or redirected to
@@ -83,7 +86,7 @@ func (e *core) placementEnabled() bool {
 // no effect. A client of a dialect is always served by the node that accepted it, because it
 // cannot be moved back from a relay without noticing.
 func (e *core) needsFirstMessage(s *pendingConn) bool {
-	return !s.Protocol.IsDialect() && (s.Early || e.placementEnabled())
+	return !s.Protocol.IsDialect() && s.stream == nil && (s.Early || e.placementEnabled())
 }
 
 // keepsURL reports whether a client must keep using its current URL. It returns true if the

@@ -5,15 +5,21 @@ import (
 	"errors"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"hawser/actors"
+	"hawser/actors/ports"
+	"hawser/edge/transport/internal/relay"
+	"hawser/edge/transport/message"
+	"hawser/edge/transport/sse"
 	handoverv1 "hawser/proto/support/handover/v1"
 )
 
 // inheritedLoops holds the loops while the sockets of the previous process are being restored.
 type inheritedLoops struct {
 	*frozenLoops
+	lines map[relay.LineKey]*relay.Line // immutable; the lines of relayed sockets
 
 	mu       sync.Mutex
 	unread   map[*pollSocket][]byte // guarded by mu; input that the previous process had read but not processed
@@ -22,11 +28,21 @@ type inheritedLoops struct {
 }
 
 // Adopt implements Carrier. It restores the connections of each loop on a separate goroutine.
-func (e *pollEngine) Adopt(sockets []*handoverv1.Socket, attach Reattach) (Frozen, int) {
+func (e pollCarrier) Adopt(previous *handoverv1.Process, reattach Reattach) (Frozen, int) {
+	var restored atomic.Int64
+	attach := func(record uint32, t ports.Transport, remote string, bind func(*actors.Conn)) error {
+		err := reattach(record, t, remote, bind)
+		if err == nil {
+			restored.Add(1)
+		}
+		return err
+	}
 	f := &inheritedLoops{frozenLoops: e.lockLoops(), unread: make(map[*pollSocket][]byte)}
+	f.lines = e.relays.Import(previous.GetEntryTrunks())
+	sockets := previous.GetSockets()
 	conns := make([]*handoverv1.Socket, 0, len(sockets))
 	for _, state := range sockets {
-		if state.Record == nil {
+		if state.Record == nil && state.Tunnel == nil {
 			f.adoptHandshake(state)
 		} else {
 			conns = append(conns, state)
@@ -42,11 +58,16 @@ func (e *pollEngine) Adopt(sockets []*handoverv1.Socket, attach Reattach) (Froze
 			}
 		})
 	}
+	e.relayHome.Import(previous.GetHomeTrunks(), func(record uint32, t ports.Transport, bind func(message.Conn)) {
+		if err := attach(record, t, "", func(c *actors.Conn) { bind(c) }); err != nil {
+			f.recordFailure(err)
+		}
+	})
 	adopting.Wait()
 	if f.failed > 0 {
 		e.log.Error("cannot restore some connections after the upgrade; closing them", "connections", f.failed, "err", f.firstErr)
 	}
-	return f, len(conns) - f.failed
+	return f, int(restored.Load())
 }
 
 func (f *inheritedLoops) recordFailure(err error) {
@@ -95,7 +116,7 @@ func (f *inheritedLoops) adoptConn(l *pollLoop, state *handoverv1.Socket, attach
 		s.closeDescriptor(err)
 		return err
 	}
-	if err := attach(state.GetRecord(), s, addrText(s.peerAddr()), func(c *actors.Conn) { s.conn = c }); err != nil {
+	if err := f.restore(s, state, attach); err != nil {
 		s.endWithError(err)
 		return err
 	}
@@ -105,6 +126,29 @@ func (f *inheritedLoops) adoptConn(l *pollLoop, state *handoverv1.Socket, attach
 		f.unread[s] = state.GetUnread()
 	}
 	return nil
+}
+
+// restore connects a registered socket to its connection or its relay line.
+func (f *inheritedLoops) restore(s *pollSocket, state *handoverv1.Socket, attach Reattach) error {
+	if from := state.GetTunnel(); from != nil {
+		line := f.lines[relay.LineKey{Trunk: from.GetTrunk(), Line: from.GetLine()}]
+		if line == nil || !f.engine.relays.AddPolled() {
+			return errors.New("transport: the relay to the client's home node has ended")
+		}
+		p := &pollTunnel{socket: s, line: line, unsent: from.GetToHome(), homeEOF: line.HasPeerEnded()}
+		line.SetHandler(p)
+		p.HandleData(from.GetToClient())
+		s.startTunnel(p)
+		return nil
+	}
+	if state.Stream != nil {
+		d, err := sse.Import(state.GetStream())
+		if err != nil {
+			return err
+		}
+		s.bindStream(d)
+	}
+	return attach(state.GetRecord(), s, addrText(s.peerAddr()), func(c *actors.Conn) { s.bind(c) })
 }
 
 // newInheritedSocket returns a plain socket, or a TLS socket with its record layer restored.
@@ -136,5 +180,5 @@ func (f *inheritedLoops) Thaw() {
 	for s, unread := range f.unread {
 		s.handleFrames(unread) // delivers nothing, but closes the connection if a lower size limit applies now
 	}
-	f.unlock()
+	f.resume()
 }

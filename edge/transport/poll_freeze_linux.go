@@ -1,90 +1,114 @@
 package transport
 
 import (
+	"context"
 	"slices"
+	"sync"
 	"syscall"
 
 	"hawser/actors"
+	"hawser/edge/transport/message"
 	"hawser/edge/transport/tcp"
 	handoverv1 "hawser/proto/support/handover/v1"
 )
 
-var (
-	_ Carrier = (*pollEngine)(nil)
-	_ Carrier = (*tlsPollEngine)(nil)
-)
+// pollCarrier implements Carrier.
+type pollCarrier struct {
+	*pollEngine
+	front *goroutineEngine // performs the TLS handshakes; nil without TLS
+	scope Scope
+}
+
+func (e *pollEngine) carrier(scope Scope) Carrier { return pollCarrier{e, nil, scope} }
+
+func (e *tlsPollEngine) carrier(scope Scope) Carrier {
+	return pollCarrier{e.pollEngine, e.front, scope}
+}
 
 // Listener implements Carrier.
-func (e *pollEngine) Listener() syscall.Conn { return e.listeningSocket() }
-
-// Listener implements Carrier.
-func (e *tlsPollEngine) Listener() syscall.Conn { return e.listeningSocket() }
+func (e pollCarrier) Listener() syscall.Conn {
+	if e.front != nil {
+		return e.front.listeningSocket()
+	}
+	return e.listeningSocket()
+}
 
 // Handshakes implements Carrier. Without TLS, incomplete handshakes are carried.
-func (e *pollEngine) Handshakes() int { return 0 }
+func (e pollCarrier) Handshakes() (n int) {
+	if e.front != nil {
+		e.front.mu.Lock()
+		defer e.front.mu.Unlock()
+		n = len(e.front.pending)
+	}
+	return n + int(e.streamRequests.Load())
+}
 
-// Handshakes implements Carrier.
-func (e *tlsPollEngine) Handshakes() int {
-	e.front.mu.Lock()
-	defer e.front.mu.Unlock()
-	return len(e.front.pending)
+// Tunnels implements Carrier.
+func (e pollCarrier) Tunnels() int {
+	if e.scope == OnlyWebSockets {
+		return 0
+	}
+	return int(e.kinds[kindTunnel].Load())
 }
 
 // PauseAccepting implements Carrier.
-func (e *pollEngine) PauseAccepting() (resume func()) {
+func (e pollCarrier) PauseAccepting() (resume func()) {
 	e.acceptPaused.Store(true)
 	e.web.SetKeepAlivesEnabled(false)
+	l, pausable := e.Listener().(*tcp.PausableListener)
+	if pausable {
+		l.Pause()
+	}
 	return func() {
 		e.web.SetKeepAlivesEnabled(true)
 		e.acceptPaused.Store(false)
-	}
-}
-
-// PauseAccepting implements Carrier.
-func (e *tlsPollEngine) PauseAccepting() (resume func()) {
-	resumeHTTP := e.pollEngine.PauseAccepting()
-	l, ok := e.listeningSocket().(*tcp.PausableListener)
-	if !ok {
-		return resumeHTTP
-	}
-	l.Pause()
-	return func() {
-		resumeHTTP()
-		l.Resume()
-	}
-}
-
-// Conns implements Carrier.
-func (e *pollEngine) Conns() map[*actors.Conn]bool {
-	conns := make(map[*actors.Conn]bool, e.admission.Count())
-	for _, l := range e.loops {
-		l.serving.Lock()
-		l.collectConns(conns)
-		l.serving.Unlock()
-	}
-	return conns
-}
-
-// Conns implements Frozen.
-func (f *frozenLoops) Conns() map[*actors.Conn]bool {
-	conns := make(map[*actors.Conn]bool, f.engine.admission.Count())
-	for _, l := range f.engine.loops {
-		l.collectConns(conns)
-	}
-	return conns
-}
-
-// collectConns adds the loop's connections to conns. The caller must hold l.serving.
-func (l *pollLoop) collectConns(conns map[*actors.Conn]bool) {
-	for _, s := range l.allSockets() {
-		if c := s.actor(); c != nil {
-			conns[c] = true
+		e.wakeAll() // requests have been left unread
+		if pausable {
+			l.Resume()
 		}
 	}
 }
 
+// wakeAll triggers an event for each socket.
+func (e *pollEngine) wakeAll() {
+	for _, l := range e.loops {
+		for _, s := range l.allSockets() {
+			s.wake()
+		}
+	}
+}
+
+// Conns implements Carrier.
+func (e pollCarrier) Conns() map[*actors.Conn]bool {
+	f := e.lockLoops()
+	defer f.unlock()
+	return f.Conns()
+}
+
+// Conns implements Frozen.
+func (f *frozenLoops) Conns() map[*actors.Conn]bool {
+	e := f.engine
+	conns := make(map[*actors.Conn]bool, e.admission.Count())
+	for _, s := range f.sockets() {
+		if e.canCarry(s) {
+			conns[s.actor()] = true
+		}
+	}
+	if e.scope == AllKinds {
+		for c := range e.guests.Carriable() {
+			conns[c.(*actors.Conn)] = true
+		}
+	}
+	return conns
+}
+
+// canCarry reports whether s has a connection that the next binary can take over.
+func (e pollCarrier) canCarry(s *pollSocket) bool {
+	return s.actor() != nil && (e.scope == AllKinds || s.stream() == nil)
+}
+
 // actor returns the connection of an open socket. It returns nil for a client that another node
-// relays, because the relay ends with this process.
+// relays over a dedicated connection, which ends with this process.
 func (s *pollSocket) actor() *actors.Conn {
 	c, _ := s.conn.(*actors.Conn)
 	return c
@@ -100,11 +124,13 @@ func (l *pollLoop) allSockets() []*pollSocket {
 // frozenLoops holds the "serving" lock of every loop. Its user may therefore call the methods
 // that otherwise run only on a loop's goroutine.
 type frozenLoops struct {
-	engine   *pollEngine
-	exported []*pollSocket
+	engine        pollCarrier
+	exported      []*pollSocket
+	lostRelays    int    // number of clients on the trunks that could not be suspended
+	releaseGuests func() // set by Export
 }
 
-func (e *pollEngine) lockLoops() *frozenLoops {
+func (e pollCarrier) lockLoops() *frozenLoops {
 	for _, l := range e.loops {
 		l.serving.Lock()
 	}
@@ -125,8 +151,19 @@ func (f *frozenLoops) sockets() (all []*pollSocket) {
 }
 
 // Freeze implements Carrier.
-func (e *pollEngine) Freeze() Frozen {
+func (e pollCarrier) Freeze(ctx context.Context) Frozen {
+	var lostTunnels, lostGuests int
+	if e.scope == AllKinds {
+		var suspending sync.WaitGroup
+		suspending.Go(func() { lostTunnels = e.relays.Trunks().Suspend(ctx) })
+		lostGuests = e.relayHome.Trunks().Suspend(ctx)
+		suspending.Wait()
+	}
+	e.relayHome.Settle()
 	f := e.lockLoops()
+	if f.lostRelays = lostTunnels + lostGuests; f.lostRelays > 0 {
+		e.log.Warn("closing relayed clients because their other node has not responded before the pause", "connections", f.lostRelays)
+	}
 	for _, s := range f.sockets() {
 		s.settle()
 	}
@@ -149,6 +186,8 @@ func (s *pollSocket) settle() {
 		s.open(st)
 	}
 	switch {
+	case s.stage == stageRelayed && (s.state.tunnel.clientEOF || s.state.tunnel.finSent || s.hasReadError()):
+		s.end()
 	case s.stage != stageOpen:
 	case s.hasReadError():
 		s.endWithError(s.tls().records.Err())
@@ -158,34 +197,65 @@ func (s *pollSocket) settle() {
 }
 
 // Export implements Frozen.
-func (f *frozenLoops) Export(carry func(*actors.Conn) (uint32, bool)) []*handoverv1.Socket {
-	sockets := f.sockets()
+func (f *frozenLoops) Export(into *handoverv1.Process, carry func(*actors.Conn) (uint32, bool)) (closed int) {
+	e, sockets, tunnels := f.engine, f.sockets(), 0
+	carryConn := func(c message.Conn) *handoverv1.Socket {
+		if record, ok := carry(c.(*actors.Conn)); ok {
+			return &handoverv1.Socket{Record: &record, Deflate: c.(*actors.Conn).Wire().Deflate}
+		}
+		return nil
+	}
 	states := make([]*handoverv1.Socket, 0, len(sockets))
 	for _, s := range sockets {
 		var state *handoverv1.Socket
-		switch c := s.actor(); {
+		switch {
 		case s.stage == stageHandshake && !s.held:
 			state = s.exportHandshake()
-		case s.stage == stageOpen && c != nil:
-			if record, ok := carry(c); ok {
-				state = &handoverv1.Socket{Record: &record, Unread: s.in.Unread(), Deflate: c.Wire().Deflate}
-				state.CountedAddr, _ = s.countedAddr().MarshalBinary() // never fails
-			} else {
-				s.end()
+		case s.stage == stageRelayed && e.scope == AllKinds && s.state.tunnel.line.IsResumable():
+			if state = s.exportTunnel(); state != nil {
+				tunnels++
 			}
+		case e.canCarry(s):
+			if state = carryConn(s.conn); state != nil {
+				state.Unread = s.in.Unread()
+			}
+		default:
+			continue
 		}
-		if state != nil {
-			state.Fd = s.fd
-			f.exported, states = append(f.exported, s), append(states, state)
+		if state == nil {
+			s.end()
+			continue
 		}
+		state.Fd = s.fd
+		state.CountedAddr, _ = s.countedAddr().MarshalBinary() // never fails
+		f.exported, states = append(f.exported, s), append(states, state)
 	}
-	f.engine.writesPaused.Store(true)
+	into.Sockets, into.EntryTrunks = states, e.relays.Export()
+	into.HomeTrunks, f.releaseGuests = e.relayHome.Export(carryConn)
+	e.writesPaused.Store(true)
 	for i, s := range f.exported {
 		if s.stage == stageOpen {
 			s.conn.Outbox().WhileOpen(func() { s.exportTLS(states[i]) }) // the lock also waits for a write in progress
 		}
+		if d := s.stream(); d != nil {
+			states[i].Stream = d.Export()
+		}
 	}
-	return states
+	return f.lostRelays + e.relays.Tunnels() - tunnels
+}
+
+// exportTunnel returns the state of a relayed client, or nil if its trunk has closed.
+func (s *pollSocket) exportTunnel() *handoverv1.Socket {
+	p := s.state.tunnel
+	key, suspended := p.line.Key()
+	if !suspended {
+		return nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	state := &handoverv1.Socket{Tunnel: &handoverv1.Tunnel{Trunk: key.Trunk, Line: key.Line, ToHome: p.unsent, ToClient: p.pending}}
+	s.exportTLS(state)
+	return state
 }
 
 // exportHandshake returns the state of a plain socket whose request is incomplete.
@@ -197,7 +267,7 @@ func (s *pollSocket) exportHandshake() *handoverv1.Socket {
 	return state
 }
 
-// exportTLS adds the socket's record layer to its state. The caller must hold the outbox's lock.
+// exportTLS adds the socket's record layer to its state. The caller must hold the lock for writing.
 func (s *pollSocket) exportTLS(state *handoverv1.Socket) {
 	if !s.secure {
 		return
@@ -212,16 +282,15 @@ func (s *pollSocket) exportTLS(state *handoverv1.Socket) {
 // queued frames.
 func (f *frozenLoops) Thaw() {
 	f.engine.writesPaused.Store(false)
-	for _, l := range f.engine.loops {
-		l.mu.Lock()
-		for _, s := range l.slots {
-			if s != nil {
-				l.triggerEvent(s)
-			}
-		}
-		l.mu.Unlock()
-	}
+	f.engine.wakeAll()
+	f.resume()
+}
+
+// resume restarts the loops and the trunks.
+func (f *frozenLoops) resume() {
 	f.unlock()
+	f.engine.relays.Trunks().Resume()
+	f.engine.relayHome.Trunks().Resume()
 }
 
 // Release implements Frozen.
@@ -234,6 +303,7 @@ func (f *frozenLoops) Release() {
 			s.tls().records.Clear()
 		}
 	}
+	f.releaseGuests()
 	for _, l := range f.engine.loops {
 		l.closeAllSockets() // nothing may be read after the state has been exported
 	}

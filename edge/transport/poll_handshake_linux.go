@@ -56,7 +56,7 @@ func (s *pollSocket) handleHead(b []byte) {
 	case refusal != nil:
 		s.refuse(req.HTTP, refusal)
 	case req.Fallback:
-		s.handOffToHTTP(head, st.client)
+		s.handOffToHTTP(req.HTTP, head, st.client)
 	case req.Health:
 		s.serveHealth(req.HTTP)
 	default:
@@ -162,13 +162,14 @@ func (s *pollSocket) serveHealth(r *http.Request) {
 }
 
 // handOffToHTTP removes the socket from the loop and passes it to the HTTP server.
-func (s *pollSocket) handOffToHTTP(head []byte, client netip.Addr) {
+func (s *pollSocket) handOffToHTTP(r *http.Request, head []byte, client netip.Addr) {
 	e, remote := s.loop.engine, s.countedAddr()
 	nc, err := s.detach()
 	if err != nil {
 		return
 	}
-	web := &webConn{Conn: nc, client: client, early: bytes.Clone(head), onClose: func() { e.releaseSlot(remote) }}
+	web := e.newWebConn(nc, r, head, remote, client)
+	web.poller = e
 	go e.web.Serve(web) // tracked by e.conns; returns early if e.web is closed
 }
 

@@ -9,7 +9,6 @@ import (
 	"os"
 	"runtime"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -27,9 +26,6 @@ type pollEngine struct {
 	start   time.Time      // immutable; the reference point for all deadlines
 	loops   []*pollLoop    // immutable after newPollEngine
 	running sync.WaitGroup // counts the goroutines that run the epoll loops
-
-	acceptPaused atomic.Bool // set by PauseAccepting
-	writesPaused atomic.Bool // set while the state of the sockets is exported
 
 	mu       sync.Mutex
 	listener *os.File // guarded by mu; a duplicate of the listener's descriptor
@@ -180,14 +176,27 @@ func (e *pollEngine) leastLoaded() *pollLoop {
 	return least
 }
 
-// adopt implements adopter. nc must use plain TCP. The loop uses a duplicate of the
-// descriptor, which is not registered with Go's network poller.
+// adopt implements adopter. nc must use plain TCP or be a detachedTLS that is not in use.
 func (e *pollEngine) adopt(nc net.Conn, s *pendingConn) error {
+	secure, ok := nc.(*detachedTLS)
+	if !ok {
+		return e.adoptAs(new(pollSocket), nc, s)
+	}
+	err := e.adoptAs(&secure.socket.pollSocket, secure.Conn, s)
+	if err == nil {
+		secure.cleared.Do(func() {}) // the loop owns the record layer
+	}
+	return err
+}
+
+// adoptAs registers s with a duplicate of nc's descriptor, which is not known to Go's network
+// poller. On success, it closes nc.
+func (e *pollEngine) adoptAs(s *pollSocket, nc net.Conn, st *pendingConn) error {
 	fd, err := dupDescriptor(nc)
 	if err != nil {
 		return err
 	}
-	if err := e.leastLoaded().adopt(new(pollSocket), fd, s); err != nil {
+	if err := e.leastLoaded().adopt(s, fd, st); err != nil {
 		syscall.Close(fd)
 		return err
 	}

@@ -121,7 +121,11 @@ func (l *pollLoop) adopt(s *pollSocket, fd int, st *pendingConn) error {
 	s.setCountedAddr(st.remote)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.add(s)
+	err := l.add(s)
+	if err == nil && s.secure {
+		l.engine.handover.polled.Add(1)
+	}
+	return err
 }
 
 // add assigns a slot to s and registers the socket with epoll. The caller must hold l.mu.

@@ -155,6 +155,13 @@ func (l *pollLoop) triggerEvent(s *pollSocket) {
 	}
 }
 
+// wake triggers an event for s, unless it has ended. It may be called from any goroutine.
+func (s *pollSocket) wake() {
+	s.loop.mu.Lock()
+	defer s.loop.mu.Unlock()
+	s.loop.triggerEvent(s)
+}
+
 // takeRelayUpdate removes and returns the pending update, or returns nil if there is none.
 func (l *pollLoop) takeRelayUpdate(h *relayAttempt) *relayUpdate {
 	l.mu.Lock()
@@ -187,7 +194,8 @@ func (s *pollSocket) advanceRelay() (done bool) {
 	case update.nc != nil:
 		s.startDedicatedTunnel(update.nc)
 	default:
-		s.startTunnel()
+		s.loop.engine.recorder.Placed(DecideRelay)
+		s.startTunnel(s.state.tunnel)
 	}
 	return s.stage != stageRelayPending
 }
@@ -241,15 +249,22 @@ func (s *pollSocket) startDedicatedTunnel(home net.Conn) {
 }
 
 // startTunnel starts forwarding data after the home node has accepted the relay line.
-func (s *pollSocket) startTunnel() {
-	l, p := s.loop, s.state.tunnel
+func (s *pollSocket) startTunnel(p *pollTunnel) {
 	s.stage = stageRelayed
 	s.state = &pollState{tunnel: p}
 	p.mu.Lock()
 	p.writable = true
 	p.mu.Unlock()
-	relayRecorder{l.engine.recorder}.TunnelOpened()
+	s.loop.engine.recorder.RelayOpened(RelayEntry)
+	p.count(1)
 	s.scheduleRead()
+}
+
+// count adjusts the number of tunnels that an upgrade can carry.
+func (p *pollTunnel) count(delta int64) {
+	if p.line.IsResumable() {
+		p.socket.loop.engine.kinds[kindTunnel].Add(delta)
+	}
 }
 
 // scheduleRead makes the loop read the socket without waiting for an event.
@@ -413,12 +428,7 @@ func (p *pollTunnel) HandleData(b []byte) {
 }
 
 // HandleWritable implements relay.LineHandler.
-func (p *pollTunnel) HandleWritable() {
-	l := p.socket.loop
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.triggerEvent(p.socket)
-}
+func (p *pollTunnel) HandleWritable() { p.socket.wake() }
 
 // HandleEnd implements relay.LineHandler.
 func (p *pollTunnel) HandleEnd() {
@@ -453,6 +463,7 @@ func (s *pollSocket) endRelay(stage pollStage, err error) {
 			p.line.SetEndReason(byte(tcp.ClassifyEnd(int(s.fd), err)))
 		}
 		s.state.tunnel.close()
+		s.state.tunnel.count(-1)
 		s.loop.engine.relays.RemovePolled()
 		s.loop.engine.recorder.RelayClosed(RelayEntry)
 	}

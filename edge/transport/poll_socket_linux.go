@@ -13,6 +13,7 @@ import (
 	"hawser/edge/frame"
 	"hawser/edge/transport/admission"
 	"hawser/edge/transport/message"
+	"hawser/edge/transport/sse"
 	"hawser/edge/transport/tcp"
 	"hawser/edge/transport/tlsrecord"
 	"hawser/proto/cause"
@@ -28,7 +29,7 @@ const (
 	stageRelayPending                  // waiting for the home node to accept the relay request
 	stageRelayed                       // forwarding bytes to and from the home node
 	stageAdopted                       // accepted outside the loop; opened on its first event
-	stageOpen                          // serving a WebSocket on this node
+	stageOpen                          // serving a WebSocket or an event stream on this node
 	stageDiscarding                    // response sent; discarding input until the client closes
 	stageEnded                         // the descriptor was closed or handed off
 )
@@ -51,7 +52,7 @@ type pollSocket struct {
 	held      bool         // the socket was refused and stays open only for the response; it does not count as a connection
 	inBacklog bool         // the socket is in loop.backlog
 	remote    *netip.Addr  // the address to which the per-IP connection limit applies; nil if there is no limit
-	state     *pollState   // nil in stageOpen
+	state     *pollState   // in stageOpen, immutable, and nil unless this is an event stream
 	conn      message.Conn // set when the socket enters stageOpen
 	in        message.Reader
 	closeCode cause.Code // the client's close code, or 0 if it has not sent a close frame
@@ -61,7 +62,7 @@ type pollSocket struct {
 	closeQueued atomic.Bool // set by any goroutine once the server's close frame is queued
 }
 
-// pollState holds the fields that a socket does not need in stageOpen. Storing these fields
+// pollState holds the fields that a WebSocket does not need in stageOpen. Storing these fields
 // separately saves memory for each open connection.
 type pollState struct {
 	entry   *admission.Entry // set in stageHandshake
@@ -70,6 +71,7 @@ type pollState struct {
 	peek    *message.Peek    // set in stagePeeking
 	attempt *relayAttempt    // set in stageRelayPending
 	tunnel  *pollTunnel      // set once a relay.Line to the home node has been opened
+	stream  *sse.Direct      // set in stageOpen
 }
 
 var (
@@ -94,9 +96,12 @@ func (s *pollSocket) WriteBatch(bufs [][]byte) (n int, err error) {
 		return 0, nil
 	}
 	var blocked bool
-	if s.secure {
+	switch {
+	case s.state != nil:
+		n, blocked = s.state.stream.Write(bufs)
+	case s.secure:
 		n, blocked, err = s.tls().write(bufs)
-	} else {
+	default:
 		n, blocked, err = tcp.Writev(uintptr(s.fd), bufs)
 	}
 	s.loop.engine.recorder.Wrote(len(bufs), n, blocked)
@@ -149,7 +154,9 @@ func (s *pollSocket) handleWritable() {
 	if s.conn == nil || s.stage == stageEnded {
 		return
 	}
+	defer s.recoverPanic()
 	s.Flush()
+	s.handleReplies()
 	s.endIfDone()
 }
 
@@ -184,6 +191,12 @@ func (s *pollSocket) endWithError(err error) {
 		s.conn.SocketEnded(cause.PeerLost, tcp.ClassifyEnd(int(s.fd), err), s.cookie())
 	default:
 		s.conn.SocketEnded(s.closeCode, cause.EndUnknown, s.cookie())
+	}
+	if s.conn != nil {
+		s.loop.engine.kinds[s.kind()].Add(-1)
+	}
+	if d := s.stream(); d != nil {
+		s.loop.engine.events.End(d)
 	}
 	s.closeDescriptor(err)
 }
@@ -222,6 +235,9 @@ func (s *pollSocket) read(turns int) (more bool) {
 	for ; turns > 0 && s.stage != stageEnded; turns-- {
 		if s.stage == stageRelayPending {
 			return false // reading resumes when the relay attempt has finished
+		}
+		if s.stage == stageHandshake && !s.held && s.loop.engine.acceptPaused.Load() {
+			return false // an unread request can be carried, but one that net/http has taken cannot
 		}
 		data, more, err := s.receive(s.loop.buf)
 		switch {
@@ -284,10 +300,10 @@ func (s *pollSocket) handleInput(b []byte) {
 		s.handleHead(b)
 	case stagePeeking:
 		s.handlePeek(b)
-	case stageOpen:
-		s.handleFrames(b)
-	case stageDiscarding: // the client is still sending after our final response
-		if !s.in.Discard(len(b)) {
+	case stageOpen, stageDiscarding: // after a final response, and on an event stream, input means nothing
+		if s.stage == stageOpen && s.state == nil {
+			s.handleFrames(b)
+		} else if !s.in.Discard(len(b)) {
 			s.end()
 		}
 	}
@@ -327,10 +343,33 @@ func (s *pollSocket) open(st *pendingConn) {
 	s.stage = stageOpen
 	s.state = nil
 	s.in.Init(e.config.frameLimits(st.Deflate))
-	e.attach(s, st, func(c message.Conn) { s.conn = c })
+	if st.stream != nil {
+		if s.bindStream(st.stream); !st.stream.Start() {
+			s.end()
+			return
+		}
+	}
+	e.attach(s, st, s.bind)
 	if !s.in.FeedEarly(st.early, st.first, s, s.conn) {
 		s.end()
 	}
+}
+
+// bind connects an open socket to its connection.
+func (s *pollSocket) bind(c message.Conn) {
+	s.conn = c
+	s.loop.engine.kinds[s.kind()].Add(1)
+}
+
+// kind classifies a socket that has a connection.
+func (s *pollSocket) kind() connKind {
+	switch {
+	case s.stream() != nil:
+		return kindEventStream
+	case s.actor() == nil:
+		return kindGuest
+	}
+	return kindWebSocket
 }
 
 // openAdopted starts serving a socket that is in stageAdopted. A relayed client is opened

@@ -25,7 +25,7 @@ func newTLSPollEngine(poll *pollEngine, front *goroutineEngine) *tlsPollEngine {
 	ctx, cancel := context.WithCancel(context.Background())
 	e := &tlsPollEngine{pollEngine: poll, front: front, stopSweeping: cancel}
 	e.handover = &tlsHandover{config: handoverConfig(e.config.TLS), pool: newHandshakePool(),
-		ciphers: tlsrecord.NewCache(maxCachedCiphers), adopt: e.adoptTLS}
+		ciphers: tlsrecord.NewCache(maxCachedCiphers), adopt: e.adoptTLS, detach: e.detachTLS}
 	e.running.Go(func() {
 		for range ticks.Each(ctx, tlsrecord.SweepInterval) {
 			e.handover.ciphers.Sweep()
@@ -53,29 +53,36 @@ func (e *tlsPollEngine) Close(ctx context.Context) error {
 
 func (e *tlsPollEngine) listeningSocket() syscall.Conn { return e.front.listeningSocket() }
 
+// newTLSSocket returns a socket whose record layer continues a connection of crypto/tls. It appends
+// the input that is waiting in the tap to a copy of early. It does not change the connection.
+func (e *tlsPollEngine) newTLSSocket(tap *tlsTap, suite uint16, early []byte) (*tlsSocket, []byte, error) {
+	s := new(tlsSocket)
+	if err := s.records.Init(e.handover.ciphers, suite, tap.state.read.position(), tap.state.written.position()); err != nil {
+		return nil, nil, err
+	}
+	s.secure = true
+	early, _ = s.records.Open(slices.Clip(early), tap.ahead) // the next read returns the error
+	return s, early, nil
+}
+
 // adoptTLS continues a connection of crypto/tls in an epoll loop. If it fails, it has changed
 // neither the connection nor st.
 func (e *tlsPollEngine) adoptTLS(tap *tlsTap, suite uint16, st *pendingConn) error {
-	s := new(tlsSocket)
-	if err := s.records.Init(e.handover.ciphers, suite, tap.state.read.position(), tap.state.written.position()); err != nil {
-		return err
-	}
-	fd, err := dupDescriptor(tap.Conn)
+	s, early, err := e.newTLSSocket(tap, suite, st.early)
 	if err != nil {
-		s.records.Clear()
 		return err
 	}
 	moved := *st
-	moved.HTTP = nil
-	moved.early, _ = s.records.Open(slices.Clip(st.early), tap.ahead) // the loop gets the error from its first read
-	s.secure = true
-	e.handover.polled.Add(1)
-	if err := e.leastLoaded().adopt(&s.pollSocket, fd, &moved); err != nil {
-		e.handover.polled.Add(-1)
+	moved.HTTP, moved.early = nil, early
+	if err = e.adoptAs(&s.pollSocket, tap.Conn, &moved); err != nil {
 		s.records.Clear()
-		syscall.Close(fd)
-		return err
 	}
-	tap.Conn.Close() // crypto/tls can never write again
-	return nil
+	return err // on success, the descriptor of crypto/tls is closed, so it can never write again
+}
+
+// detachTLS implements tlsHandover.detach.
+func (e *tlsPollEngine) detachTLS(tap *tlsTap, suite uint16, web *webConn) {
+	if s, early, err := e.newTLSSocket(tap, suite, web.early); err == nil {
+		web.Conn, web.early, web.poller = &detachedTLS{Conn: tap.Conn, socket: s, handover: e.handover}, early, e
+	}
 }

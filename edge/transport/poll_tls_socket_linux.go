@@ -147,11 +147,12 @@ func (h *tlsHandover) countRecordError(err error) *tlsrecord.Error {
 	return violation
 }
 
-// detachedTLS is a blocking net.Conn for a tlsSocket that has left its loop. It serves the rare
-// clients that are relayed over a dedicated connection.
+// detachedTLS is a blocking net.Conn for a tlsSocket that is not in a loop. It serves the request for an
+// event stream, and the rare clients that are relayed over a dedicated connection.
 type detachedTLS struct {
 	net.Conn
-	socket *tlsSocket // only the record layer is used
+	socket   *tlsSocket // only the record layer is used
+	handover *tlsHandover
 
 	reading   sync.Mutex
 	plaintext []byte // guarded by reading; data that Read has not returned yet
@@ -168,7 +169,7 @@ func (s *tlsSocket) detach(nc net.Conn) net.Conn {
 		s.records.Clear()
 		return nil
 	}
-	return &detachedTLS{Conn: nc, socket: s}
+	return &detachedTLS{Conn: nc, socket: s, handover: s.loop.engine.handover}
 }
 
 // NetConn returns the underlying socket.
@@ -229,7 +230,7 @@ func (c *detachedTLS) Close() error {
 		defer c.reading.Unlock()
 		c.writing.Lock()
 		defer c.writing.Unlock()
-		c.socket.loop.engine.handover.countRecordError(c.socket.records.Err())
+		c.handover.countRecordError(c.socket.records.Err())
 		c.socket.records.Clear()
 	})
 	return err

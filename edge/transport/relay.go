@@ -120,6 +120,12 @@ func (e relayEngine) Admit() *admission.Refusal {
 	return refusal
 }
 
+// Readmit implements relay.Engine.
+func (e relayEngine) Readmit() {
+	e.sharedCore().admission.EnterInherited(netip.Addr{})
+	e.sharedCore().conns.Add(1)
+}
+
 // Release implements relay.Engine.
 func (e relayEngine) Release() { e.releaseSlot(netip.Addr{}) }
 
@@ -132,7 +138,7 @@ func (e relayEngine) Attach(t ports.Transport, c relay.Client, bind func(message
 }
 
 func pendingGuest(c relay.Client) *pendingConn {
-	return &pendingConn{Request: c.Request, client: c.Addr, entryNode: c.EntryNode}
+	return &pendingConn{Request: c.Request, client: c.Addr, entryNode: c.EntryNode, kind: kindGuest}
 }
 
 // relayRecorder adapts a Recorder to relay.Recorder.

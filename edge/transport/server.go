@@ -70,7 +70,8 @@ func NewServer(c Config, d Deps) (*Server, error) {
 	common.events = sse.New(c.streamConfig(),
 		sse.Deps{Admission: s.admission, Engine: sseEngine{s.blockingEngine}, Forwarder: d.Streams, Recorder: d.Recorder, Logger: d.Logger})
 	s.relayHome = relay.NewHome(c.relayConfig(), relay.HomeDeps{Engine: relayEngine{s.engine}, BlockingEngine: relayEngine{s.blockingEngine},
-		Evacuating: d.Evacuating, LogPanic: common.logPanic, Assemblers: common.assemblers, Recorder: relayRecorder{d.Recorder}, Logger: d.Logger})
+		Evacuating: d.Evacuating, LogPanic: common.logPanic, Guests: s.guests, Assemblers: common.assemblers, Recorder: relayRecorder{d.Recorder}, Logger: d.Logger})
+	common.relayHome = s.relayHome
 	return s, nil
 }
 
@@ -78,9 +79,13 @@ func NewServer(c Config, d Deps) (*Server, error) {
 func (s *Server) Serve(ln net.Listener) error { return s.engine.Serve(ln) }
 
 // Command delivers commands that another node has forwarded to an event stream on this
-// node. It returns sse.ErrNoStream if the event stream does not exist.
+// node. It returns sse.ErrNoStream if the event stream does not exist, and sse.ErrBusy during an upgrade.
 func (s *Server) Command(tenant, id string, commands []byte) error {
-	return s.engine.sharedCore().events.Command(tenant, id, commands)
+	common := s.engine.sharedCore()
+	if common.acceptPaused.Load() || common.writesPaused.Load() {
+		return sse.ErrBusy
+	}
+	return common.events.Command(tenant, id, commands)
 }
 
 // Engine returns the name of the socket engine in use.
@@ -122,7 +127,7 @@ func (s *Server) Responses() uint64 { return s.admission.Responses() }
 // included.
 func (s *Server) Goroutines() int {
 	common := s.engine.sharedCore()
-	n := common.relays.Goroutines() + sse.Goroutines*common.events.Count()
+	n := common.relays.Goroutines() + common.events.Goroutines()
 	if e, ok := s.blockingEngine.(*goroutineEngine); ok { // also true if the main engine is the goroutine engine
 		n += e.goroutineCount()
 	}

@@ -3,10 +3,12 @@ package transport
 import (
 	"crypto/fips140"
 	"crypto/tls"
+	"io"
 	"net"
 	"slices"
 	"sync/atomic"
 
+	"hawser/edge/transport/sse"
 	"hawser/edge/transport/tlsrecord"
 )
 
@@ -90,6 +92,7 @@ type tlsHandover struct {
 	pool    *handshakePool
 	ciphers *tlsrecord.Cache
 	adopt   func(tap *tlsTap, suite uint16, s *pendingConn) error // on success, the loop owns the socket
+	detach  func(tap *tlsTap, suite uint16, web *webConn)         // on success, web no longer uses crypto/tls
 
 	polled       atomic.Int64
 	paths        [len(TLSPaths)]atomic.Uint64
@@ -134,4 +137,25 @@ func (e *core) tryHandover(secure *tls.Conn, tap *tlsTap, s *pendingConn, buf []
 		return TLSFailed
 	}
 	return TLSPoll
+}
+
+// handOverStream tries to replace crypto/tls below the request for an event stream, so that an
+// epoll loop can continue the connection later. The keys can be verified only with a record that
+// has been sent, but the response's status is not known yet. It therefore sends the bytes with which
+// every response starts.
+func (e *core) handOverStream(web *webConn, buf []byte) {
+	tap := tapOf(web.Conn)
+	if tap == nil || fips140.Enabled() {
+		return
+	}
+	secure := web.Conn.(*tls.Conn)
+	state := secure.ConnectionState()
+	if state.Version != tls.VersionTLS13 {
+		return
+	}
+	web.omit, _ = io.WriteString(secure, sse.StatusPrefix) // later writes fail too
+	var drained bool
+	if web.early, drained = tap.drain(secure, web.early, buf); drained && web.omit > 0 {
+		e.handover.detach(tap, state.CipherSuite, web)
+	}
 }

@@ -1,11 +1,13 @@
 package transport
 
 import (
+	"bytes"
 	"context"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/netip"
+	"strings"
 	"sync"
 
 	"hawser/edge/transport/admission"
@@ -41,15 +43,37 @@ func newConnContext(ctx context.Context, c net.Conn) context.Context {
 	return ctx
 }
 
-// webConn is a net.Conn that first replays the bytes already read by the engine. The first
-// call to Close calls onClose.
+// webConnOf returns the connection of a request, or nil if the request uses HTTP/2 or HTTP/3.
+func webConnOf(r *http.Request) *webConn {
+	web, _ := r.Context().Value(webConnKey{}).(*webConn)
+	return web
+}
+
+// webConn is a net.Conn that first replays the bytes already read by the engine. It owns the
+// socket's admission slot.
 type webConn struct {
+	// Immutable once net/http has the connection.
 	net.Conn
-	client  netip.Addr // client address reported by a proxy, if any
-	early   []byte     // bytes to replay; accessed only by Read
-	onClose func()
+	engine   *core
+	poller   adopter    // the poll engine, if it can continue the connection
+	remote   netip.Addr // the address to which the per-IP connection limit applies
+	client   netip.Addr // client address reported by a proxy, if any
+	isStream bool       // the connection counts in core.streamRequests
+
+	early   []byte // bytes to replay; accessed only by Read
+	omit    int    // number of bytes at the start of the response that were sent in advance
+	adopted bool   // the poll engine has taken over the socket and its slot
 	once    sync.Once
 	kept    keptSlot
+}
+
+// newWebConn prepares a socket for the HTTP server. It copies the bytes that have been read so far.
+func (e *core) newWebConn(nc net.Conn, r *http.Request, read []byte, remote, client netip.Addr) *webConn {
+	c := &webConn{Conn: nc, engine: e, remote: remote, client: client, early: bytes.Clone(read), isStream: strings.HasPrefix(r.URL.Path, admission.WebSocketPath)}
+	if c.isStream {
+		e.streamRequests.Add(1)
+	}
+	return c
 }
 
 // RemoteAddr implements net.Conn. Behind a trusted proxy, it returns the client's address
@@ -71,10 +95,25 @@ func (c *webConn) Read(p []byte) (int, error) {
 	return c.Conn.Read(p)
 }
 
+// Write implements net.Conn.
+func (c *webConn) Write(p []byte) (int, error) {
+	omitted := min(c.omit, len(p))
+	c.omit -= omitted
+	n, err := c.Conn.Write(p[omitted:])
+	return omitted + n, err
+}
+
 // Close implements net.Conn.
 func (c *webConn) Close() error {
 	err := c.Conn.Close()
 	c.kept.release()
-	c.once.Do(c.onClose)
+	c.once.Do(func() {
+		if c.isStream {
+			c.engine.streamRequests.Add(-1)
+		}
+		if !c.adopted {
+			c.engine.releaseSlot(c.remote)
+		}
+	})
 	return err
 }

@@ -25,7 +25,7 @@ import (
 
 // clusterConfig has a short grace period, so that a false leave would be reported quickly. Its
 // heartbeat is slow, because an idle SDK client would otherwise reconnect during a long pause. Each
-// node serves the clients that it accepts, because an upgrade closes the sockets that a node relays.
+// node serves the clients that it accepts, because relayed SDK clients would move.
 // The arguments are the webhook's URL and secret, the storage of history and state, and the hash of apiKey.
 const clusterConfig = `
 auth: {allow_anonymous: true, resume_secret: "` + harness.Secret + `"}

@@ -36,6 +36,7 @@ func slowPings() []string { return []string{"--edge.ping_interval=4m", "--edge.p
 type node struct {
 	*harness.Process
 	t       *testing.T
+	id      string      // empty unless the node is part of a cluster
 	program string      // path of the link
 	dataDir string      // node.data_dir
 	tls     *tls.Config // for clients; nil if the node does not use TLS
@@ -101,7 +102,7 @@ func (n *node) tryUpgrade(args ...string) (report api.Upgrade, stderr string, co
 // upgrade upgrades the node, and checks how many connections were carried and closed.
 func (n *node) upgrade(carried, closed int) api.Upgrade {
 	n.t.Helper()
-	report, stderr, code := n.tryUpgrade()
+	report, stderr, code := n.tryUpgrade(strings.Fields(n.id)...)
 	if code != 0 || report.State != api.UpgradeDone || report.Carried != carried || report.Closed != closed {
 		n.t.Fatalf("upgrade: exit code %d, %+v, %s; want %d carried and %d closed", code, report, stderr, carried, closed)
 	}

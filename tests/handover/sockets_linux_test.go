@@ -73,13 +73,7 @@ func TestIncompleteIO(t *testing.T) {
 			notConnected.MustCall(t, `"connect":{}`)
 			must(t, compressed.Write(compressedPing()))
 			compressed.WantPong(t, "a compressed message after compression was turned off")
-			for i := range publications {
-				r, err := slow.Next()
-				if must(t, err); r.Publication == nil || string(r.Publication.Data) != largeData(i) {
-					t.Fatalf("the slow client received %.80s, want publication %d", r.Text, i)
-				}
-			}
-			slow.Ping(t, "the slow client")
+			wantLarge(t, slow, publications)
 			if secure {
 				if r, err := oldTLS.Next(); err != nil || r.Disconnect == nil || r.Disconnect.Code != int(cause.Shutdown) || !r.Disconnect.Reconnect {
 					t.Errorf("the TLS 1.2 client received %s, %v; want advice to reconnect", r.Text, err)
@@ -110,6 +104,18 @@ func fillSocket(t *testing.T, n *node, publications int) *harness.PlainClient {
 		return n.Metric("hawser_actors_stuck_bytes") > float64(publications*len(largeData(0))/2)
 	})
 	return slow
+}
+
+// wantLarge reads the publications of fillSocket.
+func wantLarge(t *testing.T, slow *harness.PlainClient, publications int) {
+	t.Helper()
+	for i := range publications {
+		r, err := slow.Next()
+		if must(t, err); r.Publication == nil || string(r.Publication.Data) != largeData(i) {
+			t.Fatalf("the slow client received %.80s, want publication %d", r.Text, i)
+		}
+	}
+	slow.Ping(t, "the slow client")
 }
 
 // compressedPing returns a masked frame with a compressed ping command.

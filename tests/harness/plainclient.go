@@ -2,6 +2,7 @@ package harness
 
 import (
 	"bufio"
+	"bytes"
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
@@ -19,6 +20,8 @@ type PlainClient struct {
 	Wire   *HeldConn
 	Conn   net.Conn // Wire, or a TLS connection on Wire
 	reader *bufio.Reader
+	// IgnoresMoves makes Next skip the requests to move to another node.
+	IgnoresMoves bool
 
 	writing sync.Mutex
 	queue   []Reply // the rest of the last frame
@@ -114,6 +117,7 @@ func (c *PlainClient) Next() (r Reply, err error) {
 			err = c.Write(Masked(frame.Pong, string(payload)))
 		case op != frame.Text:
 			err = fmt.Errorf("received frame %d with payload %q", op, payload)
+		case c.IgnoresMoves && bytes.HasPrefix(payload, []byte(`{"move":`)):
 		case payload[0] == '[':
 			err = json.Unmarshal(payload, &c.queue)
 		default:

@@ -20,6 +20,7 @@ import (
 	"hawser/edge/sessions/credentials"
 	"hawser/edge/sessions/place"
 	"hawser/edge/transport"
+	"hawser/edge/transport/sse"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
@@ -93,13 +94,21 @@ func New(env component.Env, deps Deps) (p *Port, err error) {
 		return nil, err
 	}
 	metrics.Register(env.Registry, p.edge.TLSStats)
+	metrics.Register(env.Registry, p.edge.Kinds)
 	return p, nil
 }
 
 // Server returns the transport server.
 func (p *Port) Server() *transport.Server { return p.edge }
 
-// Start starts accepting clients, including those that other nodes relay.
+// StartRelays starts accepting the connections over which other nodes relay clients.
+func (p *Port) StartRelays(context.Context) (stop func(), err error) {
+	layer := p.deps.Member.Port.Layer(peer.Relay)
+	p.env.Life.Go(func() { _ = p.edge.ServeRelay(layer) }) // returns when the layer is closed
+	return func() { _ = layer.Close() }, nil
+}
+
+// Start starts accepting clients.
 func (p *Port) Start(context.Context) (stop func(), err error) {
 	life, l := p.env.Life, p.deps.Listeners
 	life.Go(func() { life.Fail(p.edge.Serve(l.Edge)) })
@@ -110,12 +119,18 @@ func (p *Port) Start(context.Context) (stop func(), err error) {
 			}
 		})
 	}
-	life.Go(func() { _ = p.edge.ServeRelay(p.deps.Member.Port.Layer(peer.Relay)) }) // returns when the server is closed
 	return func() { component.Close(p.env.Log, "edge", p.edge.Close) }, nil
 }
 
 // ListenToPeers implements component.PeerListener.
-func (p *Port) ListenToPeers() (stop func(), err error) { return p.streams.Listen(p.edge.Command) }
+func (p *Port) ListenToPeers() (stop func(), err error) {
+	return p.streams.Listen(func(tenant, id string, commands []byte) error {
+		if !p.env.Life.HasStarted() { // the stream may be waiting to be adopted
+			return sse.ErrBusy
+		}
+		return p.edge.Command(tenant, id, commands)
+	})
+}
 
 // Stage implements component.Stager.
 func (p *Port) Stage(next config.Config) (component.Change, error) {

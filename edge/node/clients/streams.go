@@ -11,6 +11,7 @@ import (
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/ring"
 	"hawser/edge/transport/sse"
+	"hawser/proto/support/ticks"
 )
 
 // streamSubject is the suffix of the NATS subject that carries commands for a node's event
@@ -20,10 +21,13 @@ const streamSubject = ".stream"
 
 const (
 	// streamTimeout limits how long a client's request waits for a response from the node
-	// that hosts its event stream.
-	streamTimeout = 6 * time.Second
+	// that hosts its event stream. The SDKs give up after 10 seconds.
+	streamTimeout = 9 * time.Second
+	// probeInterval and probeTimeout apply to the checks of a node that is being upgraded.
+	probeInterval = 100 * time.Millisecond
+	probeTimeout  = time.Second
 	// maxStreamCommands limits the number of concurrent requests from other nodes.
-	// Additional requests receive a "busy" response, which causes the client to retry.
+	// Additional requests receive a "busy" response, which makes the other node repeat them.
 	maxStreamCommands = 256
 )
 
@@ -33,8 +37,6 @@ const (
 	streamGone = "gone"
 	streamBusy = "busy"
 )
-
-var errStreamBusy = errors.New("the node that hosts the event stream is busy")
 
 // streamRouter forwards a client's commands over NATS to the node that hosts the client's
 // event stream (SSE). Forwarding is necessary because a load balancer may send each HTTP
@@ -48,24 +50,48 @@ type streamRouter struct {
 
 var _ sse.Forwarder = (*streamRouter)(nil)
 
-// Command implements sse.Forwarder.
+// Command implements sse.Forwarder. It waits while the node is being upgraded, because a client
+// reconnects after any failed command. Commands are repeated only if they were certainly not accepted.
 func (r *streamRouter) Command(ctx context.Context, node, tenant, id string, commands []byte) error {
 	if r.View().Node(node) == nil {
 		return sse.ErrNoStream
 	}
 	ctx, cancel := context.WithTimeout(ctx, streamTimeout)
 	defer cancel()
+	for mayPause := ring.IsPaused(r.View().Node(node), time.Now()); ; mayPause = true {
+		if !mayPause || r.isServing(ctx, node) {
+			if err := r.ask(ctx, node, tenant, id, commands); !errors.Is(err, sse.ErrBusy) {
+				return err
+			}
+		}
+		if !ticks.Sleep(ctx, probeInterval) {
+			return sse.ErrBusy
+		}
+	}
+}
+
+// isServing asks a node for a stream that cannot exist. Unlike a command, this request may be lost
+// while the node's NATS connection closes or reopens.
+func (r *streamRouter) isServing(ctx context.Context, node string) bool {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	return errors.Is(r.ask(ctx, node, "", "", nil), sse.ErrNoStream)
+}
+
+func (r *streamRouter) ask(ctx context.Context, node, tenant, id string, commands []byte) error {
 	answer, err := r.Fabric.Ask(ctx, "node."+node+streamSubject, bytes.Join([][]byte{[]byte(tenant), []byte(id), commands}, []byte("\n")))
 	refused := new(status.Error)
-	switch {
-	case errors.As(err, &refused) && refused.Code == status.CodeUnavailable:
-		return sse.ErrNoStream // the node is gone, or its release does not support event streams
+	switch unheard := errors.As(err, &refused) && refused.NoResponders; {
+	case unheard && ring.IsUp(r.View().Node(node)): // the view may not show its pause yet
+		return sse.ErrBusy
+	case unheard:
+		return sse.ErrNoStream
 	case err != nil:
 		return err
 	case string(answer) == streamGone:
 		return sse.ErrNoStream
 	case string(answer) == streamBusy:
-		return errStreamBusy
+		return sse.ErrBusy
 	}
 	return nil
 }

@@ -5,12 +5,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
-	"sync"
 	"time"
 
 	"hawser/actors"
 	"hawser/actors/ports"
 	"hawser/cluster/admin/api"
+	"hawser/edge/transport"
 	handoverv1 "hawser/proto/support/handover/v1"
 )
 
@@ -21,22 +21,20 @@ func (up *Upgrader) Adopt(ctx context.Context) error {
 	if state == nil {
 		return nil
 	}
-	defer up.state.process.restoreGC()
-	carrier, err := up.carrier()
+	carrier, err := up.carrier(transport.AllKinds)
 	if err != nil {
 		return err
 	}
 	up.state.process.withState(func(state *handoverv1.Process) { endStep(state, "open") }) // a rollback may be reading the state
 	up.awaitCluster(ctx)
 	up.state.process.withState(func(state *handoverv1.Process) { endStep(state, "nats") })
-	releaseTicks := sync.OnceFunc(up.deps.Actors.HoldTicks())
-	defer releaseTicks()
+	defer up.deps.Actors.HoldTicks()() // the first tick repeats the subscriptions that have failed
 	imported, err := up.system.Import(state.GetActors())
 	if err != nil {
 		return fmt.Errorf("node: cannot import the connections of the previous binary: %w", err)
 	}
 	up.state.process.takeState()
-	sockets, carried := carrier.Adopt(state.GetSockets(), func(record uint32, t ports.Transport, remote string, bind func(*actors.Conn)) error {
+	sockets, carried := carrier.Adopt(state, func(record uint32, t ports.Transport, remote string, bind func(*actors.Conn)) error {
 		_, err := imported.Attach(record, actors.AttachParams{Transport: t, Bind: bind, Handshake: ports.Handshake{Remote: remote}})
 		return err
 	})
@@ -48,14 +46,22 @@ func (up *Upgrader) Adopt(ctx context.Context) error {
 	}
 	sockets.Thaw()
 	endStep(state, "import")
-	pause := time.Since(time.Unix(0, state.GetPausedAt()))
-	releaseTicks() // a tick repeats the subscriptions that have failed
+	up.carried, up.pause = carried, time.Since(time.Unix(0, state.GetPausedAt()))
+	return nil
+}
+
+// Replay follows a successful Adopt. It delivers the messages of the pause, and reports the upgrade.
+func (up *Upgrader) Replay(ctx context.Context) {
+	state := up.state.previous
+	if state == nil {
+		return
+	}
+	defer up.state.process.restoreGC()
 	up.replayBacklog(ctx)
-	up.reportUpgrade(state, carried, pause)
+	up.reportUpgrade(state, up.carried, up.pause)
 	closeKept(state)
 	clear(state.PreviousConfig)
 	*state = handoverv1.Process{Stop: state.GetStop()} // the Handover keeps referring to the state
-	return nil
 }
 
 // reportUpgrade records and logs the result of the upgrade that has led to this process.

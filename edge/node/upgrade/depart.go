@@ -27,6 +27,8 @@ const (
 	// the node has stopped accepting.
 	settleTimeout = time.Second
 	settlePoll    = 5 * time.Millisecond
+	// suspendTimeout limits the wait for the nodes that relay clients from or to this node.
+	suspendTimeout = 2 * time.Second
 	// quiesceTimeout limits the wait for the actors, presence and the journal.
 	quiesceTimeout = 3 * time.Second
 )
@@ -52,7 +54,7 @@ func (up *Upgrader) HandOver(ctx context.Context, r Request) bool {
 	d := &departure{checked: r.checked, state: &handoverv1.Process{Program: up.state.process.program.Path, ResumeSecret: up.state.resumeSecret}}
 	d.report, _ = up.LastUpgrade()
 	d.report.Carried, d.report.Closed = 0, 0
-	d.carrier, _ = up.carrier() // checkUpgrade has seen any error
+	d.carrier = up.carrierFor(r.checked)
 	up.env.Log.Info("upgrading in place", "node", up.env.Node, "program", d.report.Program, "from", d.report.From, "to", d.report.To)
 
 	up.state.leaving.Store(true)
@@ -164,10 +166,12 @@ func closeKept(state *handoverv1.Process) {
 // freeze stops the sockets and the actors, and releases the sockets. If it fails, both are running
 // again. The last argument holds the connections that have been closed so far.
 func (up *Upgrader) freeze(ctx context.Context, d *departure, closed map[*actors.Conn]bool) error {
+	pausedAt := time.Now()
+	suspend, cancel := context.WithTimeout(ctx, suspendTimeout)
+	defer cancel()
+	sockets := d.carrier.Freeze(suspend)
 	quiesce, cancel := context.WithTimeout(ctx, quiesceTimeout+actors.WriteSettleTime)
 	defer cancel()
-	pausedAt := time.Now()
-	sockets := d.carrier.Freeze()
 	up.abandonUncarried(sockets.Conns(), closed)
 	d.report.Closed = len(closed)
 	err := up.quiesceCluster(quiesce, func(ctx context.Context) (err error) {
@@ -184,8 +188,7 @@ func (up *Upgrader) freeze(ctx context.Context, d *departure, closed map[*actors
 	}
 	d.state.PausedAt = pausedAt.UnixNano()
 	endStep(d.state, "quiesce")
-	d.report.Closed += up.deps.Edge.Tunnels()
-	d.state.Sockets = sockets.Export(func(c *actors.Conn) (uint32, bool) {
+	closedRelays := sockets.Export(d.state, func(c *actors.Conn) (uint32, bool) {
 		record, ok := d.actors.Carry(c)
 		if ok {
 			d.report.Carried++
@@ -194,6 +197,7 @@ func (up *Upgrader) freeze(ctx context.Context, d *departure, closed map[*actors
 		}
 		return record, ok
 	})
+	d.report.Closed += closedRelays
 	d.actors.Commit()
 	sockets.Release()
 	endStep(d.state, "sockets")

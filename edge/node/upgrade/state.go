@@ -128,6 +128,9 @@ func (h *Handover) inheritState(cfg config.Config) (inherited *handoverv1.Proces
 func (h *Handover) InheritsCompression() (compressed bool) {
 	h.process.withState(func(state *handoverv1.Process) {
 		compressed = slices.ContainsFunc(state.GetSockets(), (*handoverv1.Socket).GetDeflate)
+		for _, trunk := range state.GetHomeTrunks() {
+			compressed = compressed || slices.ContainsFunc(trunk.GetLines(), func(l *handoverv1.Line) bool { return l.GetGuest().GetDeflate() })
+		}
 	})
 	return compressed
 }

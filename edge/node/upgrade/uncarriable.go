@@ -14,8 +14,7 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// This file deals with the connections that a handover cannot carry: those that use TLS 1.2,
-// HTTP/2 or HTTP/3, event streams, and connections that another node relays to this node.
+// This file deals with the connections that a handover cannot carry; see transport.Kinds.
 
 // maxMoveWait limits how long a handover waits for a client to move to another node.
 const maxMoveWait = 3 * time.Second

@@ -14,6 +14,7 @@ import (
 
 	"hawser/cluster/home"
 	"hawser/cluster/membership"
+	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/ticks"
 )
@@ -91,7 +92,7 @@ func (e *Evacuator) relayLoop(ctx context.Context) {
 	for range ticks.Each(ctx, home.SurveyEvery) {
 		view := e.deps.View()
 		suspects := slices.DeleteFunc(e.deps.RelayHomes(), func(node string) bool {
-			return view.Node(node) == nil || !e.failing.Load() && !membership.HasGone(view.Node(node))
+			return view.Node(node) == nil || ring.IsPaused(view.Node(node), time.Now()) || !e.failing.Load() && !membership.HasGone(view.Node(node))
 		})
 		for batch := range slices.Chunk(suspects, maxChecks) {
 			var checks sync.WaitGroup

@@ -39,6 +39,11 @@ func isCommand(r *http.Request) bool {
 	return r.Method != http.MethodGet && wantsStream(r) && r.URL.Query().Get(StreamQuery) != ""
 }
 
+// OpensStream reports whether a request asks for a new event stream.
+func OpensStream(r *http.Request) bool {
+	return wantsStream(r) && r.Method != http.MethodOptions && !isCommand(r)
+}
+
 // StreamType returns the event stream media type that r accepts, or "" if it accepts
 // neither type.
 func StreamType(r *http.Request) string {

@@ -1,7 +1,8 @@
 // Package sse serves clients over HTTP event streams instead of WebSockets. Server messages
 // are sent as events in one long HTTP response. The client sends its commands in separate
-// HTTP requests. A streamConn translates between HTTP and WebSocket frames, so the [Engine]
-// sees an ordinary connection.
+// HTTP requests. A stream translates between HTTP and WebSocket frames, so the [Engine]
+// sees an ordinary connection. The poll engine takes the socket from net/http and writes a
+// [Direct] itself. All other streams stay in net/http, behind a streamConn.
 //
 // SDKs open an event stream with POST. Such a stream accepts commands from its owner, who
 // is identified by a secret (see secret.go).
@@ -21,6 +22,6 @@
 //
 // # Goroutines
 //
-// ServeHTTP blocks until the event stream ends. Each reply to the engine and each pending
-// subscription retry uses a temporary goroutine, which ServeHTTP waits for.
+// A Direct has none. For any other stream, ServeHTTP blocks until the stream ends. Each reply to the
+// engine and each pending subscription retry then uses a temporary goroutine, which ServeHTTP waits for.
 package sse

@@ -44,8 +44,12 @@ func (s *Server) serveReadOnlyStream(w http.ResponseWriter, r *http.Request, ten
 	s.serve(w, r, tenant, f.firstCommands(), f)
 }
 
-// readOptions reads the "recover" and "filter" parameters, which apply to every channel.
+// readOptions reads the "recover" and "filter" parameters, which apply to every channel. The
+// options are nil if both are absent.
 func readOptions(query url.Values) (options *clientv1.Subscribe, ok bool) {
+	if !query.Has("filter") && !query.Has("recover") {
+		return nil, true
+	}
 	filter := cmp.Or(query.Get("filter"), "null")
 	if !json.Valid([]byte(filter)) {
 		return nil, false

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"hawser/edge/frame"
@@ -23,7 +24,8 @@ const (
 	lastRetry  = 16 * time.Second
 )
 
-// subscriptionState is the outcome of the latest subscribe command for a channel.
+// subscriptionState is the outcome of the latest subscribe command for a channel. Its values are part
+// of the handover format.
 type subscriptionState uint8
 
 const (
@@ -72,7 +74,7 @@ func newFollower(channels []string, options *clientv1.Subscribe, lastID string) 
 	positions := readPositions(lastID)
 	for _, name := range channels {
 		if f.find(name) == nil {
-			f.channels = append(f.channels, followedChannel{name: name, position: positions[name]})
+			f.channels = append(f.channels, followedChannel{name: strings.Clone(name), position: positions[name]}) // the name is part of the whole request line
 		}
 	}
 	return f

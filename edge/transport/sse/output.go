@@ -19,20 +19,18 @@ const (
 )
 
 // output writes the HTTP response of an event stream. It buffers events until the start or
-// refuse method sets the HTTP status. It is not safe for concurrent use. The flush method
-// returns any write errors.
+// refuse method sets the HTTP status. It is not safe for concurrent use. It ignores write
+// errors, which its user detects when it flushes the response.
 type output struct {
 	w       http.ResponseWriter
-	control *http.ResponseController
-	lines   bool // true for newline-delimited JSON, false for server-sent events
-
 	held    []byte
+	lines   bool // true for newline-delimited JSON, false for server-sent events
 	started bool
 	refused bool
 }
 
 func newOutput(w http.ResponseWriter, r *http.Request) *output {
-	o := &output{w: w, control: http.NewResponseController(w), lines: admission.StreamType(r) == admission.TypeLines}
+	o := &output{w: w, lines: admission.StreamType(r) == admission.TypeLines}
 	mediaType := admission.TypeEvents
 	if o.lines {
 		mediaType = admission.TypeLines
@@ -69,15 +67,6 @@ func (o *output) write(b []byte) {
 			o.start()
 		}
 	}
-}
-
-// flush sends the events that were written. If the request was refused, the error response
-// is sent when the HTTP handler returns.
-func (o *output) flush() error {
-	if !o.started {
-		return nil
-	}
-	return o.control.Flush()
 }
 
 // writeEvent writes one event whose data is JSON. The name and id arguments may be empty.

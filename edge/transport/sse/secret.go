@@ -52,7 +52,7 @@ func cutSecret(body []byte) (secret, commands []byte, found bool) {
 // authorize returns the commands in body if the sender may use the stream. The only error
 // that it returns is ErrNoStream, because nodes from release 1f2dc874 treat any other error
 // as success.
-func (s *Server) authorize(c *streamConn, body []byte) ([]byte, error) {
+func (s *Server) authorize(c *inbox, body []byte) ([]byte, error) {
 	secret, commands, found := cutSecret(body)
 	switch {
 	case found && subtle.ConstantTimeCompare(secret, []byte(c.secret)) == 1:

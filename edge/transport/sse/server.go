@@ -2,7 +2,6 @@ package sse
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"io"
 	"log/slog"
@@ -24,8 +23,9 @@ import (
 // ErrNoStream is returned if an event stream does not exist or the sender may not use it.
 var ErrNoStream = errors.New("sse: event stream not found")
 
-// errBusy is returned if the engine does not read a stream's commands within commandWait.
-var errBusy = errors.New("sse: event stream is not accepting commands")
+// ErrBusy is returned if commands were not accepted because the node is being upgraded, or because
+// the engine did not read them within commandWait.
+var ErrBusy = errors.New("sse: event stream is not accepting commands")
 
 // Forwarder forwards commands to event streams on other nodes. It is needed because a load
 // balancer may send each of a client's requests to a different node.
@@ -40,6 +40,11 @@ type Engine interface {
 	// Serve starts serving a connection. Admission control has already counted the
 	// connection's HTTP request. On success, the engine owns nc.
 	Serve(nc net.Conn, r admission.Request, client netip.Addr) error
+	// CanAdopt reports whether the engine can take the socket of a request from net/http.
+	CanAdopt(r *http.Request) bool
+	// Adopt takes ownership of such a socket, and serves d on it. The last argument holds the client's
+	// first frames.
+	Adopt(nc net.Conn, d *Direct, r admission.Request, client netip.Addr, first []byte)
 }
 
 // Recorder counts event stream requests. Its methods must be cheap, safe for concurrent
@@ -74,19 +79,20 @@ type Server struct {
 	recorder  Recorder
 	log       *slog.Logger
 
-	config  atomic.Pointer[Config] // replaced by Reload
-	largest atomic.Int64           // the highest MaxMessageBytes so far
+	config   atomic.Pointer[Config] // replaced by Reload
+	largest  atomic.Int64           // the highest MaxMessageBytes so far
+	handlers atomic.Int64           // number of open streams that net/http writes
 
 	secretWarning rate.Sometimes // rate limiter for warnings about commands without a secret
 
 	mu  sync.Mutex
-	all map[string]*streamConn // guarded by mu; open streams by name
+	all map[string]*inbox // guarded by mu; the streams that accept commands, by name
 }
 
 // New returns a Server with no open event streams.
 func New(c Config, d Deps) *Server {
 	s := &Server{admission: d.Admission, engine: d.Engine, others: d.Forwarder, recorder: d.Recorder, log: d.Logger,
-		secretWarning: rate.Sometimes{Interval: time.Hour}, all: make(map[string]*streamConn)}
+		secretWarning: rate.Sometimes{Interval: time.Hour}, all: make(map[string]*inbox)}
 	s.Reload(c)
 	return s
 }
@@ -174,16 +180,9 @@ func (s *Server) serveCommands(w http.ResponseWriter, r *http.Request, tenant, n
 	}
 }
 
-// Goroutines is the number of goroutines that net/http uses for each event stream. It does
-// not include the engine's goroutine.
-const Goroutines = 2
-
-// Count returns the number of open event streams.
-func (s *Server) Count() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.all)
-}
+// Goroutines returns the number of goroutines that net/http uses for event streams, which is two for
+// each stream that it writes.
+func (s *Server) Goroutines() int { return 2 * int(s.handlers.Load()) }
 
 // Command delivers the commands in a request body to an event stream on this node. It
 // returns ErrNoStream if the stream does not exist or the sender may not use it.
@@ -191,23 +190,18 @@ func (s *Server) Command(tenant, name string, body []byte) error {
 	s.mu.Lock()
 	c := s.all[name]
 	s.mu.Unlock()
-	if c == nil || c.tenant != tenant || c.secret == "" {
+	if c == nil || c.tenant != tenant {
 		return ErrNoStream
 	}
 	commands, err := s.authorize(c, body)
 	if err != nil {
 		return err
 	}
-	select {
-	case <-c.started:
-		return c.forwardCommands(commands)
-	case <-c.done:
-		return ErrNoStream
-	}
+	return c.receiver.Receive(commandFrame(commands))
 }
 
-// serve opens an event stream and blocks until it ends. The follower argument is nil for a
-// POST request.
+// serve opens an event stream. Unless the engine adopts the socket, it blocks until the stream ends.
+// The follower argument is nil for a POST request.
 func (s *Server) serve(w http.ResponseWriter, r *http.Request, tenant string, commands []byte, f *follower) {
 	control := http.NewResponseController(w)
 	if s.admission.Draining() {
@@ -218,20 +212,37 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, tenant string, co
 		s.admission.RefuseStream(w, r, refuseBusy)
 		return
 	}
-	engineSide, clientSide := net.Pipe()
-	c := &streamConn{Conn: engineSide, commands: clientSide, tenant: tenant, control: control, out: newOutput(w, r), follower: f, started: make(chan struct{}), done: make(chan struct{})}
-	if f == nil {
-		c.secret = rand.Text()
-	}
 	name := newName(s.config.Load().Node, r)
-	defer s.register(name, c)() // register the stream before the client receives its name
-	c.open(name)
 	_, path, _ := s.admission.ReadPath(r) // ServeHTTP has already validated the path
 	request := admission.Request{HTTP: r, Tenant: tenant, Path: path, Protocol: codec.JSON, Token: admission.Bearer(r.Header.Get("Authorization"))}
+	var first []byte
+	if len(commands) > 0 {
+		first = commandFrame(commands)
+	}
+	if !s.engine.CanAdopt(r) {
+		c := &streamConn{control: control, started: make(chan struct{}), done: make(chan struct{})}
+		c.Conn, c.commands = net.Pipe()
+		c.open(w, r, name, tenant, f)
+		s.serveConn(c, request, first)
+	} else if nc, _, err := control.Hijack(); err == nil { // otherwise the client has disconnected
+		d := &Direct{response: response{header: w.Header(), chunked: r.ProtoAtLeast(1, 1)}}
+		d.open(&d.response, r, name, tenant, f)
+		s.engine.Adopt(nc, d, request, clientOf(r), first)
+	}
+}
+
+// serveConn serves a stream through net/http, and blocks until it ends.
+func (s *Server) serveConn(c *streamConn, request admission.Request, first []byte) {
+	r := request.HTTP
+	s.handlers.Add(1)
+	defer s.handlers.Add(-1)
+	s.register(c.inbox, c) // register the stream before the client receives its name
+	defer s.unregister(c.inbox)
+	c.flush() // any error is returned by the next write
 	if s.engine.Serve(c, request, clientOf(r)) != nil {
 		c.Close()
-	} else if len(commands) > 0 {
-		c.forwardCommands(commands) // fails only if the stream has ended
+	} else if first != nil {
+		c.send(first) // fails only if the stream has ended
 	}
 	close(c.started)
 	select {
@@ -240,19 +251,24 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, tenant string, co
 		c.Close()
 	}
 	c.replies.Wait()
-	control.SetWriteDeadline(time.Now().Add(endWait)) // the write deadline that the engine set may have expired
-	c.out.start()                                     // if no status has been sent yet, send 200 so that the client reconnects
+	c.control.SetWriteDeadline(time.Now().Add(endWait)) // the write deadline that the engine set may have expired
+	c.out.start()                                       // if no status has been sent yet, send 200 so that the client reconnects
 }
 
-// register makes a stream reachable by its name until the returned function is called.
-func (s *Server) register(name string, c *streamConn) (remove func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.all[name] = c
-	return func() {
+// register makes a stream reachable by its name. Like unregister, it does nothing for a read-only stream.
+func (s *Server) register(in *inbox, receiver Receiver) {
+	if in != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		delete(s.all, name)
+		in.receiver, s.all[in.name] = receiver, in
+	}
+}
+
+func (s *Server) unregister(in *inbox) {
+	if in != nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.all, in.name)
 	}
 }
 

@@ -29,11 +29,14 @@ func (page) SetWriteDeadline(time.Time) error { return nil }
 
 // slowEngine is an Engine that is slow to start serving a connection.
 type slowEngine struct {
+	Engine
 	conn  net.Conn
 	ready chan struct{}
 }
 
 func (*slowEngine) StreamCommand(Proof) {}
+
+func (*slowEngine) CanAdopt(*http.Request) bool { return false }
 
 func (e *slowEngine) Serve(nc net.Conn, _ admission.Request, _ netip.Addr) error {
 	e.conn = nc

@@ -1321,7 +1321,11 @@ type RelayOpen struct {
 	Path string `protobuf:"bytes,13,opt,name=path,proto3" json:"path,omitempty"`
 	// True if the client connected through a proxy and must therefore be moved through that
 	// proxy.
-	ViaProxy      bool `protobuf:"varint,14,opt,name=via_proxy,json=viaProxy,proto3" json:"via_proxy,omitempty"`
+	ViaProxy bool `protobuf:"varint,14,opt,name=via_proxy,json=viaProxy,proto3" json:"via_proxy,omitempty"`
+	// A random ID of the shared connection, under which it can be resumed after an in-place upgrade.
+	Trunk string `protobuf:"bytes,15,opt,name=trunk,proto3" json:"trunk,omitempty"`
+	// If true, this connection continues the suspended shared connection with that ID.
+	Resume        bool `protobuf:"varint,16,opt,name=resume,proto3" json:"resume,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1454,13 +1458,30 @@ func (x *RelayOpen) GetViaProxy() bool {
 	return false
 }
 
+func (x *RelayOpen) GetTrunk() string {
+	if x != nil {
+		return x.Trunk
+	}
+	return ""
+}
+
+func (x *RelayOpen) GetResume() bool {
+	if x != nil {
+		return x.Resume
+	}
+	return false
+}
+
 // RelayAnswer is the home node's response to RelayOpen. If accepted is true, the relayed data
 // follows.
 type RelayAnswer struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Accepted bool                   `protobuf:"varint,1,opt,name=accepted,proto3" json:"accepted,omitempty"`
-	// Reason for the rejection: draining, full, wrong_node, wrong_cluster or bad_request.
-	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Reason for the rejection: draining, full, wrong_node, wrong_cluster, bad_request or
+	// unknown_trunk.
+	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	// True if the shared connection can be suspended and resumed. Release 7398eeef does not set it.
+	Resumable     bool `protobuf:"varint,3,opt,name=resumable,proto3" json:"resumable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1507,6 +1528,13 @@ func (x *RelayAnswer) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *RelayAnswer) GetResumable() bool {
+	if x != nil {
+		return x.Resumable
+	}
+	return false
 }
 
 // Takeover announces that a newer connection has taken over a session. It is sent on
@@ -1967,7 +1995,7 @@ const file_cluster_v1_feed_proto_rawDesc = "" +
 	"\x05Probe\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12 \n" +
-	"\vincarnation\x18\x03 \x01(\x04R\vincarnation\"\xc6\x03\n" +
+	"\vincarnation\x18\x03 \x01(\x04R\vincarnation\"\xf4\x03\n" +
 	"\tRelayOpen\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -1984,13 +2012,16 @@ const file_cluster_v1_feed_proto_rawDesc = "" +
 	"\x06shared\x18\v \x01(\bR\x06shared\x12@\n" +
 	"\x06header\x18\f \x03(\v2(.hawser.cluster.v1.RelayOpen.HeaderEntryR\x06header\x12\x12\n" +
 	"\x04path\x18\r \x01(\tR\x04path\x12\x1b\n" +
-	"\tvia_proxy\x18\x0e \x01(\bR\bviaProxy\x1a9\n" +
+	"\tvia_proxy\x18\x0e \x01(\bR\bviaProxy\x12\x14\n" +
+	"\x05trunk\x18\x0f \x01(\tR\x05trunk\x12\x16\n" +
+	"\x06resume\x18\x10 \x01(\bR\x06resume\x1a9\n" +
 	"\vHeaderEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"A\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"_\n" +
 	"\vRelayAnswer\x12\x1a\n" +
 	"\baccepted\x18\x01 \x01(\bR\baccepted\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xcf\x01\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n" +
+	"\tresumable\x18\x03 \x01(\bR\tresumable\"\xcf\x01\n" +
 	"\bTakeover\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
 	"\asession\x18\x02 \x01(\tR\asession\x12\x1e\n" +

@@ -30,6 +30,7 @@
 //	data    carries bytes of the line
 //	credit  has no body; the length is added to the line's send window
 //	end     closes the sender's half of the line; an optional byte gives the reason
+//	suspend is the sender's last frame on this connection; see suspend.go
 //
 // Flow control is per line, so a slow client never blocks its trunk. If a handler cannot
 // forward data, it buffers up to [Window] bytes. If a peer exceeds the window or sends a
@@ -52,4 +53,5 @@
 //	bytes in flight on a line     Window                  Line.Write accepts fewer bytes
 //	bytes queued for a trunk      256 KiB                 Line.Write accepts no bytes
 //	time that a write may stall   Config.StallTimeout     the connection is closed
+//	duration of a suspension      maxSuspension           its lines end
 package relay

@@ -43,19 +43,19 @@ type Entry struct {
 	ctx      context.Context // canceled by Close
 	cancel   context.CancelFunc
 
+	trunks  Trunks // includes retired trunks
 	tunnels tunnelSet
 	tasks   sync.WaitGroup // counts one goroutine for each shared connection (trunk)
 	turn    atomic.Uint32  // round-robin counter for nextTrunkKey
 
-	mu      sync.Mutex
-	dials   map[TrunkKey]*trunkDial // guarded by mu; shared connections (trunks) that accept new clients
-	running map[*Trunk]string       // guarded by mu; maps each open trunk to the ID of the node at its other end
+	mu    sync.Mutex
+	dials map[TrunkKey]*trunkDial // guarded by mu; shared connections (trunks) that accept new clients
 }
 
 // NewEntry returns an Entry with no open connections.
 func NewEntry(c Config, d EntryDeps) *Entry {
 	e := &Entry{config: c, dialer: d.Dialer, recorder: d.Recorder, log: d.Logger, release: d.Release,
-		dials: make(map[TrunkKey]*trunkDial), running: make(map[*Trunk]string)}
+		dials: make(map[TrunkKey]*trunkDial)}
 	e.tunnels.open = make(map[tunnel]struct{})
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	return e
@@ -68,6 +68,7 @@ func (e *Entry) Enabled() bool { return e.dialer != nil }
 // not wait. Each tunnel calls EntryDeps.Release when it has finished.
 func (e *Entry) Close() {
 	e.cancel()
+	e.trunks.close()
 	e.tunnels.close()
 }
 
@@ -125,7 +126,7 @@ func (e *Entry) Relay(client net.Conn, r Request) error {
 // only after the home node has accepted the request, so the client can still be served
 // locally after an error.
 func (e *Entry) DialDedicated(r Request) (net.Conn, error) {
-	home, err := e.dial(r.Addr, r.Open)
+	home, _, err := e.dial(e.ctx, r.Addr, r.Open)
 	if err != nil {
 		return nil, err
 	}
@@ -156,23 +157,23 @@ func (e *Entry) openContext() (context.Context, context.CancelFunc) {
 
 // dial connects to the node specified by open.To and returns the connection if that node
 // accepts the request.
-func (e *Entry) dial(addr string, open *clusterv1.RelayOpen) (net.Conn, error) {
-	ctx, cancel := e.openContext()
+func (e *Entry) dial(ctx context.Context, addr string, open *clusterv1.RelayOpen) (_ net.Conn, resumable bool, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, e.config.OpenTimeout)
 	defer cancel()
 	home, err := e.dialer.DialContext(ctx, open.To, addr)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	stop := context.AfterFunc(ctx, func() { home.SetDeadline(time.Unix(1, 0)) })
 	open.ClusterId, open.From = e.config.ClusterID, e.config.NodeID
-	err = handshake(home, open)
+	resumable, err = handshake(home, open)
 	if !stop() {
 		err = errors.Join(err, context.Cause(ctx))
 	}
 	if err != nil {
 		home.Close()
-		return nil, err
+		return nil, false, err
 	}
 	home.SetDeadline(time.Time{})
-	return home, nil
+	return home, resumable, nil
 }

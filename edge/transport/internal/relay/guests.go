@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"iter"
 	"maps"
 	"sync"
 
@@ -14,13 +15,13 @@ type Guests struct {
 	recorder Recorder // immutable
 
 	mu      sync.Mutex
-	all     map[*guest]struct{} // guarded by mu
-	byEntry map[string]int      // guarded by mu; number of relayed connections per entry node
+	all     map[*guest]*lineSocket // guarded by mu; the value is nil unless the connection uses a resumable trunk
+	byEntry map[string]int         // guarded by mu; number of relayed connections per entry node
 }
 
 // NewGuests returns an empty set of relayed connections.
 func NewGuests(r Recorder) *Guests {
-	return &Guests{recorder: r, all: make(map[*guest]struct{}), byEntry: make(map[string]int)}
+	return &Guests{recorder: r, all: make(map[*guest]*lineSocket), byEntry: make(map[string]int)}
 }
 
 // Add registers a connection that the given entry node relays. The caller must use the
@@ -30,7 +31,7 @@ func (s *Guests) Add(c message.Conn, entryNode string) message.Conn {
 	g := &guest{c, entryNode, s}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.all[g] = struct{}{}
+	s.all[g] = nil
 	s.byEntry[entryNode]++
 	s.recorder.GuestOpened()
 	return g
@@ -51,6 +52,41 @@ func (s *Guests) Each(visit func(c message.Conn, entryNode string)) {
 	for g := range s.all {
 		visit(g.Conn, g.entryNode)
 	}
+}
+
+// markCarriable records that a result of Add is served by k, on a resumable trunk.
+func (s *Guests) markCarriable(c message.Conn, k *lineSocket) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.all[c.(*guest)] = k
+}
+
+// carriable returns the socket of each connection that an upgrade can carry.
+func (s *Guests) carriable() map[message.Conn]*lineSocket {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	sockets := make(map[message.Conn]*lineSocket)
+	for g, k := range s.all {
+		if k != nil {
+			sockets[g.Conn] = k
+		}
+	}
+	return sockets
+}
+
+// Carriable returns the connections that an upgrade can carry.
+func (s *Guests) Carriable() iter.Seq[message.Conn] { return maps.Keys(s.carriable()) }
+
+// Count returns how many connections an upgrade can and cannot carry.
+func (s *Guests) Count() (carriable, others int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, k := range s.all {
+		if k != nil {
+			carriable++
+		}
+	}
+	return carriable, len(s.all) - carriable
 }
 
 func (s *Guests) remove(g *guest) {

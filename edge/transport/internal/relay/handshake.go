@@ -19,6 +19,7 @@ const (
 	ReasonWrongNode    = "wrong_node"
 	ReasonWrongCluster = "wrong_cluster"
 	ReasonBadRequest   = "bad_request"
+	ReasonUnknownTrunk = "unknown_trunk"
 )
 
 // RefusedError is returned when the home node rejects a request. Its value is the reason from
@@ -71,15 +72,15 @@ func ReadMessage(r io.Reader, m proto.Message) error {
 }
 
 // handshake sends a RelayOpen to the home node and waits for the response.
-func handshake(home net.Conn, open *clusterv1.RelayOpen) error {
+func handshake(home net.Conn, open *clusterv1.RelayOpen) (resumable bool, err error) {
 	if err := WriteMessage(home, open); err != nil {
-		return err
+		return false, err
 	}
 	var answer clusterv1.RelayAnswer
 	if err := ReadMessage(home, &answer); err != nil {
-		return err
+		return false, err
 	}
-	return answerError(&answer)
+	return answer.Resumable, answerError(&answer)
 }
 
 // ParseAnswer decodes the RelayAnswer in the first data frame of a Line. It returns nil if

@@ -23,6 +23,8 @@ type Engine interface {
 	// Admit reserves an admission slot for a relayed client, or returns the reason for refusing
 	// it. The slot is freed by Release, or by the engine after a successful call to Adopt.
 	Admit() *admission.Refusal
+	// Readmit is like Admit for a client of the previous process. It applies no limits.
+	Readmit()
 	// Release frees a slot that Admit reserved.
 	Release()
 	// Adopt serves an admitted client on a dedicated connection. On success, the engine owns nc.
@@ -53,6 +55,7 @@ type HomeDeps struct {
 	Evacuating func() bool
 	// LogPanic logs a panic that was recovered while processing a client's frames.
 	LogPanic   func(reason any)
+	Guests     *Guests
 	Assemblers *message.Assemblers
 	Recorder   Recorder
 	Logger     *slog.Logger
@@ -64,7 +67,8 @@ type Home struct {
 	config Config
 	deps   HomeDeps
 
-	tasks sync.WaitGroup // one goroutine per entry in conns
+	trunks Trunks
+	tasks  sync.WaitGroup // one goroutine per entry in conns and per inherited trunk
 
 	mu       sync.Mutex
 	closed   bool                  // guarded by mu
@@ -112,6 +116,7 @@ func (h *Home) Close(ctx context.Context) error {
 		nc.Close()
 	}
 	h.mu.Unlock()
+	h.trunks.close()
 	done := make(chan struct{}) // closed when the last goroutine has exited
 	go func() {
 		h.tasks.Wait()
@@ -151,15 +156,23 @@ func (h *Home) serveConn(nc net.Conn) {
 		nc.Close()
 		return
 	}
-	if open.Shared && h.checkPeer(nc, &open) == "" {
-		h.serveTrunk(nc, open.From)
+	peer := open.From
+	if authenticated, ok := nc.(interface{ PeerNode() string }); ok {
+		peer = authenticated.PeerNode()
+	}
+	if open.Shared && h.checkPeer(peer, &open) == "" {
+		if open.Resume {
+			h.resumeTrunk(nc, &open)
+		} else {
+			h.serveTrunk(nc, &open)
+		}
 		return
 	}
 	engine := h.deps.Engine
 	if tcp.Plain(nc) == nil {
 		engine = h.deps.BlockingEngine
 	}
-	client, reason := h.admitClient(nc, &open, engine)
+	client, reason := h.admitClient(peer, &open, engine)
 	if reason != "" {
 		WriteMessage(nc, &clusterv1.RelayAnswer{Reason: reason})
 		nc.Close()
@@ -178,22 +191,30 @@ func (h *Home) serveConn(nc net.Conn) {
 	}
 }
 
-// serveTrunk accepts a trunk request and runs the trunk until its connection closes.
-func (h *Home) serveTrunk(nc net.Conn, entryNode string) {
-	err := WriteMessage(nc, &clusterv1.RelayAnswer{Accepted: true})
-	if err == nil {
-		nc.SetDeadline(time.Time{})
-		err = NewTrunk(nc, h.config.StallTimeout, func(l *Line, request []byte) { h.acceptLine(nc, l, request) }).Run()
+// serveTrunk accepts a trunk request and runs the trunk until it closes.
+func (h *Home) serveTrunk(nc net.Conn, open *clusterv1.RelayOpen) {
+	t := h.newTrunk(nc, open.From, open.Trunk)
+	if WriteMessage(nc, &clusterv1.RelayAnswer{Accepted: true, Resumable: t.id != ""}) != nil || !h.trunks.add(t) {
+		nc.Close()
+		return
 	}
-	nc.Close()
-	h.deps.Logger.Debug("shared relay connection (trunk) closed", "peer", entryNode, "err", err)
+	defer h.trunks.remove(t)
+	nc.SetDeadline(time.Time{})
+	err := t.Run()
+	h.deps.Logger.Debug("shared relay connection (trunk) closed", "peer", t.node, "err", err)
+}
+
+func (h *Home) newTrunk(nc net.Conn, entryNode, id string) *Trunk {
+	t := NewTrunk(nc, h.config.StallTimeout, h.acceptLine)
+	t.node, t.id = entryNode, id
+	return t
 }
 
 // admitClient validates a relay request for one client and reserves an admission slot in
 // the given engine. If the request is rejected, the second result is the reason to send in
 // the RelayAnswer.
-func (h *Home) admitClient(nc net.Conn, open *clusterv1.RelayOpen, engine Engine) (c Client, reason string) {
-	if reason = h.checkPeer(nc, open); reason == "" {
+func (h *Home) admitClient(peer string, open *clusterv1.RelayOpen, engine Engine) (c Client, reason string) {
+	if reason = h.checkPeer(peer, open); reason == "" {
 		c, reason = h.parseClient(open)
 	}
 	if reason == "" && h.deps.Evacuating != nil && h.deps.Evacuating() {
@@ -213,16 +234,15 @@ func (h *Home) admitClient(nc net.Conn, open *clusterv1.RelayOpen, engine Engine
 	return Client{}, reason
 }
 
-// checkPeer verifies that a request is addressed to this node and that its sender matches the
-// peer on nc. It returns the reason for rejecting the request, or "" if the request is valid.
-func (h *Home) checkPeer(nc net.Conn, open *clusterv1.RelayOpen) (reason string) {
-	peer, hasPeer := nc.(interface{ PeerNode() string })
+// checkPeer verifies that a request is addressed to this node and that its sender is the
+// given peer. It returns the reason for rejecting the request, or "" if the request is valid.
+func (h *Home) checkPeer(peer string, open *clusterv1.RelayOpen) (reason string) {
 	switch {
 	case open.ClusterId != h.config.ClusterID:
 		return ReasonWrongCluster
 	case open.To != h.config.NodeID:
 		return ReasonWrongNode
-	case hasPeer && peer.PeerNode() != open.From, open.From == "":
+	case peer != open.From, open.From == "":
 		return ReasonWrongNode
 	}
 	return ""

@@ -1,7 +1,6 @@
 package relay
 
 import (
-	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,14 +41,14 @@ var (
 
 // acceptLine responds to the request that opened a relay line, and starts the client's connection
 // if the request is accepted.
-func (h *Home) acceptLine(nc net.Conn, l *Line, first []byte) {
+func (h *Home) acceptLine(l *Line, first []byte) {
 	k := &lineSocket{home: h, line: l}
 	l.SetHandler(k)
 	var open clusterv1.RelayOpen
 	if proto.Unmarshal(first, &open) != nil || open.Shared {
 		open.Reset() // admitClient rejects an empty request
 	}
-	client, reason := h.admitClient(nc, &open, h.deps.Engine)
+	client, reason := h.admitClient(l.trunk.node, &open, h.deps.Engine)
 	answer, err := proto.Marshal(&clusterv1.RelayAnswer{Accepted: reason == "", Reason: reason})
 	if err != nil {
 		h.deps.Logger.Error("cannot encode the relay response", "err", err)
@@ -67,7 +66,14 @@ func (k *lineSocket) open(client Client) {
 	defer k.mu.Unlock()
 	defer k.recoverPanic()
 	k.in.Init(k.home.config.FrameLimits(client.Deflate))
-	k.home.deps.Engine.Attach(k, client, func(c message.Conn) { k.conn = c })
+	k.home.deps.Engine.Attach(k, client, k.bind)
+}
+
+// bind connects the socket to its connection, which must come from Guests.Add.
+func (k *lineSocket) bind(c message.Conn) {
+	if k.conn = c; k.line.IsResumable() {
+		k.home.deps.Guests.markCarriable(c, k)
+	}
 }
 
 // HandleData implements LineHandler.

@@ -56,7 +56,7 @@ func (l *Line) availableLocked(want int) int {
 	switch {
 	case l.writeClosed || t.ended:
 		return 0
-	case len(t.out) >= maxQueued:
+	case len(t.out) >= maxQueued || t.exported:
 		if !l.waiting {
 			l.waiting = true
 			t.waiting = append(t.waiting, l)

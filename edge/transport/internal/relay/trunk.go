@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -35,6 +36,7 @@ const (
 	kindData
 	kindCredit
 	kindEnd
+	kindSuspend
 )
 
 // ErrProtocol is returned when the peer violates the trunk protocol.
@@ -43,19 +45,27 @@ var ErrProtocol = errors.New("relay: trunk protocol violation")
 // Trunk multiplexes many relayed clients over one connection between two nodes. Its methods
 // are safe for concurrent use.
 type Trunk struct {
-	// Immutable after NewTrunk.
-	conn   net.Conn
-	accept func(l *Line, first []byte)
-	stall  time.Duration
+	// Immutable once Run is called.
+	id         string                // empty if the peer cannot resume a trunk
+	node, addr string                // the peer; only the entry node has its address
+	redial     func(context.Context) // resumes the trunk on the entry node; nil on the home node
+	accept     func(l *Line, first []byte)
+	stall      time.Duration
 
 	mu      sync.Mutex
 	queued  sync.Cond        // uses mu; wakes writeLoop
+	changed sync.Cond        // uses mu; broadcast when conn, held or ended changes
+	conn    net.Conn         // guarded by mu; nil while the trunk is suspended
 	lines   map[uint32]*Line // guarded by mu
 	lastID  uint32           // guarded by mu; ID of the last line that this side opened
 	out     []byte           // guarded by mu; frames waiting to be written
 	waiting []*Line          // guarded by mu; lines waiting for space in the send queue
 	retired bool             // guarded by mu; the trunk closes when its last line closes
 	ended   bool             // guarded by mu
+
+	suspending bool // guarded by mu; the next batch is the last one on this connection
+	held       bool // guarded by mu; this node is being upgraded, so the trunk must not resume
+	exported   bool // guarded by mu; the lines accept no data
 }
 
 // NewTrunk returns a Trunk that uses conn. Call Run to start it. The trunk is closed if a
@@ -65,26 +75,67 @@ type Trunk struct {
 // or Close on the line before doing anything else. On the entry node, the callback is nil.
 func NewTrunk(conn net.Conn, stall time.Duration, accept func(l *Line, first []byte)) *Trunk {
 	t := &Trunk{conn: conn, accept: accept, stall: stall, lines: make(map[uint32]*Line)}
-	t.queued.L = &t.mu
+	t.queued.L, t.changed.L = &t.mu, &t.mu
 	return t
 }
 
-// Run serves the trunk until its connection closes. Before returning, it calls HandleEnd
-// for every line that is still open.
+// Run serves the trunk until it closes. Before returning, it calls HandleEnd for every line that is
+// still open.
 func (t *Trunk) Run() error {
-	var writing sync.WaitGroup
-	writing.Go(t.writeLoop)
-	err := t.readLoop()
-	t.conn.Close()
-	for _, l := range t.markEnded() {
+	t.mu.Lock()
+	conn := t.conn
+	t.mu.Unlock()
+	return t.run(conn)
+}
+
+// run implements Run. If conn is nil, the trunk starts suspended.
+func (t *Trunk) run(conn net.Conn) error {
+	err := errSuspended
+	if conn == nil {
+		conn = t.awaitResume()
+	}
+	for ; conn != nil; conn = t.awaitResume() {
+		err = t.serve(conn)
+	}
+	t.Close()
+	for _, l := range t.endLines() {
 		l.handler.HandleEnd()
 	}
-	writing.Wait()
 	return err
 }
 
-// Close closes the connection, which causes Run to return.
-func (t *Trunk) Close() { t.conn.Close() }
+// serve exchanges frames on one connection. Afterward, the trunk is either suspended or closed.
+func (t *Trunk) serve(conn net.Conn) error {
+	var writing sync.WaitGroup
+	writing.Go(func() { t.writeLoop(conn) })
+	err := t.readLoop(conn)
+	if errors.Is(err, errSuspended) {
+		t.change(t.suspendLocked)
+	} else {
+		t.Close()
+	}
+	writing.Wait()
+	t.detach(conn)
+	return err
+}
+
+// change calls f with t.mu held, and wakes all goroutines that wait for the trunk.
+func (t *Trunk) change(f func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	f()
+	t.queued.Signal()
+	t.changed.Broadcast()
+}
+
+// Close closes the trunk, which causes Run to return.
+func (t *Trunk) Close() {
+	var conn net.Conn
+	t.change(func() { t.ended, conn = true, t.conn })
+	if conn != nil {
+		conn.Close()
+	}
+}
 
 // Retire prevents the Trunk from accepting new clients. The Trunk closes when its last Line
 // is closed.
@@ -95,11 +146,11 @@ func (t *Trunk) Retire() {
 	t.closeUnused()
 }
 
-// closeUnused closes the connection if the trunk is retired and has no lines. The caller
-// must hold t.mu.
+// closeUnused makes writeLoop send the remaining frames and close the trunk, if it is retired and
+// has no lines. The caller must hold t.mu.
 func (t *Trunk) closeUnused() {
 	if t.retired && len(t.lines) == 0 {
-		t.conn.Close()
+		t.queued.Signal()
 	}
 }
 
@@ -120,13 +171,10 @@ func (t *Trunk) Open(h LineHandler, first []byte) *Line {
 	return l
 }
 
-// markEnded marks the trunk as closed and returns the lines whose handlers still need to be
-// notified.
-func (t *Trunk) markEnded() (open []*Line) {
+// endLines returns the lines whose handlers still need to be told that the trunk has closed.
+func (t *Trunk) endLines() (open []*Line) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.ended = true
-	t.queued.Signal()
 	for _, l := range t.lines {
 		if !l.peerEnded && l.handler != nil {
 			l.peerEnded = true
@@ -147,19 +195,23 @@ func (t *Trunk) appendHeader(k frameKind, line uint32, length int) {
 
 // writeLoop sends all queued frames in a single write, so batches grow with the load. It
 // notifies the lines that were blocked by a full send queue.
-func (t *Trunk) writeLoop() {
+func (t *Trunk) writeLoop(conn net.Conn) {
 	var sent []byte
 	for {
-		b, waiting := t.nextBatch(sent)
+		b, waiting, last := t.nextBatch(sent)
 		if b == nil {
+			t.Close()
 			return
 		}
 		for _, l := range waiting {
 			l.handler.HandleWritable()
 		}
-		t.conn.SetWriteDeadline(time.Now().Add(t.stall))
-		if _, err := t.conn.Write(b); err != nil {
-			t.conn.Close() // makes readLoop return
+		conn.SetWriteDeadline(time.Now().Add(t.stall))
+		if _, err := conn.Write(b); err != nil {
+			t.Close() // makes readLoop return
+			return
+		}
+		if last {
 			return
 		}
 		sent = b[:0]
@@ -168,11 +220,14 @@ func (t *Trunk) writeLoop() {
 
 // nextBatch waits for queued frames and returns them, along with the lines to notify. The
 // argument is the previous batch, which is reused as the next send buffer. nextBatch
-// returns nil once the trunk has closed.
-func (t *Trunk) nextBatch(sent []byte) (b []byte, waiting []*Line) {
+// returns nil once the trunk has closed or is no longer needed.
+func (t *Trunk) nextBatch(sent []byte) (b []byte, waiting []*Line, last bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for len(t.out) == 0 && !t.ended {
+	for len(t.out) == 0 && !t.ended && !t.suspending {
+		if t.retired && len(t.lines) == 0 {
+			return nil, nil, false
+		}
 		if cap(sent) > maxIdleBufferBytes {
 			sent = nil
 		}
@@ -182,20 +237,23 @@ func (t *Trunk) nextBatch(sent []byte) (b []byte, waiting []*Line) {
 		t.queued.Wait()
 	}
 	if t.ended {
-		return nil, nil
+		return nil, nil, false
+	}
+	if t.suspending {
+		t.appendHeader(kindSuspend, 0, 0)
 	}
 	b, waiting = t.out, t.waiting
 	t.out, t.waiting = sent, nil
 	for _, l := range waiting {
 		l.waiting = false
 	}
-	return b, waiting
+	return b, waiting, t.suspending
 }
 
-func (t *Trunk) readLoop() error {
+func (t *Trunk) readLoop(conn net.Conn) error {
 	buf, have := make([]byte, readBufferBytes), 0
 	for {
-		n, err := t.conn.Read(buf[have:])
+		n, err := conn.Read(buf[have:])
 		have += n
 		used, badErr := t.handleFrames(buf[:have])
 		if badErr != nil {
@@ -253,6 +311,11 @@ func (t *Trunk) handleFrame(k frameKind, id uint32, body []byte) error {
 			}
 			l.handler.HandleEnd()
 		}
+	case kindSuspend:
+		if t.id == "" {
+			return fmt.Errorf("%w: this trunk cannot be suspended", ErrProtocol)
+		}
+		return errSuspended
 	default:
 		return fmt.Errorf("%w: unknown frame kind %d", ErrProtocol, k)
 	}

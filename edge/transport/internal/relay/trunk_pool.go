@@ -2,8 +2,9 @@ package relay
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
-	"maps"
+	"net"
 	"runtime"
 	"slices"
 	"time"
@@ -104,7 +105,7 @@ func (e *Entry) awaitTrunk(ctx context.Context, key TrunkKey) (*Trunk, error) {
 
 // runTrunk opens a trunk, stores the result in d, and runs the trunk until its connection closes.
 func (e *Entry) runTrunk(key TrunkKey, d *trunkDial) {
-	nc, err := e.dial(key.addr, &clusterv1.RelayOpen{To: key.node, Shared: true})
+	t, err := e.openTrunk(key)
 	if err != nil {
 		if d.err = err; errors.Is(err, RefusedError(ReasonBadRequest)) {
 			d.err, d.retryAt = ErrNeedsDedicated, time.Now().Add(trunkRetryInterval)
@@ -112,17 +113,38 @@ func (e *Entry) runTrunk(key TrunkKey, d *trunkDial) {
 		close(d.done)
 		return
 	}
-	defer nc.Close()
-	d.trunk = NewTrunk(nc, e.config.StallTimeout, nil)
-	defer e.trackTrunk(d.trunk, key.node)()
-	stop := context.AfterFunc(e.ctx, d.trunk.Close)
-	defer stop()
+	d.trunk = t
+	defer e.trunks.remove(t)
 	expiry := time.AfterFunc(maxTrunkAge, func() { e.RetireTrunk(key, d.trunk) })
 	defer expiry.Stop()
 	close(d.done)
 	err = d.trunk.Run()
 	e.removeTrunk(key, d.trunk)
 	e.log.Debug("shared relay connection (trunk) closed", "peer", key.node, "err", err)
+}
+
+// openTrunk connects to a node, and adds the new trunk to e.trunks.
+func (e *Entry) openTrunk(key TrunkKey) (*Trunk, error) {
+	id := rand.Text()
+	nc, resumable, err := e.dial(e.ctx, key.addr, &clusterv1.RelayOpen{To: key.node, Shared: true, Trunk: id})
+	if err != nil {
+		return nil, err
+	}
+	t := e.newTrunk(nc, key.node, key.addr)
+	if resumable {
+		t.id = id
+	}
+	if !e.trunks.add(t) {
+		nc.Close()
+		return nil, net.ErrClosed
+	}
+	return t, nil
+}
+
+func (e *Entry) newTrunk(nc net.Conn, node, addr string) *Trunk {
+	t := NewTrunk(nc, e.config.StallTimeout, nil)
+	t.node, t.addr, t.redial = node, addr, func(ctx context.Context) { e.redial(ctx, t) }
+	return t
 }
 
 // removeTrunk removes t from the pool, so that a new trunk is opened for the next client.
@@ -141,37 +163,20 @@ func (e *Entry) RetireTrunk(key TrunkKey, t *Trunk) {
 	t.Retire()
 }
 
-// trackTrunk adds t to e.running and returns a function that removes it. Unlike e.dials,
-// e.running includes retired trunks.
-func (e *Entry) trackTrunk(t *Trunk, node string) (untrack func()) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.running[t] = node
-	return func() {
-		e.mu.Lock()
-		defer e.mu.Unlock()
-		delete(e.running, t)
-	}
-}
-
 // Homes returns the sorted IDs of the nodes to which this node has an open Trunk.
-func (e *Entry) Homes() []string {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return slices.Compact(slices.Sorted(maps.Values(e.running)))
+func (e *Entry) Homes() (nodes []string) {
+	for _, t := range e.trunks.list() {
+		nodes = append(nodes, t.node)
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
 }
 
 // Disconnect closes all trunks to a node, which disconnects the clients on those trunks.
 func (e *Entry) Disconnect(node string) {
-	var trunks []*Trunk
-	e.mu.Lock()
-	for t, home := range e.running {
-		if home == node {
-			trunks = append(trunks, t)
+	for _, t := range e.trunks.list() {
+		if t.node == node {
+			t.Close()
 		}
-	}
-	e.mu.Unlock()
-	for _, t := range trunks {
-		t.Close()
 	}
 }

@@ -53,7 +53,13 @@ type Process struct {
 	// The node's state in the cluster.
 	Cluster []byte `protobuf:"bytes,12,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	// The steps of the pause so far, for the log.
-	Steps         []*Step `protobuf:"bytes,13,rep,name=steps,proto3" json:"steps,omitempty"`
+	Steps []*Step `protobuf:"bytes,13,rep,name=steps,proto3" json:"steps,omitempty"`
+	// The suspended relay connections on which this node is the entry node and the home node.
+	//
+	// Release 7398eeef would misread a state with trunks, tunnels or event streams. They are written
+	// only for a binary that has declared in its check that it reads them.
+	EntryTrunks   []*Trunk `protobuf:"bytes,14,rep,name=entry_trunks,json=entryTrunks,proto3" json:"entry_trunks,omitempty"`
+	HomeTrunks    []*Trunk `protobuf:"bytes,15,rep,name=home_trunks,json=homeTrunks,proto3" json:"home_trunks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -179,6 +185,20 @@ func (x *Process) GetSteps() []*Step {
 	return nil
 }
 
+func (x *Process) GetEntryTrunks() []*Trunk {
+	if x != nil {
+		return x.EntryTrunks
+	}
+	return nil
+}
+
+func (x *Process) GetHomeTrunks() []*Trunk {
+	if x != nil {
+		return x.HomeTrunks
+	}
+	return nil
+}
+
 // Step is one part of the pause.
 type Step struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -300,7 +320,7 @@ type Socket struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Fd    int32                  `protobuf:"varint,1,opt,name=fd,proto3" json:"fd,omitempty"`
 	// The number of the connection's record in Process.actors; absent if the WebSocket handshake is
-	// incomplete.
+	// incomplete or the client is relayed.
 	Record *uint32 `protobuf:"varint,2,opt,name=record,proto3,oneof" json:"record,omitempty"`
 	// Input that has not been processed: the frames of an incomplete message, or the start of the
 	// HTTP request.
@@ -315,7 +335,11 @@ type Socket struct {
 	// Absent if the socket does not use TLS.
 	Tls *Records `protobuf:"bytes,7,opt,name=tls,proto3" json:"tls,omitempty"`
 	// The part of the last sealed TLS record that the socket has not accepted.
-	Unsent        []byte `protobuf:"bytes,8,opt,name=unsent,proto3" json:"unsent,omitempty"`
+	Unsent []byte `protobuf:"bytes,8,opt,name=unsent,proto3" json:"unsent,omitempty"`
+	// Present if the client is relayed to another node.
+	Tunnel *Tunnel `protobuf:"bytes,9,opt,name=tunnel,proto3" json:"tunnel,omitempty"`
+	// Present if the socket carries an event stream instead of a WebSocket.
+	Stream        *EventStream `protobuf:"bytes,10,opt,name=stream,proto3" json:"stream,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -406,6 +430,549 @@ func (x *Socket) GetUnsent() []byte {
 	return nil
 }
 
+func (x *Socket) GetTunnel() *Tunnel {
+	if x != nil {
+		return x.Tunnel
+	}
+	return nil
+}
+
+func (x *Socket) GetStream() *EventStream {
+	if x != nil {
+		return x.Stream
+	}
+	return nil
+}
+
+// Tunnel is the entry node's state of a relayed client.
+type Tunnel struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Trunk string                 `protobuf:"bytes,1,opt,name=trunk,proto3" json:"trunk,omitempty"`
+	Line  uint32                 `protobuf:"varint,2,opt,name=line,proto3" json:"line,omitempty"`
+	// Data that has not been forwarded yet.
+	ToHome        []byte `protobuf:"bytes,3,opt,name=to_home,json=toHome,proto3" json:"to_home,omitempty"`
+	ToClient      []byte `protobuf:"bytes,4,opt,name=to_client,json=toClient,proto3" json:"to_client,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Tunnel) Reset() {
+	*x = Tunnel{}
+	mi := &file_support_handover_v1_process_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Tunnel) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Tunnel) ProtoMessage() {}
+
+func (x *Tunnel) ProtoReflect() protoreflect.Message {
+	mi := &file_support_handover_v1_process_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Tunnel.ProtoReflect.Descriptor instead.
+func (*Tunnel) Descriptor() ([]byte, []int) {
+	return file_support_handover_v1_process_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Tunnel) GetTrunk() string {
+	if x != nil {
+		return x.Trunk
+	}
+	return ""
+}
+
+func (x *Tunnel) GetLine() uint32 {
+	if x != nil {
+		return x.Line
+	}
+	return 0
+}
+
+func (x *Tunnel) GetToHome() []byte {
+	if x != nil {
+		return x.ToHome
+	}
+	return nil
+}
+
+func (x *Tunnel) GetToClient() []byte {
+	if x != nil {
+		return x.ToClient
+	}
+	return nil
+}
+
+// Trunk is a suspended connection between two nodes that carries many relayed clients.
+type Trunk struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The other node. Only the entry node has its address.
+	Node    string `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	Address string `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
+	// Complete frames that have not been sent.
+	Queued        []byte  `protobuf:"bytes,4,opt,name=queued,proto3" json:"queued,omitempty"`
+	Lines         []*Line `protobuf:"bytes,5,rep,name=lines,proto3" json:"lines,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Trunk) Reset() {
+	*x = Trunk{}
+	mi := &file_support_handover_v1_process_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Trunk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Trunk) ProtoMessage() {}
+
+func (x *Trunk) ProtoReflect() protoreflect.Message {
+	mi := &file_support_handover_v1_process_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Trunk.ProtoReflect.Descriptor instead.
+func (*Trunk) Descriptor() ([]byte, []int) {
+	return file_support_handover_v1_process_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Trunk) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Trunk) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Trunk) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *Trunk) GetQueued() []byte {
+	if x != nil {
+		return x.Queued
+	}
+	return nil
+}
+
+func (x *Trunk) GetLines() []*Line {
+	if x != nil {
+		return x.Lines
+	}
+	return nil
+}
+
+// Line is the part of a trunk that carries one client.
+type Line struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    uint32                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The state of flow control, in bytes.
+	Window      int32 `protobuf:"varint,2,opt,name=window,proto3" json:"window,omitempty"`
+	Uncredited  int32 `protobuf:"varint,3,opt,name=uncredited,proto3" json:"uncredited,omitempty"`
+	Consumed    int32 `protobuf:"varint,4,opt,name=consumed,proto3" json:"consumed,omitempty"`
+	WriteClosed bool  `protobuf:"varint,5,opt,name=write_closed,json=writeClosed,proto3" json:"write_closed,omitempty"`
+	PeerEnded   bool  `protobuf:"varint,6,opt,name=peer_ended,json=peerEnded,proto3" json:"peer_ended,omitempty"`
+	// The home node's state of the client. It has no descriptor.
+	Guest         *Socket `protobuf:"bytes,7,opt,name=guest,proto3" json:"guest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Line) Reset() {
+	*x = Line{}
+	mi := &file_support_handover_v1_process_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Line) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Line) ProtoMessage() {}
+
+func (x *Line) ProtoReflect() protoreflect.Message {
+	mi := &file_support_handover_v1_process_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Line.ProtoReflect.Descriptor instead.
+func (*Line) Descriptor() ([]byte, []int) {
+	return file_support_handover_v1_process_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Line) GetId() uint32 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Line) GetWindow() int32 {
+	if x != nil {
+		return x.Window
+	}
+	return 0
+}
+
+func (x *Line) GetUncredited() int32 {
+	if x != nil {
+		return x.Uncredited
+	}
+	return 0
+}
+
+func (x *Line) GetConsumed() int32 {
+	if x != nil {
+		return x.Consumed
+	}
+	return 0
+}
+
+func (x *Line) GetWriteClosed() bool {
+	if x != nil {
+		return x.WriteClosed
+	}
+	return false
+}
+
+func (x *Line) GetPeerEnded() bool {
+	if x != nil {
+		return x.PeerEnded
+	}
+	return false
+}
+
+func (x *Line) GetGuest() *Socket {
+	if x != nil {
+		return x.Guest
+	}
+	return nil
+}
+
+// EventStream is the state of an event stream over HTTP/1.
+type EventStream struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// These are empty if the stream is read-only.
+	Name       string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Tenant     string `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Secret     string `protobuf:"bytes,3,opt,name=secret,proto3" json:"secret,omitempty"`
+	UsesSecret bool   `protobuf:"varint,4,opt,name=uses_secret,json=usesSecret,proto3" json:"uses_secret,omitempty"`
+	// Whether the body is newline-delimited JSON.
+	Lines bool `protobuf:"varint,5,opt,name=lines,proto3" json:"lines,omitempty"`
+	// Whether the status is 200 or an error. If it is undecided, the events so far are held.
+	Started bool   `protobuf:"varint,6,opt,name=started,proto3" json:"started,omitempty"`
+	Refused bool   `protobuf:"varint,7,opt,name=refused,proto3" json:"refused,omitempty"`
+	Held    []byte `protobuf:"bytes,8,opt,name=held,proto3" json:"held,omitempty"`
+	// The response headers, until they are written. Multiple values are separated by line feeds.
+	Header  map[string]string `protobuf:"bytes,9,rep,name=header,proto3" json:"header,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Chunked bool              `protobuf:"varint,10,opt,name=chunked,proto3" json:"chunked,omitempty"`
+	// Whether the start of the status line was sent in advance.
+	PrefixSent bool `protobuf:"varint,11,opt,name=prefix_sent,json=prefixSent,proto3" json:"prefix_sent,omitempty"`
+	// Whether the end of the response has been written.
+	Finished bool `protobuf:"varint,12,opt,name=finished,proto3" json:"finished,omitempty"`
+	// Bytes of the response that the socket has not accepted.
+	Unsent []byte `protobuf:"bytes,13,opt,name=unsent,proto3" json:"unsent,omitempty"`
+	// WebSocket frames that the node has yet to send to itself on the client's behalf.
+	Replies [][]byte `protobuf:"bytes,14,rep,name=replies,proto3" json:"replies,omitempty"`
+	// Present if the stream is read-only.
+	Follower      *Follower `protobuf:"bytes,15,opt,name=follower,proto3" json:"follower,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EventStream) Reset() {
+	*x = EventStream{}
+	mi := &file_support_handover_v1_process_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EventStream) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EventStream) ProtoMessage() {}
+
+func (x *EventStream) ProtoReflect() protoreflect.Message {
+	mi := &file_support_handover_v1_process_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EventStream.ProtoReflect.Descriptor instead.
+func (*EventStream) Descriptor() ([]byte, []int) {
+	return file_support_handover_v1_process_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *EventStream) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *EventStream) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *EventStream) GetSecret() string {
+	if x != nil {
+		return x.Secret
+	}
+	return ""
+}
+
+func (x *EventStream) GetUsesSecret() bool {
+	if x != nil {
+		return x.UsesSecret
+	}
+	return false
+}
+
+func (x *EventStream) GetLines() bool {
+	if x != nil {
+		return x.Lines
+	}
+	return false
+}
+
+func (x *EventStream) GetStarted() bool {
+	if x != nil {
+		return x.Started
+	}
+	return false
+}
+
+func (x *EventStream) GetRefused() bool {
+	if x != nil {
+		return x.Refused
+	}
+	return false
+}
+
+func (x *EventStream) GetHeld() []byte {
+	if x != nil {
+		return x.Held
+	}
+	return nil
+}
+
+func (x *EventStream) GetHeader() map[string]string {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *EventStream) GetChunked() bool {
+	if x != nil {
+		return x.Chunked
+	}
+	return false
+}
+
+func (x *EventStream) GetPrefixSent() bool {
+	if x != nil {
+		return x.PrefixSent
+	}
+	return false
+}
+
+func (x *EventStream) GetFinished() bool {
+	if x != nil {
+		return x.Finished
+	}
+	return false
+}
+
+func (x *EventStream) GetUnsent() []byte {
+	if x != nil {
+		return x.Unsent
+	}
+	return nil
+}
+
+func (x *EventStream) GetReplies() [][]byte {
+	if x != nil {
+		return x.Replies
+	}
+	return nil
+}
+
+func (x *EventStream) GetFollower() *Follower {
+	if x != nil {
+		return x.Follower
+	}
+	return nil
+}
+
+// Follower is the subscription logic of a read-only event stream.
+type Follower struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Channels []*Follower_Channel    `protobuf:"bytes,1,rep,name=channels,proto3" json:"channels,omitempty"`
+	// An encoded hawser.client.v1.Subscribe.
+	Options     []byte            `protobuf:"bytes,2,opt,name=options,proto3" json:"options,omitempty"`
+	NamedEvents bool              `protobuf:"varint,3,opt,name=named_events,json=namedEvents,proto3" json:"named_events,omitempty"`
+	Resumed     bool              `protobuf:"varint,4,opt,name=resumed,proto3" json:"resumed,omitempty"`
+	Connected   bool              `protobuf:"varint,5,opt,name=connected,proto3" json:"connected,omitempty"`
+	Anonymous   bool              `protobuf:"varint,6,opt,name=anonymous,proto3" json:"anonymous,omitempty"`
+	Temporary   bool              `protobuf:"varint,7,opt,name=temporary,proto3" json:"temporary,omitempty"`
+	Leaving     bool              `protobuf:"varint,8,opt,name=leaving,proto3" json:"leaving,omitempty"`
+	Refusal     *Follower_Refusal `protobuf:"bytes,9,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	// An encoded hawser.client.v1.Disconnect.
+	Disconnect    []byte `protobuf:"bytes,10,opt,name=disconnect,proto3,oneof" json:"disconnect,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Follower) Reset() {
+	*x = Follower{}
+	mi := &file_support_handover_v1_process_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Follower) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Follower) ProtoMessage() {}
+
+func (x *Follower) ProtoReflect() protoreflect.Message {
+	mi := &file_support_handover_v1_process_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Follower.ProtoReflect.Descriptor instead.
+func (*Follower) Descriptor() ([]byte, []int) {
+	return file_support_handover_v1_process_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Follower) GetChannels() []*Follower_Channel {
+	if x != nil {
+		return x.Channels
+	}
+	return nil
+}
+
+func (x *Follower) GetOptions() []byte {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
+func (x *Follower) GetNamedEvents() bool {
+	if x != nil {
+		return x.NamedEvents
+	}
+	return false
+}
+
+func (x *Follower) GetResumed() bool {
+	if x != nil {
+		return x.Resumed
+	}
+	return false
+}
+
+func (x *Follower) GetConnected() bool {
+	if x != nil {
+		return x.Connected
+	}
+	return false
+}
+
+func (x *Follower) GetAnonymous() bool {
+	if x != nil {
+		return x.Anonymous
+	}
+	return false
+}
+
+func (x *Follower) GetTemporary() bool {
+	if x != nil {
+		return x.Temporary
+	}
+	return false
+}
+
+func (x *Follower) GetLeaving() bool {
+	if x != nil {
+		return x.Leaving
+	}
+	return false
+}
+
+func (x *Follower) GetRefusal() *Follower_Refusal {
+	if x != nil {
+		return x.Refusal
+	}
+	return nil
+}
+
+func (x *Follower) GetDisconnect() []byte {
+	if x != nil {
+		return x.Disconnect
+	}
+	return nil
+}
+
 // Records is the state of a TLS 1.3 record layer.
 type Records struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -424,7 +991,7 @@ type Records struct {
 
 func (x *Records) Reset() {
 	*x = Records{}
-	mi := &file_support_handover_v1_process_proto_msgTypes[4]
+	mi := &file_support_handover_v1_process_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -436,7 +1003,7 @@ func (x *Records) String() string {
 func (*Records) ProtoMessage() {}
 
 func (x *Records) ProtoReflect() protoreflect.Message {
-	mi := &file_support_handover_v1_process_proto_msgTypes[4]
+	mi := &file_support_handover_v1_process_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -449,7 +1016,7 @@ func (x *Records) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Records.ProtoReflect.Descriptor instead.
 func (*Records) Descriptor() ([]byte, []int) {
-	return file_support_handover_v1_process_proto_rawDescGZIP(), []int{4}
+	return file_support_handover_v1_process_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Records) GetSuite() uint32 {
@@ -509,7 +1076,7 @@ type Keys struct {
 
 func (x *Keys) Reset() {
 	*x = Keys{}
-	mi := &file_support_handover_v1_process_proto_msgTypes[5]
+	mi := &file_support_handover_v1_process_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -521,7 +1088,7 @@ func (x *Keys) String() string {
 func (*Keys) ProtoMessage() {}
 
 func (x *Keys) ProtoReflect() protoreflect.Message {
-	mi := &file_support_handover_v1_process_proto_msgTypes[5]
+	mi := &file_support_handover_v1_process_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -534,7 +1101,7 @@ func (x *Keys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Keys.ProtoReflect.Descriptor instead.
 func (*Keys) Descriptor() ([]byte, []int) {
-	return file_support_handover_v1_process_proto_rawDescGZIP(), []int{5}
+	return file_support_handover_v1_process_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Keys) GetSecret() []byte {
@@ -565,11 +1132,150 @@ func (x *Keys) GetSequence() uint64 {
 	return 0
 }
 
+// Channel is a channel from the request's query.
+type Follower_Channel struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The sequence number is absent if the position is unknown.
+	Incarnation   string  `protobuf:"bytes,2,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	Seq           *uint64 `protobuf:"varint,3,opt,name=seq,proto3,oneof" json:"seq,omitempty"`
+	Epoch         string  `protobuf:"bytes,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	State         uint32  `protobuf:"varint,5,opt,name=state,proto3" json:"state,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Follower_Channel) Reset() {
+	*x = Follower_Channel{}
+	mi := &file_support_handover_v1_process_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Follower_Channel) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Follower_Channel) ProtoMessage() {}
+
+func (x *Follower_Channel) ProtoReflect() protoreflect.Message {
+	mi := &file_support_handover_v1_process_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Follower_Channel.ProtoReflect.Descriptor instead.
+func (*Follower_Channel) Descriptor() ([]byte, []int) {
+	return file_support_handover_v1_process_proto_rawDescGZIP(), []int{8, 0}
+}
+
+func (x *Follower_Channel) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Follower_Channel) GetIncarnation() string {
+	if x != nil {
+		return x.Incarnation
+	}
+	return ""
+}
+
+func (x *Follower_Channel) GetSeq() uint64 {
+	if x != nil && x.Seq != nil {
+		return *x.Seq
+	}
+	return 0
+}
+
+func (x *Follower_Channel) GetEpoch() string {
+	if x != nil {
+		return x.Epoch
+	}
+	return ""
+}
+
+func (x *Follower_Channel) GetState() uint32 {
+	if x != nil {
+		return x.State
+	}
+	return 0
+}
+
+// Refusal is an HTTP error.
+type Follower_Refusal struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Status        int32                  `protobuf:"varint,1,opt,name=status,proto3" json:"status,omitempty"`
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	Message       string                 `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Follower_Refusal) Reset() {
+	*x = Follower_Refusal{}
+	mi := &file_support_handover_v1_process_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Follower_Refusal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Follower_Refusal) ProtoMessage() {}
+
+func (x *Follower_Refusal) ProtoReflect() protoreflect.Message {
+	mi := &file_support_handover_v1_process_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Follower_Refusal.ProtoReflect.Descriptor instead.
+func (*Follower_Refusal) Descriptor() ([]byte, []int) {
+	return file_support_handover_v1_process_proto_rawDescGZIP(), []int{8, 1}
+}
+
+func (x *Follower_Refusal) GetStatus() int32 {
+	if x != nil {
+		return x.Status
+	}
+	return 0
+}
+
+func (x *Follower_Refusal) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Follower_Refusal) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
 var File_support_handover_v1_process_proto protoreflect.FileDescriptor
 
 const file_support_handover_v1_process_proto_rawDesc = "" +
 	"\n" +
-	"!support/handover/v1/process.proto\x12\x12hawser.handover.v1\"\xbf\x04\n" +
+	"!support/handover/v1/process.proto\x12\x12hawser.handover.v1\"\xb9\x05\n" +
 	"\aProcess\x12\x18\n" +
 	"\aprogram\x18\x01 \x01(\tR\aprogram\x12)\n" +
 	"\x10previous_program\x18\x02 \x01(\x05R\x0fpreviousProgram\x12'\n" +
@@ -584,7 +1290,10 @@ const file_support_handover_v1_process_proto_rawDesc = "" +
 	" \x03(\v2\x1a.hawser.handover.v1.SocketR\asockets\x12\x16\n" +
 	"\x06actors\x18\v \x01(\fR\x06actors\x12\x18\n" +
 	"\acluster\x18\f \x01(\fR\acluster\x12.\n" +
-	"\x05steps\x18\r \x03(\v2\x18.hawser.handover.v1.StepR\x05steps\x1a;\n" +
+	"\x05steps\x18\r \x03(\v2\x18.hawser.handover.v1.StepR\x05steps\x12<\n" +
+	"\fentry_trunks\x18\x0e \x03(\v2\x19.hawser.handover.v1.TrunkR\ventryTrunks\x12:\n" +
+	"\vhome_trunks\x18\x0f \x03(\v2\x19.hawser.handover.v1.TrunkR\n" +
+	"homeTrunks\x1a;\n" +
 	"\rOutcomesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"5\n" +
@@ -594,7 +1303,7 @@ const file_support_handover_v1_process_proto_rawDesc = "" +
 	"\bListener\x12\x0e\n" +
 	"\x02fd\x18\x01 \x01(\x05R\x02fd\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x18\n" +
-	"\aaddress\x18\x03 \x01(\tR\aaddress\"\x95\x02\n" +
+	"\aaddress\x18\x03 \x01(\tR\aaddress\"\x82\x03\n" +
 	"\x06Socket\x12\x0e\n" +
 	"\x02fd\x18\x01 \x01(\x05R\x02fd\x12\x1b\n" +
 	"\x06record\x18\x02 \x01(\rH\x00R\x06record\x88\x01\x01\x12\x16\n" +
@@ -603,9 +1312,82 @@ const file_support_handover_v1_process_proto_rawDesc = "" +
 	"\fcounted_addr\x18\x05 \x01(\fR\vcountedAddr\x12&\n" +
 	"\fproxied_addr\x18\x06 \x01(\fH\x01R\vproxiedAddr\x88\x01\x01\x12-\n" +
 	"\x03tls\x18\a \x01(\v2\x1b.hawser.handover.v1.RecordsR\x03tls\x12\x16\n" +
-	"\x06unsent\x18\b \x01(\fR\x06unsentB\t\n" +
+	"\x06unsent\x18\b \x01(\fR\x06unsent\x122\n" +
+	"\x06tunnel\x18\t \x01(\v2\x1a.hawser.handover.v1.TunnelR\x06tunnel\x127\n" +
+	"\x06stream\x18\n" +
+	" \x01(\v2\x1f.hawser.handover.v1.EventStreamR\x06streamB\t\n" +
 	"\a_recordB\x0f\n" +
-	"\r_proxied_addr\"\xe7\x01\n" +
+	"\r_proxied_addr\"h\n" +
+	"\x06Tunnel\x12\x14\n" +
+	"\x05trunk\x18\x01 \x01(\tR\x05trunk\x12\x12\n" +
+	"\x04line\x18\x02 \x01(\rR\x04line\x12\x17\n" +
+	"\ato_home\x18\x03 \x01(\fR\x06toHome\x12\x1b\n" +
+	"\tto_client\x18\x04 \x01(\fR\btoClient\"\x8d\x01\n" +
+	"\x05Trunk\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n" +
+	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x16\n" +
+	"\x06queued\x18\x04 \x01(\fR\x06queued\x12.\n" +
+	"\x05lines\x18\x05 \x03(\v2\x18.hawser.handover.v1.LineR\x05lines\"\xde\x01\n" +
+	"\x04Line\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\rR\x02id\x12\x16\n" +
+	"\x06window\x18\x02 \x01(\x05R\x06window\x12\x1e\n" +
+	"\n" +
+	"uncredited\x18\x03 \x01(\x05R\n" +
+	"uncredited\x12\x1a\n" +
+	"\bconsumed\x18\x04 \x01(\x05R\bconsumed\x12!\n" +
+	"\fwrite_closed\x18\x05 \x01(\bR\vwriteClosed\x12\x1d\n" +
+	"\n" +
+	"peer_ended\x18\x06 \x01(\bR\tpeerEnded\x120\n" +
+	"\x05guest\x18\a \x01(\v2\x1a.hawser.handover.v1.SocketR\x05guest\"\x93\x04\n" +
+	"\vEventStream\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x16\n" +
+	"\x06secret\x18\x03 \x01(\tR\x06secret\x12\x1f\n" +
+	"\vuses_secret\x18\x04 \x01(\bR\n" +
+	"usesSecret\x12\x14\n" +
+	"\x05lines\x18\x05 \x01(\bR\x05lines\x12\x18\n" +
+	"\astarted\x18\x06 \x01(\bR\astarted\x12\x18\n" +
+	"\arefused\x18\a \x01(\bR\arefused\x12\x12\n" +
+	"\x04held\x18\b \x01(\fR\x04held\x12C\n" +
+	"\x06header\x18\t \x03(\v2+.hawser.handover.v1.EventStream.HeaderEntryR\x06header\x12\x18\n" +
+	"\achunked\x18\n" +
+	" \x01(\bR\achunked\x12\x1f\n" +
+	"\vprefix_sent\x18\v \x01(\bR\n" +
+	"prefixSent\x12\x1a\n" +
+	"\bfinished\x18\f \x01(\bR\bfinished\x12\x16\n" +
+	"\x06unsent\x18\r \x01(\fR\x06unsent\x12\x18\n" +
+	"\areplies\x18\x0e \x03(\fR\areplies\x128\n" +
+	"\bfollower\x18\x0f \x01(\v2\x1c.hawser.handover.v1.FollowerR\bfollower\x1a9\n" +
+	"\vHeaderEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xed\x04\n" +
+	"\bFollower\x12@\n" +
+	"\bchannels\x18\x01 \x03(\v2$.hawser.handover.v1.Follower.ChannelR\bchannels\x12\x18\n" +
+	"\aoptions\x18\x02 \x01(\fR\aoptions\x12!\n" +
+	"\fnamed_events\x18\x03 \x01(\bR\vnamedEvents\x12\x18\n" +
+	"\aresumed\x18\x04 \x01(\bR\aresumed\x12\x1c\n" +
+	"\tconnected\x18\x05 \x01(\bR\tconnected\x12\x1c\n" +
+	"\tanonymous\x18\x06 \x01(\bR\tanonymous\x12\x1c\n" +
+	"\ttemporary\x18\a \x01(\bR\ttemporary\x12\x18\n" +
+	"\aleaving\x18\b \x01(\bR\aleaving\x12>\n" +
+	"\arefusal\x18\t \x01(\v2$.hawser.handover.v1.Follower.RefusalR\arefusal\x12#\n" +
+	"\n" +
+	"disconnect\x18\n" +
+	" \x01(\fH\x00R\n" +
+	"disconnect\x88\x01\x01\x1a\x8a\x01\n" +
+	"\aChannel\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
+	"\vincarnation\x18\x02 \x01(\tR\vincarnation\x12\x15\n" +
+	"\x03seq\x18\x03 \x01(\x04H\x00R\x03seq\x88\x01\x01\x12\x14\n" +
+	"\x05epoch\x18\x04 \x01(\tR\x05epoch\x12\x14\n" +
+	"\x05state\x18\x05 \x01(\rR\x05stateB\x06\n" +
+	"\x04_seq\x1aS\n" +
+	"\aRefusal\x12\x16\n" +
+	"\x06status\x18\x01 \x01(\x05R\x06status\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x18\n" +
+	"\amessage\x18\x03 \x01(\tR\amessageB\r\n" +
+	"\v_disconnect\"\xe7\x01\n" +
 	"\aRecords\x12\x14\n" +
 	"\x05suite\x18\x01 \x01(\rR\x05suite\x12,\n" +
 	"\x04read\x18\x02 \x01(\v2\x18.hawser.handover.v1.KeysR\x04read\x12.\n" +
@@ -631,29 +1413,47 @@ func file_support_handover_v1_process_proto_rawDescGZIP() []byte {
 	return file_support_handover_v1_process_proto_rawDescData
 }
 
-var file_support_handover_v1_process_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_support_handover_v1_process_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_support_handover_v1_process_proto_goTypes = []any{
-	(*Process)(nil),  // 0: hawser.handover.v1.Process
-	(*Step)(nil),     // 1: hawser.handover.v1.Step
-	(*Listener)(nil), // 2: hawser.handover.v1.Listener
-	(*Socket)(nil),   // 3: hawser.handover.v1.Socket
-	(*Records)(nil),  // 4: hawser.handover.v1.Records
-	(*Keys)(nil),     // 5: hawser.handover.v1.Keys
-	nil,              // 6: hawser.handover.v1.Process.OutcomesEntry
+	(*Process)(nil),          // 0: hawser.handover.v1.Process
+	(*Step)(nil),             // 1: hawser.handover.v1.Step
+	(*Listener)(nil),         // 2: hawser.handover.v1.Listener
+	(*Socket)(nil),           // 3: hawser.handover.v1.Socket
+	(*Tunnel)(nil),           // 4: hawser.handover.v1.Tunnel
+	(*Trunk)(nil),            // 5: hawser.handover.v1.Trunk
+	(*Line)(nil),             // 6: hawser.handover.v1.Line
+	(*EventStream)(nil),      // 7: hawser.handover.v1.EventStream
+	(*Follower)(nil),         // 8: hawser.handover.v1.Follower
+	(*Records)(nil),          // 9: hawser.handover.v1.Records
+	(*Keys)(nil),             // 10: hawser.handover.v1.Keys
+	nil,                      // 11: hawser.handover.v1.Process.OutcomesEntry
+	nil,                      // 12: hawser.handover.v1.EventStream.HeaderEntry
+	(*Follower_Channel)(nil), // 13: hawser.handover.v1.Follower.Channel
+	(*Follower_Refusal)(nil), // 14: hawser.handover.v1.Follower.Refusal
 }
 var file_support_handover_v1_process_proto_depIdxs = []int32{
-	6, // 0: hawser.handover.v1.Process.outcomes:type_name -> hawser.handover.v1.Process.OutcomesEntry
-	2, // 1: hawser.handover.v1.Process.listeners:type_name -> hawser.handover.v1.Listener
-	3, // 2: hawser.handover.v1.Process.sockets:type_name -> hawser.handover.v1.Socket
-	1, // 3: hawser.handover.v1.Process.steps:type_name -> hawser.handover.v1.Step
-	4, // 4: hawser.handover.v1.Socket.tls:type_name -> hawser.handover.v1.Records
-	5, // 5: hawser.handover.v1.Records.read:type_name -> hawser.handover.v1.Keys
-	5, // 6: hawser.handover.v1.Records.write:type_name -> hawser.handover.v1.Keys
-	7, // [7:7] is the sub-list for method output_type
-	7, // [7:7] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	11, // 0: hawser.handover.v1.Process.outcomes:type_name -> hawser.handover.v1.Process.OutcomesEntry
+	2,  // 1: hawser.handover.v1.Process.listeners:type_name -> hawser.handover.v1.Listener
+	3,  // 2: hawser.handover.v1.Process.sockets:type_name -> hawser.handover.v1.Socket
+	1,  // 3: hawser.handover.v1.Process.steps:type_name -> hawser.handover.v1.Step
+	5,  // 4: hawser.handover.v1.Process.entry_trunks:type_name -> hawser.handover.v1.Trunk
+	5,  // 5: hawser.handover.v1.Process.home_trunks:type_name -> hawser.handover.v1.Trunk
+	9,  // 6: hawser.handover.v1.Socket.tls:type_name -> hawser.handover.v1.Records
+	4,  // 7: hawser.handover.v1.Socket.tunnel:type_name -> hawser.handover.v1.Tunnel
+	7,  // 8: hawser.handover.v1.Socket.stream:type_name -> hawser.handover.v1.EventStream
+	6,  // 9: hawser.handover.v1.Trunk.lines:type_name -> hawser.handover.v1.Line
+	3,  // 10: hawser.handover.v1.Line.guest:type_name -> hawser.handover.v1.Socket
+	12, // 11: hawser.handover.v1.EventStream.header:type_name -> hawser.handover.v1.EventStream.HeaderEntry
+	8,  // 12: hawser.handover.v1.EventStream.follower:type_name -> hawser.handover.v1.Follower
+	13, // 13: hawser.handover.v1.Follower.channels:type_name -> hawser.handover.v1.Follower.Channel
+	14, // 14: hawser.handover.v1.Follower.refusal:type_name -> hawser.handover.v1.Follower.Refusal
+	10, // 15: hawser.handover.v1.Records.read:type_name -> hawser.handover.v1.Keys
+	10, // 16: hawser.handover.v1.Records.write:type_name -> hawser.handover.v1.Keys
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_support_handover_v1_process_proto_init() }
@@ -662,13 +1462,15 @@ func file_support_handover_v1_process_proto_init() {
 		return
 	}
 	file_support_handover_v1_process_proto_msgTypes[3].OneofWrappers = []any{}
+	file_support_handover_v1_process_proto_msgTypes[8].OneofWrappers = []any{}
+	file_support_handover_v1_process_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_support_handover_v1_process_proto_rawDesc), len(file_support_handover_v1_process_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

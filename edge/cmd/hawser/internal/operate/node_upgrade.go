@@ -33,7 +33,7 @@ func newNodeUpgrade(p command.Process) *cobra.Command {
 			"With an unchanged binary, the command applies settings that otherwise require a restart.\n\n" +
 			"The node first runs the new binary to check it and the configuration. If that fails, nothing\n" +
 			"changes. If the new binary cannot start later, the old binary takes the connections back.\n\n" +
-			"Event streams, relayed connections and connections that use TLS 1.2, HTTP/2 or HTTP/3 cannot stay\n" +
+			"Connections that use TLS 1.2, HTTP/2 or HTTP/3 cannot stay\n" +
 			"open. Their clients move to another node or reconnect. The ID is optional if the cluster has only\n" +
 			"one node. The node must run on Linux, and the caller needs the admin role.",
 		Example: "  install -m 755 hawser-new /usr/local/bin/hawser\n" +
@@ -146,7 +146,7 @@ func upgradeTable(w io.Writer, u *api.Upgrade) {
 	}
 	command.Row(w, closed, strconv.Itoa(u.Closed))
 	if u.Closed > 0 {
-		command.Row(w, "usual causes", "TLS 1.2 (also between a proxy and the node), HTTP/2, HTTP/3, event streams, relayed clients")
+		command.Row(w, "usual causes", "TLS 1.2 (also between a proxy and the node), HTTP/2, HTTP/3, an older release")
 	}
 	if u.State != api.UpgradeChecked {
 		command.Row(w, "pause", (time.Duration(u.PauseMs) * time.Millisecond).String())

@@ -1,0 +1,127 @@
+package handover
+
+import (
+	"crypto/tls"
+	"net"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"hawser/cluster/peer/peertest"
+	"hawser/cluster/ring"
+	"hawser/edge/frame"
+	"hawser/tests/harness"
+	"hawser/tests/testkit"
+)
+
+// startRelay starts two nodes with TLS, of which the first relays all its WebSockets to the second.
+func startRelay(t *testing.T, binary string) (entry, home *node) {
+	files, nodes := peertest.NewCA(t).Files(t, "edge"), map[string]*node{}
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Voters: 1, Errors: harness.EvictionErrors,
+		Config: strings.Replace(baseConfig, "true}", "true, resume_secret: "+harness.Secret+"}", 1) + "edge: {outbox_bytes: 16MiB, rate_bytes: 0, rate_messages: 0, accept_rate: 0}\n",
+		Args:   append(slowPings(), "--edge.ebpf=off", "--edge.tls_cert_file="+files.Cert, "--edge.tls_key_file="+files.Key),
+		Binary: func(n *harness.Node) string {
+			p := &node{t: t, id: n.ID, program: filepath.Join(t.TempDir(), "hawser"), tls: &tls.Config{InsecureSkipVerify: true}}
+			p.install(binary)
+			nodes[n.ID] = p
+			return p.program
+		}})
+	for _, n := range c.Nodes {
+		nodes[n.ID].Process = n.Process
+	}
+	_, err := c.Admin().SetWeight(testkit.Context(t), "n2", 0)
+	must(t, err)
+	testkit.Eventually(t, "n2 accepts no sessions", func() bool { return !ring.Placeable(c.Node("n2").MustView().Node("n2")) })
+	return nodes["n2"], nodes["n1"]
+}
+
+// connectRelayed returns a client whose session is on another node. On a busy machine, a relay request can time out.
+func (n *node) connectRelayed(config *tls.Config) (c *harness.PlainClient) {
+	n.t.Helper()
+	testkit.Eventually(n.t, "a client is relayed", func() bool {
+		c = n.dial(n.t, config)
+		c.IgnoresMoves = true
+		must(n.t, c.FinishHandshake(harness.Handshake(n.Edge, "")))
+		isRelayed := c.MustCall(n.t, `"connect":{}`).Connected.Node != n.id
+		if !isRelayed {
+			c.Wire.Close()
+		}
+		return isRelayed
+	})
+	return c
+}
+
+// TestRelayedClients upgrades both nodes of relayed clients that are in the middle of reading and writing,
+// and both nodes of an event stream's commands.
+func TestRelayedClients(t *testing.T) {
+	t.Parallel()
+	entry, home := startRelay(t, harness.HawserBinary(t))
+	ping := harness.Masked(frame.Text, harness.PingCommand)
+	halfFrame, slow := entry.connectRelayed(entry.tls), entry.connectRelayed(entry.tls)
+	oldTLS := entry.connectRelayed(&tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12})
+	must(t, halfFrame.Write(ping[:9]))
+	must(t, slow.Wire.Conn.(*net.TCPConn).SetReadBuffer(64<<10))
+	slow.MustCall(t, `"subscribe":{"channel":"fire.large"}`)
+	const publications = 40
+	fillSocket(t, home, publications).Wire.Close()
+	stop := home.dialFallback(entry).keepPinging()
+	home.awaitKinds("carriable", map[string]float64{"relayed": 3, "websocket": 0})
+	entry.awaitKinds("carriable", map[string]float64{"relayed": 2, "websocket": 0})
+	entry.awaitKinds("uncarriable", map[string]float64{"relayed": 1})
+
+	home.upgrade(4, 0)
+	oldTLS.Ping(t, "a TLS 1.2 client whose home node was upgraded")
+	entry.upgrade(0, 1)
+	stop()
+	home.awaitKinds("carriable", map[string]float64{"relayed": 2})
+
+	must(t, halfFrame.Write(ping[9:]))
+	halfFrame.WantPong(t, "half a frame")
+	wantLarge(t, slow, publications)
+	entry.connectRelayed(entry.tls).Wire.Close()
+	halfFrame.Wire.Close()
+	slow.Wire.Close()
+	home.awaitKinds("carriable", map[string]float64{"relayed": 0})
+	testkit.Eventually(t, "only the event stream has a slot", func() bool { return home.Metric("hawser_edge_sockets")+entry.Metric("hawser_edge_sockets") == 1 })
+}
+
+// TestEarlierRelease upgrades two nodes in place from each release that can do so, and back. Connections that
+// the release does not understand must be closed with advice to reconnect.
+func TestEarlierRelease(t *testing.T) {
+	t.Parallel()
+	for _, release := range harness.Releases {
+		if !release.UpgradesInPlace {
+			continue
+		}
+		_, old := release.Build(t)
+		entry, home := startRelay(t, old)
+		direct := home.connect(t)
+		direct.MustCall(t, `"subscribe":{"channel":"room.1"}`)
+		change := func(n *node, binary string, carried, closed int) {
+			t.Helper()
+			n.install(binary)
+			n.upgrade(carried, closed)
+		}
+		change(home, harness.HawserBinary(t), 1, 0)
+		entry.connectRelayed(entry.tls).Ping(t, "a client of an older entry node")
+		home.awaitKinds("uncarriable", map[string]float64{"relayed": 1})
+		change(entry, harness.HawserBinary(t), 0, 1)
+
+		relayed, stream := entry.connectRelayed(entry.tls), home.follow("1.1", "channel=room.1", home.tls).wantOpen(`"subscribed"`)
+		change(home, old, 1, 2)
+		stream.want(`"disconnect"`, `"reconnect":true`)
+		if r, err := relayed.Next(); err != nil || r.Disconnect == nil || !r.Disconnect.Reconnect {
+			t.Errorf("the relayed client received %s, %v; want advice to reconnect", r.Text, err)
+		}
+		entry.connectRelayed(entry.tls).Ping(t, "a client of an older home node")
+		entry.awaitKinds("uncarriable", map[string]float64{"relayed": 1})
+		change(entry, old, 0, 1)
+
+		home.connect(t).MustCall(t, `"publish":{"channel":"room.1","data":1}`)
+		for r := (harness.Reply{}); r.Publication == nil; { // the first upgrade has caused "degraded" notices
+			var err error
+			r, err = direct.Next()
+			must(t, err)
+		}
+	}
+}
