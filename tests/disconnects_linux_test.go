@@ -11,8 +11,8 @@ import (
 	"hawser/tests/testkit"
 )
 
-// TestDisconnectSoak runs a short soak test on one node. An upgrade must close only the event
-// streams, a crash must close every connection, and no client may lose a publication silently.
+// TestDisconnectSoak runs a short soak test on one node. An upgrade must neither close nor lose
+// anything, a crash must close every connection, and no client may lose a publication silently.
 func TestDisconnectSoak(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
@@ -31,14 +31,13 @@ func TestDisconnectSoak(t *testing.T) {
 	if !r.OK() {
 		t.Error("a publication was lost or repeated, or a client did not return")
 	}
+	if upgrade := r.Causes[0]; upgrade.Performed != 1 || upgrade.Undelivered != 0 {
+		t.Errorf("got %+v, want one upgrade that delivers every message", upgrade)
+	}
 	crashes := r.Causes[3].Performed // 0 if the upgrade took the whole run on a busy machine
 	for _, k := range r.Kinds {
-		upgrade := 0
-		if k.Kind == subscriber.EventStream {
-			upgrade = each
-		}
-		if d := k.Disconnects; d[soak.Upgrade] != upgrade || d[soak.Crash] != each*crashes || d[soak.Unexplained] != 0 || k.Received == 0 {
-			t.Errorf("%s: got the disconnects %v and %d publications, want %d by the upgrade and %d by the crash", k.Kind, d, k.Received, upgrade, each*crashes)
+		if d := k.Disconnects; d[soak.Upgrade] != 0 || d[soak.Crash] != each*crashes || d[soak.Unexplained] != 0 || k.Received == 0 {
+			t.Errorf("%s: got the disconnects %v and %d publications, want none by the upgrade and %d by the crash", k.Kind, d, k.Received, each*crashes)
 		}
 	}
 }

@@ -154,6 +154,8 @@ func (r *run) upgradeAndWatch(ctx context.Context, n *testbed.Node) error {
 }
 
 func (r *run) upgrade(ctx context.Context, n *testbed.Node) (*api.Upgrade, error) {
+	metrics, _ := n.Metrics(ctx) // the upgrade reports a node that is down
+	r.relayed += int(metrics[`hawser_edge_carriable_connections{kind="relayed"}`])
 	u, err := n.Upgrade(ctx)
 	if err == nil {
 		r.longestPause = max(r.longestPause, time.Duration(u.PauseMs)*time.Millisecond)

@@ -229,13 +229,15 @@ func (r *run) rules() (all []testbed.Settings) {
 		}
 		all = append(all, rule)
 	}
-	if add("feed.*", "history", nil); r.config.Combination == nil {
-		return all
-	}
-	classes := []string{"history", "fire"}
+	add("feed.*", "history", nil)
 	add("live.*", "fire", nil)
 	add("room.*", "fire", testbed.Settings{"presence": true})
 	add(chatChannel, "fire", testbed.Settings{"publish": "allow", "publish_to": "channel"})
+	if r.config.Combination == nil {
+		add("board.*", "state", nil)
+		return all
+	}
+	classes := []string{"history", "fire"}
 	add(privateChannel, "history", testbed.Settings{"subscribe": "token"})
 	add(switchChannels[0], classes[r.classChanges%2], nil)
 	add(switchChannels[1], classes[1-r.classChanges%2], nil)

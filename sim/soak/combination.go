@@ -100,8 +100,8 @@ func Combine(seed uint64, steps int) Config {
 			c.Features = append(c.Features, f)
 		}
 	}
-	for len(cfg.Kinds) == 0 {
-		cfg.Kinds = slices.DeleteFunc(slices.Clone(subscriber.Kinds), func(subscriber.Kind) bool { return random.IntN(3) == 0 })
+	for len(cfg.Kinds) == 0 { // the kind HTTP needs several nodes at once, so the checks of single faults do not apply to it
+		cfg.Kinds = slices.DeleteFunc(slices.Clone(subscriber.Kinds), func(k subscriber.Kind) bool { return k == subscriber.HTTP || random.IntN(3) == 0 })
 	}
 	pick := func(among []Cause) Cause {
 		among = slices.DeleteFunc(slices.Clone(among), func(a Cause) bool { return !cfg.allows(a) })

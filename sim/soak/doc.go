@@ -5,8 +5,7 @@
 // a time. A ledger checks what each client receives. There are two sources of actions:
 //
 //   - A [Schedule] repeats four actions at fixed intervals, in order to measure the disconnect rate. Every
-//     connection that ends is attributed to the action in progress. Such a run proxies no traffic, and its
-//     memory use does not depend on its length.
+//     connection that ends is attributed to the action in progress. Such a run proxies no traffic.
 //   - A [Combination] is a random set of features and a random list of steps, which a seed selects. Such a run
 //     looks for faults that appear only where two features meet, and ends at the first violation.
 //

@@ -22,6 +22,9 @@ const (
 	screenedChannel = "live.screened" // a filter refuses all subscriptions
 )
 
+// directChannel has no publications. Its subscribers are sessions of directUser, who receives direct messages.
+const directChannel, directUser = "live.direct", "recipient"
+
 // latePrefix starts the names of the channels that get their own rule while they are in use.
 const latePrefix = "late."
 
@@ -82,7 +85,9 @@ func (r *run) addClient(f *feed, kind subscriber.Kind, v visitor) *member {
 		v.region = f.region
 	}
 	name := fmt.Sprintf("%s-%s-%d", v.region.name, kind, len(r.members))
-	if v.user == "" {
+	if f.channel == directChannel {
+		v.user = directUser
+	} else if v.user == "" {
 		v.user = name
 	}
 	owner := kind.Describe(name)
@@ -100,7 +105,7 @@ func (r *run) addClient(f *feed, kind subscriber.Kind, v visitor) *member {
 	}
 	if v.token != "" {
 		cfg.Token = func() string { return v.token }
-	} else if r.config.Combination != nil {
+	} else if r.config.Combination != nil || f.channel == directChannel {
 		cfg.Token = func() string { return v.region.keys.of(f.tenant).token(f.tenant, v.user, f.channel) }
 	}
 	r.disconnects.observe(&cfg)
@@ -137,13 +142,23 @@ func (r *run) permitted() []*member {
 
 // populateEvenly divides the configured number of clients among the kinds and the channels.
 func (r *run) populateEvenly(ctx context.Context) {
-	for i := range measuredChannels {
-		r.addFeed(r.regions[0], mainTenant, "feed."+strconv.Itoa(i), ledger.Feed{})
+	g, fire := r.regions[0], ledger.Feed{Class: ledger.Fire}
+	r.addFeed(g, mainTenant, "feed.0", ledger.Feed{})
+	r.addFeed(g, mainTenant, "live.0", fire)
+	r.addFeed(g, mainTenant, directChannel, fire)
+	r.addFeed(g, mainTenant, chatChannel, ledger.Feed{Class: ledger.Fire, FromClient: true})
+	r.addFeed(g, mainTenant, "board.0", ledger.Feed{Class: ledger.State})
+	for len(r.feeds) < measuredChannels {
+		r.addFeed(g, mainTenant, "feed."+strconv.Itoa(len(r.feeds)), ledger.Feed{})
 	}
 	fmt.Fprintf(r.config.Progress, "connecting %d clients\n", r.config.Clients)
 	kinds := r.config.Kinds
 	for i := 0; i < r.config.Clients && ticks.Sleep(ctx, connectInterval); i++ {
-		r.addClient(r.feeds[i/len(kinds)%measuredChannels], kinds[i%len(kinds)], visitor{})
+		f, kind := r.feeds[i/len(kinds)%measuredChannels], kinds[i%len(kinds)]
+		if f.Class == ledger.State && !kind.IsSDK() || f.channel == directChannel && kind == subscriber.Pusher {
+			f = r.feeds[1]
+		}
+		r.addClient(f, kind, visitor{})
 	}
 }
 

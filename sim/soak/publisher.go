@@ -70,6 +70,9 @@ func (r *run) publishNext(ctx context.Context, f *feed) bool {
 // request returns the API call that publishes a number. Repeating the call is harmless unless the feed's class is Fire.
 func (f *feed) request(n uint64) (method string, request proto.Message) {
 	number := strconv.FormatUint(n, 10)
+	if f.channel == directChannel {
+		return "send", &appv1.SendRequest{Tenant: f.tenant, User: directUser, Data: f.Payload(n)}
+	}
 	if f.Class != ledger.State {
 		return "publish", &appv1.PublishRequest{
 			Tenant:         f.tenant,

@@ -26,6 +26,8 @@ type Result struct {
 	ReportedPeak int `json:"reported_peak"`
 	// LongestPause is the longest time for which a node did not read during an upgrade.
 	LongestPause time.Duration `json:"longest_pause_ns"`
+	// Relayed is how often the entry node or the home node of a relayed client was upgraded.
+	Relayed int `json:"relayed"`
 	// Stalled is the number of clients that did not receive the last publication.
 	Stalled int `json:"stalled"`
 	// Violations lists the first violations of a guarantee.
@@ -38,6 +40,8 @@ type CauseResult struct {
 	Performed   int     `json:"performed"` // how often the action was performed
 	Connections int     `json:"connections"`
 	Rate        float64 `json:"rate_percent"` // the cause's share of Result.Rate
+	// Undelivered is the number of confirmed messages that a client never received, even if it was told so.
+	Undelivered uint64 `json:"undelivered"`
 	// The reconnect time starts when a client notices the loss and ends when it is subscribed again.
 	ReconnectP50 time.Duration `json:"reconnect_p50_ns"`
 	ReconnectP99 time.Duration `json:"reconnect_p99_ns"`
@@ -114,19 +118,20 @@ func (r *Result) WriteText(out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "Measured for %v with real processes. Nodes: %d. TLS clients: %d.\n", r.Elapsed.Round(time.Second), r.Config.Nodes, r.Config.Clients)
 	fmt.Fprintf(w, "Disconnect rate: %.4g%% per five minutes (disconnects: %d). The rate depends on the schedule.\n\n", r.Rate, r.Disconnects)
-	fmt.Fprintln(w, "CAUSE\tPERFORMED\tCONNECTIONS\tRATE\tRECONNECT P50\tRECONNECT P99")
+	fmt.Fprintln(w, "CAUSE\tPERFORMED\tCONNECTIONS\tRATE\tRECONNECT P50\tRECONNECT P99\tUNDELIVERED")
 	for _, c := range r.Causes {
 		performed, rate, p50, p99 := fmt.Sprint(c.Performed), fmt.Sprintf("%.4g%%", c.Rate), "-", "-"
 		if c.Connections > 0 {
 			p50, p99 = c.ReconnectP50.Round(time.Millisecond).String(), c.ReconnectP99.Round(time.Millisecond).String()
 		}
+		undelivered := fmt.Sprint(c.Undelivered)
 		switch c.Cause {
 		case Unexplained:
-			performed = "-"
+			performed, undelivered = "-", "-"
 		case Dropped:
-			rate = "not counted"
+			rate, undelivered = "not counted", "-"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\t%s\n", c.Cause, performed, c.Connections, rate, p50, p99)
+		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\t%s\t%s\n", c.Cause, performed, c.Connections, rate, p50, p99, undelivered)
 	}
 	fmt.Fprintln(w, "\nCLIENTS\tUPGRADE\tPAUSE\tRESTART\tCRASH\tUNEXPLAINED\tRATE\tRECEIVED\tMISSED\tLOST\tREPEATED")
 	for _, k := range r.Kinds {
@@ -134,12 +139,12 @@ func (r *Result) WriteText(out io.Writer) error {
 		for _, cause := range disconnectCauses {
 			fmt.Fprintf(w, "\t%d", k.Disconnects[cause])
 		}
-		fmt.Fprintf(w, "\t%.4g%%\t%d\t%d\t%d\t%d\n", k.Rate, k.Received, k.Missed, k.Lost, k.Repeated)
+		fmt.Fprintf(w, "\t%.4g%%\t%d\t%d\t%d\t%d\n", k.Rate, k.Received, k.Missed+k.Excused, k.Lost, k.Repeated)
 	}
 	fmt.Fprintln(w, "\nA publication is missed if the client knew of a gap or its protocol has no recovery. Otherwise it is lost.")
 	fmt.Fprintf(w, "Most disconnects in five minutes: %d seen by the clients, %d in hawser_journal_disconnects (which lags by up to 40s).\n", r.Peak, r.ReportedPeak)
 	if r.LongestPause > 0 {
-		fmt.Fprintf(w, "Longest pause during an upgrade: %v.\n", r.LongestPause)
+		fmt.Fprintf(w, "Longest pause during an upgrade: %v. Ends of relays that were upgraded: %d.\n", r.LongestPause, r.Relayed)
 	}
 	if r.Stalled > 0 {
 		fmt.Fprintf(w, "Clients that did not receive the last publication: %d.\n", r.Stalled)

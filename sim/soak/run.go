@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -48,6 +49,8 @@ type run struct {
 	began          time.Time
 	feeds          []*feed
 	performed      map[Cause]int
+	undelivered    map[Cause]uint64
+	relayed        int // see Result.Relayed
 	longestPause   time.Duration
 	classChanges   int
 	closedChannels int
@@ -102,6 +105,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 		traffic:     newGroup(ctx),
 		fail:        fail,
 		began:       time.Now(),
+		undelivered: map[Cause]uint64{},
 		performed:   map[Cause]int{},
 	}
 	defer r.close()
@@ -216,6 +220,10 @@ func (r *run) measure(ctx context.Context) (*Result, error) {
 	}
 	r.performed[Dropped] = int(r.drops.Load())
 	r.disconnects.fill(result, r.performed, deliveries)
+	for i, c := range result.Causes {
+		result.Causes[i].Undelivered = r.undelivered[c.Cause]
+	}
+	result.Relayed = r.relayed
 	result.Violations, _ = r.ledger.Violations()
 	result.LongestPause, result.ReportedPeak, result.Elapsed = r.longestPause, int(r.reportedPeak.Load()), time.Since(r.began)
 	return result, nil
@@ -236,17 +244,43 @@ func (r *run) followSchedule(ctx context.Context) error {
 		if action == Pause {
 			step.Length = r.config.Schedule.PauseLength
 		}
-		if err := r.performStep(ctx, step); err != nil {
+		if err := r.measureStep(ctx, step); err != nil {
 			return err
 		}
 	}
 }
 
+// measureStep performs a step, and counts the confirmed messages that it keeps from the clients.
+func (r *run) measureStep(ctx context.Context, s Step) error {
+	r.acting.Store(true)
+	defer r.acting.Store(false)
+	_ = awaitOnline(ctx, r.permitted()) // a dropped client may still be away
+	before := r.countUndelivered(ctx)
+	if s.Action != Upgrade { // a direct message is confirmed as soon as one session has it
+		defer r.ledger.Except(ledger.Exception{Lead: cutOffLead,
+			Loss: func(_ ledger.Client, f *ledger.Feed, _ string) bool { return strings.HasSuffix(f.Name, directChannel) }})()
+	}
+	if err := r.performStep(ctx, s); err != nil {
+		return err
+	}
+	r.undelivered[s.Action] += r.countUndelivered(ctx) - before
+	return nil
+}
+
+// countUndelivered returns how many confirmed messages the clients lack so far, with or without a notice.
+func (r *run) countUndelivered(ctx context.Context) (sum uint64) {
+	_ = r.check(ctx, everyFeed, settleTimeout) // the result lists the violations
+	for _, m := range r.permitted() {
+		d := m.Account.Deliveries()
+		sum += d.Missed + d.Lost + d.Excused
+	}
+	return sum
+}
+
 // performStep performs a step, and waits until the cluster is healthy and the clients have returned.
 func (r *run) performStep(ctx context.Context, s Step) error {
 	r.progress("%v", s)
-	r.acting.Store(true)
-	defer r.acting.Store(false)
+	defer r.acting.Store(r.acting.Swap(true))
 	r.disconnects.attribute(s.Action)
 	defer r.disconnects.attribute(Unexplained)
 	r.performed[s.Action]++
@@ -264,7 +298,7 @@ func (r *run) checkLastPublication(ctx context.Context) (stalled int) {
 	publishing, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 	for _, f := range r.feeds {
-		if !r.publishNext(publishing, f) {
+		if !f.FromClient && !r.publishNext(publishing, f) {
 			return r.config.Clients
 		}
 	}

@@ -72,6 +72,8 @@ func (p *centrifugoProtocol) handle(message []byte, send func([]byte)) bool {
 			p.handleSubscribed(reply.Subscribe)
 		case reply.GetPush().GetPub() != nil:
 			p.handlePublication(reply.Push.Pub)
+		case reply.GetPush().GetMessage() != nil:
+			p.client.Account.Received(reply.Push.Message.Data)
 		case reply.Id == 0 && reply.Push == nil: // a ping
 			send(p.encode(&protocol.Command{}))
 		}

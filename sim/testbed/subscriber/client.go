@@ -27,10 +27,11 @@ const (
 	Pusher          Kind = "pusher"
 	CentrifugoJSON  Kind = "centrifugo-json"
 	CentrifugoProto Kind = "centrifugo-proto"
+	HTTP            Kind = "http" // like Plain, but over the SDKs' HTTP fallback; each command can reach another node
 )
 
 // Kinds lists every Kind.
-var Kinds = []Kind{SDKProto, SDKJSON, Plain, EventStream, Pusher, CentrifugoJSON, CentrifugoProto}
+var Kinds = []Kind{SDKProto, SDKJSON, Plain, EventStream, Pusher, CentrifugoJSON, CentrifugoProto, HTTP}
 
 // IsSDK reports whether k is the Go SDK.
 func (k Kind) IsSDK() bool { return k == SDKProto || k == SDKJSON }
@@ -135,6 +136,9 @@ func (c *Client) attempter() func(context.Context) error {
 		serve = (&streamClient{client: c}).serve
 	case Plain:
 		p = &plainProtocol{client: c, resumeToken: c.ResumeToken}
+	case HTTP:
+		p = &pingingProtocol{plainProtocol: plainProtocol{client: c}}
+		serve = func(conn net.Conn) { c.serveHTTP(conn, p) }
 	case Pusher:
 		p = pusherProtocol{c}
 	case CentrifugoJSON:
@@ -160,11 +164,15 @@ func (c *Client) serveConnection(ctx context.Context, serve func(net.Conn)) {
 			raw.Close()
 		}
 	}).Stop()
-	if c.TLS != nil {
-		serve(tls.Client(raw, c.TLS))
-	} else {
-		serve(raw)
+	serve(c.secure(raw))
+}
+
+// secure applies TLS if the client uses it.
+func (c *Client) secure(raw net.Conn) net.Conn {
+	if c.TLS == nil {
+		return raw
 	}
+	return tls.Client(raw, c.TLS)
 }
 
 // dial blocks while the client is away, as on a device without a network.

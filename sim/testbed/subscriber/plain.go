@@ -47,6 +47,8 @@ func (p *plainProtocol) handle(message []byte, _ func([]byte)) bool {
 				p.position = &clientv1.Position{Incarnation: p.position.Incarnation, Seq: body.Publication.Seq}
 			}
 			p.client.Account.Received(body.Publication.Data)
+		case *clientv1.ServerMessage_Direct:
+			p.client.Account.Received(body.Direct.Data)
 		case *clientv1.ServerMessage_Error, *clientv1.ServerMessage_Unsubscribed:
 			return false
 		}

@@ -54,6 +54,7 @@ func (c *Client) sdkConfig(fail context.CancelCauseFunc) client.Config {
 			}
 		},
 		OnResubscribed: func(context.Context, client.Resubscribed) { c.subscribed() },
+		OnDirect:       func(_ context.Context, data []byte) { c.Account.Received(data) },
 		OnMove:         func(context.Context, client.Session) { c.Account.Moved() },
 		OnDegraded:     func(_ context.Context, d client.Degraded) { c.Account.Degraded(d.On) },
 		OnGap: func(context.Context, client.Gap) error {

@@ -7,7 +7,6 @@ import (
 	"github.com/lxzan/gws"
 
 	"hawser/proto/codec"
-	"hawser/sim/testbed"
 )
 
 // socketProtocol is the client side of a WebSocket protocol. It keeps the client's position across
@@ -29,7 +28,7 @@ func serveSocket(conn net.Conn, p socketProtocol) {
 	}
 	h := &socketHandler{protocol: p}
 	socket, _, err := gws.NewClientFromConn(h, &gws.ClientOption{
-		Addr:             "ws://" + testbed.BalancerAddress + p.path(), // the caller has already applied TLS
+		Addr:             "ws://localhost" + p.path(), // the caller has already applied TLS
 		RequestHeader:    header,
 		HandshakeTimeout: connectTimeout,
 	}, conn)

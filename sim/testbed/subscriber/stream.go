@@ -65,6 +65,8 @@ func (c *streamClient) handle(fields map[string]string) {
 				c.client.Account.Interrupted()
 			case m.GetDegraded() != nil:
 				c.client.Account.Degraded(m.GetDegraded().On)
+			case m.GetDirect() != nil:
+				c.client.Account.Received(m.GetDirect().Data)
 			case m.GetPublication() != nil:
 				c.client.Account.Received(m.GetPublication().Data)
 			}
