@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"crypto/tls"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -12,7 +13,7 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/netip"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -54,6 +55,7 @@ func newAPICommand(o *options, launch server.Launcher) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&a.centrifugo, "centrifugo", "", "path of a Centrifugo binary to compare with")
+	o.tls.addFlags(cmd)
 	return cmd
 }
 
@@ -65,6 +67,7 @@ type apiTarget struct {
 	batch   string // URL path for publishing a batch of messages
 	header  string // header line that carries the API key
 	meters  []server.Meter
+	tls     *tls.Config // nil without TLS
 	close   func()
 }
 
@@ -72,6 +75,15 @@ type apiTarget struct {
 func runAPI(ctx context.Context, out, progress io.Writer, o apiOptions, launch server.Launcher) error {
 	ctx, stop := withInterrupt(ctx)
 	defer stop()
+	remove, err := o.tls.createCertificate()
+	if err != nil {
+		return err
+	}
+	defer remove()
+	secure, err := o.tls.clientConfig(&url.URL{Scheme: o.tls.scheme(), Host: "127.0.0.1"})
+	if err != nil {
+		return err
+	}
 	report := newReport(o.options)
 	openers := []func(context.Context, server.Launcher, apiOptions) (*apiTarget, error){openHawserAPI}
 	if o.centrifugo != "" {
@@ -83,6 +95,7 @@ func runAPI(ctx context.Context, out, progress io.Writer, o apiOptions, launch s
 		if err != nil {
 			return err
 		}
+		t.tls = secure
 		for _, publications := range []int{1, apiBatch} {
 			fmt.Fprintf(progress, "api: %s: batch size %d\n", t.name, publications)
 			run, err := t.measure(ctx, o, publications)
@@ -98,13 +111,14 @@ func runAPI(ctx context.Context, out, progress io.Writer, o apiOptions, launch s
 	return report.write(out, o.format)
 }
 
-func openHawserAPI(ctx context.Context, launch server.Launcher, _ apiOptions) (*apiTarget, error) {
+func openHawserAPI(ctx context.Context, launch server.Launcher, o apiOptions) (*apiTarget, error) {
 	at, err := freeAddresses(1)
 	if err != nil {
 		return nil, err
 	}
 	sum := sha256.Sum256([]byte(apiKey))
-	c, err := server.StartHawser(ctx, launch, "--applications.listen="+at[0], "--applications.keys=bench:demo:publish:"+hex.EncodeToString(sum[:]))
+	c, err := server.StartHawser(ctx, launch, "--applications.listen="+at[0], "--applications.keys=bench:demo:publish:"+hex.EncodeToString(sum[:]),
+		"--applications.tls_cert_file="+o.tls.certFile, "--applications.tls_key_file="+o.tls.keyFile)
 	if err != nil {
 		return nil, err
 	}
@@ -120,13 +134,13 @@ func openCentrifugoAPI(ctx context.Context, launch server.Launcher, o apiOptions
 		return nil, err
 	}
 	dir, err := os.MkdirTemp("", "hawser-bench-")
-	at, err2 := freeAddresses(1)
+	at, err2 := freeAddresses(2)
 	if err := errors.Join(err, err2); err != nil {
 		broker.Stop()
 		return nil, fmt.Errorf("bench: %w", err)
 	}
 	file := filepath.Join(dir, "centrifugo.json")
-	m := centrifugoNode("centrifugo", o.centrifugo, file, at[0])
+	m := centrifugoNode("centrifugo", o.centrifugo, file, at[1])
 	t := &apiTarget{name: m.ID, address: at[0], path: "/api/publish", batch: "/api/batch", header: "X-API-Key: " + apiKey,
 		meters: []server.Meter{server.NewMeter("http://"+broker.Addrs.Admin, 0), meterOf(m)},
 		close: func() {
@@ -134,7 +148,7 @@ func openCentrifugoAPI(ctx context.Context, launch server.Launcher, o apiOptions
 			broker.Stop()
 			_ = os.RemoveAll(dir)
 		}}
-	err = writeCentrifugoConfig(file, netip.MustParseAddrPort(at[0]), broker.Addrs.NATS)
+	err = writeCentrifugoConfig(file, o.tls.centrifugoListeners(at[0], at[1]), broker.Addrs.NATS)
 	if err == nil {
 		err = m.Start()
 	}
@@ -220,6 +234,9 @@ func (t *apiTarget) post(ctx context.Context, request []byte, end time.Time, tim
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", t.address)
 	if err != nil {
 		return fmt.Errorf("bench: %w", err)
+	}
+	if t.tls != nil {
+		conn = tls.Client(conn, t.tls)
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()

@@ -11,7 +11,7 @@ import (
 func TestAPI(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
-	r, err := runBench(t, "api", "--conns", "4", "--duration", "50ms")
+	r, err := runBench(t, "api", "--tls", "--conns", "4", "--duration", "50ms")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -43,7 +43,7 @@ func openCentrifugoCluster(ctx context.Context, launch server.Launcher, name str
 	for i, address := range at {
 		edge := netip.MustParseAddrPort(address)
 		file := filepath.Join(c.Dir, strconv.Itoa(i+1)+".json")
-		if err := writeCentrifugoConfig(file, edge, c.nats); err != nil {
+		if err := writeCentrifugoConfig(file, centrifugoListener(edge), c.nats); err != nil {
 			return c, err
 		}
 		c.Add(centrifugoNode("node-"+strconv.Itoa(i+1), o.centrifugo, file, address))
@@ -65,13 +65,13 @@ func centrifugoNode(id, program, file, address string) *testbed.Node {
 
 // writeCentrifugoConfig writes the configuration file of one server. It disables usage
 // statistics so that no traffic leaves the host.
-func writeCentrifugoConfig(file string, edge netip.AddrPort, nats string) error {
+func writeCentrifugoConfig(file string, listener map[string]any, nats string) error {
 	type section map[string]any
 	on := section{"enabled": true}
 	text, err := json.Marshal(section{
-		"http_server": section{"address": edge.Addr().String(), "port": edge.Port()},
+		"http_server": listener,
 		"client":      section{"insecure": true},
-		"http_api":    section{"key": apiKey},
+		"http_api":    section{"key": apiKey, "external": true},
 		"broker": section{"enabled": true, "type": "nats", "nats": section{
 			"url": nats, "raw_mode": section{"enabled": true, "prefix": fabric.DefaultPrefix + ".fire.demo."}}},
 		"prometheus": on, "health": on, "debug": on,

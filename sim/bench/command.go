@@ -47,6 +47,7 @@ func newCommand(launch server.Launcher) *cobra.Command {
 	for _, s := range scenarios {
 		add(s.name, s.help, []scenario{s})
 	}
+	add(storm.name, storm.help, []scenario{storm})
 	add("all", "Run connect, idle, fanout and echo in sequence", scenarios)
 	parent.AddCommand(
 		newCrowdCommand(o, launch), newCrowdClientCommand(o), newClusterCommand(o, launch), newAPICommand(o, launch),
@@ -82,7 +83,7 @@ func addFlags(cmd *cobra.Command, o *options) {
 	f.StringVar(&o.stall, "stall", "", "in the fanout scenario, repeat each measurement while this percentage of clients (such as 1%) stops reading")
 	f.IntSliceVar(&o.bursts, "bursts", []int{1, 4, 16, 64}, "burst sizes to test in the fanout scenario; a burst is a group of messages published back to back")
 	f.IntVar(&o.payload, "payload", 128, "payload size in bytes")
-	f.IntVar(&o.rate, "rate", 0, "connections per second in the connect scenario, or total messages per second in the echo scenario; if 0, the benchmark runs as fast as the server can respond")
+	f.IntVar(&o.rate, "rate", 0, "connections per second in the connect and storm scenarios, or total messages per second in the echo scenario; if 0, the benchmark runs as fast as the server can respond")
 	f.IntVar(&o.window, "window", 128, "maximum number of concurrent connection attempts")
 	f.StringVar(&o.protocol, "protocol", "proto", "wire format: proto or json")
 	f.StringVar(&o.engine, "engine", "auto", "client I/O engine: \"poll\" (Linux only), \"goroutine\", or \"auto\" (uses \"poll\" if available)")

@@ -126,6 +126,20 @@ func allScenarios(t *testing.T, name string) {
 	}
 }
 
+func TestStorm(t *testing.T) {
+	testkit.SkipIfShort(t)
+	t.Parallel()
+	r, err := runBench(t, append([]string{"storm", "--conns", "20", "--duration", "50ms"}, urls(spawned(t))...)...)
+	if err != nil || len(r.Runs) != 2 {
+		t.Fatalf("got %+v, %v; want a run before the storm and one during it", r, err)
+	}
+	for _, run := range r.Runs {
+		wantValue(t, run, "delivery_p99_ms", above)
+		wantValue(t, run, "lost_count", zero)
+	}
+	wantValue(t, r.Runs[1], "connections_per_second", above)
+}
+
 func TestAgainstARunningServer(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()

@@ -5,7 +5,7 @@
 //
 //   - A target is the server under load. It is hawser, or a server that receives the same
 //     load for comparison: a minimal server from package bare, Bun or Centrifugo (product.go).
-//   - A scenario is one of connect, idle, fanout and echo (scenario.go). A Run holds the
+//   - A scenario is one of connect, idle, fanout, echo and storm. A Run holds the
 //     results of one scenario on one target for one case, such as "burst 16".
 //   - A peer is one client connection. A swarm is the set of peers in a scenario, divided
 //     among event loops. A script handles the messages that peers receive.

@@ -16,16 +16,13 @@ func openCentrifugo(ctx context.Context, o options) (*target, error) {
 	if err != nil {
 		return nil, err
 	}
-	edge, admin := netip.MustParseAddrPort(at[0]), netip.MustParseAddrPort(at[1])
 	type section map[string]any
 	on := section{"enabled": true}
 	config, err := json.Marshal(section{
-		"http_server": section{"address": edge.Addr().String(), "port": edge.Port(),
-			"internal_address": admin.Addr().String(), "internal_port": strconv.Itoa(int(admin.Port())),
-			"tls": section{"enabled": o.tls.enabled, "cert_pem": o.tls.certFile, "key_pem": o.tls.keyFile}, "tls_external": true},
-		"client":     section{"insecure": true},
-		"channel":    section{"without_namespace": o.channels.centrifugoRule()},
-		"prometheus": on, "health": on, "debug": on,
+		"http_server": o.tls.centrifugoListeners(at[0], at[1]),
+		"client":      section{"insecure": true},
+		"channel":     section{"without_namespace": o.channels.centrifugoRule()},
+		"prometheus":  on, "health": on, "debug": on,
 		"usage_stats": section{"disabled": true}, // no traffic may leave the host
 	})
 	if err != nil {
@@ -41,4 +38,17 @@ func openCentrifugo(ctx context.Context, o options) (*target, error) {
 	}
 	path, d := o.centrifugoEndpoint()
 	return productTarget(ctx, p, o, path, d)
+}
+
+// centrifugoListener returns Centrifugo's http_server section for a single port without TLS.
+func centrifugoListener(edge netip.AddrPort) map[string]any {
+	return map[string]any{"address": edge.Addr().String(), "port": edge.Port()}
+}
+
+// centrifugoListeners is like centrifugoListener, but adds a port for metrics, which never uses TLS.
+func (o tlsOptions) centrifugoListeners(edge, admin string) map[string]any {
+	s, internal := centrifugoListener(netip.MustParseAddrPort(edge)), netip.MustParseAddrPort(admin)
+	s["internal_address"], s["internal_port"] = internal.Addr().String(), strconv.Itoa(int(internal.Port()))
+	s["tls"], s["tls_external"] = map[string]any{"enabled": o.enabled, "cert_pem": o.certFile, "key_pem": o.keyFile}, true
+	return s
 }
