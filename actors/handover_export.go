@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -44,21 +45,36 @@ func (h *Handover) Export() ([]byte, error) {
 	}
 	state := &carriedv1.State{Version: HandoverVersion, Connections: make([][]byte, len(conns))}
 	frames := frameTable{state: state, indexes: make(map[*outbox.Frame]uint32), channels: make(map[any]uint32)}
-	for i, x := range conns {
+	for _, x := range conns {
 		if x.record == nil {
 			continue // the new process rejects the empty record
 		}
 		for _, f := range x.frames {
 			x.record.Outbox.Frames = append(x.record.Outbox.Frames, frames.indexOf(f))
 		}
-		if state.Connections[i], err = proto.Marshal(x.record); err != nil {
-			h.system.log.Warn("cannot encode a connection for the handover; the connection will be closed", "node", h.system.config.Node, "err", err)
-			state.Connections[i] = nil
-		}
 	}
+	h.encodeRecords(conns, state.Connections)
 	h.system.directory.export(state)
 	h.system.unconfirmed.export(state)
 	return proto.Marshal(state)
+}
+
+// encodeRecords uses all CPUs, because the clients are waiting.
+func (h *Handover) encodeRecords(conns []exportedConn, into [][]byte) {
+	var encoding sync.WaitGroup
+	parts := len(h.system.shards)
+	for part := range parts {
+		encoding.Go(func() {
+			for i := part * len(conns) / parts; i < (part+1)*len(conns)/parts; i++ {
+				if encoded, err := proto.Marshal(conns[i].record); err == nil {
+					into[i] = encoded
+				} else {
+					h.system.log.Warn("cannot encode a connection for the handover; the connection will be closed", "node", h.system.config.Node, "err", err)
+				}
+			}
+		})
+	}
+	encoding.Wait()
 }
 
 func (h *Handover) exportConns(ctx context.Context) ([]exportedConn, error) {

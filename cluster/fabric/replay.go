@@ -85,10 +85,14 @@ func (f *Fabric) intercept(m *nats.Msg, kind bus.Kind, tenant, name string) bool
 
 // StartBacklog has another node buffer the messages for this node until its next process calls ReplayBacklog.
 // It must be called before Close, when the node's subscriptions and sessions no longer change. Each element of
-// sessions names one session and its user, if any. After an error, the next process reports a loss.
-func (f *Fabric) StartBacklog(ctx context.Context, sessions []Direct) (err error) {
+// the list names one session and its user, if any. After an error, the next process reports a loss.
+func (f *Fabric) StartBacklog(ctx context.Context, list func() []Direct) (err error) {
 	r := &f.replay
-	plan := &pausev1.Replay{Process: f.nonce, Unneeded: len(sessions) == 0 || f.isAlone()}
+	var sessions []Direct
+	if !f.isAlone() {
+		sessions = list()
+	}
+	plan := &pausev1.Replay{Process: f.nonce, Unneeded: len(sessions) == 0}
 	r.mu.Lock()
 	r.plan = plan
 	r.mu.Unlock()

@@ -67,7 +67,7 @@ func (r *upgradeRig) restore() {
 var carriedSessions = []Direct{{Tenant: "acme", Session: "s1", User: "ann"}, {Tenant: "acme", Session: "s2", User: "ann"}}
 
 func (r *upgradeRig) record() {
-	if err := r.node.StartBacklog(testkit.Context(r.t), carriedSessions); err != nil {
+	if err := r.node.StartBacklog(testkit.Context(r.t), func() []Direct { return carriedSessions }); err != nil {
 		r.t.Fatal(err)
 	}
 }

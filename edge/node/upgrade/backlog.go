@@ -23,12 +23,13 @@ func (up *Upgrader) startBacklog(d *departure) {
 	}
 	ctx, cancel := context.WithTimeout(up.env.Life.Killed(), quiesceTimeout)
 	defer cancel()
-	if err := up.deps.Fabric.StartBacklog(ctx, up.recipients()); err != nil {
+	if err := up.deps.Fabric.StartBacklog(ctx, up.recipients); err != nil {
 		up.env.Log.Warn("cannot buffer the messages of the pause on another node", "node", up.env.Node, "err", err)
 	}
 }
 
 func (up *Upgrader) recipients() (sessions []fabric.Direct) {
+	sessions = make([]fabric.Direct, 0, up.system.Conns())
 	up.system.EachRecipient(func(tenant, session, user string) {
 		sessions = append(sessions, fabric.Direct{Tenant: tenant, Session: session, User: user})
 	})
