@@ -35,6 +35,9 @@ func ListenConfig(silence time.Duration) *net.ListenConfig {
 		KeepAliveConfig: keepAlive,
 		Control:         socketOptions(silence + userTimeoutSlack),
 	}
+	if lc.Control != nil { // package net need not repeat the inherited options for each socket
+		lc.KeepAlive, lc.KeepAliveConfig = -1, net.KeepAliveConfig{}
+	}
 	// Since Go 1.24, listeners use multipath TCP by default. Multipath sockets reject some
 	// of these options and are more expensive.
 	lc.SetMultipathTCP(false)
