@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"hawser/cluster/fabric/routing"
+	"hawser/proto/support/ticks"
 )
 
 // Time limits of the steps of a change. When one expires, the change continues, and checkRoute refuses
@@ -37,7 +38,7 @@ func (f *Fabric) changeLoop() {
 			continue
 		}
 		f.announce(routing.Progress{Version: f.changes.settled.Load().Version, IsCatchingUp: isCatchingUp})
-		pause := f.cfg.CanaryInterval
+		pause := ticks.Within(f.cfg.CanaryInterval)
 		if isCatchingUp {
 			pause = catchUpPoll
 		} else if wasCatchingUp {

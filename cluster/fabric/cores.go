@@ -209,7 +209,7 @@ func (f *Fabric) coreLoop(ctx context.Context) {
 		Grace: conditions.DefaultGrace,
 	})}
 	for interval := coreCheck; ticks.Sleep(ctx, interval); {
-		if interval = time.Second; f.coreInUse() != "" && f.role.changeMu.TryLock() {
+		if interval = ticks.Within(time.Second); f.coreInUse() != "" && f.role.changeMu.TryLock() {
 			interval = coreCheck
 			w.check(ctx, time.Now())
 			f.role.changeMu.Unlock()

@@ -8,7 +8,7 @@ import (
 
 // Intervals of the loop that runs an Evacuation.
 const (
-	EvacuationStep = 250 * time.Millisecond
+	EvacuationStep = 200 * time.Millisecond
 	SurveyEvery    = time.Second // SurveyEvery is also the timeout of a readiness check
 )
 

@@ -374,11 +374,15 @@ func (l *pollLoop) popExpired(queue *[]deadline, now time.Time) (sockets []*poll
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n, elapsed := 0, now.Sub(l.engine.start)
-	for n < len(*queue) && elapsed > (*queue)[n].at {
-		if s := l.lookupLocked((*queue)[n].slot, (*queue)[n].generation); s != nil {
-			sockets = append(sockets, s)
+	for ; n < len(*queue); n++ {
+		s := l.lookupLocked((*queue)[n].slot, (*queue)[n].generation)
+		if s == nil {
+			continue // otherwise, one health check would keep an idle loop ticking for seconds
 		}
-		n++
+		if elapsed <= (*queue)[n].at {
+			break
+		}
+		sockets = append(sockets, s)
 	}
 	if n == len(*queue) {
 		*queue = nil // free the queue, which can be large after a burst of connections

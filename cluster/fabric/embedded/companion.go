@@ -19,7 +19,7 @@ import (
 // disk was full, and while NATS lowers a stream's replica count to 1.
 
 // companionInterval is how often companionLoop checks whether a companion server is needed.
-const companionInterval = 250 * time.Millisecond
+const companionInterval = ticks.Step
 
 // companionLoop runs the companion server whenever a Raft group is waiting for it.
 func (e *Server) companionLoop(ctx context.Context) {

@@ -5,7 +5,6 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"hawser/cluster/fabric"
 	"hawser/cluster/fabric/history"
@@ -18,7 +17,7 @@ import (
 
 const (
 	streamService = "homes.v1"
-	tickInterval  = 250 * time.Millisecond
+	tickInterval  = ticks.Step
 )
 
 // Fabric has the methods of fabric.Fabric that store and read channels with history.

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	historyInterval = 500 * time.Millisecond
+	historyInterval = 2 * ticks.Step
 	// electionTime is how long a JetStream stream may be unavailable before clients are
 	// notified. NATS elects a new leader 4 to 9 seconds after the previous leader's last
 	// heartbeat.

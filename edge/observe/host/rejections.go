@@ -67,7 +67,7 @@ type sample struct {
 
 // Run samples the counters until ctx is done.
 func (r *Rejections) Run(ctx context.Context) {
-	for r.takeSample(); ticks.Sleep(ctx, sampleInterval); {
+	for r.takeSample(); ticks.Sleep(ctx, ticks.Within(sampleInterval)); {
 		r.takeSample()
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"hawser/proto/cause"
+	"hawser/proto/support/ticks"
 )
 
 const (
@@ -15,7 +16,7 @@ const (
 	ringBytes = 1 << 20
 	// The ring buffer is polled every busyInterval while sockets are waiting for a match.
 	// Otherwise it is polled every idleInterval, which avoids waking an idle node.
-	busyInterval, idleInterval = 250 * time.Millisecond, 5 * time.Second
+	busyInterval, idleInterval = ticks.Step, 5 * time.Second
 	// matchWindow is the maximum time between a Watch call and the kernel event that it
 	// matches. Either may come first. The window is long enough for the client's response
 	// to the last packet to arrive.
@@ -138,7 +139,7 @@ func (p *Probe) run(ctx context.Context) {
 		case now := <-next.C:
 			p.readEvents(events[:])
 			if p.reportExpired(now) {
-				next.Reset(busyInterval)
+				next.Reset(ticks.Within(busyInterval))
 			} else {
 				next.Reset(idleInterval)
 			}

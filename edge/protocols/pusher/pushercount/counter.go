@@ -110,8 +110,11 @@ func (c *Counter) mark(tenant, channel string, local bool) {
 
 // Run sends counts until ctx is done.
 func (c *Counter) Run(ctx context.Context) {
-	for ticks.Sleep(ctx, roundInterval) {
+	for wait := roundInterval; ticks.Sleep(ctx, wait); {
 		c.runRound(ctx, time.Now())
+		if wait = roundInterval; len(c.due) == 0 {
+			wait = ticks.Within(wait)
+		}
 	}
 }
 
