@@ -134,3 +134,16 @@ func TestFreeze_RelayToRestartedNode(t *testing.T) {
 		t.Errorf("got %v, want the end of the connection", err)
 	}
 }
+
+// A client cannot answer pings while its entry node is paused.
+func TestFreeze_RelayOutlastsPongTimeout(t *testing.T) {
+	testkit.SkipIfShort(t)
+	const ping, pong = time.Second, 2 * time.Second
+	p := newPair(t, "poll", func(string) *peer.Files { return nil }, rigOptions{actors: func(c *actors.Config) { c.PingInterval, c.PongTimeout = ping, pong }})
+	p.relayed(t)
+	carrier, _ := p.entry.server.Carrier(AllKinds)
+	frozen, guest := carrier.Freeze(t.Context()), p.home.server.Guests()[0].Conn.Outbox()
+	testkit.Stays(t, 2*ping+pong, "the session stays open", func() bool { return !guest.Sealed() })
+	frozen.Thaw()
+	testkit.Eventually(t, "the silent client is closed after the pause", guest.Sealed)
+}

@@ -24,6 +24,7 @@ const (
 	// maxSuspension is as long as an upgrade keeps trying to roll back.
 	maxSuspension  = 30 * time.Second
 	redialInterval = 100 * time.Millisecond
+	aliveInterval  = time.Second
 	confirmTimeout = 5 * time.Second
 )
 
@@ -80,13 +81,49 @@ func (t *Trunk) awaitResume() (conn net.Conn) {
 		if t.redial != nil {
 			t.redial(ctx)
 		}
-		if !t.await(ctx, func() bool { conn = t.conn; return conn != nil }) {
-			return nil
-		}
-		if t.confirm(conn) == nil {
+		if conn = t.awaitConn(ctx); conn == nil || t.confirm(conn) == nil {
 			return conn
 		}
 		t.detach(conn)
+	}
+}
+
+// awaitConn returns the connection that attach provides, or nil. Meanwhile, the home node answers
+// pings on behalf of its guests, which cannot receive them.
+func (t *Trunk) awaitConn(ctx context.Context) (conn net.Conn) {
+	for {
+		for _, k := range t.waitingGuests() {
+			k.markAlive()
+		}
+		step, cancel := context.WithTimeout(ctx, aliveInterval)
+		t.await(step, func() bool { conn = t.conn; return conn != nil })
+		elapsed := step.Err() != nil
+		if cancel(); conn != nil || !elapsed || ctx.Err() != nil {
+			return conn
+		}
+	}
+}
+
+// waitingGuests returns the trunk's guests, unless this node is the one that is paused.
+func (t *Trunk) waitingGuests() (guests []*lineSocket) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.held || t.ended {
+		return nil
+	}
+	for _, l := range t.lines {
+		if k, ok := l.handler.(*lineSocket); ok {
+			guests = append(guests, k)
+		}
+	}
+	return guests
+}
+
+func (k *lineSocket) markAlive() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if !k.ended {
+		k.conn.Pong(nil)
 	}
 }
 
