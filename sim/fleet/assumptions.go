@@ -13,7 +13,7 @@ func (c Config) Assumptions() []string {
 		all = append(all, k.describe())
 	}
 	return append(all,
-		"Clients that cannot move have no SDK, or use the Pusher or Centrifugo protocol. Connections that are not carried use TLS 1.2, HTTP/2 or HTTP/3, or are event streams or relayed.",
+		"Clients that cannot move have no SDK, or use the Pusher or Centrifugo protocol. Connections that are not carried use TLS 1.2, HTTP/2 or HTTP/3.",
 		fmt.Sprintf("A connection attempt takes %d round trips and %v of CPU with a full TLS handshake, plus %v to resume a session. All clients reconnect with the SDKs' delays.",
 			c.Costs.RoundTrips, c.Costs.Handshake, c.Costs.Resume),
 		"The CPU times come from hawser's benchmarks. The built-in failure rates, client shares and round-trip times are estimates.",

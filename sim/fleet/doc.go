@@ -54,7 +54,6 @@
 //   - Clients that cannot move or be carried are shares of each kind, not separate counts.
 //     They reconnect and are placed like SDK clients.
 //   - The pause of an in-place upgrade is not modeled, because it closes no connection.
-//     Relayed connections, which an upgrade cannot carry, are part of Kind.NotCarried.
 //   - A client stays on its entry node unless that node is full. The random choice in
 //     home.Entry is not modeled.
 //   - A session that has moved does not return to its owner in the ring when it next

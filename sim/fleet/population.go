@@ -33,8 +33,7 @@ type Kind struct {
 	// asked to move to another node. Such a client may be asleep, for example.
 	MoveMiss float64 `json:"move_miss"`
 	// NotCarried is the fraction of connections that an in-place upgrade cannot carry:
-	// TLS 1.2, HTTP/2, HTTP/3, event streams and relayed connections. It is independent of
-	// CannotMove.
+	// TLS 1.2, HTTP/2 and HTTP/3. It is independent of CannotMove.
 	NotCarried float64 `json:"not_carried"`
 }
 

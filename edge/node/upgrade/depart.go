@@ -24,8 +24,9 @@ const (
 	// callsTimeout is how long the calls of the application API may take to complete.
 	callsTimeout = 3 * time.Second
 	// settleTimeout is how long TLS handshakes and closing handshakes may take to complete after
-	// the node has stopped accepting.
-	settleTimeout = time.Second
+	// the node has stopped accepting. Each command of an event stream needs a handshake, so it must
+	// allow for a slow link. It also delays the commands in the accept queue, whose SDKs wait 5 seconds.
+	settleTimeout = 2 * time.Second
 	settlePoll    = 5 * time.Millisecond
 	// suspendTimeout limits the wait for the nodes that relay clients from or to this node.
 	suspendTimeout = 2 * time.Second

@@ -89,8 +89,11 @@ func (up *Upgrader) closeUncarriable(ctx context.Context, carrier transport.Carr
 			}
 		}
 		if handshakes+len(left)+up.deps.App.OutsideCalls() == 0 {
-			break
+			return closed
 		}
+	}
+	if left := carrier.Handshakes(); left > 0 {
+		up.env.Log.Info("closing sockets that have not completed their request; if one carried commands, its event stream reconnects", "node", up.env.Node, "sockets", left)
 	}
 	return closed
 }

@@ -33,9 +33,9 @@ func newNodeUpgrade(p command.Process) *cobra.Command {
 			"With an unchanged binary, the command applies settings that otherwise require a restart.\n\n" +
 			"The node first runs the new binary to check it and the configuration. If that fails, nothing\n" +
 			"changes. If the new binary cannot start later, the old binary takes the connections back.\n\n" +
-			"Connections that use TLS 1.2, HTTP/2 or HTTP/3 cannot stay\n" +
-			"open. Their clients move to another node or reconnect. The ID is optional if the cluster has only\n" +
-			"one node. The node must run on Linux, and the caller needs the admin role.",
+			"Connections that use TLS 1.2, HTTP/2 or HTTP/3 cannot stay open. Their clients move to another\n" +
+			"node or reconnect. The ID is optional if the cluster has only one node. The node must run on\n" +
+			"Linux, and the caller needs the admin role.",
 		Example: "  install -m 755 hawser-new /usr/local/bin/hawser\n" +
 			"  hawser node upgrade node-2 --dry-run\n" +
 			"  hawser node upgrade node-2",
