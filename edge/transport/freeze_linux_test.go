@@ -138,7 +138,7 @@ func TestFreeze_RelayToRestartedNode(t *testing.T) {
 // A client cannot answer pings while its entry node is paused.
 func TestFreeze_RelayOutlastsPongTimeout(t *testing.T) {
 	testkit.SkipIfShort(t)
-	const ping, pong = time.Second, 2 * time.Second
+	const ping, pong = 2 * time.Second, time.Second
 	p := newPair(t, "poll", func(string) *peer.Files { return nil }, rigOptions{actors: func(c *actors.Config) { c.PingInterval, c.PongTimeout = ping, pong }})
 	p.relayed(t)
 	carrier, _ := p.entry.server.Carrier(AllKinds)
