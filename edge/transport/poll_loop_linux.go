@@ -121,7 +121,11 @@ func (l *pollLoop) adopt(s *pollSocket, fd int, st *pendingConn) error {
 	s.setCountedAddr(st.remote)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.add(s)
+	err := l.add(s)
+	if err == nil && s.secure {
+		l.engine.handover.polled.Add(1)
+	}
+	return err
 }
 
 // add assigns a slot to s and registers the socket with epoll. The caller must hold l.mu.
@@ -370,11 +374,15 @@ func (l *pollLoop) popExpired(queue *[]deadline, now time.Time) (sockets []*poll
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n, elapsed := 0, now.Sub(l.engine.start)
-	for n < len(*queue) && elapsed > (*queue)[n].at {
-		if s := l.lookupLocked((*queue)[n].slot, (*queue)[n].generation); s != nil {
-			sockets = append(sockets, s)
+	for ; n < len(*queue); n++ {
+		s := l.lookupLocked((*queue)[n].slot, (*queue)[n].generation)
+		if s == nil {
+			continue // otherwise, one health check would keep an idle loop ticking for seconds
 		}
-		n++
+		if elapsed <= (*queue)[n].at {
+			break
+		}
+		sockets = append(sockets, s)
 	}
 	if n == len(*queue) {
 		*queue = nil // free the queue, which can be large after a burst of connections

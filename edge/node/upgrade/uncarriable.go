@@ -14,8 +14,7 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// This file deals with the connections that a handover cannot carry: those that use TLS 1.2,
-// HTTP/2 or HTTP/3, event streams, and connections that another node relays to this node.
+// This file deals with the connections that a handover cannot carry; see transport.Kinds.
 
 // maxMoveWait limits how long a handover waits for a client to move to another node.
 const maxMoveWait = 3 * time.Second
@@ -90,8 +89,11 @@ func (up *Upgrader) closeUncarriable(ctx context.Context, carrier transport.Carr
 			}
 		}
 		if handshakes+len(left)+up.deps.App.OutsideCalls() == 0 {
-			break
+			return closed
 		}
+	}
+	if left := carrier.Handshakes(); left > 0 {
+		up.env.Log.Info("closing sockets that have not completed their request; if one carried commands, its event stream reconnects", "node", up.env.Node, "sockets", left)
 	}
 	return closed
 }
