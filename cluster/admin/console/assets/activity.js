@@ -1,3 +1,4 @@
+// @ts-check
 // The live feed of one tenant: its connections, subscriptions, publications and refusals.
 import { $, element, put } from "./dom.js";
 import { addLine, line, toggle } from "./live.js";
@@ -35,7 +36,7 @@ function show(e) {
  */
 export function initActivity() {
   const live = toggle("activity-watch", () => `/v1/trace?${new URLSearchParams({ tenant, all: "true" })}`, show);
-  $("activity-form").addEventListener("submit", (event) => {
+  $("activity-form").addEventListener("submit", (/** @type {SubmitEvent} */ event) => {
     event.preventDefault();
     location.hash = address("activity", $("activity-tenant").value.trim());
   });

@@ -1,3 +1,4 @@
+// @ts-check
 // The records that point to a developer's mistakes: refused commands, and channels that nobody hears.
 import { $, clock, element, number, put, reconcile } from "./dom.js";
 import { line } from "./live.js";
