@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -79,8 +81,8 @@ func tokenFailure(err error) *DisconnectError {
 	return d
 }
 
-// recordExpiry records when the token expires. It returns the remaining lifetime, or 0 if
-// the token never expires.
+// recordExpiry records how long the server accepts the token. It returns the time within which
+// the token should be replaced, or 0 if it never expires.
 func (c *Client) recordExpiry(expiresMs uint64) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -90,6 +92,26 @@ func (c *Client) recordExpiry(expiresMs uint64) time.Duration {
 	}
 	life := durationFromMillis(expiresMs)
 	c.tokenExpires = time.Now().Add(life)
+	return ownLifetime(c.token, life)
+}
+
+// ownLifetime shortens the time for which the server accepts a token, which includes auth.leeway, to
+// the token's own expiry. It reads the claims without verifying them.
+func ownLifetime(token string, accepted time.Duration) time.Duration {
+	_, rest, _ := strings.Cut(token, ".")
+	payload, _, _ := strings.Cut(rest, ".")
+	var claims struct{ Exp, Iat float64 }
+	if text, err := base64.RawURLEncoding.DecodeString(payload); err != nil || json.Unmarshal(text, &claims) != nil {
+		return accepted
+	}
+	life := accepted
+	if issued := claims.Exp - claims.Iat; issued >= 1 && issued < life.Seconds() {
+		life = time.Duration(issued * float64(time.Second))
+	}
+	// The local clock can be wrong, so it counts only if it roughly agrees with the server.
+	if left := claims.Exp - float64(time.Now().UnixMilli())/1000; left >= accepted.Seconds()/2 && left < life.Seconds() {
+		life = time.Duration(left * float64(time.Second))
+	}
 	return life
 }
 

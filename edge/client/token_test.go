@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"slices"
@@ -114,6 +115,30 @@ func TestTokenIsRefreshedInTime(t *testing.T) {
 			t.Errorf("commands: got %v, want %v", got, want)
 		}
 	})
+}
+
+// TestRefreshIgnoresLeeway uses tokens that expire after 60 seconds and are accepted for 90.
+func TestRefreshIgnoresLeeway(t *testing.T) {
+	for name, claims := range map[string]func(now int64) string{
+		"no iat":      func(now int64) string { return fmt.Sprintf(`{"exp":%d}`, now+60) },
+		"wrong clock": func(int64) string { return `{"iat":1000,"exp":1060}` },
+	} {
+		testkit.Bubble(t, func(t *testing.T) {
+			f := newFake(t)
+			f.onConnect = func(*clientv1.Connect) *clientv1.ServerMessage { return connectedAnswer(90_000) }
+			f.onRefresh = func(string) *clientv1.ServerMessage {
+				return &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Refreshed{Refreshed: &clientv1.Refreshed{ExpiresMs: 90_000}}}
+			}
+			token := func(context.Context, TokenReason) (string, error) {
+				return "e30." + base64.RawURLEncoding.EncodeToString([]byte(claims(time.Now().Unix()))) + ".x", nil
+			}
+			connect(t, start(t, f, func(cfg *Config) { cfg.Token = token }))
+			pass(110 * time.Second)
+			if got := f.commands(); len(got) != 3 {
+				t.Errorf("%s: got %v, want a connect and two refreshes", name, got)
+			}
+		})
+	}
 }
 
 func TestTokenRefreshFailuresAreTriedAgain(t *testing.T) {

@@ -138,7 +138,7 @@ func unittest(t *testing.T, modules []string, environ ...string) {
 func TestSDK(t *testing.T) {
 	testkit.SkipIfShort(t)
 	t.Parallel()
-	for _, module := range []string{"answer", "client", "groups", "login", "moves", "readers", "regions", "route", "state", "values", "vectors", "websocket", "writes"} {
+	for _, module := range []string{"answer", "client", "groups", "lifetime", "login", "moves", "readers", "regions", "route", "state", "values", "vectors", "websocket", "writes"} {
 		t.Run(module, func(t *testing.T) {
 			t.Parallel()
 			unittest(t, []string{"tests.test_" + module})

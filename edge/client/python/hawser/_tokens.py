@@ -11,6 +11,7 @@ from typing import Any, Final
 
 from ._arguments import check_text
 from ._errors import HawserError, usage_error
+from ._lifetime import own_lifetime
 from ._settings import Settings
 
 log: Final = logging.getLogger("hawser")
@@ -103,7 +104,7 @@ class Tokens:
     async def _refresh(self, life: float, present: Present) -> None:
         # Somewhere in 70 to 85 % of its life: early enough for a few tries, and spread, as a crowd may
         # hold tokens of one instant.
-        wait = life * (0.7 + 0.15 * random.random())
+        wait = own_lifetime(self._token, life) * (0.7 + 0.15 * random.random())
         while True:
             await asyncio.sleep(wait)
             try:
@@ -121,7 +122,7 @@ class Tokens:
             self._expires = self._loop.time() + life if life else 0.0
             if not life:
                 return
-            wait = life * (0.7 + 0.15 * random.random())
+            wait = own_lifetime(self._token, life) * (0.7 + 0.15 * random.random())
 
     async def _ask(self) -> str:
         """Raises HawserError."""
