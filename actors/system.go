@@ -151,6 +151,7 @@ type System struct {
 	stateCaches    stateCaches
 	refusals       recent.Notes[[]Refusal] // by session, newest first
 	unheard        recent.Notes[time.Time] // by channel; see UnheardChannel
+	unheardSampler recent.Sampler
 	backlogLimiter backlogLimiter
 	closing        sync.Once
 

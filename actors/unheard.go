@@ -38,9 +38,13 @@ func (s *System) ObserveWrite(method, tenant, channel string, at *clientv1.Posit
 	}
 }
 
+// noteIfUnheard runs for every publication, so it records only a sample.
 func (s *System) noteIfUnheard(tenant, channel string) {
-	if t := s.topics.find(channelKey{tenant, channel}); t == nil || t.subscriberCount() == 0 {
-		now := s.clock.Now()
+	isUnheard := func() bool {
+		t := s.topics.find(channelKey{tenant, channel})
+		return t == nil || t.subscriberCount() == 0
+	}
+	if now := s.clock.Now(); s.unheardSampler.Accept(tenant, channel, now.Unix(), isUnheard) {
 		s.unheard.Update(tenant, channel, func(last *time.Time) { *last = now })
 	}
 }
