@@ -52,7 +52,7 @@ const (
 	methodPublishRaw    = clusterv1.HomeMethod_HOME_METHOD_PUBLISH_RAW
 	methodSync          = clusterv1.HomeMethod_HOME_METHOD_SYNC
 	methodUpdate        = clusterv1.HomeMethod_HOME_METHOD_UPDATE
-	methodRepeatUpdate  = clusterv1.HomeMethod_HOME_METHOD_REPEAT_UPDATE
+	methodDependent     = clusterv1.HomeMethod_HOME_METHOD_DEPENDENT_UPDATE
 	methodRead          = clusterv1.HomeMethod_HOME_METHOD_READ
 )
 

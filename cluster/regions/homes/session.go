@@ -98,7 +98,7 @@ func (c *session) monitorHealth(outage bool) {
 }
 
 func (c *session) sendStatus(outage bool) {
-	e := &clusterv1.HomeEvent{Kind: kindStatus}
+	e := &clusterv1.HomeEvent{Kind: kindStatus, NumberedUpdates: true}
 	if outage {
 		e.Error = wireError(status.ErrUnusable)
 	}
@@ -244,7 +244,7 @@ func (c *session) call(q *clusterv1.HomeRequest, done respond) {
 		c.startWorker(func(ctx context.Context) { stored(nil, f.Purge(ctx, tenant, channel)) })
 	case q.Method == methodSync:
 		states.Sync(tenant, channel, func(err error) { stored(nil, err) })
-	case (q.Method == methodUpdate || q.Method == methodRepeatUpdate) && q.Update != nil:
+	case (q.Method == methodUpdate || q.Method == methodDependent) && q.Update != nil:
 		q.Update.Channel = channel
 		states.Update(tenant, q.Update, q.Session, q.User, q.CancelOnly, stored)
 	case q.Method == methodRead:

@@ -49,9 +49,9 @@ const (
 	HomeMethod_HOME_METHOD_SYNC           HomeMethod = 12
 	HomeMethod_HOME_METHOD_UPDATE         HomeMethod = 13
 	HomeMethod_HOME_METHOD_READ           HomeMethod = 14
-	// An update with retry_since. A home that would apply it twice rejects the method.
-	// Since 1.6.
-	HomeMethod_HOME_METHOD_REPEAT_UPDATE HomeMethod = 15
+	// An update with retry_since or after. A home that would ignore these fields
+	// rejects the method. Since 1.6.
+	HomeMethod_HOME_METHOD_DEPENDENT_UPDATE HomeMethod = 15
 )
 
 // Enum value maps for HomeMethod.
@@ -72,25 +72,25 @@ var (
 		12: "HOME_METHOD_SYNC",
 		13: "HOME_METHOD_UPDATE",
 		14: "HOME_METHOD_READ",
-		15: "HOME_METHOD_REPEAT_UPDATE",
+		15: "HOME_METHOD_DEPENDENT_UPDATE",
 	}
 	HomeMethod_value = map[string]int32{
-		"HOME_METHOD_UNSPECIFIED":    0,
-		"HOME_METHOD_SUBSCRIBE":      1,
-		"HOME_METHOD_WATCH":          2,
-		"HOME_METHOD_UNSUBSCRIBE":    3,
-		"HOME_METHOD_ENTER":          4,
-		"HOME_METHOD_LEAVE":          5,
-		"HOME_METHOD_FETCH":          6,
-		"HOME_METHOD_HISTORY":        7,
-		"HOME_METHOD_PURGE":          8,
-		"HOME_METHOD_PUBLISH_CLIENT": 9,
-		"HOME_METHOD_PUBLISH_API":    10,
-		"HOME_METHOD_PUBLISH_RAW":    11,
-		"HOME_METHOD_SYNC":           12,
-		"HOME_METHOD_UPDATE":         13,
-		"HOME_METHOD_READ":           14,
-		"HOME_METHOD_REPEAT_UPDATE":  15,
+		"HOME_METHOD_UNSPECIFIED":      0,
+		"HOME_METHOD_SUBSCRIBE":        1,
+		"HOME_METHOD_WATCH":            2,
+		"HOME_METHOD_UNSUBSCRIBE":      3,
+		"HOME_METHOD_ENTER":            4,
+		"HOME_METHOD_LEAVE":            5,
+		"HOME_METHOD_FETCH":            6,
+		"HOME_METHOD_HISTORY":          7,
+		"HOME_METHOD_PURGE":            8,
+		"HOME_METHOD_PUBLISH_CLIENT":   9,
+		"HOME_METHOD_PUBLISH_API":      10,
+		"HOME_METHOD_PUBLISH_RAW":      11,
+		"HOME_METHOD_SYNC":             12,
+		"HOME_METHOD_UPDATE":           13,
+		"HOME_METHOD_READ":             14,
+		"HOME_METHOD_DEPENDENT_UPDATE": 15,
 	}
 )
 
@@ -577,9 +577,11 @@ type HomeEvent struct {
 	Page  *v1.History `protobuf:"bytes,8,opt,name=page,proto3" json:"page,omitempty"`
 	State *v1.State   `protobuf:"bytes,9,opt,name=state,proto3" json:"state,omitempty"`
 	// The JetStream acknowledgment of PUBLISH_RAW.
-	Ack           []byte `protobuf:"bytes,10,opt,name=ack,proto3" json:"ack,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Ack []byte `protobuf:"bytes,10,opt,name=ack,proto3" json:"ack,omitempty"`
+	// In STATUS, true if the node stores the numbers of updates. Since 1.6.
+	NumberedUpdates bool `protobuf:"varint,11,opt,name=numbered_updates,json=numberedUpdates,proto3" json:"numbered_updates,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *HomeEvent) Reset() {
@@ -682,6 +684,13 @@ func (x *HomeEvent) GetAck() []byte {
 	return nil
 }
 
+func (x *HomeEvent) GetNumberedUpdates() bool {
+	if x != nil {
+		return x.NumberedUpdates
+	}
+	return false
+}
+
 var File_cluster_v1_home_proto protoreflect.FileDescriptor
 
 const file_cluster_v1_home_proto_rawDesc = "" +
@@ -724,7 +733,7 @@ const file_cluster_v1_home_proto_rawDesc = "" +
 	"\n" +
 	"HomeHeader\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\fR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"\xab\x03\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"\xd6\x03\n" +
 	"\tHomeEvent\x124\n" +
 	"\x04kind\x18\x01 \x01(\x0e2 .hawser.cluster.v1.HomeEventKindR\x04kind\x12-\n" +
 	"\x05error\x18\x02 \x01(\v2\x17.hawser.client.v1.ErrorR\x05error\x12\x1a\n" +
@@ -736,7 +745,8 @@ const file_cluster_v1_home_proto_rawDesc = "" +
 	"\x04page\x18\b \x01(\v2\x19.hawser.client.v1.HistoryR\x04page\x12-\n" +
 	"\x05state\x18\t \x01(\v2\x17.hawser.client.v1.StateR\x05state\x12\x10\n" +
 	"\x03ack\x18\n" +
-	" \x01(\fR\x03ack*\xaa\x03\n" +
+	" \x01(\fR\x03ack\x12)\n" +
+	"\x10numbered_updates\x18\v \x01(\bR\x0fnumberedUpdates*\xad\x03\n" +
 	"\n" +
 	"HomeMethod\x12\x1b\n" +
 	"\x17HOME_METHOD_UNSPECIFIED\x10\x00\x12\x19\n" +
@@ -754,8 +764,8 @@ const file_cluster_v1_home_proto_rawDesc = "" +
 	"\x17HOME_METHOD_PUBLISH_RAW\x10\v\x12\x14\n" +
 	"\x10HOME_METHOD_SYNC\x10\f\x12\x16\n" +
 	"\x12HOME_METHOD_UPDATE\x10\r\x12\x14\n" +
-	"\x10HOME_METHOD_READ\x10\x0e\x12\x1d\n" +
-	"\x19HOME_METHOD_REPEAT_UPDATE\x10\x0f*\xf6\x01\n" +
+	"\x10HOME_METHOD_READ\x10\x0e\x12 \n" +
+	"\x1cHOME_METHOD_DEPENDENT_UPDATE\x10\x0f*\xf6\x01\n" +
 	"\rHomeEventKind\x12\x1f\n" +
 	"\x1bHOME_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16HOME_EVENT_KIND_RESULT\x10\x01\x12\x1f\n" +

@@ -38,8 +38,8 @@ var (
 	ErrRepeated = errors.New("statemap: the update has already been applied")
 	// ErrForgotten is returned by Plan.Add for a repeated update whose outcome is unknown.
 	ErrForgotten error = status.Permanent(CodeForgotten, "the channel no longer remembers this writer, so the update may or may not have been stored; read the state before you repeat it")
-
-	errTooEarly = status.Temporary(CodeTooEarly, "the preceding update has not been applied; send this update again after it")
+	// ErrTooEarly is returned by Plan.Add for an update whose predecessor has not been applied.
+	ErrTooEarly error = status.Temporary(CodeTooEarly, "the preceding update has not been applied; send this update again after it")
 )
 
 // A progressTable holds the progress of the most recent writers.
@@ -126,7 +126,7 @@ func (p *Plan) nextProgress(u *clientv1.Update, w Writer) (*statev1.Progress, er
 	case last == nil && u.RetrySince != nil && sentAfter < p.base.progress.after:
 		return nil, ErrForgotten
 	case u.After > last.GetNumber():
-		return nil, errTooEarly
+		return nil, ErrTooEarly
 	case len(p.progress.writers) == MaxWriters:
 		return nil, ErrPlanFull
 	}
