@@ -16,6 +16,10 @@ func (c *Conn) signIn(e session.Verified) (ok bool) {
 		c.step(session.Disconnect{Code: cause.Forbidden})
 		return false
 	}
+	if c.checkRevocation(c.user, e.Identity.Issued) != nil { // CloseUser could not find c until now
+		c.step(session.Disconnect{Code: cause.TokenExpired})
+		return false
+	}
 	c.enterPresence("", nil, nil)
 	if c.journalHandle != nil {
 		s.journal.SignedIn(c.journalHandle, ports.OpenRecord{SessionRef: c.sessionRef(), Claims: e.Identity.Private, Protocol: c.dialectName()})

@@ -26,13 +26,14 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/edge/backend/webhook"
 	"hawser/edge/client"
+	"hawser/proto/cause"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
 
 // backupRules is the configuration of the clusters that are backed up and restored.
 const backupRules = `
-auth: {allow_anonymous: true, resume_secret: "` + harness.Secret + `"}
+auth: {allow_anonymous: true, hmac_secret: "` + harness.Secret + `", resume_secret: "` + harness.Secret + `"}
 channels:
   - {pattern: "doc.>", subscribe: allow, publish: allow, class: state, state_lease: 2s}
   - {pattern: "quick.>", subscribe: allow, publish: allow, publish_to: channel, class: history, storage: memory, history_bytes: 1MiB}
@@ -48,6 +49,7 @@ type backupStory struct {
 	stored  map[string][]jetstream.RawStreamMsg
 	closed  string          // a session that had ended before the backup
 	open    string          // a session that was connected during the backup
+	revoked string          // a token that was revoked before the backup
 	later   client.Position // a position after the backup
 
 	secrets          []string // the resume secret and the secret of the webhook
@@ -120,6 +122,8 @@ func (s *backupStory) backUpAndRollBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	harness.Request(t, app, "hw.app.demo.block", `{"user":"mallory","for_ms":3600000}`)
+	s.revoked = harness.MintToken(t, "--user=eve")
+	wantPhrases(t, harness.Request(t, app, "hw.app.demo.refresh", `{"user":"eve","new_token":true}`), `"sessions"`)
 	testkit.Eventually(t, "the webhook has saved its progress", func() bool {
 		hooks, err := adminOf(t, n).Webhooks(ctx)
 		if err != nil || s.events.count(s.open, "session.opened") == 0 {
@@ -331,6 +335,13 @@ func (s *backupStory) checkRest(t *testing.T, n *harness.Process) {
 	if blocked := harness.Request(t, app, "hw.app.demo.blocked", "{}"); !strings.Contains(blocked, "mallory") {
 		t.Errorf("the blocked users are %s, want mallory", blocked)
 	}
+	eve := harness.DialRaw(t, n)
+	eve.Send(`{"id":1,"connect":{"token":%q}}`, s.revoked)
+	if code, _ := eve.Closed(); code != cause.TokenExpired {
+		t.Errorf("a revoked token: got the close code %d, want %d", code, cause.TokenExpired)
+	}
+	renewed, _ := harness.ConnectRaw(t, n, fmt.Sprintf(`"token":%q`, harness.MintToken(t, "--user=eve")))
+	renewed.Alive()
 	if _, err := adminOf(t, n).Tenant(ctx, "acme"); err != nil {
 		t.Errorf("the tenant was not restored: %v", err)
 	}

@@ -73,6 +73,7 @@ func TestUsersAcrossRegions(t *testing.T) {
 	t.Run("direct messages", s.sendDirects)
 	t.Run("subscriptions", s.changeSubscriptions)
 	t.Run("disconnects and blocks", s.disconnectAndBlock)
+	t.Run("revoked tokens", s.revokeTokens)
 	t.Run("failover", s.failOver)
 	s.partition(t) // the pair's methods report to this test
 }
@@ -143,6 +144,17 @@ func (s *userStory) disconnectAndBlock(t *testing.T) {
 	s.connect(t, s.east, "cy", "").Alive()
 }
 
+func (s *userStory) revokeTokens(t *testing.T) {
+	far := s.connect(t, s.west, "eve", "")
+	s.call(t, s.east, "refresh", `"user":"eve","new_token":true`, `{"sessions":1}`)
+	far.wantClosed(t, cause.TokenExpired)
+	again := visitor{RawClient: harness.DialRaw(t, s.west.Process)}
+	again.Send(`{"id":1,"connect":{%s}}`, s.connectCommand(t, "eve", ""))
+	again.wantClosed(t, cause.TokenExpired)
+	delete(s.tokens, "eve")
+	s.connect(t, s.west, "eve", "").Alive()
+}
+
 func (s *userStory) failOver(t *testing.T) {
 	for _, n := range []*harness.Node{s.east, s.west, s.west, s.west} {
 		testkit.Eventually(t, "the publication is stored", func() bool {
@@ -175,6 +187,7 @@ func (s *userStory) partition(t *testing.T) {
 	banned, old, near := s.connect(t, s.west, "cy", ""), s.connect(t, s.east, "di", ""), s.connect(t, s.east, "bob", "")
 	s.cut()
 
+	wantText(t, postToAPI(t, s.east, "/v1/refresh", `{"tenant":"demo","user":"eve","new_token":true}`), "503", "west")
 	const missed = `"unreached":{"regions":["west"]}}`
 	s.call(t, s.east, "block", `"user":"cy","for_ms":3600000`, `{"sessions":0,`+missed)
 	s.call(t, s.east, "unblock", `"user":"pardoned"`, `{"blocked":true,`+missed)

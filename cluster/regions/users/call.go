@@ -63,7 +63,8 @@ func (s *Service) Call(ctx context.Context, call *clusterv1.RegionCall, meanwhil
 		if result != nil {
 			all.ByRegion[up[i]] = result
 		}
-		if result == nil || result.GetIncomplete() {
+		// Release 7398eeef reports success without having revoked the tokens.
+		if result == nil || result.GetIncomplete() || revokesTokens(call) && !result.GetTokensRevoked() {
 			all.Unreached = append(all.Unreached, up[i])
 		}
 	}
@@ -85,8 +86,8 @@ func (s *Service) handleCall(ctx context.Context, running *sync.WaitGroup, m reg
 		reply(m, &clusterv1.RegionCallResult{Incomplete: true})
 		return
 	}
-	// A block must still apply when a suspended tenant is resumed.
-	if admitted, err := s.deps.Region.AdmitsTenant(call.GetTenant()); !admitted && call.GetBlock() == nil {
+	// A block or a revocation must still apply when a suspended tenant is resumed.
+	if admitted, err := s.deps.Region.AdmitsTenant(call.GetTenant()); !admitted && call.GetBlock() == nil && !revokesTokens(call) {
 		reply(m, &clusterv1.RegionCallResult{Incomplete: err != nil})
 		return
 	}
@@ -105,6 +106,8 @@ func (s *Service) handleCall(ctx context.Context, running *sync.WaitGroup, m reg
 		reply(m, result)
 	})
 }
+
+func revokesTokens(call *clusterv1.RegionCall) bool { return call.GetChange().GetRevokeTokensMs() != 0 }
 
 func isValidCall(call *clusterv1.RegionCall, now time.Time) bool {
 	if !isValidTarget(call.GetTenant(), call.GetUser(), call.GetSession()) {

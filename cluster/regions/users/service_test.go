@@ -73,6 +73,10 @@ func TestCall(t *testing.T) {
 		want(t, "a suspended tenant", disconnect("suspended"), "0 []")
 		want(t, "a block for a suspended tenant", block(&clusterv1.Block{Tenant: "suspended", User: "ann"}), "1 []")
 		want(t, "a block for another tenant", block(&clusterv1.Block{Tenant: "demo", User: "ann"}), "0 [west]")
+		for _, tenant := range []string{"demo", "suspended"} {
+			want(t, "a revocation that is executed but not confirmed", call(&clusterv1.RegionCall{Tenant: tenant, User: "ann",
+				Operation: &clusterv1.RegionCall_Change{Change: &clusterv1.ChangeAsk{RevokeTokensMs: 1}}}), "1 [west]")
+		}
 		want(t, "an unknown operation", call(&clusterv1.RegionCall{Tenant: "demo", User: "ann"}), "0 [west]")
 		want(t, "an invalid channel", call(&clusterv1.RegionCall{Tenant: "demo", User: "ann",
 			Operation: &clusterv1.RegionCall_Change{Change: &clusterv1.ChangeAsk{Subscribe: []string{""}}}}), "0 [west]")

@@ -284,6 +284,9 @@ func (s *Server) startBatch(ctx context.Context, q *appv1.BatchRequest) future {
 		if alone {
 			finish(i)
 		}
+		if command.GetRefresh().GetNewToken() {
+			ctx = shareTokenCutoff(ctx)
+		}
 		switch {
 		case body == nil:
 			started[i] = failedFuture(errEmptyCommand)

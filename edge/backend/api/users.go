@@ -126,21 +126,6 @@ func (s *Server) refresh(tenant string, q *appv1.RefreshRequest) future {
 	})
 }
 
-// demandToken revokes the tokens of a user. It fails if any node would still accept them.
-func (s *Server) demandToken(tenant string, q *appv1.RefreshRequest) future {
-	if q.GetUser() == "" || q.GetExpiresMs() != 0 || q.GetClaims() != nil {
-		return failedFuture(newError(400, `"new_token" requires "user", and cannot be combined with "expires_ms" or "claims"`))
-	}
-	return func(ctx context.Context) (proto.Message, error) {
-		done, err := s.cluster.Change(ctx, &clusterv1.ChangeAsk{Tenant: tenant, User: q.GetUser(), RevokeTokensMs: time.Now().UnixMilli(), Refresh: true, ExpiresMs: 1})
-		unreached, err := reportUnreached(ctx, err)
-		if refusals := done.GetRefusals(); err == nil && len(refusals) > 0 {
-			err = newError(503, refusals[0].GetMessage())
-		}
-		return &appv1.RefreshResponse{Sessions: done.GetSessions(), Unreached: unreached}, err
-	}
-}
-
 func (s *Server) block(tenant string, q *appv1.BlockRequest) future {
 	if err := checkUser(q.GetUser()); err != nil {
 		return failedFuture(err)

@@ -121,7 +121,8 @@ func (rg ownRegion) Execute(ctx context.Context, call *clusterv1.RegionCall) *cl
 			return &clusterv1.RegionCallResult{Incomplete: true} // the regions have different rules
 		}
 		answer, unanswered := rg.local.Registry.Change(ctx, change)
-		return &clusterv1.RegionCallResult{Sessions: answer.GetSessions(), Refusals: answer.GetRefusals(), Incomplete: len(unanswered) > 0}
+		return &clusterv1.RegionCallResult{Sessions: answer.GetSessions(), Refusals: answer.GetRefusals(), Incomplete: len(unanswered) > 0,
+			TokensRevoked: answer.GetTokensRevoked()}
 	}
 	return rg.listSessions(ctx, call)
 }

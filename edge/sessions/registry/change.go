@@ -33,15 +33,19 @@ func (r *Registry) Change(ctx context.Context, ask *clusterv1.ChangeAsk) (all *c
 	ask.Withdrawn = r.Access.NewRevocations(ask)
 	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), changeCall, ask)
 	all = &clusterv1.ChangeAnswer{}
-	all.Refusals, unanswered = r.changeOlder(ctx, ask, unanswered)
+	revokes := ask.GetRevokeTokensMs() != 0
+	if !revokes { // an older node accepts revoked tokens even if it has no session of the user now
+		all.Refusals, unanswered = r.changeOlder(ctx, ask, unanswered)
+	}
 	for node, a := range answers {
-		if ask.GetRevokeTokensMs() != 0 && !a.GetTokensRevoked() {
+		if revokes && !a.GetTokensRevoked() {
 			all.Refusals = append(all.Refusals, &clusterv1.ChangeAnswer_Refusal{Code: 503, Message: r.unsupportedMessage(node), Temporary: true})
 		}
 		all.Sessions += a.GetSessions()
 		all.Refusals = append(all.Refusals, a.GetRefusals()...)
 	}
 	all.Refusals = FirstRefusals(all.Refusals)
+	all.TokensRevoked = revokes && len(all.Refusals) == 0 && len(unanswered) == 0
 	return all, unanswered
 }
 

@@ -316,10 +316,12 @@ type RegionCallResult struct {
 	// True if the operation may not have been applied on all nodes. The other fields are still valid.
 	Incomplete bool `protobuf:"varint,1,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
 	// Number of sessions that the operation affected.
-	Sessions      uint32                      `protobuf:"varint,2,opt,name=sessions,proto3" json:"sessions,omitempty"`
-	Refusals      []*ChangeAnswer_Refusal     `protobuf:"bytes,3,rep,name=refusals,proto3" json:"refusals,omitempty"`
-	Listed        []*RegionCallResult_Session `protobuf:"bytes,4,rep,name=listed,proto3" json:"listed,omitempty"`
-	More          bool                        `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
+	Sessions uint32                      `protobuf:"varint,2,opt,name=sessions,proto3" json:"sessions,omitempty"`
+	Refusals []*ChangeAnswer_Refusal     `protobuf:"bytes,3,rep,name=refusals,proto3" json:"refusals,omitempty"`
+	Listed   []*RegionCallResult_Session `protobuf:"bytes,4,rep,name=listed,proto3" json:"listed,omitempty"`
+	More     bool                        `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
+	// True if all nodes of the region have applied ChangeAsk.revoke_tokens_ms. Since 1.6.
+	TokensRevoked bool `protobuf:"varint,6,opt,name=tokens_revoked,json=tokensRevoked,proto3" json:"tokens_revoked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -385,6 +387,13 @@ func (x *RegionCallResult) GetListed() []*RegionCallResult_Session {
 func (x *RegionCallResult) GetMore() bool {
 	if x != nil {
 		return x.More
+	}
+	return false
+}
+
+func (x *RegionCallResult) GetTokensRevoked() bool {
+	if x != nil {
+		return x.TokensRevoked
 	}
 	return false
 }
@@ -709,7 +718,7 @@ const file_cluster_v1_users_proto_rawDesc = "" +
 	"list_after\x18\x05 \x01(\tH\x00R\tlistAfter\x126\n" +
 	"\x06change\x18\x06 \x01(\v2\x1c.hawser.cluster.v1.ChangeAskH\x00R\x06change\x120\n" +
 	"\x05block\x18\a \x01(\v2\x18.hawser.cluster.v1.BlockH\x00R\x05blockB\v\n" +
-	"\toperation\"\xd6\x02\n" +
+	"\toperation\"\xfd\x02\n" +
 	"\x10RegionCallResult\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x01 \x01(\bR\n" +
@@ -717,7 +726,8 @@ const file_cluster_v1_users_proto_rawDesc = "" +
 	"\bsessions\x18\x02 \x01(\rR\bsessions\x12C\n" +
 	"\brefusals\x18\x03 \x03(\v2'.hawser.cluster.v1.ChangeAnswer.RefusalR\brefusals\x12C\n" +
 	"\x06listed\x18\x04 \x03(\v2+.hawser.cluster.v1.RegionCallResult.SessionR\x06listed\x12\x12\n" +
-	"\x04more\x18\x05 \x01(\bR\x04more\x1ah\n" +
+	"\x04more\x18\x05 \x01(\bR\x04more\x12%\n" +
+	"\x0etokens_revoked\x18\x06 \x01(\bR\rtokensRevoked\x1ah\n" +
 	"\aSession\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
