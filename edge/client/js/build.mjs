@@ -31,8 +31,11 @@ async function buildDist() {
 
 /** Converts the entries for loaders that cannot require an ES module, such as Jest. TypeScript needs a copy of the types beside them. */
 async function buildCommonJs() {
-  const entryPoints = ["hawser", "react", "app", "yjs"].map((name) => `dist/${name}.js`);
+  const entryPoints = ["hawser", "react", "app"].map((name) => `dist/${name}.js`);
   await build({ ...bundle, bundle: false, format: "cjs", entryPoints, outdir: "dist/cjs" });
+  // require("yjs") always loads CommonJS, so the provider must too. It finds the application's copy of the SDK by the package's name.
+  const contents = readFileSync(new URL("dist/yjs.js", import.meta.url), "utf8").replaceAll('"./hawser.js"', '"hawser"');
+  await build({ ...bundle, bundle: false, format: "cjs", stdin: { contents }, outfile: "dist/yjs.cjs" });
   const dist = new URL("dist/", import.meta.url);
   writeFileSync(new URL("cjs/package.json", dist), '{ "type": "commonjs", "sideEffects": false }\n');
   for (const name of readdirSync(dist)) {

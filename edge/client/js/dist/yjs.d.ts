@@ -23,7 +23,7 @@ export interface YjsEvents {
     status: YjsStatus;
     /** The document has loaded, or has caught up after an outage. */
     synced: true;
-    /** The status has a new error, or the channel contains an invalid update. */
+    /** The status has a new error, the channel contains an invalid update, or a subdocument has no provider. */
     error: HawserError;
 }
 /**

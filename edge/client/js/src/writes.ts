@@ -19,6 +19,9 @@ import { isConditional, overlaps, supersedes, type UpdateCommand, type Write } f
 const MAX_WRITES = 1_000;
 const MAX_SIZE = 8 << 20;
 
+/** Numbered writes wait while this much JSON is unanswered, because on a slow connection they would time out in the socket's buffer. */
+const MAX_SIZE_IN_FLIGHT = 64 << 10;
+
 const MAX_DISPOSABLE_IN_FLIGHT = 48;
 
 /** The share of the server's burst that disposable writes leave to other commands. */
@@ -48,6 +51,7 @@ export class Writes {
   readonly #lanes = new Map<string, Lane>(); // the channels that have writes or observers
   readonly #numbered = { count: 0, size: 0, inFlight: 0 };
   readonly #disposable = { count: 0, size: 0, inFlight: 0 };
+  #sizeInFlight = 0; // of the numbered writes
   #writer: string | undefined;
   #user: string | undefined; // the user of the last connection
   #stopPoll: Stop | undefined;
@@ -208,7 +212,7 @@ export class Writes {
     for (const lane of this.#lanes.values()) {
       if (lane.writes.size === 0 || lane.renewals > 0 || lane.stopBackoff) continue;
       const disposable = spare && this.#disposable.count > 0 && this.#disposable.inFlight < MAX_DISPOSABLE_IN_FLIGHT && lane.nextDisposable(link);
-      for (const next of [this.#numbered.inFlight < MAX_IN_FLIGHT && lane.nextNumbered(link), disposable && { write: disposable }]) {
+      for (const next of [this.#numbered.inFlight < MAX_IN_FLIGHT && this.#sizeInFlight < MAX_SIZE_IN_FLIGHT && lane.nextNumbered(link), disposable && { write: disposable }]) {
         if (!next || (oldest && oldest.write.number < next.write.number)) continue;
         if (next.write.command.update.ops.some((op) => op.ephemeral) && this.#channels.isJoining(lane.channel)) this.#poll();
         else oldest = { lane, ...next };
@@ -236,9 +240,12 @@ export class Writes {
     write.sentAt ??= this.#channels.findReplica(lane.channel)?.position ?? {};
     write.link = link;
     this.#usageOf(write).inFlight++;
+    const size = write.disposable ? 0 : write.size;
+    this.#sizeInFlight += size;
     const done = (outcome: Outcome): void => {
       write.link = undefined;
       this.#usageOf(write).inFlight--;
+      this.#sizeInFlight -= size;
       if (lane.writes.has(write) && !write.storedAt) this.#handle(lane, write, link, outcome);
       queueMicrotask(() => this.#calls.resume());
     };

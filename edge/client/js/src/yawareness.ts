@@ -5,6 +5,9 @@ import { fromPayload, toPayload } from "./wire.js";
 /** The key of an awareness state is `a:<Yjs client>:<session>`, because a new session cannot write the key of its predecessor. */
 const KEY = /^a:(\d+):/;
 
+/** The last clock that was sent for each document. Other users ignore a new Awareness of the document until it has passed that clock. */
+const sentClocks = new WeakMap<object, number>();
+
 /** Shares awareness states, such as carets and names, as ephemeral keys. */
 export class AwarenessKeys {
   readonly #client: Hawser;
@@ -63,7 +66,9 @@ export class AwarenessKeys {
 
   #send(present: boolean): void {
     if (this.#refused || this.#shared.state !== "active") return;
-    const { clientID } = this.#awareness;
+    const { clientID, doc, meta } = this.#awareness;
+    const own = meta.get(clientID)!;
+    sentClocks.set(doc, (own.clock = Math.max(own.clock, (sentClocks.get(doc) ?? 0) + 1)));
     const session = this.#client.session?.id;
     const key = `a:${clientID}:${session}`;
     const written = present ? this.#shared.set(key, toPayload(encodeAwarenessUpdate(this.#awareness, [clientID])).data_base64, { ephemeral: true }) : this.#shared.delete(key);

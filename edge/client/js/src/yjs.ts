@@ -10,6 +10,7 @@ import { isSameStream } from "./wire.js";
 import { AwarenessKeys } from "./yawareness.js";
 import { UpdateLog } from "./ylog.js";
 import { toDocument } from "./yrewrite.js";
+import { watchSubdocuments } from "./ysubdocuments.js";
 
 export { readDocument } from "./ylog.js";
 
@@ -36,7 +37,7 @@ export interface YjsEvents {
   status: YjsStatus;
   /** The document has loaded, or has caught up after an outage. */
   synced: true;
-  /** The status has a new error, or the channel contains an invalid update. */
+  /** The status has a new error, the channel contains an invalid update, or a subdocument has no provider. */
   error: HawserError;
 }
 
@@ -58,6 +59,8 @@ const MAX_RETRY_MS = 30_000;
 export class YjsProvider implements YjsStatus {
   readonly doc: Y.Doc;
   readonly awareness: Awareness;
+  readonly #client: Hawser;
+  readonly #stopSubdocuments: Stop;
   readonly #ownsAwareness: boolean;
   readonly #shared: SharedState;
   readonly #log: UpdateLog;
@@ -67,6 +70,7 @@ export class YjsProvider implements YjsStatus {
   #queue: Uint8Array[] = [];
   #compare = false; // the document may have unsaved edits that are not in the queue
   #unsaved: boolean;
+  #author: string | undefined; // the user who has made the unsaved edits
   #saveError: HawserError | undefined;
   #readAt: Position | undefined;
   #running = false;
@@ -80,8 +84,13 @@ export class YjsProvider implements YjsStatus {
     if (typeof client?.watch !== "function" || typeof doc?.transact !== "function") {
       throw new HawserError("usage", 400, "YjsProvider: the arguments must be a Hawser client, a channel name and a Y.Doc", false);
     }
+    if (!(doc instanceof Y.Doc)) {
+      throw new HawserError("usage", 400, "YjsProvider: the document belongs to a second copy of Yjs; install one version, and load yjs and hawser/yjs both with import or both with require", false);
+    }
     allowProxies(this, YjsProvider);
     this.doc = doc;
+    this.#client = client;
+    this.#author = client.session?.user;
     this.#shared = client.watch(channel, (_, keys) => this.#read(keys), { token: options.token });
     this.#ownsAwareness = !options.awareness;
     this.awareness = options.awareness ?? new Awareness(doc);
@@ -92,6 +101,9 @@ export class YjsProvider implements YjsStatus {
     this.#shared.on("state", () => this.#onSubscription());
     doc.on("update", this.#onUpdate);
     doc.on("destroy", this.#onDestroy);
+    this.#stopSubdocuments = watchSubdocuments(doc, ({ guid }) => {
+      this.#report(new HawserError("usage", 400, `${channel}: the subdocument ${guid} is not saved; give it a YjsProvider with a channel of its own`, false));
+    });
   }
 
   get synced(): boolean {
@@ -127,6 +139,7 @@ export class YjsProvider implements YjsStatus {
     this.#destroyed = true;
     this.doc.off("update", this.#onUpdate);
     this.doc.off("destroy", this.#onDestroy);
+    this.#stopSubdocuments();
     // Later changes to the document must not be saved.
     if (this.#unsaved) this.#final = toDocument([Y.encodeStateAsUpdate(this.doc)], this.doc.gc);
     this.#peers.destroy();
@@ -138,6 +151,7 @@ export class YjsProvider implements YjsStatus {
 
   readonly #onUpdate = (update: Uint8Array, origin: unknown): void => {
     if (origin === this) return;
+    this.#followUser();
     if (this.#queue.push(update) > MAX_QUEUED) {
       this.#queue = [update];
       this.#compare = true;
@@ -145,6 +159,10 @@ export class YjsProvider implements YjsStatus {
     this.#unsaved = true;
     this.#advance();
   };
+
+  #followUser(): void {
+    if (!this.#unsaved || this.#author === undefined) this.#author = this.#client.session?.user ?? this.#author;
+  }
 
   #onSubscription(): void {
     if (this.#shared.state === "active") {
@@ -182,6 +200,7 @@ export class YjsProvider implements YjsStatus {
 
   /** Acts on any change: it updates the status, starts to save, or ends a destroyed provider. */
   #advance(): void {
+    this.#followUser();
     if (this.#destroyed && (!this.#unsaved || this.#saveError?.temporary === false)) this.#shared.unsubscribe();
     const previous = this.#status;
     const synced = this.#isLoaded && !this.#destroyed;
@@ -225,6 +244,7 @@ export class YjsProvider implements YjsStatus {
     this.#compare = false;
     this.#queue = [];
     if (update) {
+      if (this.#client.session?.user !== this.#author) throw new HawserError("usage", 403, "the client has reconnected as a different user; create a new Y.Doc for that user", false);
       this.#unsaved = true;
       this.#advance();
       await this.#append(update);

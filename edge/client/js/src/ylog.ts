@@ -19,6 +19,12 @@ const REPLACE_BYTES = 200;
 /** The time without progress after which the parts of an incomplete record are deleted, in milliseconds. */
 const ABANDONED_MS = 60_000;
 
+/** Replaces ABANDONED_MS if another edit needs the space. */
+const STALLED_MS = 10_000;
+
+/** How often a write that waits for the space of another upload is repeated, in milliseconds. */
+const SPACE_POLL_MS = 250;
+
 interface LogRecord {
   readonly id: string;
   readonly count: number;
@@ -136,10 +142,10 @@ export class UpdateLog {
     try {
       // The parts are sent one at a time, so that a slow connection does not time out. The check makes
       // an older node refuse the first part, because such a node could neither complete nor discard the record.
-      for (const part of parts) await this.#write([{ op: "check", key: last.key, version: 0 }, part]);
+      for (const [index, part] of parts.entries()) await this.#writePart(record.id, index, [{ op: "check", key: last.key, version: 0 }, part]);
       // Another client may have discarded the parts during an outage.
       if (parts.length > 0) checks.push({ op: "check", key: parts[0]!.key, version: this.written!.seq });
-      await this.#write([...checks, ...deletions, last]);
+      await this.#writePart(record.id, parts.length, [...checks, ...deletions, last]);
     } catch (error) {
       if (parts.length > 0) await this.#discard(record, parts.map(({ key }) => key)).catch(() => {}); // a later compaction tries again
       throw error;
@@ -185,8 +191,12 @@ export class UpdateLog {
     return [...this.#records.values()].filter(({ update }) => update);
   }
 
+  get #uploads(): LogRecord[] {
+    return [...this.#records.values()].filter((record) => !record.keys.has(keyOf(record, record.count - 1)));
+  }
+
   get #abandoned(): LogRecord[] {
-    return [...this.#records.values()].filter((record) => !record.keys.has(keyOf(record, record.count - 1)) && performance.now() - record.changedAt > ABANDONED_MS);
+    return this.#uploads.filter(({ changedAt }) => performance.now() - changedAt > ABANDONED_MS);
   }
 
   #isSmall({ update }: LogRecord): boolean {
@@ -212,6 +222,25 @@ export class UpdateLog {
       const update = rewrite(records.map((record) => record.update!), source);
       return { records, update, gain: sizeOf(records) - update.length };
     });
+  }
+
+  /** Stores one part of a record. If uploads compete for the remaining space, the one with the most parts continues. */
+  async #writePart(id: string, index: number, ops: Operation[]): Promise<void> {
+    const findRivals = (): LogRecord[] => this.#uploads.filter((record) => record.id !== id);
+    for (const deadline = performance.now() + ABANDONED_MS; ; ) {
+      const hadRivals = findRivals().length > 0;
+      try {
+        return await this.#write(ops);
+      } catch (error) {
+        if ((error as HawserError).code !== 413 || (!hadRivals && findRivals().length === 0) || performance.now() > deadline) throw error;
+      }
+      await new Promise((resolve) => setTimeout(resolve, SPACE_POLL_MS));
+      for (const rival of findRivals()) {
+        const lead = rival.keys.size - index;
+        if (performance.now() - rival.changedAt > STALLED_MS) await this.#discard(rival, rival.keys);
+        else if (index > 0 && (lead > 0 || (lead === 0 && rival.id < id))) throw new HawserError("server", 409, "another user's upload is using the remaining space", true);
+      }
+    }
   }
 
   /** Deletes the parts of a record, unless the record has been completed. */

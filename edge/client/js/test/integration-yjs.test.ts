@@ -166,3 +166,58 @@ test("the edits of a viewer are reported, and are saved once the user may write"
   await saved();
   assert.deepEqual([provider.error, (await recordKeys(channel)).length], [undefined, 1]);
 });
+
+test("unsaved edits are stored only as the user who made them", needsNode, async (t) => {
+  const channel = newChannel();
+  let user = "first";
+  const { client, text, provider, saved } = await open(t, channel, { token: () => signToken({ secret, tenant: "demo", user }) });
+  await client.close();
+  text.insert(0, "private");
+  user = "second";
+  await client.connect();
+  await eventually(() => assert.match(provider.error!.message, /different user/));
+  await checkStored(t, channel, "");
+  await client.close();
+  user = "first";
+  await client.connect();
+  await saved();
+  await checkStored(t, channel, "private");
+});
+
+test("of two simultaneous pastes that do not fit together, one is stored", needsNode, async (t) => {
+  const channel = newChannel();
+  const users = await Promise.all([open(t, channel), open(t, channel)]);
+  for (const { text } of users) text.insert(0, "x".repeat(450_000));
+  await eventually(() => users.some(({ provider }) => provider.saved) && users.some(({ provider }) => provider.error?.code === 413));
+  await checkStored(t, channel, "x".repeat(450_000));
+});
+
+test("a stalled upload gives way to an edit that needs its space", needsNode, async (t) => {
+  const channel = newChannel();
+  await newApp().update(channel, [{ op: "set", key: "y:stalled:0:2", data: "A".repeat(800_000) }]);
+  const { text, errors, saved } = await open(t, channel);
+  const now = performance.now.bind(performance);
+  performance.now = () => now() + 11_000;
+  text.insert(0, "x".repeat(200_000));
+  await saved();
+  assert.deepEqual(errors, []);
+});
+
+test("the awareness of a document's second provider is visible at once", needsNode, async (t) => {
+  const channel = newChannel();
+  const [ann, bob] = await Promise.all([open(t, channel), open(t, channel)]);
+  const { doc } = ann.provider;
+  const seen = () => bob.provider.awareness.getStates().get(doc.clientID)?.["caret"];
+  for (let i = 1; i <= 50; i++) ann.provider.awareness.setLocalStateField("caret", i);
+  await eventually(() => seen() === 50);
+  ann.provider.destroy();
+  (await open(t, channel, {}, doc)).provider.awareness.setLocalStateField("caret", "new");
+  await eventually(() => seen() === "new");
+});
+
+test("a subdocument without a provider is reported", needsNode, async (t) => {
+  const [parent, child] = await Promise.all([open(t, newChannel()), open(t, newChannel())]);
+  for (const doc of [child.provider.doc, new Y.Doc()]) parent.provider.doc.getMap("pages").set(doc.guid, doc).getText().insert(0, "x");
+  await parent.saved();
+  assert.deepEqual(parent.errors, [400]);
+});

@@ -221,3 +221,13 @@ test("a token is replaced before its own expiry, and again if the function retur
   await world.advance(20_000);
   assert.equal(socket().last("refresh").refresh.token, "next");
 });
+
+test("a large backlog is sent as fast as it is answered", async () => {
+  const { board, socket, answer } = await open();
+  for (let i = 0; i < 20; i++) void board.set(`k${i}`, "x".repeat(20_000));
+  await settled();
+  assert.equal(updates(socket()).length, 4);
+  await answer("update", stored(6));
+  await settled();
+  assert.equal(updates(socket()).length, 5);
+});

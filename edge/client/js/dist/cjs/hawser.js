@@ -4340,6 +4340,7 @@ function randomId(length) {
 }
 var MAX_WRITES = 1e3;
 var MAX_SIZE = 8 << 20;
+var MAX_SIZE_IN_FLIGHT = 64 << 10;
 var MAX_DISPOSABLE_IN_FLIGHT = 48;
 var RESERVE = 0.5;
 var RETRY_MS = 6e4;
@@ -4356,6 +4357,8 @@ var Writes = class {
   // the channels that have writes or observers
   #numbered = { count: 0, size: 0, inFlight: 0 };
   #disposable = { count: 0, size: 0, inFlight: 0 };
+  #sizeInFlight = 0;
+  // of the numbered writes
   #writer;
   #user;
   // the user of the last connection
@@ -4503,7 +4506,7 @@ var Writes = class {
     for (const lane of this.#lanes.values()) {
       if (lane.writes.size === 0 || lane.renewals > 0 || lane.stopBackoff) continue;
       const disposable = spare && this.#disposable.count > 0 && this.#disposable.inFlight < MAX_DISPOSABLE_IN_FLIGHT && lane.nextDisposable(link);
-      for (const next of [this.#numbered.inFlight < MAX_IN_FLIGHT && lane.nextNumbered(link), disposable && { write: disposable }]) {
+      for (const next of [this.#numbered.inFlight < MAX_IN_FLIGHT && this.#sizeInFlight < MAX_SIZE_IN_FLIGHT && lane.nextNumbered(link), disposable && { write: disposable }]) {
         if (!next || oldest && oldest.write.number < next.write.number) continue;
         if (next.write.command.update.ops.some((op) => op.ephemeral) && this.#channels.isJoining(lane.channel)) this.#poll();
         else oldest = { lane, ...next };
@@ -4529,9 +4532,12 @@ var Writes = class {
     write.sentAt ??= this.#channels.findReplica(lane.channel)?.position ?? {};
     write.link = link;
     this.#usageOf(write).inFlight++;
+    const size = write.disposable ? 0 : write.size;
+    this.#sizeInFlight += size;
     const done = (outcome) => {
       write.link = void 0;
       this.#usageOf(write).inFlight--;
+      this.#sizeInFlight -= size;
       if (lane.writes.has(write) && !write.storedAt) this.#handle(lane, write, link, outcome);
       queueMicrotask(() => this.#calls.resume());
     };

@@ -1,4 +1,3 @@
-"use strict";
 var __create = Object.create;
 var __defProp = Object.defineProperty;
 var __getOwnPropDesc = Object.getOwnPropertyDescriptor;
@@ -26,19 +25,19 @@ var __toESM = (mod, isNodeMode, target) => (target = mod != null ? __create(__ge
   mod
 ));
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var yjs_exports = {};
-__export(yjs_exports, {
+var stdin_exports = {};
+__export(stdin_exports, {
   YjsProvider: () => YjsProvider,
   readDocument: () => readDocument
 });
-module.exports = __toCommonJS(yjs_exports);
+module.exports = __toCommonJS(stdin_exports);
 var import_awareness = require("y-protocols/awareness");
-var Y3 = __toESM(require("yjs"), 1);
-var import_hawser = require("./hawser.js");
+var Y3 = __toESM(require("yjs"));
+var import_hawser = require("hawser");
 var import_awareness2 = require("y-protocols/awareness");
-var Y2 = __toESM(require("yjs"), 1);
-var import_hawser2 = require("./hawser.js");
-var Y = __toESM(require("yjs"), 1);
+var Y2 = __toESM(require("yjs"));
+var import_hawser2 = require("hawser");
+var Y = __toESM(require("yjs"));
 var HawserError = class extends Error {
   constructor(kind, code, message, temporary, options) {
     super(message, options);
@@ -165,6 +164,7 @@ function onTarget(method) {
   };
 }
 var KEY = /^a:(\d+):/;
+var sentClocks = /* @__PURE__ */ new WeakMap();
 var AwarenessKeys = class {
   #client;
   #shared;
@@ -214,7 +214,9 @@ var AwarenessKeys = class {
   }
   #send(present) {
     if (this.#refused || this.#shared.state !== "active") return;
-    const { clientID } = this.#awareness;
+    const { clientID, doc, meta } = this.#awareness;
+    const own = meta.get(clientID);
+    sentClocks.set(doc, own.clock = Math.max(own.clock, (sentClocks.get(doc) ?? 0) + 1));
     const session = this.#client.session?.id;
     const key = `a:${clientID}:${session}`;
     const written = present ? this.#shared.set(key, toPayload((0, import_awareness2.encodeAwarenessUpdate)(this.#awareness, [clientID])).data_base64, { ephemeral: true }) : this.#shared.delete(key);
@@ -268,6 +270,8 @@ var KEY2 = /^y:([\w-]+):(\d+):(\d+)$/;
 var MAX_STATE_BYTES = 960 << 10;
 var REPLACE_BYTES = 200;
 var ABANDONED_MS = 6e4;
+var STALLED_MS = 1e4;
+var SPACE_POLL_MS = 250;
 var keyOf = ({ id, count }, index) => `y:${id}:${index}:${count}`;
 var sizeOf = (records) => records.reduce((sum, { update }) => sum + update.length, 0);
 var deletionsOf = (keys) => [...keys].map((key) => ({ op: "delete", key }));
@@ -353,9 +357,9 @@ var UpdateLog = class {
     const checks = replaced.map((old) => ({ op: "check", key: keyOf(old, 0), version: this.#shared.position.seq }));
     const deletions = replaced.flatMap(({ keys }) => deletionsOf(keys));
     try {
-      for (const part of parts) await this.#write([{ op: "check", key: last.key, version: 0 }, part]);
+      for (const [index, part] of parts.entries()) await this.#writePart(record.id, index, [{ op: "check", key: last.key, version: 0 }, part]);
       if (parts.length > 0) checks.push({ op: "check", key: parts[0].key, version: this.written.seq });
-      await this.#write([...checks, ...deletions, last]);
+      await this.#writePart(record.id, parts.length, [...checks, ...deletions, last]);
     } catch (error) {
       if (parts.length > 0) await this.#discard(record, parts.map(({ key }) => key)).catch(() => {
       });
@@ -396,8 +400,11 @@ var UpdateLog = class {
   get #complete() {
     return [...this.#records.values()].filter(({ update }) => update);
   }
+  get #uploads() {
+    return [...this.#records.values()].filter((record) => !record.keys.has(keyOf(record, record.count - 1)));
+  }
   get #abandoned() {
-    return [...this.#records.values()].filter((record) => !record.keys.has(keyOf(record, record.count - 1)) && performance.now() - record.changedAt > ABANDONED_MS);
+    return this.#uploads.filter(({ changedAt }) => performance.now() - changedAt > ABANDONED_MS);
   }
   #isSmall({ update }) {
     return update.length < this.#limits.partBytes / 2;
@@ -421,6 +428,24 @@ var UpdateLog = class {
       return { records, update, gain: sizeOf(records) - update.length };
     });
   }
+  /** Stores one part of a record. If uploads compete for the remaining space, the one with the most parts continues. */
+  async #writePart(id, index, ops) {
+    const findRivals = () => this.#uploads.filter((record) => record.id !== id);
+    for (const deadline = performance.now() + ABANDONED_MS; ; ) {
+      const hadRivals = findRivals().length > 0;
+      try {
+        return await this.#write(ops);
+      } catch (error) {
+        if (error.code !== 413 || !hadRivals && findRivals().length === 0 || performance.now() > deadline) throw error;
+      }
+      await new Promise((resolve) => setTimeout(resolve, SPACE_POLL_MS));
+      for (const rival of findRivals()) {
+        const lead = rival.keys.size - index;
+        if (performance.now() - rival.changedAt > STALLED_MS) await this.#discard(rival, rival.keys);
+        else if (index > 0 && (lead > 0 || lead === 0 && rival.id < id)) throw new import_hawser2.HawserError("server", 409, "another user's upload is using the remaining space", true);
+      }
+    }
+  }
   /** Deletes the parts of a record, unless the record has been completed. */
   #discard(record, keys) {
     return this.#write([{ op: "check", key: keyOf(record, record.count - 1), version: 0 }, ...deletionsOf(keys)]);
@@ -429,12 +454,35 @@ var UpdateLog = class {
     this.written = await this.#shared.update(ops);
   }
 };
+var handled = /* @__PURE__ */ new WeakSet();
+function watchSubdocuments(doc, report) {
+  const check = (_update, _origin, subdocument) => queueMicrotask(() => {
+    if (handled.has(subdocument) || subdocument.store.clients.size === 0) return;
+    handled.add(subdocument);
+    report(subdocument);
+  });
+  const watch = ({ added }) => {
+    for (const subdocument of added) {
+      subdocument.on("update", check);
+      check(void 0, void 0, subdocument);
+    }
+  };
+  handled.add(doc);
+  watch({ added: doc.subdocs });
+  doc.on("subdocs", watch);
+  return () => {
+    doc.off("subdocs", watch);
+    for (const subdocument of doc.subdocs) subdocument.off("update", check);
+  };
+}
 var MAX_QUEUED = 256;
 var MIN_RETRY_MS = 1e3;
 var MAX_RETRY_MS = 3e4;
 var YjsProvider = class _YjsProvider {
   doc;
   awareness;
+  #client;
+  #stopSubdocuments;
   #ownsAwareness;
   #shared;
   #log;
@@ -445,6 +493,8 @@ var YjsProvider = class _YjsProvider {
   #compare = false;
   // the document may have unsaved edits that are not in the queue
   #unsaved;
+  #author;
+  // the user who has made the unsaved edits
   #saveError;
   #readAt;
   #running = false;
@@ -460,8 +510,13 @@ var YjsProvider = class _YjsProvider {
     if (typeof client?.watch !== "function" || typeof doc?.transact !== "function") {
       throw new import_hawser.HawserError("usage", 400, "YjsProvider: the arguments must be a Hawser client, a channel name and a Y.Doc", false);
     }
+    if (!(doc instanceof Y3.Doc)) {
+      throw new import_hawser.HawserError("usage", 400, "YjsProvider: the document belongs to a second copy of Yjs; install one version, and load yjs and hawser/yjs both with import or both with require", false);
+    }
     allowProxies(this, _YjsProvider);
     this.doc = doc;
+    this.#client = client;
+    this.#author = client.session?.user;
     this.#shared = client.watch(channel, (_, keys) => this.#read(keys), { token: options.token });
     this.#ownsAwareness = !options.awareness;
     this.awareness = options.awareness ?? new import_awareness.Awareness(doc);
@@ -472,6 +527,9 @@ var YjsProvider = class _YjsProvider {
     this.#shared.on("state", () => this.#onSubscription());
     doc.on("update", this.#onUpdate);
     doc.on("destroy", this.#onDestroy);
+    this.#stopSubdocuments = watchSubdocuments(doc, ({ guid }) => {
+      this.#report(new import_hawser.HawserError("usage", 400, `${channel}: the subdocument ${guid} is not saved; give it a YjsProvider with a channel of its own`, false));
+    });
   }
   get synced() {
     return this.#status.synced;
@@ -500,6 +558,7 @@ var YjsProvider = class _YjsProvider {
     this.#destroyed = true;
     this.doc.off("update", this.#onUpdate);
     this.doc.off("destroy", this.#onDestroy);
+    this.#stopSubdocuments();
     if (this.#unsaved) this.#final = toDocument([Y3.encodeStateAsUpdate(this.doc)], this.doc.gc);
     this.#peers.destroy();
     if (this.#ownsAwareness) this.awareness.destroy();
@@ -508,6 +567,7 @@ var YjsProvider = class _YjsProvider {
   #onDestroy = () => this.destroy();
   #onUpdate = (update, origin) => {
     if (origin === this) return;
+    this.#followUser();
     if (this.#queue.push(update) > MAX_QUEUED) {
       this.#queue = [update];
       this.#compare = true;
@@ -515,6 +575,9 @@ var YjsProvider = class _YjsProvider {
     this.#unsaved = true;
     this.#advance();
   };
+  #followUser() {
+    if (!this.#unsaved || this.#author === void 0) this.#author = this.#client.session?.user ?? this.#author;
+  }
   #onSubscription() {
     if (this.#shared.state === "active") {
       this.#compare = true;
@@ -546,6 +609,7 @@ var YjsProvider = class _YjsProvider {
   }
   /** Acts on any change: it updates the status, starts to save, or ends a destroyed provider. */
   #advance() {
+    this.#followUser();
     if (this.#destroyed && (!this.#unsaved || this.#saveError?.temporary === false)) this.#shared.unsubscribe();
     const previous = this.#status;
     const synced = this.#isLoaded && !this.#destroyed;
@@ -586,6 +650,7 @@ var YjsProvider = class _YjsProvider {
     this.#compare = false;
     this.#queue = [];
     if (update) {
+      if (this.#client.session?.user !== this.#author) throw new import_hawser.HawserError("usage", 403, "the client has reconnected as a different user; create a new Y.Doc for that user", false);
       this.#unsaved = true;
       this.#advance();
       await this.#append(update);
