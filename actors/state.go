@@ -150,7 +150,7 @@ func (c *Conn) endsForGood(code cause.Code) bool {
 
 // updateState stores a client's update.
 func (c *Conn) updateState(e session.Update) {
-	s, id, channel := c.system, e.ID, e.Update.Channel
+	s, id, channel, numbered := c.system, e.ID, e.Update.Channel, e.Update.Writer != ""
 	if s.topics.states == nil {
 		c.send(session.Updated{ID: id, Channel: channel, Err: errNoStates})
 		return
@@ -165,6 +165,6 @@ func (c *Conn) updateState(e session.Update) {
 			event.Seq = p.GetSeq()
 			s.emitTrace(*event)
 		}
-		c.send(session.Updated{ID: id, Channel: channel, Position: p, Err: err})
+		c.send(session.Updated{ID: id, Channel: channel, Position: p, Numbered: numbered, Err: err})
 	})
 }

@@ -30,6 +30,7 @@ type (
 		ID       uint32
 		Channel  string // copied from Update, for tracing
 		Position *clientv1.Position
+		Numbered bool // the update had a writer
 		Err      error
 	}
 )
@@ -107,7 +108,7 @@ func (s *Session) handleUpdated(e Updated, out []Effect) []Effect {
 	case e.ID == 0:
 		return out // the client did not request a reply
 	}
-	return append(out, Reply{&clientv1.ServerMessage{Id: e.ID, Body: &clientv1.ServerMessage_Updated{Updated: &clientv1.Updated{Position: e.Position}}}})
+	return append(out, Reply{&clientv1.ServerMessage{Id: e.ID, Body: &clientv1.ServerMessage_Updated{Updated: &clientv1.Updated{Position: e.Position, Numbered: e.Numbered}}}})
 }
 
 // rejectOnState returns the error reply for a command or an option that does not apply to

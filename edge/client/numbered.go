@@ -48,6 +48,9 @@ func (c *Client) sendUpdate(ctx context.Context, u *clientv1.Update) (*clientv1.
 	}
 	defer release()
 	answer, on, err := c.callOn(ctx, m)
+	if err == nil { // the node may have been upgraded or rolled back in place
+		on.numbered.Store(answer.GetUpdated().GetNumbered())
+	}
 	if !isLostResponse(on, err) {
 		return answer, err
 	}

@@ -372,7 +372,7 @@ func (j *jsonServer) laterBody(m *clientv1.ServerMessage) {
 	case j.State != nil:
 		m.Body = &clientv1.ServerMessage_State{State: j.State.proto()}
 	case j.Updated != nil:
-		m.Body = &clientv1.ServerMessage_Updated{Updated: &clientv1.Updated{Position: j.Updated.Position.proto()}}
+		m.Body = &clientv1.ServerMessage_Updated{Updated: &clientv1.Updated{Position: j.Updated.Position.proto(), Numbered: j.Updated.Numbered}}
 	}
 }
 

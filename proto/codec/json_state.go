@@ -58,6 +58,7 @@ func (u *jsonUpdate) proto() *clientv1.Update {
 }
 
 type jsonUpdated struct {
+	Numbered bool          `json:"numbered"`
 	Position *jsonPosition `json:"position"`
 }
 
@@ -99,6 +100,7 @@ func appendUpdate(b []byte, u *clientv1.Update) []byte {
 func appendUpdated(b []byte, u *clientv1.Updated) []byte {
 	o := object{b: append(b, '{')}
 	o.writePosition("position", u.GetPosition())
+	o.writeFlag("numbered", u.GetNumbered())
 	return append(o.b, '}')
 }
 

@@ -3394,7 +3394,10 @@ func (x *Update) GetRetrySince() *Position {
 type Updated struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A position at which the state includes the operations.
-	Position      *Position `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	Position *Position `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	// True if the update had a writer, and the node supports numbered updates. An
+	// in-place upgrade or rollback can change that during a connection. Since 1.6.
+	Numbered      bool `protobuf:"varint,2,opt,name=numbered,proto3" json:"numbered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3434,6 +3437,13 @@ func (x *Updated) GetPosition() *Position {
 		return x.Position
 	}
 	return nil
+}
+
+func (x *Updated) GetNumbered() bool {
+	if x != nil {
+		return x.Numbered
+	}
+	return false
 }
 
 // State carries the contents of a state channel or changes to them. The first
@@ -3848,9 +3858,10 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"\x06number\x18\x05 \x01(\rR\x06number\x12\x14\n" +
 	"\x05after\x18\x06 \x01(\rR\x05after\x12;\n" +
 	"\vretry_since\x18\a \x01(\v2\x1a.hawser.client.v1.PositionR\n" +
-	"retrySince\"A\n" +
+	"retrySince\"]\n" +
 	"\aUpdated\x126\n" +
-	"\bposition\x18\x01 \x01(\v2\x1a.hawser.client.v1.PositionR\bposition\"\xe9\x01\n" +
+	"\bposition\x18\x01 \x01(\v2\x1a.hawser.client.v1.PositionR\bposition\x12\x1a\n" +
+	"\bnumbered\x18\x02 \x01(\bR\bnumbered\"\xe9\x01\n" +
 	"\x05State\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\tR\vincarnation\x12\x10\n" +

@@ -4602,9 +4602,8 @@ var Writes = class {
   #send(lane, write, link, after) {
     const { command, sentAt, number } = write;
     const update = { ...command.update };
-    if (link.numbersUpdates && !write.disposable) {
-      Object.assign(update, { writer: this.#writer ??= randomId(24), number, after, retry_since: write.doubt && sentAt });
-    } else if (update.ops.some(({ op }) => op === "append")) {
+    if (!write.disposable) Object.assign(update, { writer: this.#writer ??= randomId(24), number, after, retry_since: write.doubt && sentAt });
+    if (!link.numbersUpdates && update.ops.some(({ op }) => op === "append")) {
       write.visible = false;
       lane.notify(write.keys, "response");
     }
@@ -4623,6 +4622,7 @@ var Writes = class {
     this.#calls.start({ ...command, update }, this.#settings.commandTimeoutMs, done, link);
   }
   #handle(lane, write, link, { answer, error }) {
+    if (!error && !write.disposable) link.numbersUpdates = !!answer.updated?.numbered;
     if (!error) return this.#store(lane, write, link, toPosition(answer.updated?.position ?? {}));
     const { kind, code, temporary } = error;
     const responded = kind === "server";
@@ -4634,7 +4634,7 @@ var Writes = class {
       return this.#remove(lane, write);
     }
     if (responded && code === 403 && write.mark) return this.#renewToken(lane, write, error);
-    if (!temporary || !link.numbersUpdates && !moved) return this.#fail(lane, write, error);
+    if (!temporary || !link.numbersUpdates && !moved && code !== TOO_EARLY) return this.#fail(lane, write, error);
     if (responded && code === TOO_EARLY) lane.window = 1;
     else if (moved) this.#connection.abandon(link);
     else if (kind !== "disconnected") this.#backOff(lane, write, error);

@@ -261,7 +261,7 @@ export interface ServerMessage {
   subscribed?: Subscribed;
   unsubscribed?: { channel: string; error?: WireError };
   published?: { position?: WirePosition };
-  updated?: { position?: WirePosition };
+  updated?: { position?: WirePosition; numbered?: boolean };
   state?: StateMessage;
   member?: Attended;
   rpc?: Payload & { more?: boolean };

@@ -231,9 +231,8 @@ export class Writes {
   #send(lane: Lane, write: Write, link: Link, after: number | undefined): void {
     const { command, sentAt, number } = write;
     const update = { ...command.update };
-    if (link.numbersUpdates && !write.disposable) {
-      Object.assign(update, { writer: (this.#writer ??= randomId(24)), number, after, retry_since: write.doubt && sentAt });
-    } else if (update.ops.some(({ op }) => op === "append")) {
+    if (!write.disposable) Object.assign(update, { writer: (this.#writer ??= randomId(24)), number, after, retry_since: write.doubt && sentAt });
+    if (!link.numbersUpdates && update.ops.some(({ op }) => op === "append")) {
       write.visible = false; // an older node does not say when the state includes the text, so it could appear twice
       lane.notify(write.keys, "response");
     }
@@ -253,6 +252,8 @@ export class Writes {
   }
 
   #handle(lane: Lane, write: Write, link: Link, { answer, error }: Outcome): void {
+    // The node may have been upgraded or rolled back in place.
+    if (!error && !write.disposable) link.numbersUpdates = !!answer!.updated?.numbered;
     if (!error) return this.#store(lane, write, link, toPosition(answer!.updated?.position ?? {})!);
     const { kind, code, temporary } = error;
     const responded = kind === "server";
@@ -264,7 +265,7 @@ export class Writes {
       return this.#remove(lane, write);
     }
     if (responded && code === 403 && write.mark) return this.#renewToken(lane, write, error);
-    if (!temporary || (!link.numbersUpdates && !moved)) return this.#fail(lane, write, error);
+    if (!temporary || (!link.numbersUpdates && !moved && code !== TOO_EARLY)) return this.#fail(lane, write, error);
     if (responded && code === TOO_EARLY) lane.window = 1;
     else if (moved) this.#connection.abandon(link);
     else if (kind !== "disconnected") this.#backOff(lane, write, error);

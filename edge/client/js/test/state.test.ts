@@ -142,7 +142,9 @@ test("writes send operations and resolve with the position", async () => {
   const { shared, socket } = await watching();
   const written = shared.set("k", null, { ttlMs: 5, ephemeral: true, ifPosition: shared.position });
   await settled();
-  assert.deepEqual(socket().last("update").update, { channel: "c", ops: [{ op: "set", key: "k", data: null, ttl_ms: 5, ephemeral: true }], if_position: { incarnation: "e1", seq: 5 } });
+  const { writer, number, ...update } = socket().last("update").update;
+  assert.ok(writer && number);
+  assert.deepEqual(update, { channel: "c", ops: [{ op: "set", key: "k", data: null, ttl_ms: 5, ephemeral: true }], if_position: { incarnation: "e1", seq: 5 } });
   await answer(socket(), "update", { updated: { position: { incarnation: "e1", seq: 6 } } });
   assert.deepEqual(await written, { incarnation: "e1", seq: 6 });
 });

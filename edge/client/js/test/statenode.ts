@@ -66,7 +66,7 @@ export class StateNode {
 
   #update({ ops, writer, number = 0, after = 0 }: Update): ServerMessage {
     const known = this.#writers.get(writer ?? "") ?? { number: 0, announced: false };
-    const updated = (): ServerMessage => ({ updated: { position: { incarnation: "e", seq: this.#seq } } });
+    const updated = (): ServerMessage => ({ updated: { position: { incarnation: "e", seq: this.#seq }, numbered: true } });
     if (writer && number <= known.number) {
       this.duplicates++;
       return updated();

@@ -6,7 +6,7 @@ import type { Connected } from "../src/wire.js";
 import { bench, failure, settled, type Socket } from "./world.js";
 
 const limits = { numbered_updates: true, commands_per_second: 100, command_burst: 200 };
-const stored = (seq: number) => ({ updated: { position: { incarnation: "e", seq } } });
+const stored = (seq: number, numbered = true) => ({ updated: { position: { incarnation: "e", seq }, numbered } });
 const refusal = (code: number, temporary = false) => ({ error: { code, message: "refused", temporary } });
 const updates = (socket: Socket) => socket.commands.flatMap(({ update }) => update ?? []);
 const counter = (calls: unknown[] = []) => () => `t${calls.push(0)}`;
@@ -230,4 +230,17 @@ test("a large backlog is sent as fast as it is answered", async () => {
   await answer("update", stored(6));
   await settled();
   assert.equal(updates(socket()).length, 5);
+});
+
+test("a response reveals that the node was upgraded or rolled back in place", async () => {
+  for (const upgraded of [true, false]) {
+    const { board, socket, answer, rejoin } = await open({}, { limits: { ...limits, numbered_updates: !upgraded } });
+    void board.set("a", 2);
+    await answer("update", stored(6, upgraded));
+    void board.set("b", 3);
+    await settled();
+    await socket().die(1006);
+    await rejoin();
+    assert.deepEqual([updates(socket()).length, board.writeError?.kind], upgraded ? [1, undefined] : [0, "disconnected"]);
+  }
 });

@@ -228,6 +228,8 @@ class Calls:
         if call and call.streams and message.get("rpc", {}).get("more"):
             call.answered = True
             return call.done(message)
+        if call and call.link and call.write and call.write.writer and "updated" in message:
+            call.link.numbered = bool(message["updated"].get("numbered"))  # the node may have been upgraded or rolled back in place
         self._settle(message["id"], server_error(message["error"]) if "error" in message else message)
 
     def repeat(self, call_id: int) -> bool:
@@ -250,12 +252,12 @@ class Calls:
         """What the server would end the connection for ends only its call."""
         most = link.max_bytes or self._max_bytes
         text, write = call.text, call.write
-        if write and not write.disposable and link.numbered:
+        if write and write.lost and not link.numbered:
+            return self._settle(call.id, write.lost)
+        if write and not write.disposable:
             if not write.writer:
                 self._writers.assign(write, (other.write for other in self._calls.values() if other.write))
             text = write.add_numbering(text)
-        elif write and write.lost:
-            return self._settle(call.id, write.lost)
         if most and len(text) > most:
             return self._settle(call.id, too_long(text, most))
         call.link = link

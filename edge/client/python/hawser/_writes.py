@@ -29,7 +29,7 @@ class Write:
     since: Message
     """The value for ``retry_since``."""
     writer: str = ""
-    """Empty until the update is sent to a node that detects repeats."""
+    """Empty until the update is sent, and for a disposable update."""
     number: int = 0
     lost: HawserError | None = None
     """Why the response to an earlier transmission did not arrive."""

@@ -11,7 +11,7 @@ from hawser import ops
 from .test_client import Bench, connected
 from .virtual import settled
 
-UPDATED = {"updated": {"position": {"incarnation": "e1", "seq": 7}}}
+UPDATED = {"updated": {"position": {"incarnation": "e1", "seq": 7}, "numbered": True}}
 
 
 async def reconnect(bench: Bench, numbered: bool = True, code: int = 1006) -> None:
@@ -77,3 +77,12 @@ class Writes(unittest.TestCase):
         for _ in range(4):
             await reconnect(bench, code=4401)
         self.assertEqual(bench.client.state, "connected")
+
+    @connected()
+    async def test_a_response_reveals_an_upgrade_in_place(self, bench: Bench) -> None:
+        first = await increment(bench)
+        await bench.server.answer("update", UPDATED)
+        second = await increment(bench)
+        await reconnect(bench)
+        await bench.server.answer("update", UPDATED)
+        self.assertEqual(await second, await first)

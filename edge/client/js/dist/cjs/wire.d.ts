@@ -266,6 +266,7 @@ export interface ServerMessage {
     };
     updated?: {
         position?: WirePosition;
+        numbered?: boolean;
     };
     state?: StateMessage;
     member?: Attended;
