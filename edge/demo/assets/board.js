@@ -3,14 +3,18 @@
 import { $, element, escapeControls, note } from "./dom.js";
 
 const CHANNEL = "state:demo.board";
-const CURSOR = `cursor:${Math.random().toString(36).slice(2)}`;
 const MAX_NOTES = 30; // the page adds no more, and shows at most twice as many keys
 const STEP = 3; // how far an arrow key moves a note, in percent
 
 /** @type {import("./hawser.js").SharedState | undefined} */
 let board;
+/** @type {import("./hawser.js").Hawser | undefined} */
+let owner;
 /** @type {Map<string, HTMLElement>} */
 const shown = new Map(); // by key
+
+/** A new session cannot write the ephemeral key of its predecessor. */
+const cursorKey = () => `cursor:${owner?.session?.id}`;
 
 /** @param {unknown} value */
 const percent = (value) => Math.round(10 * Math.min(100, Math.max(0, Number(value) || 0))) / 10;
@@ -23,6 +27,7 @@ export function watchBoard(client) {
   board?.unsubscribe();
   for (const node of shown.values()) node.remove();
   shown.clear();
+  owner = client;
   board = client.watch(CHANNEL, (_, keys) => redraw(keys), { optimistic: true });
   board.on("state", () => redraw([]));
 }
@@ -48,7 +53,7 @@ function redraw(keys) {
  */
 function draw(key, entry) {
   const isCursor = !!entry?.session;
-  if (!entry || key === CURSOR) {
+  if (!entry || key === cursorKey()) {
     shown.get(key)?.remove();
     shown.delete(key);
     return;
@@ -95,8 +100,8 @@ function placeOf({ clientX, clientY }) {
   return { x: percent((100 * (clientX - left)) / width), y: percent((100 * (clientY - top)) / height) };
 }
 
-$("board").addEventListener("pointermove", (event) => board?.state === "active" && board.set(CURSOR, { text: $("name").value, ...placeOf(event) }, { ephemeral: true }));
-$("board").addEventListener("pointerleave", () => board?.entries.has(CURSOR) && board.delete(CURSOR));
+$("board").addEventListener("pointermove", (event) => board?.state === "active" && board.set(cursorKey(), { text: $("name").value, ...placeOf(event) }, { ephemeral: true }));
+$("board").addEventListener("pointerleave", () => board?.entries.has(cursorKey()) && board.delete(cursorKey()));
 $("board-form").addEventListener("submit", (event) => {
   event.preventDefault();
   const text = $("board-text").value.trim();
