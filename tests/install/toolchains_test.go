@@ -29,6 +29,7 @@ func TestJavaScriptToolchains(t *testing.T) {
 		tsc + "--module commonjs entries.ts",
 		"node entries.mjs",
 		"node entries.js",
+		"node provider.cjs",
 		"npx jest --no-watchman --cacheDirectory cache",
 	} {
 		run(t, app, environ(), strings.Fields(step)...)

@@ -3,10 +3,6 @@ import { App, signToken } from "hawser/app";
 import { Hawser as Minified } from "hawser/min";
 import { useSharedState } from "hawser/react";
 import { YjsProvider } from "hawser/yjs";
-import * as Y from "yjs";
-
-// This throws if the provider has loaded a second copy of Yjs.
-new YjsProvider(new Hawser({ url: "ws://localhost/ws/demo", WebSocket: class {} as never }), "doc", new Y.Doc()).destroy();
 
 export const entries: unknown[] = [Hawser, App, signToken, Minified, useSharedState, YjsProvider];
 
