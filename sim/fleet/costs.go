@@ -71,7 +71,7 @@ type Costs struct {
 // DefaultCosts returns the costs for this version of hawser.
 func DefaultCosts() Costs {
 	return Costs{
-		Handshake:       1078 * time.Microsecond,
+		Handshake:       777 * time.Microsecond,
 		Resume:          67 * time.Microsecond,
 		Subscribe:       112 * time.Microsecond,
 		SubscribeOnCore: 30 * time.Microsecond,
