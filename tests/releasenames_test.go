@@ -195,7 +195,12 @@ func metricNames(t *testing.T, v version) names {
 
 // subjectNames returns the documented NATS subjects for backends.
 func subjectNames(t *testing.T, v version) names {
-	return submatches(readMoved(t, v, "deploy/manual/apps/nats.md", "proto/PROTOCOL.md"), "`(hw\\.[^` ]+)`")
+	text := readMoved(t, v, "deploy/manual/apps/nats.md", "proto/PROTOCOL.md")
+	// Release 0.3.0 and earlier have no separate reference page.
+	if reference, err := os.ReadFile(filepath.Join(v.tree, "deploy", "manual", "reference", "nats-backends.md")); err == nil {
+		text += string(reference)
+	}
+	return submatches(text, "`(hw\\.[^` ]+)`")
 }
 
 // causeNames returns all close codes with their names and the expected client behavior.
