@@ -1,0 +1,47 @@
+package deploy
+
+import (
+	"encoding/base64"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"hawser/edge/node/config"
+)
+
+var (
+	yamlExample = regexp.MustCompile("(?s)```yaml\n(.*?)```")
+	// exampleFile matches a setting that names a file, which the reader would have created.
+	exampleFile = regexp.MustCompile(`(file: )\S+`)
+)
+
+// TestApplicationSettings verifies that the configuration examples for applications load.
+func TestApplicationSettings(t *testing.T) {
+	secret := strings.Repeat("0123456789abcdef", 2)
+	secretFile := filepath.Join(t.TempDir(), "secret")
+	write(t, secretFile, secret)
+	for _, page := range []string{
+		"apps/authentication", "apps/channels", "apps/event-streams", "apps/filters", "apps/grpc-services",
+		"apps/history", "apps/laravel", "apps/mobile", "apps/presence", "apps/pusher", "apps/pusher-api",
+		"apps/rpc", "apps/shared-channels", "apps/state", "apps/webhooks",
+		"reference/across-regions", "reference/channels", "reference/pusher",
+	} {
+		examples := yamlExample.FindAllStringSubmatch(read(t, "manual/"+page+".md"), -1)
+		if len(examples) == 0 {
+			t.Errorf("%s has no configuration example", page)
+		}
+		for _, example := range examples {
+			text := exampleFile.ReplaceAllString(example[1], "${1}'"+secretFile+"'")
+			text = strings.ReplaceAll(text, "whsec_…", "whsec_"+base64.StdEncoding.EncodeToString([]byte(secret)))
+			if strings.Contains(text, "home: ") {
+				text += "region: {name: east, secret: " + secret + "}\n"
+			}
+			file := filepath.Join(t.TempDir(), "hawser.yml")
+			write(t, file, text)
+			if _, err := config.Load(config.Sources{Base: config.Dev(), File: file}); err != nil {
+				t.Errorf("%s: %v in\n%s", page, err, example[1])
+			}
+		}
+	}
+}
