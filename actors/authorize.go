@@ -10,9 +10,13 @@ import (
 // with a valid grant is allowed without asking either. If the command has a subscription token
 // instead, the token takes the place of the backend, unless its Permit says otherwise.
 func (c *Conn) requestDecision(e session.RequestDecision) {
-	q := ports.DecisionRequest{Tenant: c.tenant, Session: c.sessionID, User: e.User, Claims: e.Claims, Path: e.Path, Trace: e.Trace, Subscribe: e.Subscribe, Channel: e.Channel, Data: e.Data, Event: e.Event, Ops: e.Ops, Required: e.Required}
+	q := ports.DecisionRequest{ID: e.ID, Tenant: c.tenant, Session: c.sessionID, User: e.User, Claims: e.Claims, Path: e.Path, Trace: e.Trace, Subscribe: e.Subscribe, Channel: e.Channel, Data: e.Data, Event: e.Event, Ops: e.Ops, Required: e.Required}
 	if !e.Subscribe {
-		c.system.decidePublish(q, !e.Permitted, func(data []byte, err error) { c.send(session.Decided{Ticket: e.Ticket, Data: data, Err: err}) })
+		q.IsSubscriber = c.findHeld(e.Channel) >= 0
+		c.decidePublish(q, !e.Permitted, func(d session.Decided) {
+			d.Ticket = e.Ticket
+			c.send(d)
+		})
 		return
 	}
 	authorized := func(d session.Decided) {
@@ -30,8 +34,8 @@ func (c *Conn) requestDecision(e session.RequestDecision) {
 			if user := verified.Permit.User; user != "" && user != q.User {
 				asMember.User, asMember.Claims = user, nil
 			}
-			c.system.decider.Decide(asMember, func(_ []byte, err error) {
-				verified.Err = err
+			c.askBackend(asMember, func(d session.Decided) {
+				verified.Err = d.Err
 				authorized(verified)
 			})
 		})
@@ -44,7 +48,7 @@ func (c *Conn) requestDecision(e session.RequestDecision) {
 	case e.GrantOnly:
 		c.send(session.Decided{Ticket: e.Ticket, Err: errInvalidGrant})
 	default:
-		c.system.decider.Decide(q, func(_ []byte, err error) { authorized(session.Decided{Err: err}) })
+		c.askBackend(q, authorized)
 	}
 }
 

@@ -10,6 +10,9 @@ import (
 // startRPC sends an RPC to the router. If no route matches the method, the RPC is sent to
 // the broker instead.
 func (c *Conn) startRPC(e session.Request) {
+	if c.callProxy(e) {
+		return
+	}
 	s := c.system
 	if s.router != nil && s.router.Call(ports.Call{Conn: c, ID: e.ID, Tenant: c.tenant, Session: c.sessionID, User: c.user,
 		Method: e.Method, Path: e.Path, Trace: e.Trace, Claims: s.private.claims(c), Data: e.Data, Stream: int(e.Stream),

@@ -52,12 +52,21 @@ func (c *Conn) authenticate(e session.Authenticate) {
 	done := func(id ports.Identity, err error) {
 		c.finishLogin(e, changes, session.Verified{Identity: id, Err: err}, nil)
 	}
+	intro := c.introduce(e)
+	if header := c.credentialHeader(e); header != "" && !intro.Identifies {
+		c.authenticateByCredential(e, changes, c.newLoginRequest(e, intro), header)
+		return
+	}
+	if intro.Identifies || intro.Renews {
+		c.authenticateByProxy(e, changes, intro)
+		return
+	}
 	hook := s.connectHookOf(c.tenant)
 	if hook == ports.ConnectHookOff && !s.isFiltered(ports.FilterConnect, "") {
 		c.verify(e.Token, done)
 		return
 	}
-	login := ports.LoginRequest{Tenant: c.tenant, Handshake: c.session.Handshake(), ClientName: e.ClientName, ClientVersion: e.ClientVersion, Trace: e.Trace, Refresh: e.Refresh}
+	login := c.newLoginRequest(e, intro)
 	identify := func() {
 		s.requestApproval(login, "", func(id ports.Identity, epoch uint64, err error) {
 			c.finishLogin(e, changes, session.Verified{Identity: id, Epoch: epoch, Err: err}, &login)
@@ -87,6 +96,11 @@ func (c *Conn) authenticate(e session.Authenticate) {
 			c.finishLogin(e, changes, session.Verified{Identity: id, Epoch: epoch, Err: err}, nil)
 		})
 	})
+}
+
+func (c *Conn) newLoginRequest(e session.Authenticate, intro ports.Introduction) ports.LoginRequest {
+	return ports.LoginRequest{Tenant: c.tenant, Handshake: c.session.Handshake(), Greeting: intro.Greeting,
+		ClientName: e.ClientName, ClientVersion: e.ClientVersion, Trace: e.Trace, Refresh: e.Refresh}
 }
 
 // finishLogin sends the result of authenticate to c's actor, unless the settings have changed since the
@@ -155,7 +169,10 @@ func (c *Conn) assignSession(e session.Open, state ports.ResumeState) {
 		resumed = s.directory.reserve(c, state.Stale)
 	}
 	if !resumed {
-		c.sessionID, c.generation, state.Node = s.newSessionID(c.tenant), 1, ""
+		c.sessionID, c.generation, state.Node = e.SessionID, 1, ""
+		if c.sessionID == "" {
+			c.sessionID = s.newSessionID(c.tenant)
+		}
 	}
 	if c.needsLogin(e) {
 		e.Epoch = cmp.Or(e.Epoch, s.logins.invalidations.epoch())

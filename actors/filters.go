@@ -53,20 +53,21 @@ func (s *System) approveLogin(l ports.LoginRequest, done func(ports.Identity, er
 
 // decidePublish runs the filters and then the publish hook, so that the backend receives only the
 // data that the filters have passed.
-func (s *System) decidePublish(q ports.DecisionRequest, needsHook bool, done func([]byte, error)) {
+func (c *Conn) decidePublish(q ports.DecisionRequest, needsHook bool, done func(session.Decided)) {
+	s := c.system
 	decide := func(filtered []byte, err error) {
 		if err != nil || !needsHook {
-			done(filtered, err)
+			done(session.Decided{Data: filtered, Err: err})
 			return
 		}
 		if filtered != nil {
 			q.Data = filtered
 		}
-		s.decider.Decide(q, func(data []byte, err error) {
-			if data == nil {
-				data = filtered
+		c.askBackend(q, func(d session.Decided) {
+			if d.Data == nil {
+				d.Data = filtered
 			}
-			done(data, err)
+			done(d)
 		})
 	}
 	if s.isFiltered(ports.FilterPublish, q.Channel) {

@@ -174,7 +174,8 @@ func exportLogin(r *carriedv1.Connection, l *login, now time.Time) {
 	}
 	id := l.identity
 	r.Login = &carriedv1.Login{Handshake: l.request.Export(), ClientName: l.request.ClientName, ClientVersion: l.request.ClientVersion,
-		User: id.User, ExpiresUnixMs: id.Expires.UnixMilli(), Subscribe: id.Subscribe, Channels: id.Channels, PrivateClaims: id.Private}
+		User: id.User, ExpiresUnixMs: id.Expires.UnixMilli(), Subscribe: id.Subscribe, Channels: id.Channels, PrivateClaims: id.Private,
+		Data: l.request.Data, ClientHeader: l.request.ClientHeader, ByProxy: l.request.ByProxy}
 	if l.renewing {
 		r.DueUnixMs = now.UnixMilli()
 	}

@@ -254,10 +254,12 @@ func (c *Conn) importMove(m *carriedv1.PendingMove) {
 
 func (c *Conn) importExpiry(r *carriedv1.Connection) {
 	s := c.system
-	if l := r.Login; l != nil && s.connectHookOf(c.tenant) != ports.ConnectHookOff {
+	if l := r.Login; l != nil && (l.ByProxy && c.proxy() != nil || !l.ByProxy && s.connectHookOf(c.tenant) != ports.ConnectHookOff) {
 		s.logins.add(c, &login{
-			request:  ports.LoginRequest{Tenant: c.tenant, Handshake: session.ImportHandshake(l.Handshake, c.session.Group()), ClientName: l.ClientName, ClientVersion: l.ClientVersion, Renewal: true},
-			identity: ports.Identity{User: l.User, Expires: time.UnixMilli(l.ExpiresUnixMs), Subscribe: l.Subscribe, Channels: l.Channels, Private: l.PrivateClaims}})
+			request: ports.LoginRequest{Tenant: c.tenant, Handshake: session.ImportHandshake(l.Handshake, c.session.Group()), ClientName: l.ClientName, ClientVersion: l.ClientVersion, Renewal: true,
+				Greeting: ports.Greeting{Data: l.Data, ClientHeader: l.ClientHeader}, ByProxy: l.ByProxy},
+			identity: ports.Identity{User: l.User, Expires: time.UnixMilli(l.ExpiresUnixMs), Subscribe: l.Subscribe, Channels: l.Channels, Private: l.PrivateClaims,
+				Publish: r.Session.Publish, Claims: r.Session.PublicClaims}})
 	}
 	if r.DueUnixMs != 0 { // round to the nearest second, so that repeated handovers do not extend a token
 		c.expires.Store(uint32(min(max((s.clockMillisAt(r.DueUnixMs)+500)/1000, 1), math.MaxUint32)))

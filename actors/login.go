@@ -154,6 +154,10 @@ func (c *Conn) renewLogin(l *login) {
 	s, request, before := c.system, l.request, l.identity
 	l.epoch = s.logins.invalidations.epoch()
 	l.attempts++
+	if request.ByProxy {
+		c.renewByProxy(request, before)
+		return
+	}
 	var channels []string
 	for _, channel := range c.heldChannels() {
 		if rule, _ := s.config.tenantRule(c.tenant, channel); rule.Subscribe == channelrule.ByApp && !slices.Contains(before.Channels, channel) && !c.session.IsGrantedByToken(channel) {
@@ -167,16 +171,16 @@ func (c *Conn) renewLogin(l *login) {
 		}
 		var missing atomic.Int64
 		missing.Store(int64(len(channels) + 1))
-		approve := func(_ []byte, err error) {
-			if err == nil && missing.Add(-1) == 0 {
+		approve := func(d session.Decided) {
+			if d.Err == nil && missing.Add(-1) == 0 {
 				c.send(renewed{identity: id})
 			}
 		}
 		for _, channel := range channels {
 			decision.Channel, decision.Claims = channel, id.Claims
-			s.decider.Decide(decision, approve)
+			c.askBackend(decision, approve)
 		}
-		approve(nil, nil)
+		approve(session.Decided{})
 	})
 }
 

@@ -172,6 +172,8 @@ type Decider interface {
 type LoginRequest struct {
 	Tenant string
 	Handshake
+	Greeting
+	ByProxy                   bool // true if Proxy.Renew renews the login
 	ClientName, ClientVersion string
 	Trace                     string   // the client's traceparent, if any
 	Refresh                   bool     // true if a connected client has sent a new token
@@ -182,6 +184,8 @@ type LoginRequest struct {
 
 // DecisionRequest describes a client command that the backend must authorize.
 type DecisionRequest struct {
+	ID                    uint32 // the id of the client's command; 0 if the node repeats an earlier request
+	IsSubscriber          bool   // true if the session is subscribed to the channel
 	Tenant, Session, User string
 	Claims                []byte // the user's public claims
 	Path                  string // copied from Handshake.Path

@@ -39,7 +39,7 @@ func (s *Session) requestDecision(q pendingDecision, out []Effect) []Effect {
 	s.attempts++
 	q.ticket = s.attempts
 	s.transient.decisions = append(s.transient.decisions, q)
-	return append(out, RequestDecision{Ticket: q.ticket, Subscribe: q.subscribe != nil, Channel: q.channel, User: s.user, Claims: s.publicClaims(), Path: s.path(), Trace: q.publish.Trace, Data: q.publish.hookData(), Event: q.publish.Event,
+	return append(out, RequestDecision{ID: q.id, Ticket: q.ticket, Subscribe: q.subscribe != nil, Channel: q.channel, User: s.user, Claims: s.publicClaims(), Path: s.path(), Trace: q.publish.Trace, Data: q.publish.hookData(), Event: q.publish.Event,
 		Ops: q.update.GetOps(), Grant: q.subscribe.GetGrant(), Token: q.subscribe.GetToken(), GrantOnly: !q.byApp, Permitted: q.permitted, ByLogin: s.byLogin, Required: q.publish.Destination == channelrule.ToHook})
 }
 
@@ -102,6 +102,9 @@ func (s *Session) applyDecision(q pendingDecision, out []Effect) []Effect {
 	if q.subscribe == nil {
 		if data := q.decision.Data; data != nil {
 			q.publish.setData(data)
+		}
+		if q.decision.Tags != nil {
+			q.publish.Tags = q.decision.Tags
 		}
 		if q.publish.Destination == channelrule.ToChannel { // neither a filter nor the hook can redact the free text in tracestate
 			parent, _ := trace.Split(q.publish.Trace)

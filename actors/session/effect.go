@@ -51,12 +51,14 @@ type (
 		Expires       time.Time
 		Issued        time.Time // copied from Identity.Issued
 		Epoch         uint64    // copied from Verified.Epoch
+		SessionID     string    // copied from Identity.SessionID
 	}
 	// SetExpiry changes the expiry time of the connection's token.
 	SetExpiry struct{ Expires time.Time }
 	// RequestDecision asks the backend to authorize a command. The result is a Decided
 	// event.
 	RequestDecision struct {
+		ID        uint32 // id of the client's command
 		Ticket    uint32
 		Subscribe bool // true for subscribe, false for publish
 		Channel   string

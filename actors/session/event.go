@@ -60,6 +60,8 @@ type (
 		ByToken bool
 		// Permit is the content of that token if a dialect has verified it, and nil otherwise.
 		Permit *Permit
+		// Tags, if not nil, replaces the tags of the client's publication.
+		Tags map[string]string
 	}
 	// Acquired is the result of Acquire.
 	Acquired struct {
@@ -171,6 +173,8 @@ type Identity struct {
 	// SignIn allows a refresh command to give an anonymous session its user. It has no
 	// effect on a connect command or on a session that already has a user.
 	SignIn bool
+	// SessionID, if not empty, is the id for a new session, which the backend has already been told.
+	SessionID string
 }
 
 // StatusError is an error that specifies the error reply for the client. Any other error in

@@ -22,6 +22,8 @@ type Endpoint interface {
 type Match struct {
 	Dialect ports.Dialect
 	Tenant  string
+	// Headers names the handshake headers that the dialect needs, in addition to those of the connect hook.
+	Headers []string
 	// Reject, if not nil, is sent directly after the handshake, and the connection is then
 	// closed. The Tenant field is ignored in that case.
 	Reject *ports.Farewell

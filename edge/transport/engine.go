@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
@@ -164,7 +165,11 @@ func (e *core) route(head []byte, in *admission.Entry) (admission.Request, *admi
 // pass to the backend.
 func (e *core) negotiate(r *admission.Request) {
 	r.Deflate = e.config.Compression && r.Protocol != codec.Typed && message.OffersDeflate(r.HTTP.Header)
-	r.Header = admission.SelectHeaders(r.HTTP, e.admission.PassHeaders(r.Tenant))
+	if forHook := admission.SelectHeaders(r.HTTP, e.admission.PassHeaders(r.Tenant)); r.Header == nil {
+		r.Header = forHook
+	} else { // the dialect has selected headers too
+		maps.Copy(r.Header, forHook)
+	}
 }
 
 // upgrade negotiates the connection's options and returns the 101 response.

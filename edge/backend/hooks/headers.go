@@ -24,8 +24,6 @@ const MaxHeaders = 16
 // CheckHeader returns an error if a name cannot be listed in Config.Headers.
 func CheckHeader(name string) error {
 	switch canonical := http.CanonicalHeaderKey(name); {
-	case canonical == "Authorization":
-		return errors.New("must not include Authorization, because the node verifies the token in that header itself and sends the user ID to the backend")
 	case strings.HasPrefix(canonical, "Hw-"):
 		return errors.New("must not include headers that start with Hw-, because the node sets those headers and a client could forge them")
 	case !isHeaderName(name):
@@ -49,6 +47,17 @@ func listHeaders(all map[string]string, configured []string) (list []*appv1.Conn
 			continue
 		}
 		list = append(list, &appv1.ConnectHook_Header{Name: name, Value: strings.ToValidUTF8(all[name], "\uFFFD")})
+	}
+	return list
+}
+
+// listClientHeaders returns the configured headers from a connect command. The keys of the map are
+// in canonical form.
+func listClientHeaders(all map[string]string, configured []string) (list []*appv1.ConnectHook_Header) {
+	for _, name := range configured {
+		if value, ok := all[http.CanonicalHeaderKey(name)]; ok {
+			list = append(list, &appv1.ConnectHook_Header{Name: name, Value: value})
+		}
 	}
 	return list
 }

@@ -23,7 +23,8 @@ func LoginMessage(l ports.LoginRequest, headers []string) proto.Message {
 		return &appv1.RefreshHook{Tenant: l.Tenant, User: token.User, Claims: token.Claims, AppClaims: token.Private}
 	}
 	return &appv1.ConnectHook{Tenant: l.Tenant, User: token.User, Claims: token.Claims, AppClaims: token.Private,
-		Remote: l.Remote, ClientName: l.ClientName, ClientVersion: l.ClientVersion, Headers: listHeaders(l.Header, headers), Path: l.Path}
+		Remote: l.Remote, ClientName: l.ClientName, ClientVersion: l.ClientVersion, Headers: listHeaders(l.Header, headers), Path: l.Path,
+		Data: l.Data, ClientHeaders: listClientHeaders(l.ClientHeader, headers)}
 }
 
 // CommandMessage returns the SubscribeHook or PublishHook for a command.

@@ -38,6 +38,7 @@ func requesterAt(remote string) requester {
 type request struct {
 	hook      string
 	message   proto.Message
+	post      *Post // set by Client.Send
 	trace     string
 	tenant    string
 	requester requester

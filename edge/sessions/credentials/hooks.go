@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -22,6 +23,8 @@ const (
 var (
 	_ ports.Decider = (*Store)(nil)
 	_ ports.Tenants = (*Store)(nil)
+
+	_ ports.CredentialHeaders = (*Store)(nil)
 )
 
 var errNoHook = status.Temporary(status.Unavailable, "no hook is configured to authorize this request")
@@ -181,13 +184,27 @@ func (s *Store) Connect(l ports.LoginRequest, done func(ports.Identity, error)) 
 		done(ports.Identity{}, errNoHook)
 		return
 	}
-	headers := h.Base.Headers
-	if e.hooks != nil {
-		headers = e.hooks.settings.Headers
-	}
+	headers := h.headersOf(e)
 	l.Header = maps.Clone(l.Header)
 	maps.DeleteFunc(l.Header, func(name, _ string) bool { return !slices.Contains(headers, name) })
 	client.Connect(l, done)
+}
+
+func (h *Hooks) headersOf(e *entry) []string {
+	if e.hooks != nil {
+		return e.hooks.settings.Headers
+	}
+	return h.Base.Headers
+}
+
+// CredentialHeader implements ports.CredentialHeaders.
+func (s *Store) CredentialHeader(tenant string) string {
+	for _, name := range s.hooks.Load().headersOf(s.find(tenant)) {
+		if strings.EqualFold(name, "Authorization") {
+			return name
+		}
+	}
+	return ""
 }
 
 // Decide implements ports.Decider.

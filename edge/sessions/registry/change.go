@@ -85,6 +85,10 @@ func (r *Registry) handleChange(ask *clusterv1.ChangeAsk) *clusterv1.ChangeAnswe
 	if at := ask.GetRevokeTokensMs(); at != 0 {
 		return &clusterv1.ChangeAnswer{Sessions: uint32(r.Access.RevokeTokens(ask.GetTenant(), ask.GetUser(), at)), TokensRevoked: true}
 	}
+	if code := ask.GetCloseCode(); code != 0 {
+		sessions := r.System.ExplainClose(ask.GetTenant(), ask.GetUser(), ask.GetSession(), ports.Farewell{Code: uint16(code), Reason: ask.GetCloseReason()})
+		return &clusterv1.ChangeAnswer{Sessions: uint32(sessions)}
+	}
 	change := actors.Change{Tenant: ask.GetTenant(), User: ask.GetUser(), Session: ask.GetSession(), Subscribe: ask.GetSubscribe(), Unsubscribe: ask.GetUnsubscribe(), Data: ask.GetData()}
 	if ask.GetKickMembers() {
 		r.System.KickMembers(ask.GetTenant(), ask.GetUser(), cause.Kicked)

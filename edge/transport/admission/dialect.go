@@ -50,7 +50,8 @@ func (a *Admission) checkDialect(r *http.Request, m protocols.Match) (Request, *
 	if refusal := a.checkOrigin(r, m.Tenant); refusal != nil {
 		return Request{HTTP: r}, refusal
 	}
-	return Request{HTTP: r, Tenant: m.Tenant, Protocol: m.Dialect.Protocol(), ViaProxy: ViaProxy(r), Token: Bearer(r.Header.Get("Authorization"))}, nil
+	return Request{HTTP: r, Tenant: m.Tenant, Protocol: m.Dialect.Protocol(), ViaProxy: ViaProxy(r), Token: Bearer(r.Header.Get("Authorization")),
+		Header: SelectHeaders(r, m.Headers)}, nil
 }
 
 // dialectRefusal returns the handshake to accept and the frames that then report the refusal in

@@ -50,7 +50,12 @@ type ConnectHook struct {
 	// the tenant.
 	Path string `protobuf:"bytes,8,opt,name=path,proto3" json:"path,omitempty"`
 	// The claims that auth.app_claims selects, as a JSON object.
-	AppClaims     []byte `protobuf:"bytes,9,opt,name=app_claims,json=appClaims,proto3" json:"app_claims,omitempty"`
+	AppClaims []byte `protobuf:"bytes,9,opt,name=app_claims,json=appClaims,proto3" json:"app_claims,omitempty"`
+	// The data of a Centrifugo client's connect command.
+	Data []byte `protobuf:"bytes,20,opt,name=data,proto3" json:"data,omitempty"`
+	// The headers in a Centrifugo client's connect command that hooks.headers
+	// selects. The client chooses them, and no reverse proxy can check them.
+	ClientHeaders []*ConnectHook_Header `protobuf:"bytes,21,rep,name=client_headers,json=clientHeaders,proto3" json:"client_headers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -144,6 +149,20 @@ func (x *ConnectHook) GetPath() string {
 func (x *ConnectHook) GetAppClaims() []byte {
 	if x != nil {
 		return x.AppClaims
+	}
+	return nil
+}
+
+func (x *ConnectHook) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+func (x *ConnectHook) GetClientHeaders() []*ConnectHook_Header {
+	if x != nil {
+		return x.ClientHeaders
 	}
 	return nil
 }
@@ -902,7 +921,7 @@ var File_app_v1_hooks_proto protoreflect.FileDescriptor
 
 const file_app_v1_hooks_proto_rawDesc = "" +
 	"\n" +
-	"\x12app/v1/hooks.proto\x12\rhawser.app.v1\x1a\x16client/v1/client.proto\"\xd5\x02\n" +
+	"\x12app/v1/hooks.proto\x12\rhawser.app.v1\x1a\x16client/v1/client.proto\"\xb3\x03\n" +
 	"\vConnectHook\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x16\n" +
@@ -914,7 +933,9 @@ const file_app_v1_hooks_proto_rawDesc = "" +
 	"\aheaders\x18\a \x03(\v2!.hawser.app.v1.ConnectHook.HeaderR\aheaders\x12\x12\n" +
 	"\x04path\x18\b \x01(\tR\x04path\x12\x1d\n" +
 	"\n" +
-	"app_claims\x18\t \x01(\fR\tappClaims\x1a2\n" +
+	"app_claims\x18\t \x01(\fR\tappClaims\x12\x12\n" +
+	"\x04data\x18\x14 \x01(\fR\x04data\x12H\n" +
+	"\x0eclient_headers\x18\x15 \x03(\v2!.hawser.app.v1.ConnectHook.HeaderR\rclientHeaders\x1a2\n" +
 	"\x06Header\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\"p\n" +
@@ -1010,26 +1031,27 @@ var file_app_v1_hooks_proto_goTypes = []any{
 }
 var file_app_v1_hooks_proto_depIdxs = []int32{
 	9,  // 0: hawser.app.v1.ConnectHook.headers:type_name -> hawser.app.v1.ConnectHook.Header
-	10, // 1: hawser.app.v1.ConnectDecision.error:type_name -> hawser.client.v1.Error
-	10, // 2: hawser.app.v1.SubscribeDecision.error:type_name -> hawser.client.v1.Error
-	11, // 3: hawser.app.v1.PublishHook.ops:type_name -> hawser.client.v1.Operation
-	10, // 4: hawser.app.v1.PublishDecision.error:type_name -> hawser.client.v1.Error
-	10, // 5: hawser.app.v1.RpcAnswer.error:type_name -> hawser.client.v1.Error
-	0,  // 6: hawser.app.v1.Hooks.Connect:input_type -> hawser.app.v1.ConnectHook
-	1,  // 7: hawser.app.v1.Hooks.Refresh:input_type -> hawser.app.v1.RefreshHook
-	3,  // 8: hawser.app.v1.Hooks.Subscribe:input_type -> hawser.app.v1.SubscribeHook
-	5,  // 9: hawser.app.v1.Hooks.Publish:input_type -> hawser.app.v1.PublishHook
-	7,  // 10: hawser.app.v1.Hooks.Rpc:input_type -> hawser.app.v1.RpcHook
-	2,  // 11: hawser.app.v1.Hooks.Connect:output_type -> hawser.app.v1.ConnectDecision
-	2,  // 12: hawser.app.v1.Hooks.Refresh:output_type -> hawser.app.v1.ConnectDecision
-	4,  // 13: hawser.app.v1.Hooks.Subscribe:output_type -> hawser.app.v1.SubscribeDecision
-	6,  // 14: hawser.app.v1.Hooks.Publish:output_type -> hawser.app.v1.PublishDecision
-	8,  // 15: hawser.app.v1.Hooks.Rpc:output_type -> hawser.app.v1.RpcAnswer
-	11, // [11:16] is the sub-list for method output_type
-	6,  // [6:11] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	9,  // 1: hawser.app.v1.ConnectHook.client_headers:type_name -> hawser.app.v1.ConnectHook.Header
+	10, // 2: hawser.app.v1.ConnectDecision.error:type_name -> hawser.client.v1.Error
+	10, // 3: hawser.app.v1.SubscribeDecision.error:type_name -> hawser.client.v1.Error
+	11, // 4: hawser.app.v1.PublishHook.ops:type_name -> hawser.client.v1.Operation
+	10, // 5: hawser.app.v1.PublishDecision.error:type_name -> hawser.client.v1.Error
+	10, // 6: hawser.app.v1.RpcAnswer.error:type_name -> hawser.client.v1.Error
+	0,  // 7: hawser.app.v1.Hooks.Connect:input_type -> hawser.app.v1.ConnectHook
+	1,  // 8: hawser.app.v1.Hooks.Refresh:input_type -> hawser.app.v1.RefreshHook
+	3,  // 9: hawser.app.v1.Hooks.Subscribe:input_type -> hawser.app.v1.SubscribeHook
+	5,  // 10: hawser.app.v1.Hooks.Publish:input_type -> hawser.app.v1.PublishHook
+	7,  // 11: hawser.app.v1.Hooks.Rpc:input_type -> hawser.app.v1.RpcHook
+	2,  // 12: hawser.app.v1.Hooks.Connect:output_type -> hawser.app.v1.ConnectDecision
+	2,  // 13: hawser.app.v1.Hooks.Refresh:output_type -> hawser.app.v1.ConnectDecision
+	4,  // 14: hawser.app.v1.Hooks.Subscribe:output_type -> hawser.app.v1.SubscribeDecision
+	6,  // 15: hawser.app.v1.Hooks.Publish:output_type -> hawser.app.v1.PublishDecision
+	8,  // 16: hawser.app.v1.Hooks.Rpc:output_type -> hawser.app.v1.RpcAnswer
+	12, // [12:17] is the sub-list for method output_type
+	7,  // [7:12] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_app_v1_hooks_proto_init() }

@@ -544,8 +544,11 @@ type ChangeAsk struct {
 	// If not 0, the user's tokens from before this time in Unix milliseconds are revoked. The request
 	// then also shortens the expiry, which is all that a node of an earlier release can do.
 	RevokeTokensMs int64 `protobuf:"varint,12,opt,name=revoke_tokens_ms,json=revokeTokensMs,proto3" json:"revoke_tokens_ms,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// If not 0, Centrifugo clients receive this code and reason with the disconnect that follows.
+	CloseCode     uint32 `protobuf:"varint,13,opt,name=close_code,json=closeCode,proto3" json:"close_code,omitempty"`
+	CloseReason   string `protobuf:"bytes,14,opt,name=close_reason,json=closeReason,proto3" json:"close_reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ChangeAsk) Reset() {
@@ -660,6 +663,20 @@ func (x *ChangeAsk) GetRevokeTokensMs() int64 {
 		return x.RevokeTokensMs
 	}
 	return 0
+}
+
+func (x *ChangeAsk) GetCloseCode() uint32 {
+	if x != nil {
+		return x.CloseCode
+	}
+	return 0
+}
+
+func (x *ChangeAsk) GetCloseReason() string {
+	if x != nil {
+		return x.CloseReason
+	}
+	return ""
 }
 
 // ChangeAnswer reports how many sessions were changed and which changes were rejected. Since
@@ -1141,7 +1158,7 @@ const file_cluster_v1_inquiry_proto_rawDesc = "" +
 	"\aChannel\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12 \n" +
 	"\vsubscribers\x18\x02 \x01(\rR\vsubscribersB\x0e\n" +
-	"\f_connections\"\xfb\x02\n" +
+	"\f_connections\"\xbd\x03\n" +
 	"\tChangeAsk\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x18\n" +
@@ -1156,7 +1173,10 @@ const file_cluster_v1_inquiry_proto_rawDesc = "" +
 	"\x04data\x18\n" +
 	" \x01(\fR\x04data\x12!\n" +
 	"\fkick_members\x18\v \x01(\bR\vkickMembers\x12(\n" +
-	"\x10revoke_tokens_ms\x18\f \x01(\x03R\x0erevokeTokensMs\"\xa2\x02\n" +
+	"\x10revoke_tokens_ms\x18\f \x01(\x03R\x0erevokeTokensMs\x12\x1d\n" +
+	"\n" +
+	"close_code\x18\r \x01(\rR\tcloseCode\x12!\n" +
+	"\fclose_reason\x18\x0e \x01(\tR\vcloseReason\"\xa2\x02\n" +
 	"\fChangeAnswer\x12\x1a\n" +
 	"\bsessions\x18\x01 \x01(\rR\bsessions\x12C\n" +
 	"\brefusals\x18\x02 \x03(\v2'.hawser.cluster.v1.ChangeAnswer.RefusalR\brefusals\x12%\n" +

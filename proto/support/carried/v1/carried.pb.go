@@ -1141,6 +1141,11 @@ type Login struct {
 	Subscribe     []string               `protobuf:"bytes,6,rep,name=subscribe" json:"subscribe,omitempty"`
 	Channels      []string               `protobuf:"bytes,7,rep,name=channels" json:"channels,omitempty"`
 	PrivateClaims []byte                 `protobuf:"bytes,8,opt,name=private_claims,json=privateClaims" json:"private_claims,omitempty"`
+	// The values of ports.Greeting.
+	Data         []byte            `protobuf:"bytes,20,opt,name=data" json:"data,omitempty"`
+	ClientHeader map[string]string `protobuf:"bytes,21,rep,name=client_header,json=clientHeader" json:"client_header,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The connection's dialect renews the login, instead of the connect hook.
+	ByProxy       bool `protobuf:"varint,22,opt,name=by_proxy,json=byProxy" json:"by_proxy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1229,6 +1234,27 @@ func (x *Login) GetPrivateClaims() []byte {
 		return x.PrivateClaims
 	}
 	return nil
+}
+
+func (x *Login) GetData() []byte {
+	if x != nil {
+		return x.Data
+	}
+	return nil
+}
+
+func (x *Login) GetClientHeader() map[string]string {
+	if x != nil {
+		return x.ClientHeader
+	}
+	return nil
+}
+
+func (x *Login) GetByProxy() bool {
+	if x != nil {
+		return x.ByProxy
+	}
+	return false
 }
 
 // Handshake holds values from the client's HTTP request.
@@ -1948,7 +1974,7 @@ const file_support_carried_v1_carried_proto_rawDesc = "" +
 	"\vKIND_FENCED\x10\x02\x12\r\n" +
 	"\tKIND_MOVE\x10\x03\x12\x0f\n" +
 	"\vKIND_INVITE\x10\x04\x12\x16\n" +
-	"\x12KIND_SOCKET_CLOSED\x10\x05\"\xa8\x02\n" +
+	"\x12KIND_SOCKET_CLOSED\x10\x05\"\xe9\x03\n" +
 	"\x05Login\x12:\n" +
 	"\thandshake\x18\x01 \x01(\v2\x1c.hawser.carried.v1.HandshakeR\thandshake\x12\x1f\n" +
 	"\vclient_name\x18\x02 \x01(\tR\n" +
@@ -1958,7 +1984,13 @@ const file_support_carried_v1_carried_proto_rawDesc = "" +
 	"\x0fexpires_unix_ms\x18\x05 \x01(\x03R\rexpiresUnixMs\x12\x1c\n" +
 	"\tsubscribe\x18\x06 \x03(\tR\tsubscribe\x12\x1a\n" +
 	"\bchannels\x18\a \x03(\tR\bchannels\x12%\n" +
-	"\x0eprivate_claims\x18\b \x01(\fR\rprivateClaims\"\xca\x01\n" +
+	"\x0eprivate_claims\x18\b \x01(\fR\rprivateClaims\x12\x12\n" +
+	"\x04data\x18\x14 \x01(\fR\x04data\x12O\n" +
+	"\rclient_header\x18\x15 \x03(\v2*.hawser.carried.v1.Login.ClientHeaderEntryR\fclientHeader\x12\x19\n" +
+	"\bby_proxy\x18\x16 \x01(\bR\abyProxy\x1a?\n" +
+	"\x11ClientHeaderEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xca\x01\n" +
 	"\tHandshake\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x16\n" +
 	"\x06remote\x18\x02 \x01(\tR\x06remote\x12@\n" +
@@ -2055,7 +2087,7 @@ func file_support_carried_v1_carried_proto_rawDescGZIP() []byte {
 }
 
 var file_support_carried_v1_carried_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_support_carried_v1_carried_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_support_carried_v1_carried_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_support_carried_v1_carried_proto_goTypes = []any{
 	(Event_Kind)(0),          // 0: hawser.carried.v1.Event.Kind
 	(Session_Phase)(0),       // 1: hawser.carried.v1.Session.Phase
@@ -2076,12 +2108,13 @@ var file_support_carried_v1_carried_proto_goTypes = []any{
 	(*Reservation)(nil),      // 16: hawser.carried.v1.Reservation
 	(*Subscription)(nil),     // 17: hawser.carried.v1.Subscription
 	(*Permit)(nil),           // 18: hawser.carried.v1.Permit
-	nil,                      // 19: hawser.carried.v1.Handshake.HeaderEntry
-	(*v1.Move)(nil),          // 20: hawser.client.v1.Move
-	(*v1.ClientMessage)(nil), // 21: hawser.client.v1.ClientMessage
-	(*v1.ServerMessage)(nil), // 22: hawser.client.v1.ServerMessage
-	(*v1.Position)(nil),      // 23: hawser.client.v1.Position
-	(*v1.Condition)(nil),     // 24: hawser.client.v1.Condition
+	nil,                      // 19: hawser.carried.v1.Login.ClientHeaderEntry
+	nil,                      // 20: hawser.carried.v1.Handshake.HeaderEntry
+	(*v1.Move)(nil),          // 21: hawser.client.v1.Move
+	(*v1.ClientMessage)(nil), // 22: hawser.client.v1.ClientMessage
+	(*v1.ServerMessage)(nil), // 23: hawser.client.v1.ServerMessage
+	(*v1.Position)(nil),      // 24: hawser.client.v1.Position
+	(*v1.Condition)(nil),     // 25: hawser.client.v1.Condition
 }
 var file_support_carried_v1_carried_proto_depIdxs = []int32{
 	4,  // 0: hawser.carried.v1.State.frames:type_name -> hawser.carried.v1.Frame
@@ -2095,26 +2128,27 @@ var file_support_carried_v1_carried_proto_depIdxs = []int32{
 	11, // 8: hawser.carried.v1.Connection.move:type_name -> hawser.carried.v1.PendingMove
 	10, // 9: hawser.carried.v1.Connection.outbox:type_name -> hawser.carried.v1.Outbox
 	12, // 10: hawser.carried.v1.Connection.events:type_name -> hawser.carried.v1.Event
-	20, // 11: hawser.carried.v1.PendingMove.move:type_name -> hawser.client.v1.Move
+	21, // 11: hawser.carried.v1.PendingMove.move:type_name -> hawser.client.v1.Move
 	0,  // 12: hawser.carried.v1.Event.kind:type_name -> hawser.carried.v1.Event.Kind
-	20, // 13: hawser.carried.v1.Event.move:type_name -> hawser.client.v1.Move
+	21, // 13: hawser.carried.v1.Event.move:type_name -> hawser.client.v1.Move
 	14, // 14: hawser.carried.v1.Login.handshake:type_name -> hawser.carried.v1.Handshake
-	19, // 15: hawser.carried.v1.Handshake.header:type_name -> hawser.carried.v1.Handshake.HeaderEntry
-	1,  // 16: hawser.carried.v1.Session.phase:type_name -> hawser.carried.v1.Session.Phase
-	17, // 17: hawser.carried.v1.Session.subscriptions:type_name -> hawser.carried.v1.Subscription
-	14, // 18: hawser.carried.v1.Session.handshake:type_name -> hawser.carried.v1.Handshake
-	16, // 19: hawser.carried.v1.Session.reservation:type_name -> hawser.carried.v1.Reservation
-	21, // 20: hawser.carried.v1.Session.commands:type_name -> hawser.client.v1.ClientMessage
-	22, // 21: hawser.carried.v1.Session.failures:type_name -> hawser.client.v1.ServerMessage
-	2,  // 22: hawser.carried.v1.Subscription.stage:type_name -> hawser.carried.v1.Subscription.Stage
-	23, // 23: hawser.carried.v1.Subscription.since:type_name -> hawser.client.v1.Position
-	24, // 24: hawser.carried.v1.Subscription.filter:type_name -> hawser.client.v1.Condition
-	18, // 25: hawser.carried.v1.Subscription.permit:type_name -> hawser.carried.v1.Permit
-	26, // [26:26] is the sub-list for method output_type
-	26, // [26:26] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	19, // 15: hawser.carried.v1.Login.client_header:type_name -> hawser.carried.v1.Login.ClientHeaderEntry
+	20, // 16: hawser.carried.v1.Handshake.header:type_name -> hawser.carried.v1.Handshake.HeaderEntry
+	1,  // 17: hawser.carried.v1.Session.phase:type_name -> hawser.carried.v1.Session.Phase
+	17, // 18: hawser.carried.v1.Session.subscriptions:type_name -> hawser.carried.v1.Subscription
+	14, // 19: hawser.carried.v1.Session.handshake:type_name -> hawser.carried.v1.Handshake
+	16, // 20: hawser.carried.v1.Session.reservation:type_name -> hawser.carried.v1.Reservation
+	22, // 21: hawser.carried.v1.Session.commands:type_name -> hawser.client.v1.ClientMessage
+	23, // 22: hawser.carried.v1.Session.failures:type_name -> hawser.client.v1.ServerMessage
+	2,  // 23: hawser.carried.v1.Subscription.stage:type_name -> hawser.carried.v1.Subscription.Stage
+	24, // 24: hawser.carried.v1.Subscription.since:type_name -> hawser.client.v1.Position
+	25, // 25: hawser.carried.v1.Subscription.filter:type_name -> hawser.client.v1.Condition
+	18, // 26: hawser.carried.v1.Subscription.permit:type_name -> hawser.carried.v1.Permit
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_support_carried_v1_carried_proto_init() }
@@ -2128,7 +2162,7 @@ func file_support_carried_v1_carried_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_support_carried_v1_carried_proto_rawDesc), len(file_support_carried_v1_carried_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,108 @@
+package hooks
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/names"
+	"hawser/proto/trace"
+)
+
+// Post is an HTTP request in the JSON format of another product. It is scheduled, timed and counted
+// like a hook request, but is never cached or approved during an outage.
+type Post struct {
+	Hook                  string // one of Names
+	Tenant, User, Session string
+	Remote                string // set for a client that has not been identified yet
+	Trace                 string
+	Header                http.Header
+	Body                  []byte
+	// Read interprets the response. It may also be called after the request has timed out.
+	Read func(status int, body []byte) (refused bool, err error)
+}
+
+// NewPoster returns a Client that is used only with Send. It posts to exactly cfg.URL.
+func NewPoster(cfg Config, r Recorder, report func(error)) (*Client, error) {
+	u, err := url.Parse(cfg.URL)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" {
+		return nil, fmt.Errorf("%s is not an HTTP URL", names.RedactURLs(cfg.URL))
+	}
+	cfg.URL = u.Scheme + "://" + u.Host
+	c, err := New(cfg, r, report)
+	if err == nil {
+		c.caller = &postCaller{observedClient{c.transport.Client()}, c.transport.Origin() + u.RequestURI()}
+	}
+	return c, err
+}
+
+// Send schedules p and calls done exactly once. The error is nil if p.Read has accepted a response,
+// even a refusal. Otherwise it is the error for the client.
+func (c *Client) Send(p Post, done func(error)) {
+	r := &request{hook: p.Hook, message: wrapperspb.Bytes(p.Body), post: &p, trace: p.Trace, tenant: p.Tenant, session: p.Session}
+	if r.requester = (requester{tenant: p.Tenant, user: p.User}); p.Remote != "" {
+		r.requester = requesterAt(p.Remote)
+	}
+	r.done = func(_ decision, err error) {
+		if _, refused := err.(denial); refused {
+			err = nil
+		}
+		done(err)
+	}
+	c.submit(r)
+}
+
+// postCaller sends a request's Post.
+type postCaller struct {
+	client observedClient
+	url    string
+}
+
+// call implements caller.
+func (p *postCaller) call(ctx context.Context, r *request) result {
+	x := &r.exchange
+	post, err := http.NewRequestWithContext(x.observe(ctx), http.MethodPost, p.url, bytes.NewReader(r.post.Body))
+	if err != nil {
+		return result{failure: &Failure{Invalid, err}}
+	}
+	post.Header = r.post.Header
+	post.Header.Set("Content-Type", "application/json")
+	trace.Inject(trace.CarrierOf(ctx), post.Header.Set)
+	if r.hook != "publish" && r.hook != "rpc" { // see httpCaller.call; these backends do not expect an action twice
+		post.Header["Idempotency-Key"] = []string{}
+	}
+	response, err := p.client.Do(post)
+	if err != nil {
+		return result{failure: x.classify(ctx, err)}
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes+1))
+	switch {
+	case err != nil:
+		return result{failure: x.classify(ctx, err)}
+	case len(body) > maxResponseBytes:
+		return result{failure: failInvalid(fmt.Errorf("the body is larger than %d bytes", maxResponseBytes))}
+	}
+	return r.readPosted(response.StatusCode, trimBody(body))
+}
+
+func (r *request) readPosted(status int, body []byte) result {
+	if name, found := findDuplicateMember(body); found {
+		return result{failure: failInvalid(fmt.Errorf("duplicate field %q", names.Clip(name)))}
+	}
+	switch refused, err := r.post.Read(status, body); {
+	case err != nil && isUnavailable(status):
+		return result{failure: &Failure{Unavailable, err}}
+	case err != nil:
+		return result{failure: failInvalid(err)}
+	case refused:
+		return result{decision: newDenial(r.hook, new(clientv1.Error))}
+	}
+	return result{decision: newDecision(r.hook)}
+}
