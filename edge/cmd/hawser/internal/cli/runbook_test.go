@@ -19,13 +19,16 @@ var (
 )
 
 // TestRunbookCommands parses every hawser command line in the runbook and in the operator's
-// procedures with the real commands.
+// procedures and reference pages with the real commands.
 func TestRunbookCommands(t *testing.T) {
 	testkit.SkipIfShort(t)
 	deploy := filepath.Join("..", "..", "..", "..", "..", "deploy")
 	pages, err := filepath.Glob(filepath.Join(deploy, "manual", "operate", "*.md"))
 	if err != nil {
 		t.Fatal(err)
+	}
+	for _, topic := range []string{"balancers", "cluster", "monitoring", "security", "storage", "tenants", "upgrades"} {
+		pages = append(pages, filepath.Join(deploy, "manual", "reference", topic+".md"))
 	}
 	found := 0
 	for _, page := range append(pages, filepath.Join(deploy, "RUNBOOK.md")) {
@@ -40,7 +43,7 @@ func TestRunbookCommands(t *testing.T) {
 			if words := hawserWords(line); words != nil {
 				found++
 				if err := parses(words, prose); err != nil {
-					t.Errorf("%s: %s: %v", filepath.Base(page), strings.TrimSpace(line), err)
+					t.Errorf("%s: %s: %v", page, strings.TrimSpace(line), err)
 				}
 			}
 		}
