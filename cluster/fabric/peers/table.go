@@ -104,6 +104,7 @@ type peer struct {
 	interrupted bool      // the route was closed, and the peer has not been linked since
 	excused     bool      // the peer fell silent while this node had a majority
 	unlinkedAt  time.Time // since when the peer is running but not linked, or zero
+	hasAccepted bool      // the peer has been accepting since unlinkedAt, and no loss has been scheduled for that
 	lossDue     time.Time // when to count a loss because the link is broken, or zero
 }
 

@@ -442,3 +442,23 @@ func TestDelayedPeer(t *testing.T) {
 		t.Errorf("long after the cut: got %v, want no delayed peer", got)
 	}
 }
+
+// TestBothEndsCountTheLoss varies the times of the heartbeats, so that one end can stop accepting before
+// the other end has found the link broken. It had confirmed publications until then.
+func TestBothEndsCountTheLoss(t *testing.T) {
+	missed := 0
+	for seed := range uint64(1000) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		m := newMesh(t, 3)
+		m.lateness = func() time.Duration { return time.Duration(r.IntN(8)) * step }
+		m.run(time.Duration(r.IntN(100)) * step)
+		m.cut[pair("n2", "n3")] = true
+		m.run(15 * time.Second)
+		if !slices.Equal(m.where(func(s State) bool { return s.Losses > 0 }), []string{"n2", "n3"}) {
+			missed++
+		}
+	}
+	if missed > 0 {
+		t.Errorf("with %d of 1,000 seeds, the loss was not counted by exactly the two ends", missed)
+	}
+}

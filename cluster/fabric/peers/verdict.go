@@ -155,7 +155,7 @@ func (t *Table) isRunning(p *peer, now time.Time) bool {
 // checkLink reports whether the link with a peer is broken, and records the risk and the losses.
 func (t *Table) checkLink(p *peer, now time.Time) (broken bool) {
 	if p.linked || p.id.isLegacy() || !t.isRunning(p, now) {
-		p.unlinkedAt = time.Time{}
+		p.unlinkedAt, p.hasAccepted = time.Time{}, false
 	} else if p.unlinkedAt.IsZero() {
 		p.unlinkedAt, t.changed = now, t.changed || p.everLinked && !t.around.IsClient && !p.last.IsClient
 	}
@@ -166,10 +166,13 @@ func (t *Table) checkLink(p *peer, now time.Time) (broken bool) {
 	}
 	broken = isUnlinked && now.Sub(p.unlinkedAt) >= wait
 	if isUnlinked && p.latest().canLose() {
+		p.hasAccepted = true
 		t.recordRisk(now)
 	}
 	// A loss is counted when it has ended, so that clients do not reconnect into it, or at intervals.
-	isLosing := broken && p.latest().canLose()
+	// The peer may have found the link broken first, and may already have stopped accepting.
+	isLosing := broken && p.hasAccepted
+	p.hasAccepted = p.hasAccepted && !broken
 	if !p.lossDue.IsZero() && (!isLosing || !now.Before(p.lossDue)) {
 		p.lossDue = time.Time{}
 		t.recordLoss(now)
