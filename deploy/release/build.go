@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"debug/buildinfo"
-	"encoding/json"
 	"fmt"
 	"io/fs"
 	"os"
@@ -14,6 +13,8 @@ import (
 	"runtime/debug"
 	"strings"
 	"time"
+
+	"hawser/edge/client/js"
 )
 
 type platform struct{ system, arch string } // GOOS and GOARCH values
@@ -34,7 +35,7 @@ type build struct {
 	platform
 	binary   []byte
 	info     *debug.BuildInfo
-	version  string    // such as v0.1.0, or "devel" outside a repository
+	version  string    // such as 0.4.0
 	revision string    // commit hash, or "" if unknown
 	time     time.Time // commit time, used as the timestamp of archived files
 	root     string    // repository root
@@ -102,10 +103,7 @@ func newBuild(root string, p platform, path string) (*build, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	b := &build{platform: p, binary: binary, info: info, version: info.Main.Version, root: root}
-	if !strings.HasPrefix(b.version, "v") {
-		b.version = "devel"
-	}
+	b := &build{platform: p, binary: binary, info: info, version: js.Version(), root: root}
 	built := platform{}
 	for _, s := range info.Settings {
 		switch s.Key {
@@ -134,19 +132,10 @@ func newBuild(root string, p platform, path string) (*build, error) {
 
 var tagged = regexp.MustCompile(`^v[0-9]+\.[0-9]+\.[0-9]+$`)
 
-// checkVersion returns an error if the release tag differs from the JavaScript SDK's
-// version. The two versions must match because every node serves the SDK as an npm package.
+// checkVersion returns an error if the commit has the tag of another release.
 func (b *build) checkVersion() error {
-	text, err := os.ReadFile(filepath.Join(b.root, "edge/client/js/package.json"))
-	if err != nil {
-		return err
-	}
-	var sdk struct{ Version string }
-	if err := json.Unmarshal(text, &sdk); err != nil {
-		return fmt.Errorf("edge/client/js/package.json: %w", err)
-	}
-	if tagged.MatchString(b.version) && b.version != "v"+sdk.Version {
-		return fmt.Errorf("the release tag is %s, but edge/client/js/package.json specifies version %s; the versions must match", b.version, sdk.Version)
+	if tag := b.info.Main.Version; tagged.MatchString(tag) && tag != "v"+b.version {
+		return fmt.Errorf("the release tag is %s, but edge/client/js/package.json specifies version %s; the versions must match", tag, b.version)
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ const (
 // image holds the contents of a single-layer container image for one platform.
 type image struct {
 	platform
-	name   string // such as hawser:0.1.0
+	name   string // such as hawser:0.4.0
 	time   time.Time
 	layer  []byte // gzip-compressed tar archive
 	config []byte // imageSpec as JSON
@@ -90,12 +90,11 @@ func newImage(b *build) (*image, error) {
 	if err := z.Close(); err != nil {
 		return nil, err
 	}
-	version := strings.ReplaceAll(strings.TrimPrefix(b.version, "v"), "+", "-") // image tags cannot contain "+"
 	labels := map[string]string{
 		"org.opencontainers.image.title":       "hawser",
 		"org.opencontainers.image.description": "Clustered WebSocket server for backends that publish with any NATS client",
 		"org.opencontainers.image.licenses":    "Apache-2.0",
-		"org.opencontainers.image.version":     version,
+		"org.opencontainers.image.version":     b.version,
 		"org.opencontainers.image.created":     b.time.Format(time.RFC3339),
 	}
 	if b.revision != "" {
@@ -120,7 +119,7 @@ func newImage(b *build) (*image, error) {
 		History: []history{{Created: b.time, CreatedBy: "go run ./deploy/release"}},
 	}
 	config, err := json.Marshal(spec)
-	return &image{platform: b.platform, name: "hawser:" + version, time: b.time, layer: layer.Bytes(), config: config}, err
+	return &image{platform: b.platform, name: "hawser:" + b.version, time: b.time, layer: layer.Bytes(), config: config}, err
 }
 
 // imageFiles returns the contents of the image's layer.

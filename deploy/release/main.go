@@ -10,10 +10,12 @@
 //   - hawser-linux-ARCH.deb and .rpm: packages with the same files and the systemd unit.
 //   - hawser-image-ARCH.tar: a container image for "docker load" and "podman load".
 //   - hawser-image.oci.tar: a multi-architecture image as an OCI layout.
+//   - hawser-npm-VERSION.tgz, hawser-VERSION-py3-none-any.whl and hawser-chart-VERSION.tgz:
+//     the JavaScript SDK, the Python SDK and the Helm chart.
 //   - SHA256SUMS: the checksums, written last.
 //
 // The output is reproducible for a given commit and Go version. The release version is the
-// commit's tag, or Go's pseudo-version if the commit has no tag. The command needs neither
+// one in edge/client/js/package.json. The command needs neither
 // Docker nor a registry, and it does not publish anything.
 package main
 
@@ -100,6 +102,9 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 			return err
 		}
 		d.write("hawser-"+b.system+"-"+b.arch+".tar.gz", func(w io.Writer) error { return packGzip(w, files, b.time) })
+		if b == builds[0] {
+			d.writePortable(b, files)
+		}
 		if o.packages && b.system == "linux" {
 			if err := d.writePackages(ctx, b, files); err != nil {
 				return err

@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"time"
 )
 
@@ -38,7 +37,7 @@ func (d *dist) writePackages(ctx context.Context, b *build, files []file) error 
 		name := fmt.Sprintf("hawser-linux-%s.%s", b.arch, format)
 		c := exec.CommandContext(ctx, "go", "run", nfpm, "package", "--config=deploy/packages/nfpm.yml", "--packager="+format, "--target="+name)
 		c.Dir = dir
-		c.Env = append(os.Environ(), "CGO_ENABLED=0", "PACKAGE_ARCH="+b.arch, "PACKAGE_VERSION="+packageVersion(b.version),
+		c.Env = append(os.Environ(), "CGO_ENABLED=0", "PACKAGE_ARCH="+b.arch, "PACKAGE_VERSION="+b.version,
 			fmt.Sprint("SOURCE_DATE_EPOCH=", b.time.Unix()))
 		if out, err := c.CombinedOutput(); err != nil {
 			return fmt.Errorf("cannot build %s: %w\n%s", name, err, out)
@@ -50,14 +49,6 @@ func (d *dist) writePackages(ctx context.Context, b *build, files []file) error 
 		d.write(name, func(w io.Writer) error { _, err := w.Write(body); return err })
 	}
 	return nil
-}
-
-// packageVersion returns a version that dpkg and rpm accept. They require a leading digit.
-func packageVersion(version string) string {
-	if number, ok := strings.CutPrefix(version, "v"); ok {
-		return number
-	}
-	return "0.0.0-" + version
 }
 
 // stage writes the files to dir, with modes and times that are the same for every build.

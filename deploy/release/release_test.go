@@ -38,7 +38,7 @@ func readTar(t *testing.T, r io.Reader) (headers map[string]*tar.Header, files m
 
 func testImage(t *testing.T, arch string) *image {
 	t.Helper()
-	i, err := newImage(&build{platform: platform{"linux", arch}, binary: []byte(arch), version: "v0.1.0+dirty", time: time.Unix(1e9, 0).UTC(), root: "../.."})
+	i, err := newImage(&build{platform: platform{"linux", arch}, binary: []byte(arch), version: "0.4.0", time: time.Unix(1e9, 0).UTC(), root: "../.."})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,8 +103,8 @@ func TestLayout(t *testing.T) {
 // directories accessible only to root.
 func TestImageFiles(t *testing.T) {
 	i := testImage(t, "amd64")
-	if i.name != "hawser:0.1.0-dirty" {
-		t.Errorf("got the name %s: a tag has no +", i.name)
+	if i.name != "hawser:0.4.0" {
+		t.Errorf("got the name %s, want the tag that the Helm chart uses", i.name)
 	}
 	layer, err := gzip.NewReader(bytes.NewReader(i.layer))
 	if err != nil {

@@ -1,46 +1,47 @@
 package node
 
 import (
-	"cmp"
 	"runtime/debug"
 	"strings"
+
+	"hawser/edge/client/js"
 )
 
 // modulePath is the module path in go.mod.
 const modulePath = "hawser"
 
-// Version returns the version of hawser in this binary. This is the module version or,
-// failing that, the commit that the binary was built from. If neither is known, Version
-// returns "devel".
+// Version returns the version of hawser in this binary, such as "v0.4.0". If the binary was built from
+// a known commit that does not have the release's tag, that commit follows after a plus sign.
 func Version() string {
+	release := "v" + js.Version() // the embedded SDK has the number of the release
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
-		return "devel"
+		return release
 	}
-	return versionIn(info)
+	return versionIn(info, release)
 }
 
-// versionIn extracts hawser's version from build information. The main module may be hawser
+// versionIn adds the commit from the build information to release. The main module may be hawser
 // itself or a program that depends on hawser. Such a program must use a replace directive,
-// because hawser's module path does not include a host name. In that case, the version of
-// the replacement module is returned.
-func versionIn(info *debug.BuildInfo) string {
-	module := &info.Main
-	for _, dep := range info.Deps {
-		if dep.Path == modulePath {
-			module = dep
+// because hawser's module path does not include a host name.
+func versionIn(info *debug.BuildInfo, release string) string {
+	var version string
+	for _, module := range append([]*debug.Module{&info.Main}, info.Deps...) {
+		switch {
+		case module.Path != modulePath:
+		case module.Replace != nil:
+			version = module.Replace.Version
+		default:
+			version = module.Version
 		}
 	}
-	if module.Replace != nil {
-		return cmp.Or(module.Replace.Version, "devel") // a local directory has no version
+	var marks []string
+	version, isDirty := strings.CutSuffix(version, "+dirty")
+	if i := strings.LastIndexByte(version, '-'); i >= 0 && version != release { // a pseudo-version ends with the commit
+		marks = append(marks, version[i+1:])
 	}
-	if module.Path == modulePath && strings.HasPrefix(module.Version, "v") {
-		return module.Version
+	if isDirty {
+		marks = append(marks, "dirty")
 	}
-	for _, s := range info.Settings {
-		if s.Key == "vcs.revision" && module.Path == modulePath && len(s.Value) >= 12 {
-			return s.Value[:12]
-		}
-	}
-	return "devel"
+	return strings.TrimSuffix(release+"+"+strings.Join(marks, "."), "+")
 }

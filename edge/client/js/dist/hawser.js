@@ -4073,7 +4073,7 @@ function readCount(name, value) {
 }
 
 // src/options.ts
-var VERSION = "0.1.0";
+var VERSION = "0.4.0";
 var defaults = {
   clientName: "hawser-js",
   clientVersion: VERSION,
