@@ -100,6 +100,8 @@ func (h *historyClient) storeAfter(waited time.Duration, s *history.Stream, o bu
 const (
 	apiTooLarge         = 10054 // the message exceeds the stream's size limit
 	apiDuplicatePending = 10158 // a message with the same ID is being replicated
+	apiWrongSequence    = 10071 // the subject's last message is not the expected one
+	apiSubjectBusy      = 10164 // like apiWrongSequence, but the other message is still being replicated
 )
 
 // Backoff for resending a publication whose duplicate is still in flight. The pause doubles
@@ -163,6 +165,8 @@ func ackError(s *bus.Subjects, ack ack, answer []byte) error {
 		return nil
 	case ack.Error.ErrorCode == apiDuplicatePending:
 		return errDuplicatePending
+	case ack.Error.ErrorCode == apiWrongSequence || ack.Error.ErrorCode == apiSubjectBusy:
+		return errOvertaken
 	case ack.Error.ErrorCode == apiTooLarge:
 		return &status.Error{Code: status.CodeTooLarge, Message: "message exceeds the size limit of the channel's history stream"}
 	}

@@ -35,7 +35,7 @@ var (
 var allowedNATSHeaders = []string{messageID, "Nats-Expected-Stream", "Nats-Expected-Last-Subject-Sequence", "Nats-Service-Error", "Nats-Service-Error-Code"}
 
 // nodeHeaders lists the headers that only nodes may add to a publication.
-var nodeHeaders = []string{"Hw-Purge", "Hw-Forwarded"}
+var nodeHeaders = []string{"Hw-Purge", "Hw-Stamp", "Hw-Forwarded"}
 
 // scope holds the rules for one connection of a tenant. It is immutable.
 type scope struct {

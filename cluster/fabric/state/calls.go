@@ -246,6 +246,13 @@ func (s *Store) Read(ctx context.Context, tenant, name string, keys []string) ([
 	return r.ops, r.position, err
 }
 
+// End returns the position of a channel's last record, even if that record is invisible to clients.
+func (s *Store) End(ctx context.Context, tenant, name string) (*clientv1.Position, error) {
+	return readCopy(ctx, s, tenant, name, func(c *channel) *clientv1.Position {
+		return &clientv1.Position{Incarnation: c.epoch, Seq: c.log.seq}
+	})
+}
+
 // Description summarizes a channel for operators.
 type Description struct {
 	Stream          string // name of the JetStream stream

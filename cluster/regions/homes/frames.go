@@ -54,6 +54,8 @@ const (
 	methodUpdate        = clusterv1.HomeMethod_HOME_METHOD_UPDATE
 	methodDependent     = clusterv1.HomeMethod_HOME_METHOD_DEPENDENT_UPDATE
 	methodRead          = clusterv1.HomeMethod_HOME_METHOD_READ
+	methodCheckpoint    = clusterv1.HomeMethod_HOME_METHOD_CHECKPOINT
+	methodPublishAfter  = clusterv1.HomeMethod_HOME_METHOD_PUBLISH_AFTER
 )
 
 var errTooLarge = &status.Error{Code: status.CodeTooLarge, Message: "the message is too large for the link between the regions"}

@@ -11,6 +11,7 @@ import (
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/regions"
 	clientv1 "hawser/proto/client/v1"
+	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/conditions"
 	"hawser/proto/support/ticks"
 )
@@ -30,6 +31,8 @@ type Fabric interface {
 	Publish(tenant, key string, p *clientv1.Publication, done func(*clientv1.Position, error))
 	StoreRaw(tenant, channel string, p fabric.RawPublication, done func(ack []byte, err error))
 	Purge(ctx context.Context, tenant, channel string) error
+	Checkpoint(ctx context.Context, tenant, channel string, since *clientv1.Position) (*clusterv1.Checkpoint, error)
+	PublishAfter(tenant, key, stamp string, after *clientv1.Position, p *clientv1.Publication, done func(*clientv1.Position, error))
 }
 
 // States has the methods of state.Store that store and read state channels.

@@ -234,6 +234,13 @@ func (c *session) call(q *clusterv1.HomeRequest, done respond) {
 		f.PublishChannel(tenant, q.Publication, stored)
 	case q.Method == methodPublishAPI && q.Publication != nil && len(q.Keys) == 1:
 		f.Publish(tenant, q.Keys[0], q.Publication, stored)
+	case q.Method == methodPublishAfter && q.Publication != nil && len(q.Keys) == 2:
+		f.PublishAfter(tenant, q.Keys[0], q.Keys[1], q.Since, q.Publication, stored)
+	case q.Method == methodCheckpoint:
+		c.startWorker(func(ctx context.Context) {
+			end, err := f.Checkpoint(ctx, tenant, channel, q.Since)
+			done(&clusterv1.HomeEvent{Checkpoint: end}, err)
+		})
 	case q.Method == methodPublishRaw:
 		raw := fabric.RawPublication{Header: map[string][]string{}, Data: q.Publication.GetData()}
 		for _, h := range q.Headers {

@@ -36,6 +36,7 @@ type caller struct {
 	viaGateway    bool   // the call was made to a Gateway
 	admitted      bool   // the rate limit has admitted all messages of the call; see Call.AdmitMessages
 	subscribeData []byte // see Call.Subscribe
+	writer        Writer // replaces the Broker and the States if it is not nil; see Server.Execute
 }
 
 type callerKey struct{}

@@ -208,7 +208,7 @@ func (s *Server) publishTo(ctx context.Context, tenant, channel string, q public
 	done := make(chan result[*appv1.PublishResponse], 1)
 	p := &clientv1.Publication{Channel: channel, Sender: q.GetSender(), Tags: q.GetTags(), Event: q.GetEvent(), ExcludeSession: q.GetExcludeSession(), Data: data}
 	p.Traceparent, p.Tracestate = trace.Split(trace.CarrierOf(ctx))
-	s.broker.Publish(tenant, q.GetIdempotencyKey(), p, func(at *clientv1.Position, err error) {
+	s.publisherOf(ctx).Publish(tenant, q.GetIdempotencyKey(), p, func(at *clientv1.Position, err error) {
 		release()
 		if err == nil {
 			s.recorder.AppPublished()

@@ -59,7 +59,7 @@ func (s *Server) update(ctx context.Context, tenant string, q *appv1.UpdateReque
 		return failedFuture(s.observeWrite("update", tenant, q.GetChannel(), nil, err))
 	}
 	done := make(chan result[*appv1.UpdateResponse], 1)
-	s.states.Update(tenant, u, "", "", false, func(p *clientv1.Position, err error) {
+	s.updaterOf(ctx).Update(tenant, u, "", "", false, func(p *clientv1.Position, err error) {
 		release()
 		done <- result[*appv1.UpdateResponse]{&appv1.UpdateResponse{Position: p}, s.observeWrite("update", tenant, u.Channel, p, err)}
 	})

@@ -76,6 +76,9 @@ type Config struct {
 	// Applications configures the HTTP and gRPC API for backends that do not connect to
 	// NATS.
 	Applications Applications `yaml:"applications"`
+	// Outbox configures a PostgreSQL table of API commands, which an application fills in its own
+	// transactions. See deploy/manual/apps/outbox.md.
+	Outbox Outbox `yaml:"outbox"`
 	// Webhooks lists the HTTP endpoints that receive session and channel events. Webhooks
 	// require the session journal. In HAWSER_WEBHOOKS or --webhooks, write the list on one
 	// line. See deploy/manual/apps/webhooks.md.

@@ -64,6 +64,10 @@ var scopes = map[string]map[scope]string{
 		confidential: "keys keys_file",
 		perNode:      "listen max_calls tls_cert_file tls_key_file",
 	},
+	"outbox": {
+		confidential: "url",
+		clusterWide:  "tenants",
+	},
 	"webhooks": {confidential: ""},
 	"hooks": {
 		confidential: "url token",

@@ -90,6 +90,7 @@ func (c Config) check() []*KeyError {
 	k.checkSharing(c)
 	k.checkAdmin(c.Admin)
 	k.checkApplications(c.Applications)
+	k.checkOutbox(c.Outbox)
 	k.checkWebhooks(c)
 	k.checkHooks(c)
 	k.checkRoutes(c)

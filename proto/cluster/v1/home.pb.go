@@ -52,6 +52,9 @@ const (
 	// An update with retry_since or after. A home that would ignore these fields
 	// rejects the method. Since 1.6.
 	HomeMethod_HOME_METHOD_DEPENDENT_UPDATE HomeMethod = 15
+	// These two serve the PostgreSQL outbox. Since 1.6.
+	HomeMethod_HOME_METHOD_CHECKPOINT    HomeMethod = 16
+	HomeMethod_HOME_METHOD_PUBLISH_AFTER HomeMethod = 17
 )
 
 // Enum value maps for HomeMethod.
@@ -73,6 +76,8 @@ var (
 		13: "HOME_METHOD_UPDATE",
 		14: "HOME_METHOD_READ",
 		15: "HOME_METHOD_DEPENDENT_UPDATE",
+		16: "HOME_METHOD_CHECKPOINT",
+		17: "HOME_METHOD_PUBLISH_AFTER",
 	}
 	HomeMethod_value = map[string]int32{
 		"HOME_METHOD_UNSPECIFIED":      0,
@@ -91,6 +96,8 @@ var (
 		"HOME_METHOD_UPDATE":           13,
 		"HOME_METHOD_READ":             14,
 		"HOME_METHOD_DEPENDENT_UPDATE": 15,
+		"HOME_METHOD_CHECKPOINT":       16,
+		"HOME_METHOD_PUBLISH_AFTER":    17,
 	}
 )
 
@@ -361,13 +368,13 @@ type HomeRequest struct {
 	Channel string                 `protobuf:"bytes,3,opt,name=channel,proto3" json:"channel,omitempty"`
 	// Generation of the sender's rule for the channel.
 	Generation uint32 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
-	// For SUBSCRIBE, WATCH and FETCH.
+	// For SUBSCRIBE, WATCH, FETCH, CHECKPOINT and PUBLISH_AFTER.
 	Since *v1.Position   `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
 	Query *v1.GetHistory `protobuf:"bytes,6,opt,name=query,proto3" json:"query,omitempty"`
 	// For PUBLISH_RAW, only the data is set.
 	Publication *v1.Publication `protobuf:"bytes,7,opt,name=publication,proto3" json:"publication,omitempty"`
 	Headers     []*HomeHeader   `protobuf:"bytes,8,rep,name=headers,proto3" json:"headers,omitempty"`
-	// The idempotency key for PUBLISH_API, or the keys for READ.
+	// The idempotency key for PUBLISH_API, that key and the stamp for PUBLISH_AFTER, or the keys for READ.
 	Keys   []string   `protobuf:"bytes,9,rep,name=keys,proto3" json:"keys,omitempty"`
 	Update *v1.Update `protobuf:"bytes,10,opt,name=update,proto3" json:"update,omitempty"`
 	// For UPDATE, ENTER and LEAVE.
@@ -580,8 +587,10 @@ type HomeEvent struct {
 	Ack []byte `protobuf:"bytes,10,opt,name=ack,proto3" json:"ack,omitempty"`
 	// In STATUS, true if the node stores the numbers of updates. Since 1.6.
 	NumberedUpdates bool `protobuf:"varint,11,opt,name=numbered_updates,json=numberedUpdates,proto3" json:"numbered_updates,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Since 1.6.
+	Checkpoint    *Checkpoint `protobuf:"bytes,12,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *HomeEvent) Reset() {
@@ -691,6 +700,78 @@ func (x *HomeEvent) GetNumberedUpdates() bool {
 	return false
 }
 
+func (x *HomeEvent) GetCheckpoint() *Checkpoint {
+	if x != nil {
+		return x.Checkpoint
+	}
+	return nil
+}
+
+// Checkpoint describes the end of a channel to a writer that must not store anything twice. Since 1.6.
+type Checkpoint struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The channel's last stored message, with seq 0 if there is none. It is absent if the channel has
+	// neither history nor state.
+	Position *v1.Position `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	// The number of publications that the channel retains, or 0 if it has no history.
+	Retained uint32 `protobuf:"varint,2,opt,name=retained,proto3" json:"retained,omitempty"`
+	// The highest number of each writer in the stamps that were read.
+	Progress      map[string]uint32 `protobuf:"bytes,3,rep,name=progress,proto3" json:"progress,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Checkpoint) Reset() {
+	*x = Checkpoint{}
+	mi := &file_cluster_v1_home_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Checkpoint) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Checkpoint) ProtoMessage() {}
+
+func (x *Checkpoint) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_home_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
+func (*Checkpoint) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_home_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Checkpoint) GetPosition() *v1.Position {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+func (x *Checkpoint) GetRetained() uint32 {
+	if x != nil {
+		return x.Retained
+	}
+	return 0
+}
+
+func (x *Checkpoint) GetProgress() map[string]uint32 {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
+}
+
 var File_cluster_v1_home_proto protoreflect.FileDescriptor
 
 const file_cluster_v1_home_proto_rawDesc = "" +
@@ -733,7 +814,7 @@ const file_cluster_v1_home_proto_rawDesc = "" +
 	"\n" +
 	"HomeHeader\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\fR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"\xd6\x03\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"\x95\x04\n" +
 	"\tHomeEvent\x124\n" +
 	"\x04kind\x18\x01 \x01(\x0e2 .hawser.cluster.v1.HomeEventKindR\x04kind\x12-\n" +
 	"\x05error\x18\x02 \x01(\v2\x17.hawser.client.v1.ErrorR\x05error\x12\x1a\n" +
@@ -746,7 +827,18 @@ const file_cluster_v1_home_proto_rawDesc = "" +
 	"\x05state\x18\t \x01(\v2\x17.hawser.client.v1.StateR\x05state\x12\x10\n" +
 	"\x03ack\x18\n" +
 	" \x01(\fR\x03ack\x12)\n" +
-	"\x10numbered_updates\x18\v \x01(\bR\x0fnumberedUpdates*\xad\x03\n" +
+	"\x10numbered_updates\x18\v \x01(\bR\x0fnumberedUpdates\x12=\n" +
+	"\n" +
+	"checkpoint\x18\f \x01(\v2\x1d.hawser.cluster.v1.CheckpointR\n" +
+	"checkpoint\"\xe6\x01\n" +
+	"\n" +
+	"Checkpoint\x126\n" +
+	"\bposition\x18\x01 \x01(\v2\x1a.hawser.client.v1.PositionR\bposition\x12\x1a\n" +
+	"\bretained\x18\x02 \x01(\rR\bretained\x12G\n" +
+	"\bprogress\x18\x03 \x03(\v2+.hawser.cluster.v1.Checkpoint.ProgressEntryR\bprogress\x1a;\n" +
+	"\rProgressEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01*\xe8\x03\n" +
 	"\n" +
 	"HomeMethod\x12\x1b\n" +
 	"\x17HOME_METHOD_UNSPECIFIED\x10\x00\x12\x19\n" +
@@ -765,7 +857,9 @@ const file_cluster_v1_home_proto_rawDesc = "" +
 	"\x10HOME_METHOD_SYNC\x10\f\x12\x16\n" +
 	"\x12HOME_METHOD_UPDATE\x10\r\x12\x14\n" +
 	"\x10HOME_METHOD_READ\x10\x0e\x12 \n" +
-	"\x1cHOME_METHOD_DEPENDENT_UPDATE\x10\x0f*\xf6\x01\n" +
+	"\x1cHOME_METHOD_DEPENDENT_UPDATE\x10\x0f\x12\x1a\n" +
+	"\x16HOME_METHOD_CHECKPOINT\x10\x10\x12\x1d\n" +
+	"\x19HOME_METHOD_PUBLISH_AFTER\x10\x11*\xf6\x01\n" +
 	"\rHomeEventKind\x12\x1f\n" +
 	"\x1bHOME_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16HOME_EVENT_KIND_RESULT\x10\x01\x12\x1f\n" +
@@ -789,7 +883,7 @@ func file_cluster_v1_home_proto_rawDescGZIP() []byte {
 }
 
 var file_cluster_v1_home_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_cluster_v1_home_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_cluster_v1_home_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_cluster_v1_home_proto_goTypes = []any{
 	(HomeMethod)(0),        // 0: hawser.cluster.v1.HomeMethod
 	(HomeEventKind)(0),     // 1: hawser.cluster.v1.HomeEventKind
@@ -799,37 +893,42 @@ var file_cluster_v1_home_proto_goTypes = []any{
 	(*HomeRequest)(nil),    // 5: hawser.cluster.v1.HomeRequest
 	(*HomeHeader)(nil),     // 6: hawser.cluster.v1.HomeHeader
 	(*HomeEvent)(nil),      // 7: hawser.cluster.v1.HomeEvent
-	nil,                    // 8: hawser.cluster.v1.HomeRecord.OthersEntry
-	(*v1.Position)(nil),    // 9: hawser.client.v1.Position
-	(*v1.GetHistory)(nil),  // 10: hawser.client.v1.GetHistory
-	(*v1.Publication)(nil), // 11: hawser.client.v1.Publication
-	(*v1.Update)(nil),      // 12: hawser.client.v1.Update
-	(*v1.Error)(nil),       // 13: hawser.client.v1.Error
-	(*v1.History)(nil),     // 14: hawser.client.v1.History
-	(*v1.State)(nil),       // 15: hawser.client.v1.State
+	(*Checkpoint)(nil),     // 8: hawser.cluster.v1.Checkpoint
+	nil,                    // 9: hawser.cluster.v1.HomeRecord.OthersEntry
+	nil,                    // 10: hawser.cluster.v1.Checkpoint.ProgressEntry
+	(*v1.Position)(nil),    // 11: hawser.client.v1.Position
+	(*v1.GetHistory)(nil),  // 12: hawser.client.v1.GetHistory
+	(*v1.Publication)(nil), // 13: hawser.client.v1.Publication
+	(*v1.Update)(nil),      // 14: hawser.client.v1.Update
+	(*v1.Error)(nil),       // 15: hawser.client.v1.Error
+	(*v1.History)(nil),     // 16: hawser.client.v1.History
+	(*v1.State)(nil),       // 17: hawser.client.v1.State
 }
 var file_cluster_v1_home_proto_depIdxs = []int32{
 	3,  // 0: hawser.cluster.v1.HomeRules.rules:type_name -> hawser.cluster.v1.HomeRule
 	2,  // 1: hawser.cluster.v1.HomeRecord.own:type_name -> hawser.cluster.v1.HomeRules
-	8,  // 2: hawser.cluster.v1.HomeRecord.others:type_name -> hawser.cluster.v1.HomeRecord.OthersEntry
+	9,  // 2: hawser.cluster.v1.HomeRecord.others:type_name -> hawser.cluster.v1.HomeRecord.OthersEntry
 	0,  // 3: hawser.cluster.v1.HomeRequest.method:type_name -> hawser.cluster.v1.HomeMethod
-	9,  // 4: hawser.cluster.v1.HomeRequest.since:type_name -> hawser.client.v1.Position
-	10, // 5: hawser.cluster.v1.HomeRequest.query:type_name -> hawser.client.v1.GetHistory
-	11, // 6: hawser.cluster.v1.HomeRequest.publication:type_name -> hawser.client.v1.Publication
+	11, // 4: hawser.cluster.v1.HomeRequest.since:type_name -> hawser.client.v1.Position
+	12, // 5: hawser.cluster.v1.HomeRequest.query:type_name -> hawser.client.v1.GetHistory
+	13, // 6: hawser.cluster.v1.HomeRequest.publication:type_name -> hawser.client.v1.Publication
 	6,  // 7: hawser.cluster.v1.HomeRequest.headers:type_name -> hawser.cluster.v1.HomeHeader
-	12, // 8: hawser.cluster.v1.HomeRequest.update:type_name -> hawser.client.v1.Update
+	14, // 8: hawser.cluster.v1.HomeRequest.update:type_name -> hawser.client.v1.Update
 	1,  // 9: hawser.cluster.v1.HomeEvent.kind:type_name -> hawser.cluster.v1.HomeEventKind
-	13, // 10: hawser.cluster.v1.HomeEvent.error:type_name -> hawser.client.v1.Error
-	9,  // 11: hawser.cluster.v1.HomeEvent.position:type_name -> hawser.client.v1.Position
-	11, // 12: hawser.cluster.v1.HomeEvent.publications:type_name -> hawser.client.v1.Publication
-	14, // 13: hawser.cluster.v1.HomeEvent.page:type_name -> hawser.client.v1.History
-	15, // 14: hawser.cluster.v1.HomeEvent.state:type_name -> hawser.client.v1.State
-	2,  // 15: hawser.cluster.v1.HomeRecord.OthersEntry.value:type_name -> hawser.cluster.v1.HomeRules
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	15, // 10: hawser.cluster.v1.HomeEvent.error:type_name -> hawser.client.v1.Error
+	11, // 11: hawser.cluster.v1.HomeEvent.position:type_name -> hawser.client.v1.Position
+	13, // 12: hawser.cluster.v1.HomeEvent.publications:type_name -> hawser.client.v1.Publication
+	16, // 13: hawser.cluster.v1.HomeEvent.page:type_name -> hawser.client.v1.History
+	17, // 14: hawser.cluster.v1.HomeEvent.state:type_name -> hawser.client.v1.State
+	8,  // 15: hawser.cluster.v1.HomeEvent.checkpoint:type_name -> hawser.cluster.v1.Checkpoint
+	11, // 16: hawser.cluster.v1.Checkpoint.position:type_name -> hawser.client.v1.Position
+	10, // 17: hawser.cluster.v1.Checkpoint.progress:type_name -> hawser.cluster.v1.Checkpoint.ProgressEntry
+	2,  // 18: hawser.cluster.v1.HomeRecord.OthersEntry.value:type_name -> hawser.cluster.v1.HomeRules
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_cluster_v1_home_proto_init() }
@@ -843,7 +942,7 @@ func file_cluster_v1_home_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_v1_home_proto_rawDesc), len(file_cluster_v1_home_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   7,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

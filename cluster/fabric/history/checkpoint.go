@@ -1,0 +1,80 @@
+package history
+
+import (
+	"context"
+	"strconv"
+	"strings"
+
+	"github.com/nats-io/nats.go"
+
+	"hawser/cluster/fabric/status"
+	"hawser/cluster/fabric/streams"
+	clientv1 "hawser/proto/client/v1"
+	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/names"
+)
+
+// HeaderStamp identifies a publication from the PostgreSQL outbox. Its value is WRITER:NUMBER.
+const HeaderStamp = "Hw-Stamp"
+
+// Checkpoint implements Fabric.Checkpoint for the channel that is stored under the given subject in s.
+func (h *History) Checkpoint(ctx context.Context, s *Stream, subject string, since *clientv1.Position) (*clusterv1.Checkpoint, error) {
+	end, err := awaitRead(ctx, h, func(done func(End, *status.Error)) { h.Reader.Last(s, subject, done) })
+	if err != nil {
+		return nil, err
+	}
+	c := &clusterv1.Checkpoint{Position: &clientv1.Position{Incarnation: end.Epoch, Seq: end.Seq}, Retained: uint32(s.Class().HistoryMessages)}
+	if since == nil || end.Seq == 0 {
+		return c, nil
+	}
+	c.Position.Seq, c.Progress = 0, map[string]uint32{}
+	if since.Incarnation == end.Epoch && since.Seq <= end.Seq {
+		c.Position.Seq = since.Seq
+	}
+	for c.Position.Seq < end.Seq {
+		page, err := awaitRead(ctx, h, func(done func([]streams.Message, *status.Error)) {
+			q := streams.Query{Seq: c.Position.Seq + 1, NextFor: subject, Batch: streams.PageMessages, MaxBytes: streams.PageBytes}
+			h.Reader.getWithParser(s, q,
+				func(header nats.Header, _ *streams.Message) { recordStamp(c.Progress, header.Get(HeaderStamp)) },
+				func(a streams.Response) { done(a.Messages, a.Err) })
+		})
+		if err != nil {
+			return nil, err
+		}
+		if len(page) == 0 { // this replica lags behind the one that reported the end
+			break
+		}
+		c.Position.Seq = page[len(page)-1].Seq
+	}
+	return c, nil
+}
+
+func recordStamp(progress map[string]uint32, stamp string) {
+	writer, digits, _ := strings.Cut(stamp, ":")
+	if n, err := strconv.ParseUint(digits, 10, 32); err == nil && names.IsToken(writer) {
+		progress[strings.Clone(writer)] = max(progress[writer], uint32(n))
+	}
+}
+
+// awaitRead starts a read on readLoop and waits for its result.
+func awaitRead[T any](ctx context.Context, h *History, read func(done func(T, *status.Error))) (T, error) {
+	var result, none T
+	if !h.AcquireSlot() {
+		return none, status.ErrFetchesFull
+	}
+	finished := make(chan *status.Error, 1)
+	done := func(value T, err *status.Error) {
+		h.ReleaseSlot()
+		result = value
+		finished <- err
+	}
+	if !h.Reader.Do(func() { read(done) }) {
+		done(none, status.ErrStopping)
+	}
+	select {
+	case err := <-finished:
+		return result, status.OrNil(err)
+	case <-ctx.Done():
+		return none, status.ErrReadTimeout
+	}
+}
