@@ -1,0 +1,26 @@
+// Package pgoutbox runs the API commands that an application has inserted into a PostgreSQL table.
+// DESIGN.md explains why a row takes effect exactly once, and deploy/manual/apps/outbox.md is the manual.
+//
+// # Terms
+//
+//   - The lease is a row that names the one node that runs commands. A term lasts while a node holds it.
+//   - A lane consists of the rows for one channel, user or session. Its rows run one at a time.
+//   - A survey finds the lanes that have rows, and a batch is the first rows of one lane.
+//   - To settle a row is to delete it, or to move it to the table of failed rows.
+//   - A stamp is a row's writer and number. The channel stores it together with the row's effect.
+//   - A suspect row is one that may have taken effect before this term.
+//
+// # Goroutines
+//
+// [Worker.Run] owns the database connection. It starts one goroutine for each batch, which owns the
+// lane until it has finished, and waits for them at the end of a term.
+//
+// # Limits
+//
+// Rows wait in the database when a limit is reached.
+//
+//	resource           limit
+//	a batch            batchRows, and batchBytes unless it has one row
+//	batches in memory  memoryBytes, of which a tenant gets tenantShare; Stats.Deferred
+//	remembered lanes   maxLanes
+package pgoutbox

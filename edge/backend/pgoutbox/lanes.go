@@ -1,0 +1,155 @@
+package pgoutbox
+
+import (
+	"maps"
+	"time"
+
+	"hawser/edge/backend/api"
+	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/fair"
+)
+
+const (
+	// batchRows is well below statemap.MaxWriters, so that a state channel remembers all unsettled rows.
+	batchRows   = 128
+	batchBytes  = 64 << 10
+	memoryBytes = 128 << 20
+	maxLanes    = 50_000
+	// A lane that has failed waits for a time that doubles from minBackoff to maxBackoff.
+	minBackoff, maxBackoff = 20 * time.Millisecond, 2 * time.Second
+)
+
+var tenantShare = fair.Share{Num: 1, Den: 2}
+
+// lane is what a term remembers about a lane.
+type lane struct {
+	laneID
+
+	// Owned by term.run.
+	isRunning bool
+	backoff   time.Duration // 0 unless the last batch has failed
+	readyAt   time.Time
+	stall     string // why the last batch has failed
+
+	// Owned by the running batch.
+	channel  knownEnd
+	failedID int64 // the highest ID of a row that has failed temporarily, and may have taken effect
+}
+
+// knownEnd is what a lane knows about its channel.
+type knownEnd struct {
+	isKnown   bool
+	position  *clientv1.Position // nil if the channel stores nothing
+	retained  int
+	progress  map[string]uint32 // from the stamps that have been read
+	isScanned bool              // progress covers all retained publications
+	trustedAt time.Time         // when the lease was last known to cover the position
+}
+
+// rowLimit returns the maximum size of a batch. History must retain the stamps of all unsettled rows.
+func (l *lane) rowLimit() int {
+	switch {
+	case l.backoff > minBackoff:
+		return 1
+	case l.channel.retained > 0:
+		return min(batchRows, (l.channel.retained+1)/2)
+	}
+	return batchRows
+}
+
+// cursor is the position of a pass over the lanes of a tenant that needs several surveys.
+type cursor struct {
+	after            string
+	oldest, previous head // of this pass and of the previous one
+}
+
+func older(a, b head) head {
+	if a.age > b.age {
+		return a
+	}
+	return b
+}
+
+// schedule returns empty batches for the lanes that can run, and updates the cursors and the lag.
+// isComplete is false if another survey could find more of them.
+func (t *term) schedule(found map[string][]head, now time.Time) (batches []*batch, isComplete bool) {
+	var oldest head
+	isComplete = true
+	for tenant, heads := range found { // the random order is fair to the tenants
+		c, isFull := t.cursors[tenant], false
+		isFirst := c.after == ""
+		for _, h := range heads {
+			c.oldest = older(c.oldest, h)
+			if l := t.lanes[h.laneID]; l == nil || !l.isRunning && !now.Before(l.readyAt) {
+				b := t.reserve(h)
+				if isFull = b == nil; isFull {
+					break
+				}
+				batches = append(batches, b)
+			}
+			c.after = h.name
+		}
+		switch {
+		case isFull || len(heads) == surveyLanes:
+			t.cursors[tenant], isComplete = c, isComplete && isFull
+		case isFirst:
+			c.previous = head{}
+			delete(t.cursors, tenant)
+		default:
+			t.cursors[tenant] = cursor{previous: c.oldest}
+		}
+		oldest = older(oldest, older(c.oldest, c.previous))
+	}
+	t.status.update(func(s *status) {
+		s.Lag, s.oldest, s.stall = oldest.age, oldest.laneID, ""
+		if l := t.lanes[oldest.laneID]; l != nil {
+			s.stall = l.stall
+		}
+	})
+	return batches, isComplete
+}
+
+// reserve returns a batch for a lane, or nil if its tenant has used up its share of the memory.
+func (t *term) reserve(h head) *batch {
+	cost := min(max(h.bytes, batchBytes), api.MaxRequestBytes)
+	if !t.memory.Admits(h.tenant, cost, tenantShare) {
+		t.status.update(func(s *status) { s.Deferred++ })
+		return nil
+	}
+	t.memory.Add(cost, h.tenant)
+	l := t.lanes[h.laneID]
+	if l == nil {
+		l = &lane{laneID: h.laneID}
+		t.lanes[h.laneID] = l
+	}
+	l.isRunning = true
+	return &batch{lane: l, term: t, cost: cost}
+}
+
+// collect takes a lane back from its batch. The rows are settled before the next survey.
+func (t *term) collect(b *batch) {
+	t.memory.Add(-b.cost, b.tenant)
+	t.unsettled = append(t.unsettled, b.rows[:b.done]...)
+	if b.done > 0 {
+		b.backoff = 0
+	}
+	if b.failure != nil {
+		b.backoff = min(max(2*b.backoff, minBackoff), maxBackoff)
+	}
+	b.isRunning, b.readyAt, b.stall = false, time.Now().Add(b.backoff), b.failure.GetMessage()
+	if len(t.lanes) > maxLanes {
+		delete(t.lanes, b.laneID)
+		t.forgottenID = max(t.forgottenID, b.failedID)
+	}
+	t.status.update(func(s *status) {
+		s.Applied, s.SetAside = s.Applied+uint64(b.done-b.refused), s.SetAside+uint64(b.refused)
+		if b.failure != nil {
+			s.Retries++
+		}
+	})
+}
+
+// forgetLanes forgets the lanes that have been idle for so long that any row that they have tried is suspect.
+func (t *term) forgetLanes(now time.Time) {
+	maps.DeleteFunc(t.lanes, func(_ laneID, l *lane) bool { return !l.isRunning && now.Sub(l.readyAt) > suspectAge })
+}

@@ -1,0 +1,84 @@
+package pgoutbox
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// maxLag is the lag above which Problems reports it.
+const maxLag = 10 * time.Second
+
+// Stats holds the metrics of a Worker.
+type Stats struct {
+	// 1 if outbox.url is set, otherwise 0.
+	Enabled bool `metric:"hawser_pg_outbox_enabled"`
+	// 1 if this node can use the outbox database, otherwise 0.
+	Up bool `metric:"hawser_pg_outbox_up"`
+	// 1 if this node runs the rows of the PostgreSQL outbox, otherwise 0.
+	Active bool `metric:"hawser_pg_outbox_active"`
+	// Age of the oldest waiting row of the PostgreSQL outbox, in seconds. Only the active node reports it.
+	Lag time.Duration `metric:"hawser_pg_outbox_lag_seconds"`
+	// Number of rows in hawser.outbox_failed, up to 10,000. Only the active node reports it.
+	Failed int `metric:"hawser_pg_outbox_failed_rows"`
+	// Number of rows of the PostgreSQL outbox that this node has completed.
+	Applied  uint64 `metric:"hawser_pg_outbox_rows_total" label:"result=applied"`
+	SetAside uint64 `metric:"hawser_pg_outbox_rows_total" label:"result=set_aside"`
+	// Number of times that a row of the PostgreSQL outbox has failed temporarily.
+	Retries uint64 `metric:"hawser_pg_outbox_retries_total"`
+	// Number of times that a tenant's rows were left in the PostgreSQL outbox because its share of memory was in use.
+	Deferred uint64 `metric:"hawser_pg_outbox_deferred_total"`
+}
+
+// status is the part of a Worker that other goroutines read.
+type status struct {
+	mu sync.Mutex // guards all fields
+	Stats
+	outage       error
+	oldest       laneID // the lane that causes the lag
+	stall        string // the last failure of that lane, if any
+	failedReason string
+}
+
+func (s *status) update(change func(*status)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change(s)
+}
+
+// Stats returns the current metrics.
+func (w *Worker) Stats() Stats {
+	w.status.mu.Lock()
+	defer w.status.mu.Unlock()
+	return w.status.Stats
+}
+
+// Problems describes each problem that an operator should fix.
+func (w *Worker) Problems() (all []string) {
+	s := &w.status
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.outage != nil {
+		all = append(all, "the outbox database is unusable: "+s.outage.Error())
+	}
+	if s.Lag > maxLag {
+		text := fmt.Sprintf("the outbox lags by %v; its oldest row is for %q of tenant %q", s.Lag.Round(time.Second), s.oldest.name, s.oldest.tenant)
+		if s.stall != "" {
+			text += ": " + s.stall
+		}
+		all = append(all, shorten(text))
+	}
+	if s.Failed > 0 {
+		all = append(all, shorten(fmt.Sprintf("the outbox has set rows aside (%d in hawser.outbox_failed); the latest reason is: %s", s.Failed, s.failedReason)))
+	}
+	return all
+}
+
+// shorten returns one line that fits into a heartbeat. pgx reports a host twice, with and without TLS.
+func shorten(text string) string {
+	const maxBytes = 500
+	text = strings.Join(strings.Fields(strings.Join(slices.Compact(strings.Split(text, "\n")), " ")), " ")
+	return strings.ToValidUTF8(text[:min(len(text), maxBytes)], "")
+}

@@ -1,0 +1,189 @@
+package pgoutbox
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"hawser/proto/support/fair"
+)
+
+const (
+	// The table is polled every busyPoll, and every idlePoll after idleAfter without rows.
+	busyPoll, idlePoll, idleAfter = 10 * time.Millisecond, 20 * time.Millisecond, 10 * time.Second
+	renewInterval                 = time.Second
+	// stopTime is how long the end of a term waits for the commands in progress.
+	stopTime = 500 * time.Millisecond
+)
+
+// term is a period in which this node holds the lease.
+type term struct {
+	// Immutable after newTerm.
+	*Worker
+	cfg      Config
+	finished chan *batch   // has room for all batches; never closed
+	wake     chan struct{} // asks for an early survey; never closed
+
+	// Safe for concurrent use.
+	validUntil atomic.Pointer[time.Time]     // by this node's clock
+	nextCheck  atomic.Pointer[chan struct{}] // closed when a check of the lease that has not begun yet succeeds
+	isEnding   atomic.Bool
+
+	// Owned by run.
+	db               *database
+	firstTransaction string
+	lanes            map[laneID]*lane
+	cursors          map[string]cursor    // by tenant
+	memory           fair.Counter[string] // by tenant
+	forgottenID      int64                // rows up to this ID are suspect, because a failing lane was forgotten
+	renewAt          time.Time
+	lastRows         time.Time
+}
+
+func newTerm(w *Worker, cfg Config, db *database) *term {
+	t := &term{
+		Worker:   w,
+		cfg:      cfg,
+		db:       db,
+		finished: make(chan *batch, memoryBytes/batchBytes),
+		wake:     make(chan struct{}, 1),
+		lanes:    map[laneID]*lane{},
+		cursors:  map[string]cursor{},
+		memory:   fair.Counter[string]{Capacity: memoryBytes},
+	}
+	t.nextCheck.Store(new(make(chan struct{})))
+	return t
+}
+
+// run runs commands until the database fails, the node is no longer ready, or ctx is done. In the last
+// two cases it settles the rows that have run and releases the lease.
+func (t *term) run(ctx context.Context) (err error) {
+	defer t.status.update(func(s *status) { s.Active, s.Lag, s.Failed = false, 0, 0 })
+	queries, cancelQueries := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancelQueries()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(4*stopTime, cancelQueries) })()
+	commands, cancelCommands := context.WithCancel(queries)
+	defer cancelCommands()
+
+	t.firstTransaction, err = t.db.nextTransaction(queries)
+	for err == nil && ctx.Err() == nil && t.deps.IsReady() {
+		err = t.step(queries, commands)
+	}
+	t.isEnding.Store(true)
+	close(*t.nextCheck.Load())
+	defer time.AfterFunc(stopTime, cancelCommands).Stop()
+	for t.memory.Used() > 0 {
+		t.collect(<-t.finished)
+	}
+	if err != nil {
+		return err
+	}
+	return t.settle(queries, 0)
+}
+
+// step settles the finished batches, starts new ones, and waits until there may be more to do.
+func (t *term) step(ctx, commands context.Context) error {
+	for len(t.finished) > 0 {
+		t.collect(<-t.finished)
+	}
+	if err := t.renew(ctx); err != nil {
+		return err
+	}
+	began, check := time.Now(), t.nextCheck.Swap(new(make(chan struct{})))
+	heads, err := t.db.survey(ctx, t.cursors)
+	t.isEnding.Store(err != nil)
+	if close(*check); err != nil {
+		return err
+	}
+	pause := time.Since(began) // surveys of stalled lanes take at most half of the connection's time
+	batches, isComplete := t.schedule(heads, began)
+	if err := t.start(ctx, commands, batches); err != nil {
+		return err
+	}
+	switch {
+	case !isComplete:
+	case began.Sub(t.lastRows) < idleAfter:
+		pause = max(pause, busyPoll)
+	default:
+		pause = max(pause, idlePoll)
+	}
+	select {
+	case <-time.After(min(pause, renewInterval)):
+	case <-t.wake:
+	case b := <-t.finished:
+		t.collect(b)
+	}
+	return nil
+}
+
+// renew settles rows, and does the periodic work if it is due.
+func (t *term) renew(ctx context.Context) error {
+	now := time.Now()
+	isDue := now.After(t.renewAt)
+	if !isDue && len(t.unsettled) == 0 {
+		return nil
+	}
+	if err := t.settle(ctx, leaseTime); err != nil || !isDue {
+		return err
+	}
+	count, reason, err := t.db.countFailed(ctx)
+	if err != nil {
+		return err
+	}
+	t.reportDatabase(nil)
+	if t.renewAt.IsZero() {
+		t.deps.Log.Info("this node now runs the outbox")
+	}
+	t.renewAt = now.Add(renewInterval)
+	t.forgetLanes(now)
+	t.status.update(func(s *status) { s.Active, s.Failed, s.failedReason = true, count, reason })
+	return nil
+}
+
+func (t *term) settle(ctx context.Context, lease time.Duration) error {
+	until := time.Now().Add(lease)
+	if err := t.db.settle(ctx, t.unsettled, lease); err != nil {
+		return err
+	}
+	t.unsettled = nil
+	t.validUntil.Store(&until)
+	return nil
+}
+
+// start reads the rows of the batches and runs them. Every batch is sent to t.finished, even after an error.
+func (t *term) start(ctx, commands context.Context, batches []*batch) error {
+	if len(batches) == 0 {
+		return nil
+	}
+	err := t.db.fetch(ctx, batches, t.firstTransaction)
+	t.isEnding.Store(err != nil)
+	t.lastRows = time.Now()
+	for _, b := range batches {
+		for i := range b.rows {
+			b.rows[i].suspect = b.rows[i].suspect || b.rows[i].id <= t.forgottenID
+		}
+		go func() { // run waits for every batch
+			b.run(commands)
+			t.finished <- b
+		}()
+	}
+	return err
+}
+
+// mayAct reports whether a command may start. It also reads the wall clock, because the monotonic clock
+// stops while a machine is suspended.
+func (t *term) mayAct() bool {
+	now, until := time.Now(), *t.validUntil.Load()
+	return !t.isEnding.Load() && now.Before(until) && now.Round(0).Before(until)
+}
+
+// confirmLease reports whether no other node had taken over at the time of the call. It uses no clock.
+func (t *term) confirmLease() bool {
+	check := t.nextCheck.Load()
+	select {
+	case t.wake <- struct{}{}:
+	default:
+	}
+	<-*check
+	return !t.isEnding.Load()
+}

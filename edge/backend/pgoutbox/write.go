@@ -1,0 +1,162 @@
+package pgoutbox
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"net/http"
+	"strconv"
+	"time"
+
+	"hawser/edge/backend/api"
+	clientv1 "hawser/proto/client/v1"
+	apistatus "hawser/proto/support/status"
+)
+
+const (
+	// maxConflicts is how often a write is repeated at once if other writers keep changing the channel.
+	maxConflicts = 32
+	// trustTime is how long a lane follows other publishers without confirming the lease again, because a
+	// confirmation would give them time to publish once more. It reads all of their stamps meanwhile.
+	trustTime = time.Second
+)
+
+var (
+	errEnding    = api.NewError(http.StatusServiceUnavailable, "this node's lease on the outbox has expired")
+	errContended = api.NewError(http.StatusServiceUnavailable, "other publishers leave no pause in which the outbox can write to the channel")
+	errWrongLane = api.NewError(http.StatusBadRequest, "the row's channel was changed after its insertion; insert a new row instead")
+)
+
+// write stores the effect of one row at most once. It lives as long as the row's command.
+type write struct {
+	*batch
+	ctx     context.Context
+	row     *row
+	wasSent bool
+}
+
+var _ api.Writer = (*write)(nil)
+
+type callback = func(*clientv1.Position, error)
+
+// Publish implements api.Writer.
+func (w *write) Publish(tenant, key string, p *clientv1.Publication, done callback) {
+	writer := w.writerName()
+	stamp := writer + ":" + strconv.FormatUint(uint64(w.row.number), 10)
+	done(w.store(p.Channel, func(after *clientv1.Position, stored callback) {
+		if last, found := w.channel.progress[writer]; found && w.row.number <= last {
+			stored(nil, nil)
+			return
+		}
+		w.term.deps.Channels.PublishAfter(tenant, key, stamp, after, p, stored)
+	}))
+}
+
+// Update implements api.Writer.
+func (w *write) Update(tenant string, u *clientv1.Update, _, _ string, _ bool, done callback) {
+	u.Writer, u.Number = w.writerName(), w.row.number
+	done(w.store(u.Channel, func(after *clientv1.Position, stored callback) {
+		if u.RetrySince = after; after == nil { // the channel had another class
+			stored(nil, api.NewError(http.StatusPreconditionFailed, "the channel's rule has changed"))
+			return
+		}
+		w.term.deps.States.Update(tenant, u, "", "", false, stored)
+	}))
+}
+
+// writerName differs between channels, so that a stamp that is read in one channel is useless in another.
+func (w *write) writerName() string {
+	sum := sha256.Sum256([]byte(w.row.writer + w.tenant + " " + w.name))
+	return base64.RawURLEncoding.EncodeToString(sum[:15])
+}
+
+// store calls send with the channel's end until the result is not error 412.
+func (w *write) store(channel string, send func(after *clientv1.Position, stored callback)) (at *clientv1.Position, err error) {
+	if channel != w.name {
+		return nil, errWrongLane
+	}
+	c := &w.channel
+	switch {
+	case w.row.suspect && !c.isScanned:
+		err = w.findEnd(new(clientv1.Position))
+		c.isScanned = err == nil
+	case !c.isKnown:
+		err = w.findEnd(nil)
+	}
+	for conflicts := 0; err == nil; conflicts++ {
+		if conflicts == maxConflicts {
+			return nil, errContended
+		}
+		if at, err = w.sendOnce(send); statusOf(err).Code != http.StatusPreconditionFailed {
+			break
+		}
+		err = w.findEnd(c.position)
+	}
+	if e := statusOf(err); e.Code == http.StatusForbidden { // for example, the tenant is suspended in the channel's home region
+		return nil, api.NewError(http.StatusServiceUnavailable, e.Message)
+	}
+	return at, err
+}
+
+func (w *write) sendOnce(send func(after *clientv1.Position, stored callback)) (*clientv1.Position, error) {
+	if !w.term.mayAct() {
+		return nil, errEnding
+	}
+	var at *clientv1.Position
+	result := make(chan error, 1)
+	w.wasSent = true
+	send(w.channel.position, func(p *clientv1.Position, err error) {
+		at = p
+		result <- err
+	})
+	select {
+	case err := <-result:
+		// The position of an update is no substitute for a confirmed lease, because it may be that of a successor's update.
+		if at != nil && w.channel.retained > 0 {
+			w.channel.position = at
+		}
+		return at, err
+	case <-w.ctx.Done():
+		return nil, w.ctx.Err()
+	}
+}
+
+// findEnd reads the channel's end, and its stamps after the given position unless that is nil. It then
+// confirms the lease, so the end precedes everything that a successor stores.
+func (w *write) findEnd(since *clientv1.Position) error {
+	c := &w.channel
+	end, err := w.term.deps.Channels.Checkpoint(w.ctx, w.tenant, w.name, since)
+	if err != nil {
+		return api.NewError(http.StatusServiceUnavailable, statusOf(err).Message)
+	}
+	if now := time.Now(); end.GetPosition() != nil && (since == nil || end.Retained == 0 || now.Sub(c.trustedAt) > trustTime) {
+		if !w.term.confirmLease() {
+			return errEnding
+		}
+		c.trustedAt = now
+	}
+	c.isKnown, c.position, c.retained = true, end.GetPosition(), int(end.GetRetained())
+	for writer, number := range end.GetProgress() {
+		if c.progress == nil {
+			c.progress = map[string]uint32{}
+		}
+		c.progress[writer] = max(c.progress[writer], number)
+	}
+	return nil
+}
+
+type statusError interface {
+	error
+	Status() (code uint32, message string, temporary bool)
+}
+
+// statusOf returns the status of an error. The code is 0 if it has none.
+func statusOf(err error) (s apistatus.Error) {
+	if e, ok := errors.AsType[statusError](err); ok {
+		s.Code, s.Message, s.Temporary = e.Status()
+	} else if err != nil {
+		s.Message = err.Error()
+	}
+	return s
+}
