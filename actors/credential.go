@@ -12,12 +12,11 @@ import (
 var errOtherUser = status.Permanent(status.Forbidden, "the credential belongs to a different user")
 
 // credentialHeader returns the header in which the connect hook receives e's token, or "" if the
-// node must verify the token. Anything that has the form of a JWT is always verified.
+// node must verify the token.
 func (c *Conn) credentialHeader(e session.Authenticate) string {
 	headers, ok := c.system.tenants.(ports.CredentialHeaders)
-	isJWT := strings.HasPrefix(e.Token, "e") && strings.Count(e.Token, ".") == 2 // "{" starts with "e" in base64
 	isSignIn := e.Refresh && c.system.dialects.listsUsers(c.wire.Protocol)
-	if !ok || e.Token == "" || isJWT || isSignIn || c.system.connectHookOf(c.tenant) != ports.ConnectHookIdentifies {
+	if !ok || e.Token == "" || ports.IsJWT(e.Token) || isSignIn || c.system.connectHookOf(c.tenant) != ports.ConnectHookIdentifies {
 		return ""
 	}
 	return headers.CredentialHeader(c.tenant)

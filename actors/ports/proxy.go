@@ -1,6 +1,10 @@
 package ports
 
-import "hawser/actors/session"
+import (
+	"strings"
+
+	"hawser/actors/session"
+)
 
 // Proxy is implemented by a Dialect whose product has its own protocol for calling backends. Its
 // methods must not block. They call done exactly once, on any goroutine, unless they return false.
@@ -42,3 +46,7 @@ type CredentialHeaders interface {
 	// Authorization header, or "" if it does not receive that header.
 	CredentialHeader(tenant string) string
 }
+
+// IsJWT reports whether a token has the form of a JWT, whose "{" starts with "e" in base64. Such a
+// token is never treated as an opaque credential.
+func IsJWT(token string) bool { return strings.HasPrefix(token, "e") && strings.Count(token, ".") == 2 }

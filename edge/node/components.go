@@ -118,7 +118,7 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 	if err := protocols.Open(verifier, isLoading); err != nil {
 		return nil, err
 	}
-	list.Add("protocols", protocols)
+	list.AddClosing(component.BeforeActors, "protocols", protocols)
 
 	// These components connect the node to its cluster and to other regions.
 

@@ -275,7 +275,7 @@ func testBadSettings(t *testing.T, n credentialsNode, beta issued) {
 		`{"origins":["https://site.example/page"]}`:                                       "origins contains",
 		`{"api_keys":[{"name":"k","hash":"hwk_key"}]}`:                                    "SHA-256",
 		`{"hooks":{"url":"nats://hw.app.beta"}}`:                                          "hooks.url must be",
-		`{"hooks":{"url":"https://site.example","headers":["Authorization"]}}`:            "must not include Authorization",
+		`{"hooks":{"url":"https://site.example","headers":["Hw-User"]}}`:                  "start with Hw-",
 		`{"webhooks":[{"name":"crm","url":"https://site.example","secrets":["secret"]}]}`: "whsec_",
 	} {
 		_, err := n.admin.PutTenant(t.Context(), "bad", json.RawMessage(settings))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"hawser/edge/backend/hooks"
+	"hawser/edge/protocols/module"
 	"hawser/proto/names"
 	"hawser/proto/textfile"
 )
@@ -28,7 +29,8 @@ type Hooks struct {
 	// token; see hooks.headers.
 	Connect bool `yaml:"connect" reload:"live"`
 	// Headers are the names of the handshake headers, such as Cookie, that are forwarded to
-	// the connect hook.
+	// the connect hook. If the list includes Authorization, the hook also receives each token
+	// that is not a JWT in that header, and must identify the client.
 	Headers []string `yaml:"headers" reload:"live"`
 	// RPC is a list of the RPC methods that the "rpc" hook handles, given as patterns such as
 	// shop.*. Calls to all other methods are sent to services on NATS.
@@ -67,7 +69,7 @@ func (k *checker) checkHooks(c Config) {
 	}
 	if h.URL == "" {
 		for i, r := range c.Channels {
-			if (r.Subscribe == ByApp || r.Publish == ByApp) && !h.PerTenant {
+			if (r.Subscribe == ByApp || r.Publish == ByApp) && !h.PerTenant && !c.anyProtocol(func(s module.Summary) bool { return s.Decides }) {
 				k.fail("hooks.url", "", "required because channels[%d] sets \"subscribe\" or \"publish\" to \"app\"", i)
 				break
 			}

@@ -18,7 +18,7 @@ func TestHooks(t *testing.T) {
 		"a header with a bracket":              {func(c *Config) { c.Hooks.Headers = []string{"[Cookie"} }, "must be a header name"},
 		"no scheme":                            {func(c *Config) { c.Hooks.URL = "app.example.org/hawser" }, "hooks.url"},
 		"slower than a connect":                {func(c *Config) { c.Hooks.Timeout = 10 * time.Second }, "less than edge.connect_timeout (10s)"},
-		"the token as a header":                {func(c *Config) { c.Hooks.Headers = []string{"authorization"} }, "must not include Authorization"},
+		"a header of the node":                 {func(c *Config) { c.Hooks.Headers = []string{"authorization", "hw-session"} }, "start with Hw-"},
 		"a header with its value":              {func(c *Config) { c.Hooks.Headers = []string{"Cookie: sid"} }, "must be a header name"},
 		"another word for an outage":           {func(c *Config) { c.Hooks.Outage = "deny" }, "refuse or allow"},
 		"connects without the address":         {func(c *Config) { c.Hooks.URL, c.Channels = "", nil }, "hooks.connect"},

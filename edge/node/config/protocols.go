@@ -52,6 +52,7 @@ func protocolItem(t reflect.Type) module.Item {
 func (c Config) Surroundings() module.Surroundings {
 	n := module.Surroundings{
 		Rules:       c.Rules(),
+		Origins:     c.Edge.Origins,
 		IsLocal:     IsLocal(c.Edge.Listen),
 		HMACSecrets: []Secret{c.Auth.HMACSecret, c.Auth.HMACPrevious},
 		Webhooks:    mapItems(c.Webhooks, func(w Webhook) string { return w.Name }),

@@ -74,6 +74,9 @@ func (ps *Protocols) Open(verifier *auth.Verifier, isLoading func() bool) error 
 			Log:          env.Conditions.Slog(),
 			IsLoading:    func() bool { return isLoading() || env.IsCatchingUp() },
 			IsCatchingUp: env.IsCatchingUp,
+
+			HookRecorder:     env.Metrics,
+			NewProxyReporter: ps.newProxyReporter,
 		})
 		if err != nil {
 			return err

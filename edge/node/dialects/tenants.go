@@ -84,7 +84,8 @@ func (ps *Protocols) TenantWebhooks(t *tenants.Tenant) (all []webhook.Receiver) 
 }
 
 // Troubles implements component.TroubleReporter.
-func (ps *Protocols) Troubles(time.Time) (all []*clusterv1.Trouble) {
+func (ps *Protocols) Troubles(now time.Time) []*clusterv1.Trouble {
+	all := ps.proxyTroubles(now)
 	for _, s := range ps.ofTenants {
 		if text := s.Trouble(); text != "" {
 			all = append(all, &clusterv1.Trouble{What: text, Runbook: checkup.CredentialsRunbook})

@@ -22,6 +22,7 @@ const (
 	errorBadRequest            = 107
 	errorNotAvailable          = 108
 	errorTokenExpired          = 109
+	errorExpired               = 110
 	errorTooManyRequests       = 111
 	errorUnrecoverablePosition = 112
 )
@@ -92,8 +93,7 @@ func explain(c cause.Code, detail string) *ports.Farewell { return withDetail(fa
 
 func withDetail(f ports.Farewell, detail string) *ports.Farewell {
 	f.Reason += ": " + detail
-	f.Reason = strings.ToValidUTF8(f.Reason[:min(len(f.Reason), maxReasonBytes)], "")
-	return &f
+	return clipReason(f)
 }
 
 // firstApplicationCode is the lowest error code that hawser leaves to applications.

@@ -2,7 +2,6 @@ package centrifugo
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/centrifugal/protocol"
@@ -40,11 +39,10 @@ func (t *translator) translateCommand(c *protocol.Command, out *ports.Translatio
 // translateRequest translates a command that needs a response.
 func (t *translator) translateRequest(c *protocol.Command, out *ports.Translation) {
 	run := func(k kind, m *clientv1.ClientMessage) { t.run(&call{clientID: c.Id, kind: k}, m, out) }
-	switch {
+	switch refusal := t.checkNamespace(c); {
+	case refusal != nil:
+		t.send(&protocol.Reply{Id: c.Id, Error: refusal}, out)
 	case c.Subscribe != nil:
-		if slices.ContainsFunc(t.dialect.settings.Load().joinLeave, func(pattern string) bool { return names.Match(pattern, c.Subscribe.Channel) }) {
-			c.Subscribe.JoinLeave = true
-		}
 		t.subscribe(c.Id, c.Subscribe, out)
 	case c.Unsubscribe != nil:
 		t.runInOrder(&call{clientID: c.Id, kind: kindUnsubscribe, channel: c.Unsubscribe.Channel}, out)
@@ -61,12 +59,7 @@ func (t *translator) translateRequest(c *protocol.Command, out *ports.Translatio
 	case c.PresenceStats != nil:
 		run(kindPresenceStats, presenceCommand(c.PresenceStats.Channel))
 	case c.Rpc != nil:
-		method := methodOf(c.Rpc.Method)
-		if err := names.CheckMethod(method); err != nil {
-			t.fail(c.Id, errorBadRequest, err.Error(), out)
-			return
-		}
-		run(kindRPC, rpcCommand(method, c.Rpc.Data))
+		t.callMethod(c.Id, c.Rpc, out)
 	case c.Refresh != nil && c.Refresh.Token == "":
 		t.fail(c.Id, errorBadRequest, "the refresh command has no token", out)
 	case c.Refresh != nil:
@@ -74,12 +67,28 @@ func (t *translator) translateRequest(c *protocol.Command, out *ports.Translatio
 		if t.dialect.verifier.PeekCentrifugoChannels(c.Refresh.Token) != t.listedChannels() {
 			k = kindRelist
 		}
-		run(k, &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Refresh{Refresh: &clientv1.Refresh{Token: c.Refresh.Token}}})
+		t.run(&call{clientID: c.Id, kind: k, data: t.dialect.peekClaims(c.Refresh.Token)["meta"]},
+			&clientv1.ClientMessage{Body: &clientv1.ClientMessage_Refresh{Refresh: &clientv1.Refresh{Token: c.Refresh.Token}}}, out)
 	case c.Ping != nil:
 		t.fail(c.Id, errorNotAvailable, "the ping command is not available; answer the server's pings instead", out)
 	default:
 		t.rejectConnection("the command is unknown", out)
 	}
+}
+
+func (t *translator) callMethod(id uint32, r *protocol.RPCRequest, out *ports.Translation) {
+	c, method := &call{clientID: id, kind: kindRPC}, methodOf(r.Method)
+	if t.dialect.policy().FindRPC(r.Method) != nil {
+		c.method = &r.Method
+	}
+	if err := names.CheckMethod(method); err != nil {
+		if c.method == nil {
+			t.fail(id, errorBadRequest, err.Error(), out)
+			return
+		}
+		method = methodOf("") // a proxy accepts any name
+	}
+	t.run(c, rpcCommand(method, r.Data), out)
 }
 
 // methodOf returns hawser's name for an RPC method. A namespace becomes the service.
@@ -106,7 +115,7 @@ func (t *translator) translateResponse(c *call, r ports.Reply, out *ports.Transl
 		reply.Unsubscribe = &protocol.UnsubscribeResult{}
 		t.forgetSubscription(c.channel)
 	case e != nil:
-		reply.Error = errorOf(c.kind, e)
+		reply.Error = c.errorFor(e)
 	case c.kind == kindNewest || c.kind == kindPage:
 		t.handleHistory(c, m.GetHistory(), r.Binary, out)
 		return
@@ -119,7 +128,8 @@ func (t *translator) translateResponse(c *call, r ports.Reply, out *ports.Transl
 		t.ensureWork().farewell = &ports.Farewell{Code: closeInsufficientState, Reason: "the new token lists other channels"}
 		return
 	case c.kind == kindRefresh:
-		t.renews = true
+		t.renews, t.renewedByProxy = true, false
+		t.setMeta(c.data)
 		expires, ttl := t.connectionTTL(m.GetRefreshed().GetExpiresMs())
 		reply.Refresh = &protocol.RefreshResult{Expires: expires, Ttl: ttl}
 	case c.kind == kindPresenceStats:

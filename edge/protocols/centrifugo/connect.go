@@ -7,6 +7,7 @@ import (
 	"github.com/centrifugal/protocol"
 
 	"hawser/actors/ports"
+	"hawser/edge/protocols/centrifugo/centrifugoproxy"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
@@ -25,12 +26,19 @@ type opening struct {
 	missing   int                                   // the number of subscriptions that have not started yet
 	result    *protocol.ConnectResult               // nil until the session is open
 	early     [][]byte                              // replies to other commands that were ready before the session was open
+
+	greeting ports.Greeting
+	data     []byte                             // from the connect proxy
+	options  map[string]centrifugoproxy.Options // from the connect proxy, by channel
 }
 
 func (t *translator) connect(id uint32, r *protocol.ConnectRequest, out *ports.Translation) {
 	t.phase, t.renews = phaseConnecting, r.Token != ""
 	t.setListedChannels(t.dialect.verifier.PeekCentrifugoChannels(r.Token))
-	t.ensureWork().opening = &opening{clientID: id, positions: r.Subs}
+	t.ensureWork().opening = &opening{clientID: id, positions: r.Subs, greeting: ports.Greeting{Data: r.Data, ClientHeader: canonicalHeaders(r.Headers)}}
+	claims := t.dialect.peekClaims(r.Token) // the session does not open unless the token is valid
+	t.setMeta(claims["meta"])
+	t.hasUser = len(claims["sub"]) > len(`""`) && claims["sub"][0] == '"'
 	t.run(&call{clientID: id, kind: kindConnect}, &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Connect{
 		Connect: &clientv1.Connect{Token: r.Token, ClientName: cleanName(r.Name), ClientVersion: cleanName(r.Version)}}}, out)
 }
@@ -60,6 +68,15 @@ func (t *translator) handleConnected(c *call, m *clientv1.ServerMessage, out *po
 	if t.phase != phaseConnecting {
 		return
 	}
+	if e := c.refusal; e != nil {
+		f := ports.Farewell{Code: closePermissionDenied, Reason: e.Message}
+		if e.Temporary || e.Code == errorInternal || e.Code == errorTokenExpired { // clients retry after these errors
+			f.Code = closeTooManyRequests
+		}
+		t.phase, t.work.farewell = phaseClosing, clipReason(f)
+		t.send(&protocol.Reply{Id: c.clientID, Error: e}, out)
+		return
+	}
 	if e := m.GetError(); e != nil {
 		t.refuseConnect(c.clientID, e, out)
 		return
@@ -67,6 +84,7 @@ func (t *translator) handleConnected(c *call, m *clientv1.ServerMessage, out *po
 	o, connected := t.work.opening, m.GetConnected()
 	o.result = &protocol.ConnectResult{Client: connected.GetSession(), Version: t.dialect.version, Ping: (connected.GetPingMs() + 999) / 1000, Pong: true}
 	o.result.Expires, o.result.Ttl = t.connectionTTL(connected.GetExpiresMs())
+	o.result.Data, t.hasUser = t.dialect.payloadOf(o.data, false), connected.GetUser() != ""
 	if o.missing = len(o.channels); o.missing == 0 {
 		t.completeConnect(out)
 		return
@@ -74,6 +92,7 @@ func (t *translator) handleConnected(c *call, m *clientv1.ServerMessage, out *po
 	out.Hold, o.result.Subs = true, make(map[string]*protocol.SubscribeResult, o.missing)
 	for _, channel := range o.channels {
 		s := &subscribeCall{command: &clientv1.Subscribe{Channel: channel, Since: positionOf(o.positions[channel]), Presence: true}}
+		s.command.Data = t.dialect.compactInfo(o.options[channel].Info(), false)
 		t.startSubscription(&call{kind: kindRestore, channel: channel, subscribe: s}, out)
 	}
 }
@@ -119,6 +138,7 @@ func (t *translator) handleRestored(c *call, m *clientv1.ServerMessage, out *por
 		out.Run(unsubscribeCommand(c.channel))
 	case s != nil:
 		o.result.Subs[c.channel] = resultOf(s, c.subscribe.command.Since != nil)
+		o.result.Subs[c.channel].Data = t.dialect.payloadOf(o.options[c.channel].Data(), false)
 		t.setSubscription(subscription{channel: c.channel, byServer: true})
 	}
 	if o.missing--; o.missing == 0 {

@@ -77,7 +77,14 @@ func (d *Dialect) Verify(c ports.Credential, done func(ports.Identity, error)) {
 		done(ports.Identity{}, errTenantChanged)
 		return
 	}
+	if c.Token == "" && d.policy().AllowsTokenless {
+		done(ports.Identity{}, nil)
+		return
+	}
 	d.verifier.VerifyCentrifugo(c.Tenant, c.Token, func(id ports.Identity, err error) {
+		if err == nil && id.User == "" && d.policy().RequiresUser {
+			err = errNeedsUser
+		}
 		if auth.ReasonOf(err) == auth.ReasonExpired {
 			err = status.Permanent(statusTokenExpired, err.Error())
 		}

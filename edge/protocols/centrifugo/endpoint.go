@@ -1,13 +1,16 @@
 package centrifugo
 
 import (
+	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 
 	"hawser/actors/ports"
 	"hawser/edge/auth"
 	"hawser/edge/protocols"
+	"hawser/edge/protocols/centrifugo/centrifugoproxy"
 	"hawser/proto/codec"
 )
 
@@ -23,7 +26,7 @@ var _ protocols.Endpoint = (*Endpoint)(nil)
 // version in the connect reply.
 func NewEndpoint(tenant, version string, verifier *auth.Verifier, joinLeave ...string) *Endpoint {
 	shared := new(atomic.Pointer[settings])
-	shared.Store(&settings{tenant, joinLeave})
+	shared.Store(&settings{tenant: tenant, joinLeave: joinLeave})
 	return &Endpoint{&Dialect{codec.CentrifugoJSON, version, verifier, shared}, &Dialect{codec.CentrifugoProto, version, verifier, shared}}
 }
 
@@ -31,14 +34,27 @@ func NewEndpoint(tenant, version string, verifier *auth.Verifier, joinLeave ...s
 type settings struct {
 	tenant    string
 	joinLeave []string
+	policy    centrifugoproxy.Policy
+	log       *slog.Logger
+
+	// These fields describe what a connection must keep for the proxies.
+	headers, clientHeaders []string
+	keepsMeta              bool
 }
 
 // Configure sets the tenant of all clients, and returns the previous tenant. If they differ, the caller
 // must close the existing connections. If the tenant is empty, the endpoint matches no request. New
 // subscribers of the channels that match a pattern in joinLeave receive join and leave events without
-// asking for them.
-func (e *Endpoint) Configure(tenant string, joinLeave []string) (previous string) {
-	return e.json.settings.Swap(&settings{tenant, joinLeave}).tenant
+// asking for them. The logger must suppress repeated lines.
+func (e *Endpoint) Configure(tenant string, joinLeave []string, policy centrifugoproxy.Policy, log *slog.Logger) (previous string) {
+	s := &settings{tenant: tenant, joinLeave: joinLeave, policy: policy, log: log}
+	for _, p := range policy.Proxies {
+		s.headers, s.clientHeaders = append(s.headers, p.Headers...), append(s.clientHeaders, p.ClientHeaders...)
+		s.keepsMeta = s.keepsMeta || p.IncludeMeta
+	}
+	slices.Sort(s.headers)
+	s.headers = slices.Compact(s.headers)
+	return e.json.settings.Swap(s).tenant
 }
 
 // Match implements protocols.Endpoint.
@@ -51,7 +67,7 @@ func (e *Endpoint) Match(r *http.Request) (protocols.Match, bool) {
 	if asksForProtobuf(r) {
 		d = e.protobuf
 	}
-	return protocols.Match{Dialect: d, Tenant: tenant}, true
+	return protocols.Match{Dialect: d, Tenant: tenant, Headers: d.settings.Load().headers}, true
 }
 
 // Dialects implements protocols.Endpoint.

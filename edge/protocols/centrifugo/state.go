@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"hawser/actors/ports"
+	"hawser/edge/protocols/centrifugo/centrifugoproxy"
 	clientv1 "hawser/proto/client/v1"
 )
 
@@ -24,6 +25,10 @@ type savedState struct {
 	Listed        string              `json:"listed,omitempty"`
 	Subscriptions []savedSubscription `json:"subs,omitempty"`
 	Calls         []savedCall         `json:"calls,omitempty"`
+
+	Caller         centrifugoproxy.Caller `json:"caller,omitzero"`
+	RenewedByProxy bool                   `json:"renewed_by_proxy,omitempty"`
+	HasUser        bool                   `json:"has_user,omitempty"`
 }
 
 type savedSubscription struct {
@@ -43,6 +48,11 @@ type savedCall struct {
 	Request  []byte `json:"request,omitempty"` // a clientv1.Subscribe or a protocol.HistoryRequest, in protobuf
 	Newest   uint64 `json:"newest,omitempty"`
 
+	Method  *string         `json:"method,omitempty"`
+	Data    []byte          `json:"data,omitempty"`
+	Answer  []byte          `json:"answer,omitempty"`
+	Refusal *protocol.Error `json:"refusal,omitempty"`
+
 	RejectUnrecovered bool   `json:"reject_unrecovered,omitempty"`
 	Lost              bool   `json:"lost,omitempty"`
 	User              string `json:"user,omitempty"`
@@ -55,7 +65,8 @@ func (t *translator) AppendState(dst []byte) (state []byte, ok bool) {
 	if t.phase != phaseNew && t.phase != phaseOpen {
 		return dst, false
 	}
-	saved := savedState{Open: t.phase == phaseOpen, Renews: t.renews, LastID: t.lastID, Listed: t.listedChannels()}
+	saved := savedState{Open: t.phase == phaseOpen, Renews: t.renews, LastID: t.lastID, Listed: t.listedChannels(),
+		Caller: t.caller(), RenewedByProxy: t.renewedByProxy, HasUser: t.hasUser}
 	for _, s := range t.subscriptions() {
 		saved.Subscriptions = append(saved.Subscriptions, savedSubscription{s.channel, s.user, s.expires, []byte(s.data), s.byServer, s.lost})
 	}
@@ -76,7 +87,8 @@ func (t *translator) AppendState(dst []byte) (state []byte, ok bool) {
 }
 
 func (c *call) save() (saved savedCall, err error) {
-	saved = savedCall{ID: c.id, ClientID: c.clientID, Kind: c.kind, Channel: c.channel, Newest: c.newest}
+	saved = savedCall{ID: c.id, ClientID: c.clientID, Kind: c.kind, Channel: c.channel, Newest: c.newest,
+		Method: c.method, Data: c.data, Answer: c.answer, Refusal: c.refusal}
 	if s := c.subscribe; s != nil {
 		saved.RejectUnrecovered, saved.Lost, saved.User, saved.Expires = s.rejectUnrecovered, s.lost, s.terms.user, s.terms.expires
 		saved.Request, err = proto.Marshal(s.command)
@@ -98,7 +110,8 @@ func (d *Dialect) RestoreTranslator(tenant string, state []byte) (ports.Translat
 	if err := json.Unmarshal(state[1:], &saved); err != nil {
 		return nil, fmt.Errorf("centrifugo: decoding the saved state: %w", err)
 	}
-	t := &translator{dialect: d, renews: saved.Renews, lastID: saved.LastID}
+	t := &translator{dialect: d, renews: saved.Renews, lastID: saved.LastID, renewedByProxy: saved.RenewedByProxy, hasUser: saved.HasUser}
+	t.setCaller(saved.Caller)
 	if saved.Open {
 		t.phase = phaseOpen
 	}
@@ -121,7 +134,8 @@ func (d *Dialect) RestoreTranslator(tenant string, state []byte) (ports.Translat
 }
 
 func (s savedCall) restore() (*call, error) {
-	c := &call{id: s.ID, clientID: s.ClientID, kind: s.Kind, channel: s.Channel, newest: s.Newest}
+	c := &call{id: s.ID, clientID: s.ClientID, kind: s.Kind, channel: s.Channel, newest: s.Newest,
+		method: s.Method, data: s.Data, answer: s.Answer, refusal: s.Refusal}
 	switch s.Kind {
 	case kindSubscribe:
 		c.subscribe = &subscribeCall{new(clientv1.Subscribe), s.RejectUnrecovered, s.Lost, subscription{channel: s.Channel, user: s.User, expires: s.Expires}}

@@ -46,7 +46,7 @@ func (t *translator) subscribe(id uint32, r *protocol.SubscribeRequest, out *por
 		user, expires := t.dialect.verifier.PeekCentrifugoSubscription(r.Token)
 		s.terms.user, s.terms.expires = user, unixMilli(expires)
 	}
-	t.runInOrder(&call{clientID: id, kind: kindSubscribe, channel: r.Channel, subscribe: s}, out)
+	t.runInOrder(&call{clientID: id, kind: kindSubscribe, channel: r.Channel, subscribe: s, data: r.Data}, out)
 }
 
 // positionOf returns the position from which a client wants to recover, or nil.
@@ -96,6 +96,7 @@ func (t *translator) runWaiting(channel string, out *ports.Translation) {
 
 func (t *translator) startSubscription(c *call, out *ports.Translation) {
 	s := c.subscribe
+	t.restrictSubscription(s.command)
 	if known := t.findSubscription(c.channel); known != nil && known.lost && s.command.Since != nil {
 		s.lost, s.command.Since = true, nil
 	}
@@ -116,7 +117,7 @@ func (t *translator) handleSubscribed(c *call, m *clientv1.ServerMessage, out *p
 		t.setSubscription(subscription{channel: c.channel, lost: true})
 		t.send(&protocol.Reply{Id: c.clientID, Error: &protocol.Error{Code: errorInternal, Message: "the subscription was interrupted by a gap; try again", Temporary: true}}, out)
 	case s == nil:
-		t.send(&protocol.Reply{Id: c.clientID, Error: errorOf(c.kind, m.GetError())}, out)
+		t.send(&protocol.Reply{Id: c.clientID, Error: c.errorFor(m.GetError())}, out)
 	case s.State:
 		out.Run(unsubscribeCommand(c.channel))
 		t.fail(c.clientID, errorNotAvailable, "state channels are not available in this protocol", out)
@@ -127,6 +128,7 @@ func (t *translator) handleSubscribed(c *call, m *clientv1.ServerMessage, out *p
 	default:
 		result := resultOf(s, asked.command.Since != nil || asked.lost)
 		result.Expires, result.Ttl = t.dialect.subscriptionTTL(asked.terms.expires, out.Now)
+		result.Data = t.dialect.payloadOf(c.answer, false)
 		t.setSubscription(asked.terms)
 		t.send(&protocol.Reply{Id: c.clientID, Subscribe: result}, out)
 	}

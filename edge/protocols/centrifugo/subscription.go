@@ -9,6 +9,7 @@ import (
 	"hawser/actors/ports"
 	"hawser/actors/session"
 	"hawser/edge/auth"
+	"hawser/edge/protocols/centrifugo/centrifugoproxy"
 	"hawser/proto/cause"
 )
 
@@ -23,10 +24,18 @@ type subscription struct {
 	lost     bool // the subscription has ended with a gap, and the client has not subscribed again
 }
 
-// subscriptions is the state of a connection's subscriptions.
+// subscriptions is the state of a connection's subscriptions, and the other state that most connections lack.
 type subscriptions struct {
 	list   []subscription
 	listed string // a digest of the channels in the connection token, or ""; see auth.Verifier.PeekCentrifugoChannels
+	caller *centrifugoproxy.Caller
+}
+
+func (t *translator) ensureSubscriptions() *subscriptions {
+	if t.subs == nil {
+		t.subs = new(subscriptions)
+	}
+	return t.subs
 }
 
 // unknownChannels is a value of subscriptions.listed that no token matches.
@@ -41,7 +50,7 @@ func (t *translator) listedChannels() string {
 
 func (t *translator) setListedChannels(digest string) {
 	if digest != "" {
-		t.subs = &subscriptions{t.subscriptions(), digest}
+		t.ensureSubscriptions().listed = digest
 	}
 }
 
@@ -76,7 +85,7 @@ func (t *translator) findSubscription(channel string) *subscription {
 func (t *translator) setSubscription(s subscription) {
 	t.forgetSubscription(s.channel)
 	if s.expires != 0 || s.byServer || s.lost || s.data != "" {
-		t.subs = &subscriptions{append(t.subscriptions(), s), t.listedChannels()}
+		t.ensureSubscriptions().list = append(t.subscriptions(), s)
 	}
 }
 
@@ -88,7 +97,7 @@ func (t *translator) removeSubscriptions(remove func(subscription) bool) {
 	if t.subs == nil {
 		return
 	}
-	if t.subs.list = slices.DeleteFunc(t.subs.list, remove); len(t.subs.list) == 0 && t.subs.listed == "" {
+	if t.subs.list = slices.DeleteFunc(t.subs.list, remove); len(t.subs.list) == 0 && t.subs.listed == "" && t.subs.caller == nil {
 		t.subs = nil
 	}
 }

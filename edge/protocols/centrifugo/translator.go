@@ -21,6 +21,9 @@ type translator struct {
 	lastID  uint32         // the id of the latest command for the session
 	phase   phase
 	renews  bool // the client sent a token in its connect command, so it can send a new one
+
+	renewedByProxy bool // the refresh proxy extends the connection, so the client is not asked for a token
+	hasUser        bool
 }
 
 var (
@@ -43,6 +46,8 @@ type work struct {
 	waiting  []*call         // calls that wait for a subscribe call to the same channel, in order of arrival
 	opening  *opening        // set in phaseConnecting
 	farewell *ports.Farewell // replaces the dialect's farewell, if set
+
+	explanation *explanation // see Dialect.ExplainClose
 }
 
 // maxCalls limits the commands in flight on one connection. The session has lower limits for the
@@ -59,6 +64,12 @@ type call struct {
 	subscribe *subscribeCall           // set for kindSubscribe and kindRestore
 	history   *protocol.HistoryRequest // set for kindNewest and kindPage
 	newest    uint64                   // for kindPage, the channel's newest offset
+
+	// These fields are used with proxies.
+	method  *string         // the client's name for an RPC that a proxy serves
+	data    []byte          // the data of a subscribe command, or the meta in the token of a refresh command
+	answer  []byte          // the data for the subscribe reply
+	refusal *protocol.Error // replaces the session's error
 }
 
 // A kind determines how the response to a call is translated. The values appear in saved states,
@@ -142,12 +153,17 @@ func (t *translator) translatePush(m *clientv1.ServerMessage, out *ports.Transla
 			t.handleEnded(body.Unsubscribed.Channel, e, out)
 		}
 	case *clientv1.ServerMessage_Refreshed:
-		if expires, ttl := t.connectionTTL(body.Refreshed.ExpiresMs); t.renews {
+		if t.isExplained(out.Now) && body.Refreshed.ExpiresMs == 1 { // the API's disconnect asks for a reconnect in this way
+			out.Close = cause.TokenExpired
+		} else if expires, ttl := t.connectionTTL(body.Refreshed.ExpiresMs); t.renews && !t.renewedByProxy {
 			t.send(&protocol.Reply{Push: &protocol.Push{Refresh: &protocol.Refresh{Expires: expires, Ttl: ttl}}}, out)
 		}
 	case *clientv1.ServerMessage_Disconnect:
 		if t.phase = phaseClosing; t.work != nil {
 			out.Farewell = t.work.farewell
+		}
+		if code := cause.Code(body.Disconnect.Code); t.isExplained(out.Now) && (code == cause.Kicked || code == cause.TokenExpired) {
+			out.Farewell = &t.work.explanation.Farewell
 		}
 	}
 }
@@ -191,7 +207,7 @@ func (t *translator) ensureWork() *work {
 }
 
 func (t *translator) releaseWork() {
-	if w := t.work; w != nil && len(w.calls)+len(w.waiting) == 0 && w.opening == nil && w.farewell == nil {
+	if w := t.work; w != nil && len(w.calls)+len(w.waiting) == 0 && w.opening == nil && w.farewell == nil && w.explanation == nil {
 		t.work = nil
 	}
 }
@@ -212,6 +228,18 @@ func (t *translator) run(c *call, m *clientv1.ClientMessage, out *ports.Translat
 	out.Run(m)
 }
 
+// findCall returns the call in flight that has the given id, or nil.
+func (t *translator) findCall(id uint32) *call {
+	if t.work != nil {
+		for _, c := range t.work.calls {
+			if c.id == id {
+				return c
+			}
+		}
+	}
+	return nil
+}
+
 // takeCall removes and returns the call with the given id, or nil.
 func (t *translator) takeCall(id uint32) *call {
 	if t.work == nil {
@@ -228,7 +256,7 @@ func (t *translator) takeCall(id uint32) *call {
 
 // connectionTTL returns whether and in how many seconds the client must refresh its token.
 func (t *translator) connectionTTL(expiresMs uint64) (expires bool, ttl uint32) {
-	if expiresMs == 0 || !t.renews {
+	if expiresMs == 0 || !t.renews || t.renewedByProxy {
 		return false, 0
 	}
 	return true, t.dialect.ttlOf(time.Duration(min(expiresMs, uint64(maxTTL.Milliseconds()))) * time.Millisecond)

@@ -36,6 +36,8 @@ type Summary struct {
 	Name string // the name of the product
 	// AdmitsClients is true if clients can connect without a key from the auth section.
 	AdmitsClients bool
+	// Decides is true if rules with the access level "app" work without hooks.
+	Decides bool
 	// AddsChannels is true if channels exist even without a configured rule.
 	AddsChannels bool
 	// AdmitsBackends is true if backends can call the API without a key from the applications section.
@@ -67,6 +69,7 @@ type Surroundings struct {
 	MaxPayload  bytesize.Size      // the message limit of the embedded NATS server; 0 if NATS is external
 	HMACSecrets []secret.Text      // the secrets of the auth section
 	Webhooks    []string           // the names in the webhooks section
+	Origins     []string           // edge.origins
 }
 
 // Checker collects validation errors.

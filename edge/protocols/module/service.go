@@ -7,8 +7,10 @@ import (
 
 	"hawser/edge/auth"
 	"hawser/edge/backend/api"
+	"hawser/edge/backend/hooks"
 	"hawser/edge/backend/webhook"
 	"hawser/edge/protocols"
+	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/codec"
 	"hawser/proto/support/channelrule"
 )
@@ -33,6 +35,10 @@ type Service struct {
 	SubscribersChanged, Recount func(tenant, channel string)
 	// Stats returns a struct whose fields declare metrics, as package metrics describes.
 	Stats func() any
+	// ProxyFailure returns a recent error if the protocol's requests to a backend are failing.
+	ProxyFailure func(now time.Time) error
+	// Close cancels those requests and waits for them.
+	Close func()
 }
 
 // Host holds what a node offers to a protocol.
@@ -46,6 +52,10 @@ type Host struct {
 	IsLoading func() bool
 	// IsCatchingUp reports whether the node is receiving settings that the cluster has already accepted.
 	IsCatchingUp func() bool
+	// HookRecorder counts the protocol's requests to backends together with the hook requests.
+	HookRecorder hooks.Recorder
+	// NewProxyReporter returns the function that logs the failures of such a backend.
+	NewProxyReporter func(url string) func(error)
 }
 
 // Sessions finds the sessions of all nodes.
@@ -54,6 +64,8 @@ type Sessions interface {
 	Nodes(ctx context.Context) []Node
 	// UserOf returns the user of a connected session. The user is "" for an anonymous session.
 	UserOf(ctx context.Context, tenant, session string) (user string, connected bool, err error)
+	// Change applies a request to the sessions that it selects.
+	Change(ctx context.Context, request *clusterv1.ChangeAsk) (*clusterv1.ChangeAnswer, error)
 }
 
 // Node describes a running node.

@@ -199,7 +199,7 @@ func channelNotes(c *api.Channel, answers []*clusterv1.ChannelAnswer, lost error
 	case channelrule.Refuse:
 		note("the channel rule does not allow clients to subscribe")
 	case channelrule.ByApp:
-		note("clients can subscribe only if the backend allows it; see hooks.url")
+		note("clients can subscribe only if the backend allows it; see hooks.url, or centrifugo.proxies and centrifugo.namespaces")
 	case channelrule.ByUser:
 		note("only the user %q can subscribe", names.Owner(c.Rule.Pattern, c.Channel))
 	case channelrule.ByToken:

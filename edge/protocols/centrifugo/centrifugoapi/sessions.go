@@ -3,10 +3,13 @@ package centrifugoapi
 import (
 	"cmp"
 	"encoding/json"
+	"strings"
 	"time"
 
 	"hawser/edge/backend/api"
+	"hawser/edge/protocols/centrifugo/centrifugoproxy"
 	appv1 "hawser/proto/app/v1"
+	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/apilimits"
 )
 
@@ -114,7 +117,8 @@ type disconnectCommand struct {
 	selection
 	Whitelist  []string `json:"whitelist"`
 	Disconnect struct {
-		Code uint32 `json:"code"`
+		Code   uint32 `json:"code"`
+		Reason string `json:"reason"`
 	} `json:"disconnect"`
 }
 
@@ -134,9 +138,15 @@ func (c *disconnectCommand) start(x *execution) outcome {
 	})
 }
 
-// close ends connections. It cannot send a custom code, but it preserves what the code tells a
-// client: whether to reconnect. Clients reconnect after their connection expires.
+// close ends connections. Only Centrifugo clients on nodes since release 0.4.0 receive a custom code.
+// The others learn whether to reconnect, which they do after their connection expires.
 func (c *disconnectCommand) close(x *execution, t target) error {
+	if d := c.Disconnect; centrifugoproxy.IsCloseCode(d.Code) {
+		const maxReasonBytes = 123 // RFC 6455 §5.5
+		// The disconnect must happen even if a node misses the code, and reports such a node itself.
+		_, _ = x.cluster.Change(x.call.Context(), &clusterv1.ChangeAsk{Tenant: x.call.Key.Tenant, User: t.user, Session: t.session,
+			CloseCode: d.Code, CloseReason: strings.ToValidUTF8(d.Reason[:min(len(d.Reason), maxReasonBytes)], "")})
+	}
 	if asksToReconnect(c.Disconnect.Code) {
 		return x.expireAfter(t, 0, nil)
 	}

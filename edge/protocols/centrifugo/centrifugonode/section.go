@@ -4,6 +4,7 @@ import (
 	_ "embed"
 	"fmt"
 	"slices"
+	"time"
 
 	"hawser/edge/auth"
 	"hawser/edge/protocols/centrifugo"
@@ -39,6 +40,61 @@ type Section struct {
 	// clients receive join and leave events even if they do not set the joinLeave option. The
 	// channel's rule must enable presence. A change applies to new subscriptions.
 	ForcePushJoinLeave []string `yaml:"force_push_join_leave" reload:"live" scope:"cluster"`
+	// Anonymous selects which Centrifugo clients may connect without a user. Default token. With
+	// "token", they need a token with an empty "sub" claim, unless auth.allow_anonymous is set. With
+	// "allow", they need no token. With "refuse", only a connect proxy or the connect hook can admit them.
+	Anonymous string `yaml:"anonymous" enum:"token,allow,refuse" reload:"live" scope:"cluster"`
+	// Proxies lists the HTTP endpoints of a backend that was written for Centrifugo's proxies. A
+	// subscribe or publish proxy decides for the tenant's channels whose rule sets "app", instead of
+	// the hooks. The first proxy that has the right type and namespace is called.
+	Proxies []Proxy `yaml:"proxies" reload:"live" scope:"confidential"`
+	// Namespaces holds the permissions of Centrifugo's namespaces. Like a proxy, they decide for
+	// the tenant's channels whose rule sets "app". A change does not end existing subscriptions.
+	Namespaces []Namespace `yaml:"namespaces" reload:"live" scope:"cluster"`
+}
+
+// Proxy is an endpoint that receives one type of event in Centrifugo's format.
+type Proxy struct {
+	// Type is the event that the endpoint handles. Required.
+	Type string `yaml:"type" enum:"connect,refresh,subscribe,publish,rpc"`
+	// URL is the http or https address to which the node posts the requests. Required.
+	URL string `yaml:"url"`
+	// Namespaces restricts the proxy to the channels or the RPC methods of these namespaces. The
+	// name "" stands for those without a colon. An empty list selects all namespaces.
+	Namespaces []string `yaml:"namespaces,omitempty"`
+	// Timeout is the time limit for the response. Default 3s.
+	Timeout time.Duration `yaml:"timeout,omitempty" range:"10ms..1m"`
+	// Headers are the names of the handshake headers to forward, such as Cookie and Authorization.
+	Headers []string `yaml:"headers,omitempty"`
+	// EmulatedHeaders are the names of the headers to forward from the client's connect command.
+	// Do not list a header that a reverse proxy sets, because the client could forge it.
+	EmulatedHeaders []string `yaml:"emulated_headers,omitempty"`
+	// StaticHeaders are sent with every request, and have the form "Name: value". A forwarded
+	// header of the same name takes precedence.
+	StaticHeaders []secret.Text `yaml:"static_headers,omitempty"`
+	// Binary sends payloads in the "b64data" field, so that they need not be JSON. Default false.
+	Binary bool `yaml:"binary,omitempty"`
+	// IncludeMeta sends the connection's "meta" with each request. Default false.
+	IncludeMeta bool `yaml:"include_meta,omitempty"`
+	// Statuses turns HTTP statuses into refusals, as in "403 error 103 permission denied",
+	// "429 temporary 111 slow down" or "401 disconnect 4501 unauthorized". Any other status except
+	// 200 is a failure.
+	Statuses []string `yaml:"statuses,omitempty"`
+}
+
+// Namespace holds the permissions of a Centrifugo namespace.
+type Namespace struct {
+	// Name is the text before the first colon of a channel's name. The name "" stands for the
+	// channels without a colon. If it is listed, the channels of unlisted namespaces are unknown.
+	Name string `yaml:"name"`
+	// Allow lists Centrifugo's options without their prefix "allow_": subscribe_for_client,
+	// subscribe_for_anonymous, user_limited_channels and recovery, and also publish, history and
+	// presence with the endings _for_client, _for_subscriber and _for_anonymous. The options for
+	// history, recovery and presence restrict only Centrifugo clients.
+	Allow []string `yaml:"allow,omitempty"`
+	// ChannelRegex is a regular expression that the text after the colon must match. Without it,
+	// the names of the channels must be ASCII.
+	ChannelRegex string `yaml:"channel_regex,omitempty"`
 }
 
 // devSecret is the token secret of "hawser dev". Centrifugo's examples use the same one.
@@ -52,6 +108,7 @@ func (*Section) Source() string { return source }
 
 // SetDefaults implements module.Section.
 func (s *Section) SetDefaults(dev bool) {
+	s.Anonymous = "token"
 	if dev {
 		s.Tenant, s.TokenSecret = "demo", devSecret
 	}
@@ -60,6 +117,10 @@ func (s *Section) SetDefaults(dev bool) {
 // HasKeys reports whether tokens in Centrifugo's format can be verified.
 func (s *Section) HasKeys() bool {
 	return s.Tenant != "" && (s.TokenSecret != "" || s.TokenPublicKeyFile != "")
+}
+
+func (s *Section) admitsTokenless() bool {
+	return s.Tenant != "" && (s.Anonymous == "allow" || s.hasProxy("connect"))
 }
 
 // keys returns the keys for tokens in Centrifugo's format. It reads
@@ -79,13 +140,14 @@ func (s *Section) keys() (auth.CentrifugoKeys, error) {
 // Check implements module.Section.
 func (s *Section) Check(k module.Checker, n module.Surroundings) {
 	switch {
-	case s.Tenant == "" && s.TokenSecret+s.TokenPreviousSecret+s.APIKey == "" && s.TokenPublicKeyFile == "" && len(s.ForcePushJoinLeave) == 0:
+	case s.Tenant == "" && s.TokenSecret+s.TokenPreviousSecret+s.APIKey == "" && s.TokenPublicKeyFile == "" && len(s.ForcePushJoinLeave)+len(s.Proxies)+len(s.Namespaces) == 0:
 	case s.Tenant == "" && s.TokenSecret == devSecret: // the protocol was disabled for "hawser dev"
 	case s.Tenant == "":
 		k.Fail("centrifugo.tenant", s.Tenant, "required if any other key of the centrifugo section is set")
 	case names.CheckTenant(s.Tenant) != nil:
 		k.Fail("centrifugo.tenant", s.Tenant, "must be a single name of letters, digits, underscores and hyphens")
 	}
+	s.checkPolicy(k)
 	for _, pattern := range s.ForcePushJoinLeave {
 		k.CheckPattern("centrifugo.force_push_join_leave", pattern)
 	}
@@ -109,9 +171,9 @@ func (s *Section) Check(k module.Checker, n module.Surroundings) {
 // Warnings returns warnings about secrets that can be guessed, and about channels that
 // Centrifugo would protect because of their names.
 func (s *Section) Warnings(n module.Surroundings) []string {
-	var all []string
+	all := s.policyWarnings(n)
 	if n.IsLocal {
-		return nil
+		return all
 	}
 	if rule, known := channelrule.Find(n.Rules, s.Tenant, "$private"); s.Tenant != "" && known && rule.Subscribe == channelrule.Allow {
 		all = append(all, `channels: every client may subscribe to channels that start with "$", which Centrifugo treats as private; `+
@@ -133,6 +195,7 @@ const minSecretBytes = 32
 
 // ConfigureVerifier implements module.KeySource.
 func (s *Section) ConfigureVerifier(c *auth.Config) (err error) {
+	c.KeysOptional = c.KeysOptional || s.admitsTokenless()
 	if s.HasKeys() {
 		c.Centrifugo, err = s.keys()
 	}
@@ -151,7 +214,8 @@ func (s *Section) Normalize(hashPEM func(path string) string) {
 func (s *Section) Summarize() module.Summary {
 	sum := module.Summary{
 		Name:           "Centrifugo",
-		AdmitsClients:  s.HasKeys(),
+		AdmitsClients:  s.HasKeys() || s.admitsTokenless(),
+		Decides:        s.Tenant != "" && (len(s.Namespaces) > 0 || s.hasProxy("subscribe", "publish")),
 		AdmitsBackends: s.APIKey != "",
 		APITenant:      s.Tenant,
 		HasCommonKeys:  true,
@@ -160,7 +224,7 @@ func (s *Section) Summarize() module.Summary {
 			{Key: "centrifugo.token_previous_secret", PublicKey: "centrifugo.token_public_key_file", Value: s.TokenPreviousSecret},
 		},
 	}
-	if s.HasKeys() || s.APIKey != "" {
+	if sum.AdmitsClients || s.APIKey != "" {
 		sum.Credentials = map[string]string{s.Tenant: "the keys in the centrifugo section"}
 	}
 	if s.Tenant != "" {

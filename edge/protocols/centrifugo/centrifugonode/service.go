@@ -6,6 +6,7 @@ import (
 	"hawser/edge/backend/api"
 	"hawser/edge/protocols/centrifugo"
 	"hawser/edge/protocols/centrifugo/centrifugoapi"
+	"hawser/edge/protocols/centrifugo/centrifugoproxy"
 	"hawser/edge/protocols/module"
 	"hawser/proto/codec"
 	"hawser/proto/support/channelrule"
@@ -18,13 +19,22 @@ var (
 
 // Open implements module.Section.
 func (s *Section) Open(h module.Host) (module.Service, error) {
-	endpoint := centrifugo.NewEndpoint(s.Tenant, h.Version, h.Verifier, s.ForcePushJoinLeave...)
+	endpoint := centrifugo.NewEndpoint(s.Tenant, h.Version, h.Verifier)
+	proxies := centrifugoproxy.NewPool(h.HookRecorder, h.NewProxyReporter)
+	configure := func(s *Section) (previousTenant string) {
+		policy := s.policy()
+		proxies.Use(policy.Proxies)
+		return endpoint.Configure(s.Tenant, s.ForcePushJoinLeave, policy, h.Log)
+	}
+	configure(s)
 	return module.Service{
-		Endpoint: endpoint,
+		Endpoint:     endpoint,
+		ProxyFailure: proxies.RecentFailure,
+		Close:        proxies.Close,
 		Stage: func(next module.Section, _ []channelrule.Rule) (commit func(), err error) {
 			s := next.(*Section)
 			return func() {
-				if previous := endpoint.Configure(s.Tenant, s.ForcePushJoinLeave); previous != "" && previous != s.Tenant {
+				if previous := configure(s); previous != "" && previous != s.Tenant {
 					h.Cluster.Reauthenticate(map[string]bool{previous: true}, codec.CentrifugoJSON, codec.CentrifugoProto)
 				}
 			}, nil

@@ -19,7 +19,7 @@ import (
 )
 
 func newConfigStarter() *cobra.Command {
-	out := ""
+	out, from := "", ""
 	cmd := &cobra.Command{
 		Use:   "starter",
 		Short: "Create a short configuration file for a small production setup",
@@ -29,10 +29,17 @@ func newConfigStarter() *cobra.Command {
 			"to standard error. The configuration contains only the key's hash.\n\n" +
 			"With --out FILE, the configuration is written to FILE. Two more files are created in the same\n" +
 			"directory: \"secret\" holds the secret for signing tokens, and \"api-key\" holds the API key. Only\n" +
-			"you can read these two files. Existing files are never overwritten.",
-		Example: "  hawser config starter --out hawser.yml && hawser serve --config hawser.yml",
-		Args:    cobra.NoArgs,
+			"you can read these two files. Existing files are never overwritten.\n\n" +
+			"With --from-centrifugo FILE, the command translates the config.json of Centrifugo 5 or 6 instead.\n" +
+			"The result contains that file's secrets, and allows clients no more than the original. Settings\n" +
+			"that cannot be translated are listed on standard error and at the top of the result.",
+		Example: "  hawser config starter --out hawser.yml && hawser serve --config hawser.yml\n" +
+			"  hawser config starter --from-centrifugo config.json --out hawser.yml",
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("from-centrifugo") {
+				return translateCentrifugo(cmd.OutOrStdout(), cmd.ErrOrStderr(), from, out)
+			}
 			bearer, _, err := appapi.NewKey("starter", appapi.AnyTenant, appapi.Scopes)
 			if err != nil {
 				return err
@@ -48,6 +55,7 @@ func newConfigStarter() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&out, "out", "", "write the configuration to this `file`; the token signing secret and the API key are saved next to it")
+	cmd.Flags().StringVar(&from, "from-centrifugo", "", "translate this Centrifugo configuration `file`, which must be JSON")
 	return cmd
 }
 

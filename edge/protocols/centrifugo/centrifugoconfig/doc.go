@@ -1,0 +1,6 @@
+// Package centrifugoconfig translates the JSON configuration of Centrifugo 5 or 6 into hawser's.
+//
+// The result never allows a client more than the original. If a restriction has no equivalent,
+// whatever it protects is closed. Every setting that has a value is either translated or named in
+// a note. Notes never contain values, which may be secrets.
+package centrifugoconfig

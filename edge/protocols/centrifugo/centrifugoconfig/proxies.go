@@ -1,0 +1,143 @@
+package centrifugoconfig
+
+import (
+	"cmp"
+	"encoding/base64"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"hawser/edge/protocols/centrifugo/centrifugoproxy"
+	"hawser/proto/textfile"
+)
+
+// proxy is an item of centrifugo.proxies.
+type proxy struct {
+	kind       string
+	at         proxyPaths
+	options    fields
+	namespaces []string
+}
+
+// proxyPaths locates the settings of a proxy. The fields "own" and "shared" are prefixes.
+type proxyPaths struct{ own, shared, statuses string }
+
+func (t *translation) isGranular() bool { return !t.isV6 && t.flag("granular_proxy_mode") }
+
+// locate finds the proxy that the setting namePath selects. In version 6, the default proxy is in
+// the given section.
+func (t *translation) locate(kind, section, namePath string) proxyPaths {
+	statuses := t.path("http.", "http_") + "status_to_code_transforms"
+	switch name := t.text(namePath); {
+	case t.isV6 && (name == "" || name == "default"):
+		return proxyPaths{section, section, section + statuses}
+	case !t.isV6 && !t.isGranular():
+		return proxyPaths{"proxy_" + kind + "_", "proxy_", "proxy_http_status_code_transforms"}
+	default:
+		for _, prefix := range t.items("proxies") {
+			if t.text(prefix+"name") == name {
+				return proxyPaths{prefix, prefix, prefix + statuses}
+			}
+		}
+		return proxyPaths{own: namePath + "."}
+	}
+}
+
+// useClientProxy adds the connect or refresh proxy. It returns false if the proxy is enabled but unusable.
+func (t *translation) useClientProxy(kind string) bool {
+	section, namePath := "client.proxy."+kind+".", t.path("", kind+"_proxy_name")
+	enabled := t.isSet("proxy_" + kind + "_endpoint")
+	if t.isV6 {
+		enabled = t.flag(section + "enabled")
+	} else if t.isGranular() {
+		enabled = t.isSet(namePath)
+	}
+	return !enabled || t.use(kind, t.locate(kind, section, namePath))
+}
+
+func (t *translation) useChannelProxy(kind, namespace, prefix string) (enabled, usable bool) {
+	namePath := prefix + kind + "_proxy_name"
+	isNamed := t.text(namePath) != ""
+	enabled = t.flag(prefix+t.path(kind+"_proxy_enabled", "proxy_"+kind)) || !t.isV6 && isNamed
+	return enabled, enabled && t.use(kind, t.locate(kind, "channel.proxy."+kind+".", namePath), namespace)
+}
+
+func (t *translation) translateRPC() {
+	switch rpc := t.path("rpc.", "rpc_"); {
+	case !t.isV6 && !t.isGranular():
+		if t.isSet("proxy_rpc_endpoint") {
+			t.use("rpc", t.locate("rpc", "", ""))
+		}
+	case t.hasDefault(rpc+"namespace_boundary", ":", "the RPC proxies are left out"):
+		t.eachNamespace(rpc+"namespaces", t.path("rpc.without_namespace.", ""), func(name, prefix string) {
+			namePath := prefix + t.path("proxy_name", "rpc_proxy_name")
+			if isNamed := t.text(namePath) != ""; t.isV6 && t.flag(prefix+"proxy_enabled") || !t.isV6 && isNamed {
+				t.use("rpc", t.locate("rpc", "rpc.proxy.", namePath), name)
+			}
+		})
+	}
+}
+
+// use adds a proxy, or adds namespaces to it. It returns false if hawser cannot call the proxy.
+func (t *translation) use(kind string, at proxyPaths, namespaces ...string) bool {
+	for _, p := range t.proxies {
+		if p.kind == kind && p.at == at {
+			p.namespaces = append(p.namespaces, namespaces...)
+			return true
+		}
+	}
+	u, err := url.Parse(t.text(at.own + "endpoint"))
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
+		t.note(at.own+"endpoint", "not an HTTP URL, so the requests that need this proxy are refused")
+		return false
+	}
+	p, static := &proxy{kind: kind, at: at, namespaces: namespaces}, t.staticHeaders(at, u.User)
+	u.User = nil
+	p.options.add("type", word(kind))
+	p.options.add("url", u.String())
+	p.options.add("timeout", word(textfile.Duration(min(max(cmp.Or(t.duration(at.own+"timeout"), time.Second), 10*time.Millisecond), time.Minute))))
+	p.options.add("headers", t.list(at.shared+"http_headers"))
+	if t.isV6 {
+		p.options.add("emulated_headers", t.list(at.shared+"emulated_headers"))
+	}
+	p.options.add("static_headers", static)
+	p.options.add("binary", t.flag(at.shared+"binary_encoding"))
+	p.options.add("include_meta", t.flag(at.shared+"include_connection_meta"))
+	p.options.add("statuses", t.translateStatuses(at.statuses))
+	t.proxies = append(t.proxies, p)
+	return true
+}
+
+func (t *translation) staticHeaders(at proxyPaths, user *url.Userinfo) (lines []string) {
+	if password, _ := user.Password(); user != nil {
+		lines = append(lines, "Authorization: Basic "+base64.StdEncoding.EncodeToString([]byte(user.Username()+":"+password)))
+	}
+	prefix := at.shared + t.path("http.static_headers.", "static_http_headers.")
+	for _, path := range t.under(prefix) {
+		if strings.Contains(t.text(path), "${") {
+			t.note(path, "variables are not expanded; write the value into static_headers")
+		}
+		lines = append(lines, http.CanonicalHeaderKey(strings.TrimPrefix(path, prefix))+": "+t.text(path))
+	}
+	return lines
+}
+
+func (t *translation) translateStatuses(path string) (all []string) {
+	for _, prefix := range t.items(path) {
+		action, code, text := "error", t.number(prefix+"to_error.code"), t.text(prefix+"to_error.message")
+		if code == 0 {
+			action, code, text = "disconnect", t.number(prefix+"to_disconnect.code"), t.text(prefix+"to_disconnect.reason")
+		} else if t.flag(prefix + "to_error.temporary") {
+			action = "temporary"
+		}
+		line := fmt.Sprintf("%d %s %d %s", t.number(prefix+"status_code"), action, code, text)
+		if _, _, ok := centrifugoproxy.ParseStatus(line); ok {
+			all = append(all, line)
+		} else {
+			t.note(prefix+"status_code", "not translated, so the status counts as a failure")
+		}
+	}
+	return all
+}

@@ -1,0 +1,124 @@
+package centrifugoproxy
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// Policy holds the proxies and the namespaces of a configuration. It is immutable.
+type Policy struct {
+	Proxies    []*Proxy
+	Namespaces map[string]*Namespace
+	// AllowsTokenless admits clients that have no token. RequiresUser rejects tokens that have no user.
+	AllowsTokenless, RequiresUser bool
+}
+
+// Namespace holds the permissions of the channels whose names start with "NAME:".
+type Namespace struct {
+	Allow []string       // a subset of Permissions
+	Regex *regexp.Regexp // for the text after the colon; if nil, names must be ASCII
+}
+
+// Permissions lists the supported options of a Centrifugo namespace, without their prefix "allow_".
+var Permissions = []string{
+	"subscribe_for_client", "subscribe_for_anonymous", "user_limited_channels",
+	"publish_for_client", "publish_for_subscriber", "publish_for_anonymous",
+	"history_for_client", "history_for_subscriber", "history_for_anonymous", "recovery",
+	"presence_for_client", "presence_for_subscriber", "presence_for_anonymous",
+}
+
+var (
+	errUnknownChannel = &Error{Code: 102, Message: "unknown channel"}
+	errDenied         = &Error{Code: 103, Message: "permission denied"}
+	errBadName        = &Error{Code: 107, Message: "bad request"}
+)
+
+const privatePrefix = "$"
+
+// split returns the namespace of a channel and the remainder of its name.
+func split(channel string) (namespace, rest string) {
+	if namespace, rest, found := strings.Cut(strings.TrimPrefix(channel, privatePrefix), ":"); found {
+		return namespace, rest
+	}
+	return "", channel
+}
+
+// Find returns the first proxy of a kind that serves the namespace, or nil.
+func (p *Policy) Find(kind Kind, namespace string) *Proxy {
+	for _, proxy := range p.Proxies {
+		if proxy.Kind == kind && (len(proxy.Namespaces) == 0 || slices.Contains(proxy.Namespaces, namespace)) {
+			return proxy
+		}
+	}
+	return nil
+}
+
+// FindRPC returns the proxy for an RPC method, or nil.
+func (p *Policy) FindRPC(method string) *Proxy {
+	return p.Find(RPC, method[:max(strings.IndexByte(method, ':'), 0)])
+}
+
+// CheckName returns an error if no client may use the channel.
+func (p *Policy) CheckName(channel string) *Error {
+	name, rest := split(channel)
+	switch n := p.Namespaces[name]; {
+	case n == nil && p.Namespaces[""] != nil: // the list is complete
+		return errUnknownChannel
+	case n == nil:
+	case n.Regex != nil && !n.Regex.MatchString(rest), n.Regex == nil && strings.ContainsFunc(channel, func(r rune) bool { return r > unicode.MaxASCII }):
+		return errBadName
+	}
+	return nil
+}
+
+// Verdict is the result of Policy.Decide. The zero value permits the command.
+type Verdict struct {
+	Refusal *Error
+	Ask     *Proxy
+}
+
+// Decide judges a publication, or a subscription without a token. It returns false if the policy
+// does not cover the channel.
+func (p *Policy) Decide(kind Kind, channel, user string, isSubscriber bool) (v Verdict, covered bool) {
+	name, _ := split(channel)
+	n, proxy := p.Namespaces[name], p.Find(kind, name)
+	switch boundary, refusal := strings.LastIndexByte(channel, '#'), p.CheckName(channel); {
+	case refusal != nil:
+		return Verdict{Refusal: refusal}, true
+	case n == nil && proxy == nil:
+		return v, false
+	case kind == Subscribe && strings.HasPrefix(channel, privatePrefix):
+	case kind == Subscribe && boundary >= 0 && n.has("user_limited_channels"):
+		if user != "" && slices.Contains(strings.Split(channel[boundary+1:], ","), user) {
+			return v, true
+		}
+	case proxy != nil:
+		return Verdict{Ask: proxy}, true
+	case n.permits(string(kind), user != "", isSubscriber):
+		return v, true
+	}
+	return Verdict{Refusal: errDenied}, true
+}
+
+// MayRead reports whether the channel's namespace lets a subscriber read its "history" or its "presence".
+func (p *Policy) MayRead(what, channel string, hasUser bool) bool {
+	name, _ := split(channel)
+	n := p.Namespaces[name]
+	return n == nil || n.permits(what, hasUser, true)
+}
+
+// MayRecover is like MayRead for the publications that a subscriber has missed.
+func (p *Policy) MayRecover(channel string, hasUser bool) bool {
+	name, _ := split(channel)
+	return p.Namespaces[name].has("recovery") || p.MayRead("history", channel, hasUser)
+}
+
+func (n *Namespace) has(permission string) bool {
+	return n != nil && slices.Contains(n.Allow, permission)
+}
+
+func (n *Namespace) permits(action string, hasUser, isSubscriber bool) bool {
+	return (n.has(action+"_for_client") || isSubscriber && n.has(action+"_for_subscriber")) && (hasUser || n.has(action+"_for_anonymous"))
+}

@@ -1,0 +1,55 @@
+package centrifugo
+
+import (
+	"slices"
+
+	"github.com/centrifugal/protocol"
+
+	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/names"
+)
+
+// checkNamespace returns an error if the namespace forbids a command, whatever the channel's rule allows.
+func (t *translator) checkNamespace(c *protocol.Command) *protocol.Error {
+	if c.Subscribe != nil {
+		if e := t.dialect.policy().CheckName(c.Subscribe.Channel); e != nil {
+			return &protocol.Error{Code: e.Code, Message: e.Message}
+		}
+	}
+	denied := t.dialect.countDeniedReads(c, t.hasUser)
+	switch {
+	case denied > 0 && t.phase == phaseConnecting && t.dialect.countDeniedReads(c, true) < denied: // the login may yet supply a user
+		return &protocol.Error{Code: errorInternal, Message: "the login has not completed; try again", Temporary: true}
+	case denied > 0 && c.Subscribe == nil: // a subscription continues without these options
+		return &protocol.Error{Code: errorPermissionDenied, Message: "permission denied"}
+	}
+	return nil
+}
+
+// countDeniedReads returns how many of a command's requests for history and presence are not permitted.
+func (d *Dialect) countDeniedReads(c *protocol.Command, hasUser bool) (n int) {
+	policy, s := d.policy(), c.Subscribe
+	for _, denied := range []bool{
+		s != nil && s.Recover && !policy.MayRecover(s.Channel, hasUser),
+		s != nil && s.JoinLeave && !policy.MayRead("presence", s.Channel, hasUser),
+		c.History != nil && !policy.MayRead("history", c.History.Channel, hasUser),
+		c.Presence != nil && !policy.MayRead("presence", c.Presence.Channel, hasUser),
+		c.PresenceStats != nil && !policy.MayRead("presence", c.PresenceStats.Channel, hasUser),
+	} {
+		if denied {
+			n++
+		}
+	}
+	return n
+}
+
+// restrictSubscription removes the options that the channel's namespace does not permit, and applies
+// centrifugo.force_push_join_leave.
+func (t *translator) restrictSubscription(m *clientv1.Subscribe) {
+	s := t.dialect.settings.Load()
+	if !s.policy.MayRecover(m.Channel, t.hasUser) {
+		m.Since = nil
+	}
+	m.Presence = m.Presence && s.policy.MayRead("presence", m.Channel, t.hasUser) ||
+		slices.ContainsFunc(s.joinLeave, func(pattern string) bool { return names.Match(pattern, m.Channel) })
+}
