@@ -431,6 +431,15 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 	}
 	list.Add("app", app)
 
+	outbox := backends.NewOutbox(env, backends.OutboxDeps{
+		API:         app.API(),
+		Channels:    brokers.Channels,
+		States:      brokers.States,
+		Credentials: credentials,
+		Ready:       ready.Ready,
+	})
+	list.Add("outbox", outbox)
+
 	balancers := balancing.New(env, balancing.Deps{
 		Listeners:      listeners,
 		Addrs:          addrs,
@@ -600,7 +609,7 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 		Engine:           edge.Engine(),
 	})
 
-	// The node stops serving in the reverse order: first the API, and last the channels that it is the home of.
+	// The node stops serving in the reverse order: first the outbox and the API, and last the channels that it is the home of.
 	starts := []component.Start{
 		regions.StartHomes,
 		regions.ResumeBroadcast,
@@ -613,6 +622,7 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 		balancers.Start,
 		port.Start,
 		app.Start,
+		outbox.Start,
 	}
 	return &assembly{addrs: addrs, starts: starts, readiness: ready, drainer: drainer, upgrader: upgrader, removed: cluster.Removed()}, nil
 }

@@ -109,6 +109,7 @@ var libraries = []struct {
 	{[]string{"github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb", "github.com/hashicorp/raft-wal"}, []string{"cluster/placement"}},
 	{[]string{"github.com/nats-io"}, []string{"cluster/fabric", "cluster/fabric/internal/bus", "cluster/fabric/embedded", "cluster/fabric/history",
 		"cluster/fabric/journal", "cluster/fabric/leaf", "cluster/fabric/natstest", "cluster/fabric/snapshots", "cluster/fabric/state", "cluster/fabric/status", "cluster/fabric/streams"}},
+	{[]string{"github.com/jackc"}, []string{"edge/backend/pgoutbox"}},
 	{[]string{"filippo.io/age"}, []string{"cluster/backup"}},
 	{[]string{"github.com/asynkron"}, []string{"actors"}},
 	// gws trusts its input, so each importer must put a frame.Guard in front of it.

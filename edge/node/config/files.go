@@ -187,6 +187,9 @@ func (c Config) CheckFiles() error {
 	if _, err := c.Applications.ReadKeys(); err != nil {
 		return err
 	}
+	if err := c.Outbox.checkURL(); err != nil {
+		return err
+	}
 	if err := c.checkFilterFiles(); err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	appapi "hawser/edge/backend/api"
+	"hawser/edge/backend/pgoutbox"
 	"hawser/proto/names"
 )
 
@@ -31,4 +32,12 @@ func (k *checker) checkOutbox(o Outbox) {
 			k.fail("outbox.tenants", tenant, `must be the name of a tenant, or "*" for all tenants (%v)`, err)
 		}
 	}
+}
+
+// checkURL parses the URL, and reads the certificates that it names.
+func (o Outbox) checkURL() error {
+	if o.URL == "" {
+		return nil
+	}
+	return pgoutbox.CheckURL(string(o.URL))
 }

@@ -5,12 +5,14 @@ import (
 	"hawser/cluster/fabric"
 	"hawser/cluster/fabric/state"
 	appapi "hawser/edge/backend/api"
+	"hawser/edge/backend/pgoutbox"
 )
 
 // Channels is the broker of the actors, the application API and the admin API.
 type Channels interface {
 	ports.Broker
 	appapi.Broker
+	pgoutbox.Channels
 }
 
 // States is the store of state channels for the same components.
