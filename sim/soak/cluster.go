@@ -185,6 +185,9 @@ func (r *run) settings(g *region) (testbed.Settings, error) {
 		"pusher.apps":          []testbed.Settings{{"id": mainTenant, "key": mainTenant, "secret": rand.Text()}},
 	}
 	acceptKeys(s, g.keys.shared)
+	if r.loginProxy != nil {
+		s["centrifugo.proxies"] = r.loginProxySettings()
+	}
 	if r.config.has(TLS) {
 		s["edge.tls_cert_file"], s["edge.tls_key_file"] = r.certificate.CertFile, r.certificate.KeyFile
 	}

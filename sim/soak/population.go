@@ -108,6 +108,9 @@ func (r *run) addClient(f *feed, kind subscriber.Kind, v visitor) *member {
 	} else if r.config.Combination != nil || f.channel == directChannel {
 		cfg.Token = func() string { return v.region.keys.of(f.tenant).token(f.tenant, v.user, f.channel) }
 	}
+	if r.loginProxy != nil && v.token == "" && f.channel != privateChannel {
+		cfg.LoginHeaders = map[string]string{"X-User": v.user}
+	}
 	r.disconnects.observe(&cfg)
 	m := &member{Client: subscriber.New(cfg), feed: f, permitted: v.forbidden == "" && v.group == nil}
 	r.members = append(r.members, m)

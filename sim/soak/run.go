@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
@@ -38,7 +39,8 @@ type run struct {
 	tls                        *tls.Config // for clients; nil without TLS
 	regions                    []*region
 	network                    *proxy.Network
-	transport                  *http.Transport // for the application API
+	transport                  *http.Transport  // for the application API
+	loginProxy                 *httptest.Server // nil without the feature CentrifugoLogin
 	ledger                     ledger.Ledger
 	disconnects                *disconnects
 	busy, private              *feed // feeds with history, in a run with a Combination
@@ -107,6 +109,10 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 		began:       time.Now(),
 		undelivered: map[Cause]uint64{},
 		performed:   map[Cause]int{},
+	}
+	if cfg.has(CentrifugoLogin) {
+		r.loginProxy = startLoginProxy()
+		defer r.loginProxy.Close()
 	}
 	defer r.close()
 	defer r.balancer.stop()

@@ -199,6 +199,8 @@ var centrifugoSocket = &clientProtocol{
 		k := &commander{wire: openSocket(c, l, "/connection/websocket"), login: l, sign: l.centrifugoToken}
 		if l.secret != "" { // the protocol also accepts hawser's tokens
 			k.sign = l.token
+		} else if c.byProxy {
+			return k.logInByProxy()
 		}
 		return k.logIn()
 	},

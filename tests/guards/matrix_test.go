@@ -18,6 +18,7 @@ type entrance struct {
 	// If linked is true, the client connects to west, while the channels and the backend are in east.
 	// If upgraded is true, the node is upgraded in place between the two halves of each check.
 	linked, upgraded bool
+	byProxy          bool     // the client logs in through the connect proxy
 	covers           []string // see TestMatrixCoversTheProduct
 }
 
@@ -53,6 +54,8 @@ var rounds = []struct {
 }{
 	{"clients", of(webSocket, httpStream, eventSource, pusher, tenantApp, centrifugo, link)},
 	{"backends", of(httpAPI, grpcAPI, pusherAPI, tenantAppAPI, centrifugoAPI, natsLogin)},
+	{"proxies", of(proxied)},
+	{"upgrade with proxies", of(upgradedProxied)},
 	{"upgrade", of(upgradedSocket, upgradedPusher, upgradedTenantApp, upgradedCentrifugo)},
 }
 
@@ -60,7 +63,7 @@ var rounds = []struct {
 var (
 	hawserClients     = of(webSocket, httpStream, upgradedSocket)
 	pusherClients     = of(pusher, upgradedPusher, tenantApp, upgradedTenantApp)
-	centrifugoClients = of(centrifugo, upgradedCentrifugo)
+	centrifugoClients = of(centrifugo, upgradedCentrifugo, proxied, upgradedProxied)
 	localClients      = slices.Concat(hawserClients, pusherClients, centrifugoClients, of(eventSource))
 	clients           = slices.Concat(localClients, of(link))
 	publishers        = slices.Concat(hawserClients, pusherClients, centrifugoClients, of(link))
@@ -127,6 +130,13 @@ var guards = []guard{
 		skip("the request has no place for a subscription token", of(eventSource)),
 		trustedBackends}},
 	{"publish hook", nil, []span{run(checkPublishHook, publishers), readOnly, trustedBackends}},
+	{"connect proxy", nil, []span{
+		run(checkConnectProxy, of(proxied, upgradedProxied)),
+		skip("the proxy is called only for a Centrifugo client without a token", hawserClients, pusherClients, of(centrifugo, upgradedCentrifugo, eventSource, link)),
+		trustedBackends}},
+	{"subscribe proxy", nil, []span{run(checkSubscribeProxy, clients), trustedBackends}},
+	{"publish proxy", nil, []span{run(checkPublishProxy, publishers), readOnly, trustedBackends}},
+	{"namespaces", nil, []span{run(checkNamespaces, clients), trustedBackends}},
 	{"subscribe filters", nil, []span{run(checkSubscribeFilter, clients), trustedBackends}},
 	{"publish filters", nil, []span{run(checkPublishFilter, publishers), readOnly, trustedBackends}},
 	{"redaction", nil, []span{run(checkRedaction, clients), trustedBackends}},

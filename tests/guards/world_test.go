@@ -40,11 +40,15 @@ const configTemplate = `
 auth: {hmac_secret: "` + harness.Secret + `", resume_secret: "resume-` + harness.Secret + `", leeway: 0s, max_sessions_per_user: 1}
 edge: {accept_rate: 0, ping_interval: 10m, pong_timeout: 5m, origins: ["*"], rate_messages: 0, connect_timeout: 1m}
 hooks: {url: %[2]q, connect: true, headers: [X-Visitor], timeout: 30s}
-centrifugo: {tenant: ` + centrifugoTenant + `, token_secret: "` + centrifugoSecret + `"}
+centrifugo: {tenant: ` + centrifugoTenant + `, token_secret: "` + centrifugoSecret + `", proxies: PROXIES,
+  namespaces: [{name: spaced, allow: [subscribe_for_client], channel_regex: ^in}]}
 pusher: {cache_age: 0s, apps: [%[3]s]}
 channels:
   - {pattern: "open.>", subscribe: allow, shared: true}
   - {pattern: "user.{user}", subscribe: user, shared: true}
+  - {pattern: "proxied:*", subscribe: app, shared: true}
+  - {pattern: "spaced:*", subscribe: app, shared: true}
+  - {pattern: "private-proxied:*", subscribe: token, publish: app, publish_to: channel, class: history, home: east}
   - {pattern: "hooked.>", subscribe: app, shared: true}
   - {pattern: "doc.>", subscribe: token, presence: true, class: history, home: east}
   - {pattern: "board.>", subscribe: allow, publish: token, class: state, home: east}
@@ -100,6 +104,7 @@ func startWorld(t *testing.T) *world {
 		apps = append(apps, fmt.Sprintf("{id: %s, key: %[1]s, secret_file: %s/%[1]s.secret, client_events: true}", name, w.dir))
 	}
 	text := fmt.Sprintf(configTemplate, w.dir, startHooks(t), strings.Join(apps, ", "))
+	text = strings.Replace(text, "PROXIES", startProxies(t), 1)
 	harness.MustRun(t, "cert", "ca", w.dir)
 	w.east, w.west = w.startRegion(t, "east", text), w.startRegion(t, "west", text)
 
@@ -158,6 +163,9 @@ func startHooks(t *testing.T) (url string) {
 		if brief := briefLogin.FindStringSubmatch(string(body)); brief != nil {
 			_, rejected = admitted.LoadOrStore(brief[0], true)
 			response = `{"expires_ms":` + brief[1] + "}"
+		}
+		if strings.Contains(string(body), proxyLogin) {
+			response = `{"subscribe":["doc.mine.>"]}`
 		}
 		if rejected {
 			w.WriteHeader(http.StatusForbidden)

@@ -24,7 +24,11 @@ func (*centrifugoProtocol) path() string           { return "/connection/websock
 func (p *centrifugoProtocol) wire() codec.Protocol { return p.encoding }
 
 func (p *centrifugoProtocol) greet(send func([]byte)) {
-	send(p.encode(&protocol.Command{Id: 1, Connect: &protocol.ConnectRequest{Token: p.client.Token()}}))
+	connect := &protocol.ConnectRequest{Headers: p.client.LoginHeaders}
+	if connect.Headers == nil {
+		connect.Token = p.client.Token()
+	}
+	send(p.encode(&protocol.Command{Id: 1, Connect: connect}))
 }
 
 func (p *centrifugoProtocol) encode(c *protocol.Command) []byte {

@@ -65,6 +65,8 @@ type Config struct {
 	Front   *testbed.Balancer
 	TLS     *tls.Config   // nil for plain TCP
 	Token   func() string // called for each connection; nil for an anonymous client. Pusher clients have no token.
+	// LoginHeaders, if not nil, replaces the token in the connect command of a Centrifugo client.
+	LoginHeaders map[string]string
 	// Joins makes a Plain or Centrifugo client treat the join of the user N as the publication N.
 	Joins bool
 	// ResumeToken is the session that a Plain client claims with its first connection.
