@@ -64,6 +64,7 @@ func TestCentrifugoProxiesOnCentrifugo(t *testing.T) {
 func (p cfProxied) runCommon(t *testing.T) {
 	t.Run("connect", p.testConnect)
 	t.Run("commands", p.testCommands)
+	t.Run("order", p.testOrder)
 	t.Run("refusals", p.testRefusals)
 	t.Run("refresh", p.testRefresh)
 	t.Run("namespaces", p.testNamespaces)
@@ -127,6 +128,20 @@ func (p cfProxied) testCommands(t *testing.T) {
 	s.send(`{"id":7,"publish":{"channel":"chat:b","data":"rude"}}`)
 	p.answer(t, `/publish {"channel":"chat:b","client":"…","data":"rude","encoding":"json",`+cfRequestEnd, `{"result":{"data":"polite","tags":{"a":"b"}}}`)
 	reader.want(`{"push":{"channel":"chat:b","pub":{"data":"polite","info":{"user":"ann","client":"…","conn_info":{"n":1},"chan_info":{"seat":4}},"tags":{"a":"b"}}}}`)
+}
+
+func (p cfProxied) testOrder(t *testing.T) {
+	for _, command := range []string{"rpc", "publish"} {
+		s, lines := p.logIn(t, 0), ""
+		for i := range 12 {
+			lines += fmt.Sprintf(`{"id":%d,%q:{"channel":"chat:o","data":%d}}`+"\n", i+2, command, i)
+		}
+		s.send("%s", strings.TrimSpace(lines))
+		for i := range 12 {
+			p.answer(t, fmt.Sprintf(`…"data":%d,…`, i), "{}")
+			s.want(fmt.Sprintf(`{"id":%d,%q:{}}`, i+2, command))
+		}
+	}
 }
 
 func (p cfProxied) wantRPC(t *testing.T, s cfSocket) {

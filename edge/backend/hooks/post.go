@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"time"
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
@@ -28,18 +29,26 @@ type Post struct {
 	Read func(status int, body []byte) (refused bool, err error)
 }
 
-// NewPoster returns a Client that is used only with Send. It posts to exactly cfg.URL.
-func NewPoster(cfg Config, r Recorder, report func(error)) (*Client, error) {
+// minOrderedWait lets a burst of one session's requests wait for each other.
+const minOrderedWait = 10 * time.Second
+
+// NewPoster returns a Client that is used only with Send. It posts to exactly cfg.URL. If inOrder
+// is true, it sends the requests of a session one at a time.
+func NewPoster(cfg Config, inOrder bool, r Recorder, report func(error)) (*Client, error) {
 	u, err := url.Parse(cfg.URL)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, fmt.Errorf("%s is not an HTTP URL", names.RedactURLs(cfg.URL))
 	}
 	cfg.URL = u.Scheme + "://" + u.Host
 	c, err := New(cfg, r, report)
-	if err == nil {
-		c.caller = &postCaller{observedClient{c.transport.Client()}, c.transport.Origin() + u.RequestURI()}
+	if err != nil {
+		return nil, err
 	}
-	return c, err
+	c.caller = &postCaller{observedClient{c.transport.Client()}, c.transport.Origin() + u.RequestURI()}
+	if inOrder {
+		c.scheduler.perSession, c.scheduler.maxWait = 1, max(c.scheduler.maxWait, minOrderedWait)
+	}
+	return c, nil
 }
 
 // Send schedules p and calls done exactly once. The error is nil if p.Read has accepted a response,

@@ -34,7 +34,8 @@ const (
 // A request that exceeds a limit is queued, and requesters are served in round-robin order.
 // The queue capacity is divided according to the same rules.
 type scheduler struct {
-	maxWait time.Duration // immutable
+	maxWait    time.Duration // immutable
+	perSession int           // immutable
 
 	mu       sync.Mutex // guards all other fields, and the timers of the tickets
 	closed   bool
@@ -104,9 +105,10 @@ func (t *ticket) isWithinShares(c *fair.Counter[account]) bool {
 
 func newScheduler(capacity int, maxWait time.Duration) *scheduler {
 	return &scheduler{
-		maxWait:  maxWait,
-		inFlight: fair.Counter[account]{Capacity: capacity},
-		waiting:  fair.Counter[account]{Capacity: nodeQueueFactor * capacity},
+		maxWait:    maxWait,
+		perSession: maxPerSession,
+		inFlight:   fair.Counter[account]{Capacity: capacity},
+		waiting:    fair.Counter[account]{Capacity: nodeQueueFactor * capacity},
 	}
 }
 
@@ -125,7 +127,7 @@ func (s *scheduler) admit(t *ticket) *Failure {
 	switch {
 	case s.closed:
 		return errStopping
-	case s.hasRoom(t) && s.inFlight.Held(t.account(sessionScope)) < maxPerSession:
+	case s.hasRoom(t) && s.inFlight.Held(t.account(sessionScope)) < s.perSession:
 		s.startTicket(t)
 		return nil
 	case s.queue.Held(t.requester) >= laneQueueFactor*s.limitOf(t.requester):
@@ -176,13 +178,13 @@ func (s *scheduler) next() (_ requester, best int) {
 		if !s.hasRoom(tickets[0]) {
 			continue
 		}
-		fewest := maxPerSession
+		fewest := s.perSession
 		for i := 0; i < len(tickets) && fewest > 0; i++ {
 			if n := s.inFlight.Held(tickets[i].account(sessionScope)); n < fewest {
 				best, fewest = i, n
 			}
 		}
-		if fewest < maxPerSession {
+		if fewest < s.perSession {
 			return from, best
 		}
 	}

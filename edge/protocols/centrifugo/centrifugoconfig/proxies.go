@@ -105,6 +105,7 @@ func (t *translation) use(kind string, at proxyPaths, namespaces ...string) bool
 	p.options.add("static_headers", static)
 	p.options.add("binary", t.flag(at.shared+"binary_encoding"))
 	p.options.add("include_meta", t.flag(at.shared+"include_connection_meta"))
+	p.options.add("concurrent", t.number(t.path("client.", "client_")+"concurrency") > 1 && (kind == "publish" || kind == "rpc"))
 	p.options.add("statuses", t.translateStatuses(at.statuses))
 	t.proxies = append(t.proxies, p)
 	return true

@@ -164,6 +164,8 @@ func (t *translation) translateLogin() {
 	case allows:
 		t.note(client+"allow_anonymous_connect_without_token", `not translated, because "centrifugo.anonymous: allow" would admit more clients than the original`)
 	}
+	t.noteIfSet(`not translated; list the personal channel under "channels" in the token or in the result of the connect proxy`,
+		t.path("client.subscribe_to_user_personal_channel.enabled", "user_subscribe_to_personal"))
 	if refuses {
 		t.centrifugo.add("anonymous", word("refuse"))
 	}

@@ -58,6 +58,7 @@ func (p Proxy) convert() *centrifugoproxy.Proxy {
 		Headers:       canonicalNames(p.Headers),
 		ClientHeaders: canonicalNames(p.EmulatedHeaders),
 		StaticHeaders: http.Header{},
+		Concurrent:    p.Concurrent,
 		Binary:        p.Binary,
 		IncludeMeta:   p.IncludeMeta,
 		Statuses:      map[int]centrifugoproxy.Response{},

@@ -76,6 +76,9 @@ type Proxy struct {
 	Binary bool `yaml:"binary,omitempty"`
 	// IncludeMeta sends the connection's "meta" with each request. Default false.
 	IncludeMeta bool `yaml:"include_meta,omitempty"`
+	// Concurrent lets a publish or RPC proxy handle up to 8 requests of a connection at once.
+	// Default false, which sends them one at a time and in order.
+	Concurrent bool `yaml:"concurrent,omitempty"`
 	// Statuses turns HTTP statuses into refusals, as in "403 error 103 permission denied",
 	// "429 temporary 111 slow down" or "401 disconnect 4501 unauthorized". Any other status except
 	// 200 is a failure.

@@ -25,6 +25,7 @@ type clientKey struct {
 	kind    Kind
 	url     string
 	timeout time.Duration
+	inOrder bool
 }
 
 // NewPool returns an empty Pool. The result of newReporter receives the failures of one proxy.
@@ -41,7 +42,7 @@ func (p *Pool) Use(proxies []*Proxy) {
 	}
 	used := map[clientKey]bool{}
 	for _, proxy := range proxies {
-		key := clientKey{proxy.Kind, proxy.URL, proxy.Timeout}
+		key := clientKey{proxy.Kind, proxy.URL, proxy.Timeout, !proxy.Concurrent && (proxy.Kind == Publish || proxy.Kind == RPC)}
 		if p.clients[key] == nil {
 			p.open(key)
 		}
@@ -58,7 +59,7 @@ func (p *Pool) Use(proxies []*Proxy) {
 func (p *Pool) open(key clientKey) {
 	address, _, _ := strings.Cut(key.url, "?") // the query may hold a secret
 	report := p.newReporter(address)
-	client, err := hooks.NewPoster(hooks.Config{URL: key.url, Timeout: key.timeout, MaxInFlight: hooks.DefaultMaxInFlight}, p.recorder,
+	client, err := hooks.NewPoster(hooks.Config{URL: key.url, Timeout: key.timeout, MaxInFlight: hooks.DefaultMaxInFlight}, key.inOrder, p.recorder,
 		func(err error) { report(reword(err)) })
 	if err != nil {
 		report(err)

@@ -34,6 +34,7 @@ type Proxy struct {
 	Headers, ClientHeaders []string
 	StaticHeaders          http.Header
 	Binary, IncludeMeta    bool
+	Concurrent             bool
 	Statuses               map[int]Response // the refusals that HTTP statuses stand for
 
 	client *hooks.Client
