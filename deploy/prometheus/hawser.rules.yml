@@ -344,6 +344,29 @@ groups:
         annotations:
           summary: "The ACME certificate on {{ $labels.instance }} is not being renewed and expires in {{ $value | humanizeDuration }}"
           runbook: RUNBOOK.md#an-acme-order-fails
+      - alert: HawserOutboxLag
+        expr: >-
+          hawser_pg_outbox_lag_seconds > 30
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "The oldest row of the PostgreSQL outbox has waited for {{ $value | humanizeDuration }}"
+          runbook: RUNBOOK.md#the-postgresql-outbox-lags-or-fails
+      - alert: HawserOutboxStopped
+        expr: >-
+          max by (job) (hawser_pg_outbox_enabled) > max by (job) (hawser_pg_outbox_active)
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "No node runs the rows of the PostgreSQL outbox"
+          runbook: RUNBOOK.md#the-postgresql-outbox-lags-or-fails
+      - alert: HawserOutboxRowsFailed
+        expr: >-
+          hawser_pg_outbox_failed_rows > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value }} rows of the PostgreSQL outbox have been set aside"
+          runbook: RUNBOOK.md#the-postgresql-outbox-lags-or-fails
       - alert: HawserWebhookDown
         expr: >-
           hawser_webhook_receivers_down > 0

@@ -26,7 +26,7 @@ import (
 func recipeBlock(t *testing.T, recipe, file string) string {
 	t.Helper()
 	page := harness.MustRead(t, harness.FromRoot("deploy/manual/apps/recipes/"+recipe+".md"))
-	block := regexp.MustCompile("(?s)\n(?://|#) " + regexp.QuoteMeta(file) + "\n(.*?)```").FindStringSubmatch(page)
+	block := regexp.MustCompile("(?s)\n(?://|#|--) " + regexp.QuoteMeta(file) + "\n(.*?)```").FindStringSubmatch(page)
 	if block == nil || strings.Count(block[1], "\n") >= 40 {
 		t.Fatalf("%s: want a block %s of fewer than 40 lines", recipe, file)
 	}

@@ -20,6 +20,7 @@ async function buildDist() {
   const external = ["./hawser.js", "react", "yjs", "y-protocols/awareness"];
   await build({ ...bundle, entryPoints: ["src/react.ts"], outfile: "dist/react.js", external, banner: { js: '"use client";' } });
   await build({ ...bundle, entryPoints: ["src/app.ts"], outfile: "dist/app.js", external });
+  await build({ ...bundle, entryPoints: ["src/mirror.ts"], outfile: "dist/mirror.js", external });
   await build({ ...bundle, entryPoints: ["src/yjs.ts"], outfile: "dist/yjs.js", external });
   // Node prints the whole line of an uncaught error: let it be a short one.
   await build({ ...bundle, entryPoints, outfile: "dist/hawser.min.js", minify: true, legalComments: "none", lineLimit: 160 });
@@ -31,7 +32,7 @@ async function buildDist() {
 
 /** Converts the entries for loaders that cannot require an ES module, such as Jest. TypeScript needs a copy of the types beside them. */
 async function buildCommonJs() {
-  const entryPoints = ["hawser", "react", "app"].map((name) => `dist/${name}.js`);
+  const entryPoints = ["hawser", "react", "app", "mirror"].map((name) => `dist/${name}.js`);
   await build({ ...bundle, bundle: false, format: "cjs", entryPoints, outdir: "dist/cjs" });
   // require("yjs") always loads CommonJS, so the provider must too. It finds the application's copy of the SDK by the package's name.
   const contents = readFileSync(new URL("dist/yjs.js", import.meta.url), "utf8").replaceAll('"./hawser.js"', '"hawser"');
@@ -46,7 +47,7 @@ async function buildCommonJs() {
 /** Keeps the declarations that the entry reaches: the rest is nobody's business. */
 function pruneTypes() {
   const dist = new URL("dist/", import.meta.url);
-  const reached = new Set(["hawser.d.ts", "react.d.ts", "app.d.ts", "yjs.d.ts"]);
+  const reached = new Set(["hawser.d.ts", "react.d.ts", "app.d.ts", "mirror.d.ts", "yjs.d.ts"]);
   for (const name of reached) {
     const text = readFileSync(new URL(name, dist), "utf8");
     for (const [, module] of text.matchAll(/from "\.\/(\w+)\.js"/g)) reached.add(`${module}.d.ts`);
