@@ -354,7 +354,7 @@ groups:
           runbook: RUNBOOK.md#the-postgresql-outbox-lags-or-fails
       - alert: HawserOutboxStopped
         expr: >-
-          max by (job) (hawser_pg_outbox_enabled) > max by (job) (hawser_pg_outbox_active)
+          max(hawser_pg_outbox_enabled) > max(hawser_pg_outbox_active)
         for: 2m
         labels: {severity: page}
         annotations:

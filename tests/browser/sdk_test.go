@@ -65,7 +65,7 @@ func TestSDKState(t *testing.T) {
 		private.Pattern, private.Subscribe, private.Publish = "private:*", "token", "token"
 		c.Channels = slices.Insert(c.Channels, 0, private)
 	})
-	for _, name := range []string{"state", "app", "yjs"} {
+	for _, name := range []string{"state", "app", "yjs", "mirror"} {
 		runSDK("integration-"+name+".test.js", "HAWSER_URL="+n.addrs.WebSocket("demo"), "HAWSER_API=http://"+api, "HAWSER_SECRET="+harness.Secret)
 	}
 }

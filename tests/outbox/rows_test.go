@@ -186,3 +186,24 @@ func TestMistakes(t *testing.T) {
 	db.Run(t, "DELETE FROM hawser.outbox_lease")
 	wantCounted(c, db, log, 1)
 }
+
+// TestManual runs the configuration and the SQL of the manual page.
+func TestManual(t *testing.T) {
+	t.Parallel()
+	page := harness.MustRead(t, harness.FromRoot("deploy/manual/apps/outbox.md"))
+	blocks := regexp.MustCompile("(?s)```(?:yaml|sql)\n(.*?)```").FindAllStringSubmatch(page, -1)
+	settings, grants, commands, retry := blocks[0][1], blocks[1][1], blocks[2][1], blocks[3][1]
+	db := harness.StartPostgres(t)
+	db.Run(t, "CREATE ROLE my_app; CREATE ROLE my_hawser LOGIN PASSWORD 'PASSWORD';"+grants)
+	settings = "auth: {allow_anonymous: true}\n" + strings.Replace(settings, "127.0.0.1:5432/shop", db.Address+"/postgres", 1)
+	n := harness.Start(t, harness.Setup{Config: strings.Replace(settings, "[demo]", "[other]", 1)})
+	orders := harness.SubscribeSDK(t, harness.DialSDK(t, n, client.Config{}), "orders.1")
+	db.Run(t, "SET ROLE my_app;"+commands)
+	db.AwaitEmpty(t)
+	n.Configure(settings)
+	n.Signal(syscall.SIGHUP)
+	testkit.Eventually(t, "the node has reloaded", func() bool { return n.Log.Count("configuration reloaded") > 0 })
+	db.Run(t, retry)
+	orders.Want(t, []byte(`{"id":17,"status":"paid"}`))
+	testkit.Eventually(t, "both rows have run", func() bool { return n.Metric(`hawser_pg_outbox_rows_total{result="applied"}`) == 2 })
+}

@@ -14,6 +14,6 @@
 //
 // [Service.Run] owns all goroutines. Each uplink and each session has a reader and a writer. An
 // uplink's reader makes all calls to the [Receiver] for that home. A session also has a goroutine
-// that monitors this node's health, and starts one for each purge and each read of a state channel.
+// that monitors this node's health, and starts one for each purge, each read of a state channel and each request of an outbox.
 // The fabric's goroutines only queue frames, so a slow link never blocks them.
 package homes

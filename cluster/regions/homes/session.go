@@ -235,7 +235,7 @@ func (c *session) call(q *clusterv1.HomeRequest, done respond) {
 	case q.Method == methodPublishAPI && q.Publication != nil && len(q.Keys) == 1:
 		f.Publish(tenant, q.Keys[0], q.Publication, stored)
 	case q.Method == methodPublishAfter && q.Publication != nil && len(q.Keys) == 2:
-		f.PublishAfter(tenant, q.Keys[0], q.Keys[1], q.Since, q.Publication, stored)
+		c.startWorker(func(ctx context.Context) { stored(c.service.publishAfterOthers(ctx, q)) })
 	case q.Method == methodCheckpoint:
 		c.startWorker(func(ctx context.Context) {
 			end, err := f.Checkpoint(ctx, tenant, channel, q.Since)

@@ -109,8 +109,6 @@ func (d *database) explain(err error) error {
 		return fmt.Errorf(`%s in database %q; create the tables with "hawser outbox schema | psql"`, e.Message, c.Database)
 	case "42501":
 		return fmt.Errorf("%s; role %q needs USAGE on the schema hawser, and SELECT, INSERT, UPDATE and DELETE on its tables", e.Message, c.User)
-	case "08P01":
-		return fmt.Errorf("%w; if this is PgBouncer, it must reach the database and have the pool_mode session or transaction", e)
 	}
 	return e
 }

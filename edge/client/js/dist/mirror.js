@@ -1,0 +1,135 @@
+// src/mirror.ts
+var MAX_HELD = 1e4;
+var LOAD_TIMEOUT_MS = 3e4;
+var MIN_RETRY_MS = 250;
+var MAX_RETRY_MS = 1e4;
+var Mirror = class {
+  /** Resolves after the first `reset`. Rejects if the subscription ends before that. */
+  ready;
+  #options;
+  #subscription;
+  #resolve;
+  #reject;
+  #version;
+  #heard;
+  // the version of the last publication since the last gap
+  #held = [];
+  // undefined unless a snapshot is needed
+  #outdated = false;
+  // a load must start after this moment
+  #loading;
+  // also set during the pause before a retry
+  #timer;
+  #retryMs = MIN_RETRY_MS;
+  #closed = false;
+  constructor(client, channel, options) {
+    for (const name of ["load", "reset", "apply"]) {
+      if (typeof options?.[name] !== "function") throw new TypeError(`Mirror: ${name} must be a function`);
+    }
+    this.#options = options;
+    this.ready = new Promise((resolve, reject) => [this.#resolve, this.#reject] = [resolve, reject]);
+    this.ready.catch(() => {
+    });
+    const recover = () => {
+      this.#heard = void 0;
+      this.reload();
+    };
+    this.#subscription = client.subscribe(channel, (change) => this.#receive(change), { recover, token: options.token });
+    const start = () => {
+      if (this.#subscription.state === "active" && this.#held && !this.#loading) this.reload();
+    };
+    this.#subscription.on("state", ({ state, error }) => state === "ended" ? this.#end(error) : start());
+    queueMicrotask(start);
+  }
+  /** The version of the application's data, or undefined before the first snapshot. */
+  get version() {
+    return this.#version;
+  }
+  /** Loads the snapshot again, as soon as the subscription is active. */
+  reload() {
+    this.#held ??= [];
+    this.#outdated = true;
+    if (!this.#closed && !this.#loading && this.#subscription.state === "active") void this.#load();
+  }
+  /** Unsubscribes. No function of the options is called afterward. */
+  close() {
+    this.#end(void 0);
+    this.#subscription.unsubscribe();
+  }
+  #end(error) {
+    if (this.#closed) return;
+    this.#closed = true;
+    clearTimeout(this.#timer);
+    this.#loading?.abort();
+    this.#reject(error ?? new Error("the mirror was closed"));
+    if (error) this.#report(error);
+  }
+  #report(error) {
+    queueMicrotask(() => (this.#options.error ?? console.error)(error));
+  }
+  #receive(change) {
+    if (!Number.isSafeInteger(change?.version)) return this.#report(new TypeError("Mirror: a publication has no integer version"));
+    const before = this.#heard ?? (this.#held ? void 0 : this.#version);
+    this.#heard = change.version;
+    if (before !== void 0 && change.version <= before) {
+      this.#held = [];
+      return this.reload();
+    }
+    this.#advance(change);
+  }
+  #advance(change) {
+    if (this.#closed) return;
+    if (!this.#held && change.version > this.#version + 1) this.reload();
+    if (this.#held) {
+      if (this.#held.push(change) > MAX_HELD) this.#held.shift();
+    } else if (change.version > this.#version) {
+      try {
+        this.#version = change.version;
+        this.#options.apply(change);
+      } catch (error) {
+        this.#report(error);
+        this.reload();
+      }
+    }
+  }
+  async #load() {
+    const loading = this.#loading = new AbortController();
+    const { signal } = loading;
+    const aborted = new Promise((_, reject) => signal.addEventListener("abort", () => reject(new Error("Mirror: load has timed out"))));
+    aborted.catch(() => {
+    });
+    this.#timer = setTimeout(() => loading.abort(), LOAD_TIMEOUT_MS);
+    this.#outdated = false;
+    try {
+      const snapshot = await Promise.race([this.#options.load(signal), aborted]);
+      if (!this.#closed) this.#adopt(snapshot);
+    } catch (error) {
+      this.#outdated = true;
+      if (!this.#closed) this.#report(error);
+    }
+    clearTimeout(this.#timer);
+    if (this.#closed || !this.#outdated) {
+      this.#loading = void 0;
+      this.#retryMs = MIN_RETRY_MS;
+      return;
+    }
+    this.#timer = setTimeout(() => {
+      this.#loading = void 0;
+      this.reload();
+    }, this.#retryMs * (0.5 + Math.random() / 2));
+    this.#retryMs = Math.min(2 * this.#retryMs, MAX_RETRY_MS);
+  }
+  #adopt(snapshot) {
+    if (!Number.isSafeInteger(snapshot?.version)) throw new TypeError("Mirror: load must resolve with an object whose version is an integer, not a string");
+    this.#version = snapshot.version;
+    this.#options.reset(snapshot);
+    this.#resolve();
+    if (this.#outdated) return;
+    const held = this.#held;
+    this.#held = void 0;
+    for (const change of held) this.#advance(change);
+  }
+};
+export {
+  Mirror
+};
