@@ -56,6 +56,9 @@ func (r *run) open(ctx context.Context) (err error) {
 		}
 		r.tls = &tls.Config{RootCAs: r.certificate.Roots, ServerName: "127.0.0.1", MinVersion: tls.VersionTLS13}
 	}
+	if err := r.startDatabase(ctx); err != nil {
+		return err
+	}
 	for _, name := range names {
 		if err := r.startRegion(name); err != nil {
 			return err
@@ -185,6 +188,9 @@ func (r *run) settings(g *region) (testbed.Settings, error) {
 		"pusher.apps":          []testbed.Settings{{"id": mainTenant, "key": mainTenant, "secret": rand.Text()}},
 	}
 	acceptKeys(s, g.keys.shared)
+	if r.database != nil && g.name != "west" {
+		s["outbox.url"], s["outbox.tenants"] = r.database.URL(), []string{mainTenant, otherTenant}
+	}
 	if r.loginProxy != nil {
 		s["centrifugo.proxies"] = r.loginProxySettings()
 	}
@@ -258,6 +264,7 @@ func (r *run) rules() (all []testbed.Settings) {
 	if r.config.has(Regions) {
 		add("shared.live", "fire", testbed.Settings{"shared": true})
 		add("shared.feed", "history", testbed.Settings{"home": "east"})
+		add("shared.outbox", "history", testbed.Settings{"home": "west"})
 		add("shared.board", "state", testbed.Settings{"home": "west"})
 	}
 	return all
@@ -284,6 +291,9 @@ func (r *run) awaitHealthy(ctx context.Context) error {
 func (r *run) close() {
 	for _, g := range r.regions {
 		g.Close()
+	}
+	if r.database != nil {
+		r.database.Close()
 	}
 	r.network.Close()
 	r.transport.CloseIdleConnections()

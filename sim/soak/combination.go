@@ -119,6 +119,7 @@ func Combine(seed uint64, steps int) Config {
 	}
 	cfg.drawSettingsChanges()
 	cfg.drawCoreNodes()
+	cfg.drawOutbox()
 	cfg.drawCentrifugoLogin()
 	return cfg
 }

@@ -39,6 +39,7 @@ type feed struct {
 	*ledger.Feed
 	region          *region
 	tenant, channel string
+	usesOutbox      bool
 	turn            int // selects the node for the next attempt; owned by the publisher
 }
 
@@ -189,6 +190,7 @@ func (r *run) populateCombination() {
 			r.addFeed(g, mainTenant, "shared.board", ledger.Feed{Class: ledger.State, Shared: true})
 		}
 	}
+	r.addOutboxFeeds()
 	for _, f := range r.feeds {
 		for _, at := range r.regions {
 			if f.Shared || at == f.region {

@@ -23,6 +23,10 @@ const attemptTimeout = 2 * time.Second
 
 // publishLoop publishes at the configured rate until ctx is done.
 func (r *run) publishLoop(ctx context.Context, f *feed) {
+	if f.usesOutbox {
+		r.insertLoop(ctx, f)
+		return
+	}
 	publish := func() { r.publishNext(ctx, f) }
 	if f.FromClient {
 		sdk, err := r.newPublishingClient(f)

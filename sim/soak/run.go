@@ -16,6 +16,7 @@ import (
 	"hawser/proto/support/ticks"
 	"hawser/sim/testbed"
 	"hawser/sim/testbed/ledger"
+	"hawser/sim/testbed/postgres"
 	"hawser/sim/testbed/proxy"
 	"hawser/sim/testbed/subscriber"
 )
@@ -38,6 +39,7 @@ type run struct {
 	certificate                testbed.Certificate
 	tls                        *tls.Config // for clients; nil without TLS
 	regions                    []*region
+	database                   *postgres.Server // nil without an outbox
 	network                    *proxy.Network
 	transport                  *http.Transport  // for the application API
 	loginProxy                 *httptest.Server // nil without the feature CentrifugoLogin

@@ -40,6 +40,7 @@ var (
 	pusherAPI     = &entrance{name: "Pusher API", backend: pusherBackend, tenant: "pusher", covers: []string{"gateway pusherapi"}}
 	centrifugoAPI = &entrance{name: "Centrifugo API", backend: centrifugoBackend, tenant: centrifugoTenant, covers: []string{"gateway centrifugoapi"}}
 	natsLogin     = &entrance{name: "NATS", backend: natsBackend, tenant: "events", covers: []string{"listener nats.listen"}}
+	outbox        = &entrance{name: "outbox", backend: outboxBackend, tenant: "linked"}
 
 	// The Pusher app of these entrances is a setting of their tenant.
 	tenantApp         = &entrance{name: "tenant app", client: pusherSocket, tenant: appTenant, covers: []string{"tenant setting pusher"}}
@@ -53,7 +54,7 @@ var rounds = []struct {
 	entrances []*entrance
 }{
 	{"clients", of(webSocket, httpStream, eventSource, pusher, tenantApp, centrifugo, link)},
-	{"backends", of(httpAPI, grpcAPI, pusherAPI, tenantAppAPI, centrifugoAPI, natsLogin)},
+	{"backends", of(httpAPI, grpcAPI, pusherAPI, tenantAppAPI, centrifugoAPI, natsLogin, outbox)},
 	{"proxies", of(proxied)},
 	{"upgrade with proxies", of(upgradedProxied)},
 	{"upgrade", of(upgradedSocket, upgradedPusher, upgradedTenantApp, upgradedCentrifugo)},
@@ -67,7 +68,8 @@ var (
 	localClients      = slices.Concat(hawserClients, pusherClients, centrifugoClients, of(eventSource))
 	clients           = slices.Concat(localClients, of(link))
 	publishers        = slices.Concat(hawserClients, pusherClients, centrifugoClients, of(link))
-	backends          = of(httpAPI, grpcAPI, pusherAPI, tenantAppAPI, centrifugoAPI, natsLogin)
+	callers           = of(httpAPI, grpcAPI, pusherAPI, tenantAppAPI, centrifugoAPI, natsLogin)
+	backends          = slices.Concat(callers, of(outbox))
 )
 
 func of(entrances ...*entrance) []*entrance { return entrances }
@@ -149,7 +151,7 @@ var guards = []guard{
 	{"revoked grants", nil, []span{run(checkRevokedGrants, clients), userlessBackend}},
 	{"token expiry", []string{"cause token_expired"}, []span{
 		run(checkExpiry, clients),
-		skip("keys and passwords do not expire", of(httpAPI, grpcAPI, centrifugoAPI, natsLogin)),
+		skip("keys and passwords do not expire", of(httpAPI, grpcAPI, centrifugoAPI, natsLogin, outbox)),
 		run(checkSignatureAge, of(pusherAPI, tenantAppAPI))}},
 	{"origins", []string{"tenant setting origins"}, []span{
 		run(checkOrigins, clients),
@@ -157,10 +159,11 @@ var guards = []guard{
 	{"sessions per user", []string{"cause session_limit"}, []span{run(checkSessionLimit, clients), userlessBackend}},
 	{"tenant keys", []string{"cause bad_token", "tenant setting auth", "tenant setting api_keys", "tenant setting nats"}, []span{
 		run(checkTenantKeys, clients),
-		run(checkBackendKeys, backends)}},
+		run(checkBackendKeys, callers),
+		skip("a row has no key, and the database decides who may insert it", of(outbox))}},
 	{"key scopes", nil, []span{
 		run(checkScopes, of(httpAPI, grpcAPI, centrifugoAPI)),
-		skip("the credential has no scopes", of(pusherAPI, tenantAppAPI, natsLogin)),
+		skip("the credential has no scopes", of(pusherAPI, tenantAppAPI, natsLogin, outbox)),
 		skip("a client has grants instead of scopes", clients)}},
 	{"revoked credentials", nil, []span{run(checkRevokedSecret, clients), run(checkRevokedKey, backends)}},
 	{"another tenant's data", nil, []span{run(checkIsolation, clients), run(checkBackendIsolation, backends)}},
@@ -170,11 +173,12 @@ var guards = []guard{
 	{"connection limit", []string{"cause tenant_limit", "tenant limit connections"}, []span{
 		run(checkConnectionLimit, clients),
 		skip("the limit counts only clients", backends)}},
-	{"message rate", []string{"tenant limit messages_per_second"}, []span{run(checkClientRate, publishers), run(checkBackendRate, backends), readOnly}},
+	{"message rate", []string{"tenant limit messages_per_second"}, []span{run(checkClientRate, publishers), run(checkBackendRate, callers), run(checkOutboxRate, of(outbox)), readOnly}},
 	{"suspension", []string{"cause tenant_suspended", "tenant setting suspended"}, []span{
 		run(checkSuspension, localClients),
 		run(checkSuspensionAtHome, of(link)),
-		run(checkBackendSuspension, backends)}},
+		run(checkBackendSuspension, callers),
+		run(checkOutboxSuspension, of(outbox))}},
 }
 
 // spansOf returns the spans that fill one cell. A complete matrix has exactly one.

@@ -66,6 +66,8 @@ type world struct {
 	east, west *region
 	dir        string
 	cells      int
+	configText string
+	database   harness.Postgres
 }
 
 // region is a cluster of one node.
@@ -105,6 +107,8 @@ func startWorld(t *testing.T) *world {
 	}
 	text := fmt.Sprintf(configTemplate, w.dir, startHooks(t), strings.Join(apps, ", "))
 	text = strings.Replace(text, "PROXIES", startProxies(t), 1)
+	w.configText = text
+	w.startDatabase(t)
 	harness.MustRun(t, "cert", "ca", w.dir)
 	w.east, w.west = w.startRegion(t, "east", text), w.startRegion(t, "west", text)
 

@@ -74,7 +74,7 @@ channels:
 	if err != nil {
 		t.Fatal(err)
 	}
-	if all, _ := board.Snapshot(); string(all["n"].Data) != "80" {
-		t.Errorf("got %s increments, want 80", all["n"].Data)
+	if all, _ := board.Snapshot(); string(all["n"].Data()) != "80" {
+		t.Errorf("got %s increments, want 80", all["n"].Data())
 	}
 }
