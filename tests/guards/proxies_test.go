@@ -69,7 +69,7 @@ func checkSubscribeProxy(c *cell) func() {
 
 func checkNamespaces(c *cell) func() {
 	c.useCentrifugoTenant()
-	return checkSubscriptions(c, c.connect(login{}), c.unique("spaced:in"), c.unique("spaced:out"))
+	return checkSubscriptions(c, c.connect(login{}), c.unique("spaced:"), c.unique("spaced.closed:"))
 }
 
 func checkPublishProxy(c *cell) func() {

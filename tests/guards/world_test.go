@@ -41,13 +41,13 @@ auth: {hmac_secret: "` + harness.Secret + `", resume_secret: "resume-` + harness
 edge: {accept_rate: 0, ping_interval: 10m, pong_timeout: 5m, origins: ["*"], rate_messages: 0, connect_timeout: 1m}
 hooks: {url: %[2]q, connect: true, headers: [X-Visitor], timeout: 30s}
 centrifugo: {tenant: ` + centrifugoTenant + `, token_secret: "` + centrifugoSecret + `", proxies: PROXIES,
-  namespaces: [{name: spaced, allow: [subscribe_for_client], channel_regex: ^in}]}
+  namespaces: [{name: spaced, allow: [subscribe_for_client]}, {name: spaced.closed}]}
 pusher: {cache_age: 0s, apps: [%[3]s]}
 channels:
   - {pattern: "open.>", subscribe: allow, shared: true}
   - {pattern: "user.{user}", subscribe: user, shared: true}
   - {pattern: "proxied:*", subscribe: app, shared: true}
-  - {pattern: "spaced:*", subscribe: app, shared: true}
+  - {pattern: "spaced*", subscribe: app, shared: true}
   - {pattern: "private-proxied:*", subscribe: token, publish: app, publish_to: channel, class: history, home: east}
   - {pattern: "hooked.>", subscribe: app, shared: true}
   - {pattern: "doc.>", subscribe: token, presence: true, class: history, home: east}

@@ -106,15 +106,7 @@ func startOriginal(t *testing.T, config string) string {
 	host, port, _ := net.SplitHostPort(address)
 	cmd := exec.CommandContext(t.Context(), program, "-c", writeCFConfig(t, config), "-a", host, "-p", port)
 	cmd.Env, cmd.Stdout = []string{"CENTRIFUGO_USAGE_STATS_DISABLED=true", "CENTRIFUGO_LOG_LEVEL=error"}, t.Output()
-	harness.Tie(cmd)
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = cmd.Wait() }) // the context kills the process
-	testkit.Eventually(t, "Centrifugo listens", func() bool {
-		conn, err := net.Dial("tcp", address)
-		return err == nil && conn.Close() == nil
-	})
+	startListener(t, address, cmd)
 	return address
 }
 

@@ -1,7 +1,7 @@
 // Package hooks sends synchronous requests to the application backend. The backend uses
 // them to authorize connections, subscriptions and publications, and to respond to client
 // RPCs. Requests are sent as JSON over HTTP or NATS, or as gRPC. The schema is
-// proto/app/v1/hooks.proto, and the behavior is documented in deploy/manual/apps/hooks.md.
+// proto/app/v1/hooks.proto, and the behavior is documented in deploy/manual/reference/hooks.md.
 //
 // # Terms
 //

@@ -1,6 +1,7 @@
 package backends
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"reflect"
@@ -119,7 +120,7 @@ func (hk *Hooks) Troubles(now time.Time) []*clusterv1.Trouble {
 
 // DescribeLinks implements component.LinkDescriber.
 func (hk *Hooks) DescribeLinks(a *clusterv1.LinksAnswer) {
-	a.Hooks = names.RedactURLs(hk.current.Load().settings.URL)
+	a.Hooks = cmp.Or(names.RedactURLs(hk.current.Load().settings.URL), a.Hooks) // a protocol may have named its proxies
 	if err := hk.hookTrouble(time.Now()); err != nil {
 		a.HooksTrouble = err.Error()
 	}

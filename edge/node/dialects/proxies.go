@@ -1,6 +1,7 @@
 package dialects
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -9,7 +10,10 @@ import (
 	"hawser/proto/support/conditions"
 )
 
-var _ component.Closer = (*Protocols)(nil)
+var (
+	_ component.Closer        = (*Protocols)(nil)
+	_ component.LinkDescriber = (*Protocols)(nil)
+)
 
 func (ps *Protocols) newProxyReporter(url string) func(error) {
 	failing := ps.env.Conditions.New(conditions.Kind{Began: "proxy requests are failing", Over: "proxy requests are no longer failing", Quiet: time.Minute}, "url", url)
@@ -26,6 +30,19 @@ func (ps *Protocols) proxyTroubles(now time.Time) (all []*clusterv1.Trouble) {
 		}
 	}
 	return all
+}
+
+// DescribeLinks implements component.LinkDescriber. The proxies and the hooks appear as one backend.
+func (ps *Protocols) DescribeLinks(a *clusterv1.LinksAnswer) {
+	for _, s := range ps.services {
+		if s.Proxies == nil {
+			continue
+		}
+		a.Hooks = cmp.Or(a.Hooks, s.Proxies())
+		if err := s.ProxyFailure(time.Now()); err != nil {
+			a.HooksTrouble = err.Error()
+		}
+	}
 }
 
 // Close cancels the requests to proxies. It must be called while the actors can still receive the results.

@@ -37,6 +37,8 @@ type Service struct {
 	Stats func() any
 	// ProxyFailure returns a recent error if the protocol's requests to a backend are failing.
 	ProxyFailure func(now time.Time) error
+	// Proxies names these backends for the console, or returns "" if there are none.
+	Proxies func() string
 	// Close cancels those requests and waits for them.
 	Close func()
 }

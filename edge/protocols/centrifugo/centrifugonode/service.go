@@ -30,6 +30,7 @@ func (s *Section) Open(h module.Host) (module.Service, error) {
 	return module.Service{
 		Endpoint:     endpoint,
 		ProxyFailure: proxies.RecentFailure,
+		Proxies:      proxies.Describe,
 		Close:        proxies.Close,
 		Stage: func(next module.Section, _ []channelrule.Rule) (commit func(), err error) {
 			s := next.(*Section)

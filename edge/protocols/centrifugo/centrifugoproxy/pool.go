@@ -93,6 +93,16 @@ func (p *Pool) RecentFailure(now time.Time) (first error) {
 	return first
 }
 
+// Describe returns a name for the proxies, or "" if there are none.
+func (p *Pool) Describe() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.clients) == 0 {
+		return ""
+	}
+	return "Centrifugo proxies"
+}
+
 // Close fails the requests in progress and waits for them.
 func (p *Pool) Close() {
 	p.mu.Lock()
