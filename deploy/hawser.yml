@@ -916,6 +916,20 @@ applications:
   # The PEM private key for tls_cert_file.
   tls_key_file: ""
 
+# Configures a PostgreSQL table of API commands, which an application fills in its own
+# transactions. See deploy/manual/apps/outbox.md.
+outbox:
+  # The address of the database, such as postgres://hawser:PASSWORD@db:5432/shop. If it
+  # lists several hosts, the node uses the primary. An empty URL disables the outbox.
+  # Create the tables with "hawser outbox schema". (shared)
+  url: ""
+  # The path of a file that contains the value of url. Leading and trailing white space
+  # is ignored. (shared)
+  url_file: ""
+  # Lists the tenants for which the database may run commands, or "*" for all tenants.
+  # Required if url is set. A row for any other tenant is set aside. (shared)
+  tenants: []
+
 # Lists the HTTP endpoints that receive session and channel events. Webhooks require the
 # session journal. In HAWSER_WEBHOOKS or --webhooks, write the list on one line. See
 # deploy/manual/apps/webhooks.md.
@@ -976,7 +990,8 @@ hooks:
   # see hooks.headers. (shared)
   connect: false
   # The names of the handshake headers, such as Cookie, that are forwarded to the
-  # connect hook. (shared)
+  # connect hook. If the list includes Authorization, the hook also receives each token
+  # that is not a JWT in that header, and must identify the client. (shared)
   headers: []
   # A list of the RPC methods that the "rpc" hook handles, given as patterns such as
   # shop.*. Calls to all other methods are sent to services on NATS. (shared)
@@ -1138,3 +1153,51 @@ centrifugo:
   # receive join and leave events even if they do not set the joinLeave option. The
   # channel's rule must enable presence. A change applies to new subscriptions. (shared)
   force_push_join_leave: []
+  # Selects which Centrifugo clients may connect without a user. Default token. With
+  # "token", they need a token with an empty "sub" claim, unless auth.allow_anonymous is
+  # set. With "allow", they need no token. With "refuse", only a connect proxy or the
+  # connect hook can admit them. Accepts token, allow or refuse. (shared)
+  anonymous: token
+  # Lists the HTTP endpoints of a backend that was written for Centrifugo's proxies. A
+  # subscribe or publish proxy decides for the tenant's channels whose rule sets "app",
+  # instead of the hooks. The first proxy that has the right type and namespace is
+  # called. (shared)
+    # type: The event that the endpoint handles. Required. Accepts connect, refresh,
+    # subscribe, publish or rpc. (live)
+    # url: The http or https address to which the node posts the requests. Required.
+    # (live)
+    # namespaces: Restricts the proxy to the channels or the RPC methods of these
+    # namespaces. The name "" stands for those without a colon. An empty list selects
+    # all namespaces. (live)
+    # timeout: The time limit for the response. Default 3s. Accepts 10ms to 1m. (live)
+    # headers: The names of the handshake headers to forward, such as Cookie and
+    # Authorization. (live)
+    # emulated_headers: The names of the headers to forward from the client's connect
+    # command. Do not list a header that a reverse proxy sets, because the client could
+    # forge it. (live)
+    # static_headers: Sent with every request, and have the form "Name: value". A
+    # forwarded header of the same name takes precedence. (live)
+    # binary: Sends payloads in the "b64data" field, so that they need not be JSON.
+    # Default false. (live)
+    # include_meta: Sends the connection's "meta" with each request. Default false.
+    # (live)
+    # concurrent: Lets a publish or RPC proxy handle up to 8 requests of a connection at
+    # once. Default false, which sends them one at a time and in order. (live)
+    # statuses: Turns HTTP statuses into refusals, as in "403 error 103 permission
+    # denied", "429 temporary 111 slow down" or "401 disconnect 4501 unauthorized". Any
+    # other status except 200 is a failure. (live)
+  proxies: []
+  # Holds the permissions of Centrifugo's namespaces. Like a proxy, they decide for the
+  # tenant's channels whose rule sets "app". A change does not end existing
+  # subscriptions. (shared)
+    # name: The text before the first colon of a channel's name. The name "" stands for
+    # the channels without a colon. If it is listed, the channels of unlisted namespaces
+    # are unknown. (live)
+    # allow: Lists Centrifugo's options without their prefix "allow_":
+    # subscribe_for_client, subscribe_for_anonymous, user_limited_channels and recovery,
+    # and also publish, history and presence with the endings _for_client,
+    # _for_subscriber and _for_anonymous. The options for history, recovery and presence
+    # restrict only Centrifugo clients. (live)
+    # channel_regex: A regular expression that the text after the colon must match.
+    # Without it, the names of the channels must be ASCII. (live)
+  namespaces: []

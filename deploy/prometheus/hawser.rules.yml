@@ -346,7 +346,7 @@ groups:
           runbook: RUNBOOK.md#an-acme-order-fails
       - alert: HawserOutboxLag
         expr: >-
-          hawser_pg_outbox_lag_seconds > 30
+          hawser_app_outbox_lag_seconds > 30
         for: 2m
         labels: {severity: page}
         annotations:
@@ -354,7 +354,7 @@ groups:
           runbook: RUNBOOK.md#the-postgresql-outbox-lags-or-fails
       - alert: HawserOutboxStopped
         expr: >-
-          max(hawser_pg_outbox_enabled) > max(hawser_pg_outbox_active)
+          max(hawser_app_outbox_enabled) > max(hawser_app_outbox_active)
         for: 2m
         labels: {severity: page}
         annotations:
@@ -362,7 +362,7 @@ groups:
           runbook: RUNBOOK.md#the-postgresql-outbox-lags-or-fails
       - alert: HawserOutboxRowsFailed
         expr: >-
-          hawser_pg_outbox_failed_rows > 0
+          hawser_app_outbox_failed_rows > 0
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value }} rows of the PostgreSQL outbox have been set aside"

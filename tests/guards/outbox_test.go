@@ -20,12 +20,12 @@ var outboxBackend = &backendProtocol{
 	refusals: map[refusal]string{badCredential: `outbox.tenants`, wrongTenant: `outbox.tenants`, overRate: `^waits`, suspended: `^waits`},
 	open: func(c *cell, _ credential) backend {
 		return func(channel, text string) (result outcome) {
-			retries := c.east.Metric("hawser_pg_outbox_retries_total")
+			retries := c.east.Metric("hawser_app_outbox_retries_total")
 			c.database.Run(c.t, "DELETE FROM hawser.outbox_failed")
 			c.database.Run(c.t, "SELECT hawser.publish($1, $2, to_jsonb($3::text))", c.tenant, channel, text)
 			testkit.Eventually(c.t, "the row has been tried", func() bool {
 				result = outcome(c.database.Text(c.t, "SELECT 'waits' FROM hawser.outbox UNION SELECT reason FROM hawser.outbox_failed"))
-				return result != "waits" || c.east.Metric("hawser_pg_outbox_retries_total") > retries
+				return result != "waits" || c.east.Metric("hawser_app_outbox_retries_total") > retries
 			})
 			return result
 		}

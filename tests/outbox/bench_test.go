@@ -27,8 +27,8 @@ func startBench(b *testing.B) (harness.Postgres, *testbed.Node) {
 		"outbox.tenants":       []string{"demo"},
 		"channels": []testbed.Settings{
 			{"pattern": "history.*", "subscribe": "allow", "class": "history"},
-			{"pattern": "state.*", "class": "state"},
-			{"pattern": "fire.*"},
+			{"pattern": "state.*", "subscribe": "allow", "class": "state"},
+			{"pattern": "fire.*", "subscribe": "allow"},
 		},
 	}})
 	must(b, err)

@@ -55,7 +55,7 @@ func findActive(c *harness.Cluster) (active *harness.Node) {
 	c.T.Helper()
 	testkit.Eventually(c.T, "a node runs the outbox", func() bool {
 		for _, n := range c.Live() {
-			if n.Metric("hawser_pg_outbox_active") == 1 {
+			if n.Metric("hawser_app_outbox_active") == 1 {
 				active = n
 			}
 		}

@@ -140,13 +140,13 @@ func TestStalledTenant(t *testing.T) {
 	db.Run(t, "SELECT count_to(1, 200)")
 	wantNumbers(t, log, 200)
 	awaitDoctor(t, c.Nodes[0], `tenant "other" is suspended`)
-	if lag := c.Nodes[0].Metric("hawser_pg_outbox_lag_seconds"); lag < 3600 {
+	if lag := c.Nodes[0].Metric("hawser_app_outbox_lag_seconds"); lag < 3600 {
 		t.Errorf("got a lag of %v seconds, want at least an hour", lag)
 	}
 	_, err = c.Admin().PatchTenant(t.Context(), "other", json.RawMessage(`{"suspended":false}`))
 	must(t, err)
 	wantCounted(c, db, log, 200)
-	testkit.Eventually(t, "the lag is 0", func() bool { return c.Nodes[0].Metric("hawser_pg_outbox_lag_seconds") == 0 })
+	testkit.Eventually(t, "the lag is 0", func() bool { return c.Nodes[0].Metric("hawser_app_outbox_lag_seconds") == 0 })
 }
 
 // TestMistakes corrects one mistake after another, without a restart.
@@ -205,5 +205,5 @@ func TestManual(t *testing.T) {
 	testkit.Eventually(t, "the node has reloaded", func() bool { return n.Log.Count("configuration reloaded") > 0 })
 	db.Run(t, retry)
 	orders.Want(t, []byte(`{"id":17,"status":"paid"}`))
-	testkit.Eventually(t, "both rows have run", func() bool { return n.Metric(`hawser_pg_outbox_rows_total{result="applied"}`) == 2 })
+	testkit.Eventually(t, "both rows have run", func() bool { return n.Metric(`hawser_app_outbox_rows_total{outcome="applied"}`) == 2 })
 }

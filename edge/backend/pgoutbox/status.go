@@ -14,22 +14,22 @@ const maxLag = 10 * time.Second
 // Stats holds the metrics of a Worker.
 type Stats struct {
 	// 1 if outbox.url is set, otherwise 0.
-	Enabled bool `metric:"hawser_pg_outbox_enabled"`
+	Enabled bool `metric:"hawser_app_outbox_enabled"`
 	// 1 if this node can use the outbox database, otherwise 0.
-	Up bool `metric:"hawser_pg_outbox_up"`
+	Up bool `metric:"hawser_app_outbox_up"`
 	// 1 if this node runs the rows of the PostgreSQL outbox, otherwise 0.
-	Active bool `metric:"hawser_pg_outbox_active"`
+	Active bool `metric:"hawser_app_outbox_active"`
 	// Age of the oldest waiting row of the PostgreSQL outbox, in seconds. Only the active node reports it.
-	Lag time.Duration `metric:"hawser_pg_outbox_lag_seconds"`
+	Lag time.Duration `metric:"hawser_app_outbox_lag_seconds"`
 	// Number of rows in hawser.outbox_failed, up to 10,000. Only the active node reports it.
-	Failed int `metric:"hawser_pg_outbox_failed_rows"`
+	Failed int `metric:"hawser_app_outbox_failed_rows"`
 	// Number of rows of the PostgreSQL outbox that this node has completed.
-	Applied  uint64 `metric:"hawser_pg_outbox_rows_total" label:"result=applied"`
-	SetAside uint64 `metric:"hawser_pg_outbox_rows_total" label:"result=set_aside"`
+	Applied  uint64 `metric:"hawser_app_outbox_rows_total" label:"outcome=applied"`
+	SetAside uint64 `metric:"hawser_app_outbox_rows_total" label:"outcome=set_aside"`
 	// Number of times that a row of the PostgreSQL outbox has failed temporarily.
-	Retries uint64 `metric:"hawser_pg_outbox_retries_total"`
+	Retries uint64 `metric:"hawser_app_outbox_retries_total"`
 	// Number of times that a tenant's rows were left in the PostgreSQL outbox because its share of memory was in use.
-	Deferred uint64 `metric:"hawser_pg_outbox_deferred_total"`
+	Deferred uint64 `metric:"hawser_app_outbox_deferred_total"`
 }
 
 // status is the part of a Worker that other goroutines read.

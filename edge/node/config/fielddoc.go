@@ -15,7 +15,7 @@ import (
 // sectionSources holds the source files that declare the sections. The user documentation
 // is extracted from their field comments, so it always matches the Go documentation.
 //
-//go:embed config.go acme.go applications.go auth.go channel.go edge.go filter.go hooks.go nats.go region.go route.go webhook.go
+//go:embed config.go acme.go applications.go outbox.go auth.go channel.go edge.go filter.go hooks.go nats.go region.go route.go webhook.go
 var sectionSources embed.FS
 
 // fieldDocs returns the documentation of each key as one paragraph, indexed by qualified type name
