@@ -107,7 +107,7 @@ const maxInbox = 64
 // Only the socket's reader may call it.
 func (c *Conn) Message(text bool, payload []byte) {
 	if c.wire.Protocol.IsDialect() {
-		c.receiveTranslated(payload)
+		c.receiveTranslated(text, payload)
 		return
 	}
 	if text != c.wire.Protocol.Text() {
@@ -214,6 +214,10 @@ func (c *Conn) isDown() bool { return c.stopped.Load() || c.failed.Load() }
 // handle processes one event. It updates counters, handles events that are internal to
 // Conn, and passes all other events to the session.
 func (c *Conn) handle(e session.Event) {
+	if task, ok := e.(rawTask); ok {
+		task.run()
+		return
+	}
 	if c.isDown() {
 		c.system.changes.failIfChange(e)
 		return
@@ -235,6 +239,8 @@ func (c *Conn) handle(e session.Event) {
 			return
 		}
 		c.storePrivateClaims(e)
+	case session.SocketClosed:
+		c.endRaw()
 	case session.Fenced:
 		c.endStreams(errStreamMoved)
 	case session.Acquired:
@@ -368,6 +374,9 @@ func (c *Conn) performEffect(effect session.Effect) (flush bool) {
 		c.shard.send(leave{c, e.Channel, e.ID, e.Error, e.Quiet})
 	case session.ChangeDone:
 		c.system.changes.complete(e)
+		if e.Ticket == 0 && e.Err != nil && c.IsRaw() { // a channel from the connect hook
+			rawConn{c}.Post(func() { rawConn{c}.failSubscription("", e.Err) })
+		}
 	case session.EnterPresence:
 		c.enterPresence(e.Channel, e.Claims, e.Data)
 	case session.ConfirmMember:
@@ -453,6 +462,7 @@ func (c *Conn) reply(m *clientv1.ServerMessage) (flush bool) {
 // that the node is degraded.
 func (c *Conn) markEstablished() {
 	c.established.Store(true)
+	c.resumeRaw()
 	if c.system.Degraded() != "" {
 		c.shard.send(notifyOne{c})
 	}
@@ -482,6 +492,10 @@ func (c *Conn) releaseTopic(channel string, forGood bool) {
 func (c *Conn) join(e session.Join) {
 	main := c.held[c.findHeld(e.Channel)]
 	if main.state != nil {
+		if c.IsRaw() {
+			channel := e.Channel
+			rawConn{c}.Post(func() { rawConn{c}.failSubscription(channel, errRawState) })
+		}
 		c.joinState(main, e)
 		return
 	}
@@ -538,6 +552,7 @@ func (c *Conn) publish(e session.Publish) {
 // details that do not fit in a close frame. If the client is slow or unresponsive, its
 // queued frames are discarded, because it would not read them before the close deadline.
 func (c *Conn) close(e session.Close) {
+	defer c.resumeRaw()        // the client's close frame must be read
 	defer c.transport.Finish() // close the socket even if the encoder panics
 	if e.Code == cause.Kicked {
 		c.system.directory.markKicked(c, c.system.clock.Now())
@@ -595,6 +610,7 @@ func (c *Conn) abort() {
 		return
 	}
 	c.system.recorder.Dropped(ports.DropPanic, 1)
+	c.endRaw()
 	held := c.heldChannels()
 	before := c.session.State()
 	code := c.session.Abort()

@@ -46,7 +46,7 @@ func (c *Conn) authenticate(e session.Authenticate) {
 	}
 	s := c.system
 	changes, ok := s.logins.gate.enter(c, e)
-	if !ok {
+	if !ok || c.useApproval(e) {
 		return
 	}
 	done := func(id ports.Identity, err error) {
@@ -245,7 +245,7 @@ func (c *Conn) handleJournalOpened(e journalOpened) {
 		c.step(session.Disconnect{Code: cause.Forbidden})
 		return
 	}
-	if c.checkRevocation(c.user, e.issued) != nil { // check again; after a later revocation, CloseUser finds c in the directory
+	if s.checkRevocation(c.tenant, c.user, e.issued) != nil { // check again; after a later revocation, CloseUser finds c in the directory
 		c.step(session.Disconnect{Code: cause.TokenExpired})
 		return
 	}

@@ -19,6 +19,9 @@ type ruleEncoder struct {
 // Message implements ports.Encoder. The frame is empty if w is a dialect that has no equivalent
 // of m.
 func (f ruleEncoder) Message(w ports.Wire, m *clientv1.ServerMessage) *outbox.Frame {
+	if _, isRaw := f.dialects.of(w.Protocol).(ports.RawDialect); isRaw {
+		return f.bareFrame(w, m)
+	}
 	m, binary := f.config.forDelivery(m)
 	if !w.Protocol.IsDialect() {
 		w.Bytes = binary && w.Protocol.Text()

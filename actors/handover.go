@@ -171,6 +171,9 @@ func (c *Conn) isBusy() bool {
 	if c.session.State() >= session.Disconnecting {
 		return false
 	}
+	if d := c.raw(); d != nil && d.IsCalling(rawConn{c}) {
+		return true
+	}
 	if _, ok := c.translatorState(); !ok || c.session.IsWaiting() {
 		return true
 	}

@@ -226,6 +226,7 @@ func (c *Conn) continueImported(r *carriedv1.Connection, first session.Imported)
 	default:
 		c.rejectTenant()
 	}
+	c.reviewRaw()
 }
 
 // importDegradation records whether the client believes that the node is degraded. It must be

@@ -59,6 +59,10 @@ func (c *Conn) reportRefusal(e session.Event, queued []*clientv1.ClientMessage, 
 	if !c.session.IsOpen() {
 		return
 	}
+	c.recordRefusal(command, channel, failed)
+}
+
+func (c *Conn) recordRefusal(command, channel string, failed *clientv1.Error) {
 	r := Refusal{Time: c.system.clock.Now(), Command: command, Channel: clipText(channel), Code: failed.Code, Message: clipText(failed.Message), Count: 1}
 	c.system.refusals.Update(c.tenant, c.sessionID, func(all *[]Refusal) { *all = r.addTo(*all) })
 }

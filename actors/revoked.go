@@ -26,10 +26,10 @@ func (s *System) CloseUser(tenant, user string, code cause.Code) (sessions int) 
 
 // checkRevocation returns an error if the backend has revoked a token with the given
 // session.Identity.Issued. Times are compared in whole seconds, which is the usual precision of iat.
-func (c *Conn) checkRevocation(user string, issued time.Time) error {
-	list, supported := c.system.grants.(ports.TokenRevocations)
+func (s *System) checkRevocation(tenant, user string, issued time.Time) error {
+	list, supported := s.grants.(ports.TokenRevocations)
 	switch {
-	case !supported || issued.IsZero() || issued.Unix() >= list.TokensRevokedAt(c.tenant, user).Unix():
+	case !supported || issued.IsZero() || issued.Unix() >= list.TokensRevokedAt(tenant, user).Unix():
 		return nil
 	case issued.Unix() == 0:
 		return errNoIssueTime
@@ -44,7 +44,7 @@ func (c *Conn) rejectRevoked(e session.Verified) bool {
 	if e.Err != nil {
 		return false
 	}
-	if e.Err = c.checkRevocation(e.Identity.User, e.Identity.Issued); e.Err == nil {
+	if e.Err = c.system.checkRevocation(c.tenant, e.Identity.User, e.Identity.Issued); e.Err == nil {
 		return false
 	}
 	c.traceToken(e)

@@ -526,6 +526,9 @@ func (s *shard) checkTimeouts(c *Conn, now uint32, millis int64) {
 		}
 	case expires != 0 && millis >= int64(expires)*1000:
 		s.actions = append(s.actions, sweepAction{conn: c, code: cause.TokenExpired})
+	case silent >= limits.ping && c.IsReadPaused(false): // the pong cannot be read, but TCP notices if the ping is not delivered
+		c.Touch()
+		s.ping(c, seen)
 	case silent > limits.ping+limits.pong:
 		s.actions = append(s.actions, sweepAction{conn: c, code: cause.PongTimeout})
 	case c.isHeartbeatDue(now):

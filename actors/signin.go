@@ -16,7 +16,7 @@ func (c *Conn) signIn(e session.Verified) (ok bool) {
 		c.step(session.Disconnect{Code: cause.Forbidden})
 		return false
 	}
-	if c.checkRevocation(c.user, e.Identity.Issued) != nil { // CloseUser could not find c until now
+	if c.system.checkRevocation(c.tenant, c.user, e.Identity.Issued) != nil { // CloseUser could not find c until now
 		c.step(session.Disconnect{Code: cause.TokenExpired})
 		return false
 	}

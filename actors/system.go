@@ -283,7 +283,7 @@ func (s *System) Attach(p AttachParams) *Conn {
 	d := c.dialect()
 	if d != nil {
 		c.session.UseDialect()
-		c.transport = &translated{Transport: p.Transport, translator: d.NewTranslator(c.tenant), lastBeat: c.seen.Load()}
+		c.transport = &translated{Transport: p.Transport, translator: newTranslator(d, c.tenant, p.Handshake), lastBeat: c.seen.Load()}
 	}
 	sh.spawner.spawn(c)
 	s.alive.Add(1)

@@ -31,6 +31,13 @@ func (c *Conn) translated() *translated {
 	return c.transport.(*translated)
 }
 
+func newTranslator(d ports.Dialect, tenant string, h ports.Handshake) ports.Translator {
+	if raw, ok := d.(ports.RawDialect); ok {
+		return raw.NewLink(h.Raw.Approval.Identity)
+	}
+	return d.NewTranslator(tenant)
+}
+
 // translate calls the connection's translator and returns the results without applying them.
 func (c *Conn) translate(call func(ports.Translator, *ports.Translation)) *ports.Translation {
 	t, out := c.translated(), &ports.Translation{Now: c.system.clock.Now()}
@@ -89,11 +96,16 @@ func (c *Conn) sendOutput(out *ports.Translation) {
 }
 
 // receiveTranslated passes a data message from the client through its translator.
-func (c *Conn) receiveTranslated(payload []byte) {
+func (c *Conn) receiveTranslated(text bool, payload []byte) {
 	if c.stopped.Load() || c.out.Sealed() {
 		return
 	}
 	defer c.closeOnPanic()
+	if d := c.raw(); d != nil {
+		c.Touch()
+		d.Receive(rawConn{c}, text, payload)
+		return
+	}
 	out := c.translate(func(t ports.Translator, out *ports.Translation) { t.FromClient(payload, out) })
 	c.sendOutput(out)
 	c.receive(session.Received{Messages: out.Commands, Bytes: len(payload)})
@@ -142,7 +154,7 @@ func (c *Conn) lastFrames(disconnect *clientv1.ServerMessage, e session.Close) (
 
 // verify checks the token of a connect or refresh command.
 func (c *Conn) verify(token string, done func(ports.Identity, error)) {
-	if d := c.dialect(); d != nil {
+	if d := c.dialect(); d != nil && !c.IsRaw() {
 		d.Verify(ports.Credential{Tenant: c.tenant, Session: c.sessionID, User: c.user, Token: token}, done)
 		return
 	}

@@ -64,7 +64,11 @@ func (s *Session) Export(outstanding []Effect) *carriedv1.Session {
 
 // Export returns the handshake in the format of a handover.
 func (h Handshake) Export() *carriedv1.Handshake {
-	return &carriedv1.Handshake{Token: h.Token, Remote: h.Remote, Header: h.Header, Path: h.Path}
+	state := &carriedv1.Handshake{Token: h.Token, Remote: h.Remote, Header: h.Header, Path: h.Path}
+	if h.Raw != nil {
+		state.Query, state.Subprotocols = h.Raw.Query, h.Raw.Subprotocols
+	}
+	return state
 }
 
 func (s *Session) exportReservation() *carriedv1.Reservation {

@@ -70,7 +70,7 @@ func Import(config *Settings, state *carriedv1.Session, group uint16, epoch uint
 
 // ImportHandshake reverses Handshake.Export.
 func ImportHandshake(h *carriedv1.Handshake, group uint16) Handshake {
-	return Handshake{Token: h.GetToken(), Remote: h.GetRemote(), Header: h.GetHeader(), Path: h.GetPath(), Group: group}
+	return Handshake{Token: h.GetToken(), Remote: h.GetRemote(), Header: h.GetHeader(), Path: h.GetPath(), Raw: importRaw(h), Group: group}
 }
 
 func (s *Session) importPhase(state *carriedv1.Session, epoch uint64) error {

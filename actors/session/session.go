@@ -65,6 +65,7 @@ type Handshake struct {
 	Remote string            // the client's address; empty if unknown
 	Header map[string]string // the request headers to pass to the backend, or nil
 	Path   string            // the request path if it has a suffix after the tenant, otherwise empty
+	Raw    *RawHandshake     // set only on a raw path
 	Group  uint16            // the client's group in ports.RTTMeter; set by package actors
 }
 

@@ -252,6 +252,9 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 	}
 	list.AddClosing(component.BeforeActors, "hooks", hooks)
 
+	rawPaths := backends.NewRawPaths(env, credentials)
+	list.AddClosing(component.BeforeActors, "raw", rawPaths)
+
 	routes, err := backends.OpenRoutes(env, backends.RoutesDeps{Shares: sharedBroker, Fabric: nats, Credentials: credentials})
 	if err != nil {
 		return nil, err
@@ -267,7 +270,7 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 			Broker:        tracedBroker,
 			States:        brokers.ActorStates(),
 			Presence:      members.Service(),
-			Dialects:      protocols.Dialects(),
+			Dialects:      append(protocols.Dialects(), rawPaths.Dialects()...),
 			Journal:       telemetry.Exporter().Journal(recorder.Port(env.Config())),
 			Router:        telemetry.Exporter().Router(routes.Router()),
 			Filters:       filters.Port(),
@@ -366,6 +369,7 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 	}
 	list.Add("webhooks", events)
 	later.webhooks.Store(events)
+	rawPaths.Attach(system)
 	protocols.Attach(dialects.Deps{
 		Member:   member,
 		Presence: members.Service(),
@@ -469,6 +473,7 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 		Credentials:    credentials,
 		Usage:          meter.Usage(),
 		Endpoints:      protocols.Endpoints(),
+		Raw:            rawPaths,
 		Gateways:       app,
 		AcceptsClients: balancers.AcceptsClients,
 		RejectsRelays: func() bool {

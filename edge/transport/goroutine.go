@@ -28,6 +28,9 @@ type goroutineEngine struct {
 	sockets  int                   // guarded by mu; number of open sockets
 	pending  map[net.Conn]struct{} // guarded by mu; sockets that have not completed their handshake
 	closed   bool                  // guarded by mu
+
+	// pausedReaders maps each *socket that is in awaitResume to the channel that wakes it.
+	pausedReaders sync.Map
 }
 
 var _ Engine = (*goroutineEngine)(nil)

@@ -101,6 +101,10 @@ func (e *goroutineEngine) handshake(raw net.Conn, in admission.Entry) {
 		req, refusal = e.route(head, &in)
 		client = cmp.Or(req.Client, client)
 	}
+	if refusal == nil && req.Raw != nil {
+		refusal = e.admission.AwaitApproval(&req, addrText(cmp.Or(client, peerAddr(raw.RemoteAddr()))))
+		nc.SetDeadline(time.Now().Add(e.config.HeaderTimeout))
+	}
 	switch {
 	case refusal == closedUnused:
 	case refusal != nil:

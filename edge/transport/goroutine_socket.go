@@ -72,13 +72,21 @@ func (k *socket) readLoop(s *pendingConn) {
 	if !k.in.FeedEarly(s.early, s.first, k, k.conn) || k.closeCode.Load() != 0 {
 		return
 	}
-	k.recordEnd(tcp.ReadLoop(k.nc, k.handleChunk))
+	err := errReadPaused
+	for err == errReadPaused {
+		k.awaitResume()
+		err = tcp.ReadLoop(k.nc, k.handleChunk)
+	}
+	k.recordEnd(err)
 }
 
 // handleChunk adapts handleInput to the callback of tcp.ReadLoop.
 func (k *socket) handleChunk(b []byte) error {
 	if !k.handleInput(b) {
 		return errStopReading
+	}
+	if k.isReadPaused() {
+		return errReadPaused
 	}
 	return nil
 }
@@ -180,7 +188,7 @@ func (k *socket) Flush() {
 		blocked, err := k.conn.Outbox().Drain(k.rawWriter)
 		if err != nil {
 			k.recordEnd(err)
-			k.nc.Close() // makes readLoop return
+			k.abort() // makes readLoop return
 			return
 		}
 		if !blocked {
@@ -225,7 +233,7 @@ func (k *socket) writeLoop() {
 		k.writing.Store(false)
 		if err != nil {
 			k.recordEnd(err)
-			k.nc.Close()
+			k.abort()
 			return
 		}
 		k.halfCloseIfFailed()
@@ -252,4 +260,8 @@ func (k *socket) Finish() {
 }
 
 // abort closes the connection without sending a close frame.
-func (k *socket) abort() { k.nc.Close() }
+func (k *socket) abort() {
+	k.nc.Close()
+	k.closeQueued.Store(true) // ends a pause of the reader
+	k.ResumeReading()
+}

@@ -122,7 +122,7 @@ func (s *pendingConn) wireFormat() ports.Wire {
 // attach starts the actor for a pending connection. It passes the new Conn to the bind
 // callback before any other code can use t.
 func (e *core) attach(t ports.Transport, s *pendingConn, bind func(message.Conn)) {
-	params := actors.AttachParams{Transport: t, Wire: s.wireFormat(), Tenant: s.Tenant, KeepsURL: e.keepsURL(s.ViaProxy), Handshake: ports.Handshake{Token: s.Token, Remote: addrText(s.clientAddr(t)), Header: s.Header, Path: s.Path}}
+	params := actors.AttachParams{Transport: t, Wire: s.wireFormat(), Tenant: s.Tenant, KeepsURL: e.keepsURL(s.ViaProxy), Handshake: ports.Handshake{Token: s.Token, Remote: addrText(s.clientAddr(t)), Header: s.Header, Path: s.Path, Raw: s.Raw}}
 	if !s.handshakeAt.IsZero() {
 		params.Age = time.Since(s.handshakeAt)
 	}

@@ -180,5 +180,8 @@ func (f *inheritedLoops) Thaw() {
 	for s, unread := range f.unread {
 		s.handleFrames(unread) // delivers nothing, but closes the connection if a lower size limit applies now
 	}
+	for _, s := range f.sockets() {
+		s.repeatLogin()
+	}
 	f.resume()
 }

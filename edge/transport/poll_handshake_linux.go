@@ -61,7 +61,11 @@ func (s *pollSocket) handleHead(b []byte) {
 		s.serveHealth(req.HTTP)
 	default:
 		st.Request, st.remote, st.early = req, s.countedAddr(), head[end:]
-		s.upgrade(st)
+		if req.Raw != nil {
+			s.startLogin(st, head)
+		} else {
+			s.upgrade(st)
+		}
 	}
 }
 

@@ -318,6 +318,9 @@ func (l *pollLoop) dispatch(ev *syscall.EpollEvent) {
 		s.openAdopted()
 	}
 	s.hangup = s.hangup || ev.Events&epollHangup != 0
+	if s.awaitsLogin() {
+		s.advanceLogin()
+	}
 	if s.stage == stageRelayPending && !s.advanceRelay() {
 		return // the socket gets another epoll event when the home node responds
 	}
@@ -348,7 +351,7 @@ func (l *pollLoop) readBacklog() {
 // expireDeadlines handles all timeouts that have expired.
 func (l *pollLoop) expireDeadlines(now time.Time) {
 	for _, s := range l.popExpired(&l.handshakeDeadlines, now) {
-		if s.stage == stageHandshake {
+		if s.stage == stageHandshake && !s.awaitsLogin() { // a login has the hook's timeout
 			s.refuse(nil, admission.RefuseHeaderTimeout)
 		}
 	}

@@ -68,6 +68,7 @@ type pollState struct {
 	entry   *admission.Entry // set in stageHandshake
 	head    []byte           // the partial request head, in stageHandshake
 	pending *pendingConn     // the result of the handshake, until the connection opens
+	login   *pollLogin       // set in stageHandshake once the request for a raw path is complete
 	peek    *message.Peek    // set in stagePeeking
 	attempt *relayAttempt    // set in stageRelayPending
 	tunnel  *pollTunnel      // set once a relay.Line to the home node has been opened
@@ -238,6 +239,9 @@ func (s *pollSocket) read(turns int) (more bool) {
 		}
 		if s.stage == stageHandshake && !s.held && s.loop.engine.acceptPaused.Load() {
 			return false // an unread request can be carried, but one that net/http has taken cannot
+		}
+		if s.isReadPaused() {
+			return false // the socket gets another event when the pause ends
 		}
 		data, more, err := s.receive(s.loop.buf)
 		switch {

@@ -17,6 +17,8 @@ import (
 // Deps holds the dependencies of a Server. Each field is required unless its comment says
 // what happens if it is nil.
 type Deps struct {
+	// Raw admits the clients on raw paths. It may be nil.
+	Raw      protocols.RawPaths
 	Sessions Sessions
 	Recorder Recorder
 	Ready    func() error // readiness check for /ws/health; must be cheap; may return admission.RefuseSaturated
@@ -58,7 +60,7 @@ func NewServer(c Config, d Deps) (*Server, error) {
 	s := &Server{guests: relay.NewGuests(relayRecorder{d.Recorder})}
 	s.admission = admission.New(admission.Config{Limits: c.Limits, Files: c.Files, ProxyFrom: c.ProxyFrom, Limiter: d.Limiter,
 		ForwardedFrom: c.ForwardedFrom, Paths: c.Paths, Endpoints: d.Endpoints, PassHeaders: c.PassHeaders, IsBackend: c.IsBackend, Tenant: d.Tenant,
-		IsCatchingUp: d.IsCatchingUp}, d.Recorder, d.Logger)
+		IsCatchingUp: d.IsCatchingUp, Raw: d.Raw}, d.Recorder, d.Logger)
 	var err error
 	if c.Engine == "goroutine" || !pollSupported {
 		s.engine = newGoroutineEngine(c, s.admission, d, s.guests)

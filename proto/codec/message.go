@@ -2,6 +2,7 @@ package codec
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -83,6 +84,12 @@ func (o *object) writeField(field protoreflect.FieldDescriptor, value protorefle
 			o.b = appendValue(o.b, field, value.List().Get(i), asBytes)
 		}
 		o.b = append(o.b, ']')
+	case name == "binary" && field.Kind() == protoreflect.BytesKind:
+		o.writeName(name)
+		o.b = append(base64.StdEncoding.AppendEncode(append(o.b, '"'), value.Bytes()), '"')
+	case name == "text" && field.HasPresence(): // an empty text message is still a message
+		o.writeName(name)
+		o.b = appendValue(o.b, field, value, asBytes)
 	case field.Kind() == protoreflect.StringKind:
 		o.writeText(name, value.String())
 	case field.Kind() == protoreflect.BytesKind && isClaims(name):
@@ -321,7 +328,7 @@ func readBytes(raw []byte, name, path string) ([]byte, error) {
 		return []byte("{}"), nil
 	case isClaims(name) && !IsObject(raw):
 		return nil, badValue(path, "an object")
-	case name != "data_base64":
+	case name != "data_base64" && name != "binary":
 		return bytes.Clone(raw), nil
 	}
 	var data []byte

@@ -41,7 +41,7 @@ const (
 var Outcomes = [...]Outcome{Allowed, Refused, Failed}
 
 // Names lists the names of all hooks. The names are used as metric labels.
-var Names = [...]string{"connect", "refresh", "subscribe", "publish", "rpc"}
+var Names = [...]string{"connect", "refresh", "subscribe", "publish", "rpc", "message"}
 
 // Client sends hook requests to the backend. It is safe for concurrent use.
 type Client struct {

@@ -23,6 +23,7 @@ type grpcCaller struct {
 	publish   *connect.Client[appv1.PublishHook, appv1.PublishDecision]
 	probe     *connect.Client[appv1.SubscribeHook, appv1.SubscribeDecision]
 	rpc       *connect.Client[appv1.RpcHook, appv1.RpcAnswer]
+	message   *connect.Client[appv1.MessageHook, appv1.MessageAnswer]
 }
 
 func newGRPCCaller(client observedClient, base, token string) *grpcCaller {
@@ -35,6 +36,7 @@ func newGRPCCaller(client observedClient, base, token string) *grpcCaller {
 		connect.NewClient[appv1.PublishHook, appv1.PublishDecision](client, base+service+"Publish", options...),
 		connect.NewClient[appv1.SubscribeHook, appv1.SubscribeDecision](client, base+service+"Ping", options...),
 		connect.NewClient[appv1.RpcHook, appv1.RpcAnswer](client, base+service+"Rpc", options...),
+		connect.NewClient[appv1.MessageHook, appv1.MessageAnswer](client, base+service+"Message", options...),
 	}
 }
 
@@ -52,6 +54,8 @@ func (g *grpcCaller) call(ctx context.Context, r *request) result {
 		return callGRPC(ctx, g.subscribe, g.token, r, message)
 	case *appv1.PublishHook:
 		return callGRPC(ctx, g.publish, g.token, r, message)
+	case *appv1.MessageHook:
+		return callGRPC(ctx, g.message, g.token, r, message)
 	case *appv1.RpcHook:
 		return callGRPC(ctx, g.rpc, g.token, r, message)
 	}

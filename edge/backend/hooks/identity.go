@@ -1,6 +1,7 @@
 package hooks
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -25,6 +26,9 @@ const (
 // channel name, the grant is dropped instead of causing an error, so that the user can
 // still connect.
 func (c *Client) validate(r *request, res result) result {
+	if err := checkRaw(r, res.decision); err != nil {
+		return result{failure: failInvalid(err)}
+	}
 	d, ok := res.decision.(*appv1.ConnectDecision)
 	if !ok || d.Error != nil {
 		return res
@@ -49,6 +53,9 @@ func (c *Client) validate(r *request, res result) result {
 }
 
 func (c *Client) checkConnect(d *appv1.ConnectDecision) error {
+	if err := checkContext(d.Context); err != nil {
+		return err
+	}
 	if d.User != "" {
 		if err := names.CheckUser(d.User); err != nil {
 			return fmt.Errorf("user: %w", err)
@@ -74,6 +81,7 @@ func (c *Client) filtersClaims() bool {
 // token.
 func (c *Client) mergeIdentity(d *appv1.ConnectDecision, token ports.Identity) ports.Identity {
 	id := token
+	id.Subprotocol, id.Context = cmp.Or(d.Subprotocol, id.Subprotocol), cmp.Or(d.Context, id.Context)
 	if d.User != "" {
 		id.User = d.User
 	}

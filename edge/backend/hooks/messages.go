@@ -22,9 +22,13 @@ func LoginMessage(l ports.LoginRequest, headers []string) proto.Message {
 	if l.Refresh {
 		return &appv1.RefreshHook{Tenant: l.Tenant, User: token.User, Claims: token.Claims, AppClaims: token.Private}
 	}
-	return &appv1.ConnectHook{Tenant: l.Tenant, User: token.User, Claims: token.Claims, AppClaims: token.Private,
+	m := &appv1.ConnectHook{Tenant: l.Tenant, User: token.User, Claims: token.Claims, AppClaims: token.Private,
 		Remote: l.Remote, ClientName: l.ClientName, ClientVersion: l.ClientVersion, Headers: listHeaders(l.Header, headers), Path: l.Path,
 		Data: l.Data, ClientHeaders: listClientHeaders(l.ClientHeader, headers)}
+	if l.Raw != nil {
+		m.Query, m.Subprotocols = l.Raw.Query, l.Raw.Subprotocols
+	}
+	return m
 }
 
 // CommandMessage returns the SubscribeHook or PublishHook for a command.

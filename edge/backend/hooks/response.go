@@ -37,6 +37,8 @@ func newDecision(hook string) decision {
 		return new(appv1.PublishDecision)
 	case "rpc":
 		return new(appv1.RpcAnswer)
+	case "message":
+		return new(appv1.MessageAnswer)
 	}
 	return new(appv1.ConnectDecision)
 }
@@ -49,6 +51,8 @@ func newDenial(hook string, e *clientv1.Error) decision {
 		return &appv1.PublishDecision{Error: e}
 	case "rpc":
 		return &appv1.RpcAnswer{Error: e}
+	case "message":
+		return &appv1.MessageAnswer{Error: e}
 	}
 	return &appv1.ConnectDecision{Error: e}
 }

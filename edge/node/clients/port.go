@@ -36,7 +36,8 @@ type Deps struct {
 	Credentials *credentials.Store
 	Usage       *usage.Meter
 	Endpoints   []protocols.Endpoint // the client protocols of other products
-	Gateways    *appserver.Server    // serves the backend APIs of those products
+	Raw         protocols.RawPaths
+	Gateways    *appserver.Server // serves the backend APIs of those products
 	// AcceptsClients returns the result of the /ws/health check.
 	AcceptsClients func() error
 	// RejectsRelays reports whether other nodes must serve their clients themselves instead of relaying
@@ -82,6 +83,7 @@ func New(env component.Env, deps Deps) (p *Port, err error) {
 		Ready:        deps.AcceptsClients,
 		Logger:       env.Conditions.Slog(),
 		Endpoints:    deps.Endpoints,
+		Raw:          deps.Raw,
 		Limiter:      deps.Usage,
 		Tenant:       deps.Credentials.Handshake,
 		IsCatchingUp: env.IsCatchingUp,

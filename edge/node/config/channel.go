@@ -21,6 +21,13 @@ type PathRule struct {
 	// pattern consists of slash-separated segments. The wildcard "*" matches exactly one
 	// segment, and a final ">" matches one or more segments. Required.
 	Path string `yaml:"path" accepts:"pattern"`
+	// Raw makes this a path for the application's own protocol. The connect hook decides before the
+	// handshake completes, and each message goes to the message hook. The value is the frame type in
+	// which publications and direct messages arrive. By default, clients speak hawser's protocol.
+	Raw string `yaml:"raw,omitempty" accepts:"text or binary"`
+	// Subprotocols lists the WebSocket subprotocols of a raw path. A client must offer one of them.
+	// If the list is empty, no subprotocol is negotiated.
+	Subprotocols []string `yaml:"subprotocols,omitempty"`
 	// Channels restricts the clients on this path to channels that match one of the listed
 	// patterns. The channel rules still control access. An empty list means no restriction.
 	Channels []string `yaml:"channels,omitempty"`

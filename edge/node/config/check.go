@@ -181,6 +181,7 @@ func (k *checker) checkPaths(c Config) {
 				k.fail(path("channels"), pattern, channelPatternSyntax)
 			}
 		}
+		k.checkRawPath(rule, path)
 		if j := slices.IndexFunc(c.Paths[:i], func(before PathRule) bool { return names.CoversPath(before.Path, rule.Path) }); j >= 0 {
 			k.fail(path("path"), rule.Path, "must come before paths[%d] (%s), which already matches the same paths", j, c.Paths[j].Path)
 		}

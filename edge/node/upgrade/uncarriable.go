@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -23,6 +24,16 @@ const maxMoveWait = 3 * time.Second
 func (up *Upgrader) uncarriable(carrier transport.Carrier) []*actors.Conn {
 	all := up.system.Snapshot() // taken first, so that it cannot contain a connection that is newer than the carrier's list
 	return withoutConns(all, carrier.Conns())
+}
+
+// withoutRaw is the carrier for a binary that has no raw paths.
+type withoutRaw struct{ transport.Carrier }
+
+// Conns implements transport.Carrier.
+func (w withoutRaw) Conns() map[*actors.Conn]bool {
+	conns := w.Carrier.Conns()
+	maps.DeleteFunc(conns, func(c *actors.Conn, _ bool) bool { return c.IsRaw() })
+	return conns
 }
 
 // withoutConns removes the carried connections and those that have ended from all.

@@ -149,6 +149,9 @@ func (up *Upgrader) carrierFor(checked handover.Checked) transport.Carrier {
 		scope = transport.AllKinds
 	}
 	carrier, _ := up.carrier(scope) // checkUpgrade has seen any error
+	if !checked.Raw {
+		return withoutRaw{carrier}
+	}
 	return carrier
 }
 

@@ -62,7 +62,7 @@ type nodeStats struct {
 	// a request to track a connection.
 	BreaksLost uint64 `metric:"hawser_edge_breaks_lost_total"`
 	// Number of open client connections, by protocol. The "protocol" label is "json", "proto", "typed", "pusher",
-	// "centrifugo-json" or "centrifugo-proto".
+	// "centrifugo-json", "centrifugo-proto", "raw-text" or "raw-binary".
 	Protocols map[string]int `metric:"hawser_actors_protocol_connections" label:"protocol"`
 	// Number of sessions that this node still has to move to other nodes.
 	MovesPending int64 `metric:"hawser_cluster_moves_pending_sessions"`

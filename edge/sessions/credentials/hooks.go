@@ -11,6 +11,7 @@ import (
 	"hawser/actors/ports"
 	"hawser/cluster/tenants"
 	"hawser/edge/backend/hooks"
+	appv1 "hawser/proto/app/v1"
 	"hawser/proto/support/status"
 )
 
@@ -220,6 +221,15 @@ func (s *Store) Decide(q ports.DecisionRequest, done func([]byte, error)) {
 func (s *Store) Call(call ports.Call) bool {
 	client := s.clientOf(s.find(call.Tenant), s.hooks.Load())
 	return client != nil && client.Call(call)
+}
+
+// Message sends a raw client's message to its tenant's hook, as described for hooks.Client.Message.
+func (s *Store) Message(m *appv1.MessageHook, done func(*appv1.MessageAnswer, error)) {
+	if client := s.clientOf(s.find(m.Tenant), s.hooks.Load()); client != nil {
+		client.Message(m, done)
+	} else {
+		done(nil, errNoHook)
+	}
 }
 
 // Invalidate removes cached decisions, as described for hooks.Client.Invalidate.

@@ -33,6 +33,7 @@ type Admission struct {
 	proxyFrom     networks // load balancers that send a PROXY header
 	forwardedFrom networks // proxies whose X-Forwarded-For header is trusted
 	endpoints     []protocols.Endpoint
+	raw           protocols.RawPaths // may be nil
 	isBackend     func(*http.Request) bool
 	tenant        func(name string) *Tenant // may be nil
 	catchingUp    func() bool               // may be nil
@@ -70,6 +71,7 @@ type Config struct {
 	ForwardedFrom []netip.Prefix       // proxies that send the client's address in X-Forwarded-For
 	Paths         []string             // patterns for the path after the tenant; see names.MatchPath
 	Endpoints     []protocols.Endpoint // the WebSocket endpoints of dialects
+	Raw           protocols.RawPaths   // may be nil
 	PassHeaders   []string             // request headers that are passed to the backend
 	Limiter       Limiter              // enforces the limits of tenants; may be nil
 	// IsBackend reports whether a request has the credentials of a backend. It may be nil.
@@ -87,7 +89,7 @@ func New(c Config, r Recorder, log *slog.Logger) *Admission {
 	a := &Admission{files: ConnsWithin(c.Files), proxyFrom: c.ProxyFrom, forwardedFrom: c.ForwardedFrom, endpoints: c.Endpoints, recorder: r, log: log,
 		created: time.Now(), origins: &originLog{log: log}, perIP: make(map[netip.Addr]int), limiter: c.Limiter, perTenant: make(map[string]int)}
 	a.heldFiles = a.files + (c.Files-a.files)/4 // refused sockets that are held open may use a quarter of the reserved descriptors
-	a.catchingUp = c.IsCatchingUp
+	a.catchingUp, a.raw = c.IsCatchingUp, c.Raw
 	a.isBackend, a.tenant = c.IsBackend, c.Tenant
 	a.SetRequests(c.Paths, c.PassHeaders)
 	a.Set(c.Limits)

@@ -84,6 +84,9 @@ func (a *Admission) dialectRefusal(r *http.Request, refusal *Refusal) (upgrade R
 // subprotocol returns the subprotocol to name in the response, or "". A dialect's client may select
 // its encoding by URL, and must then not receive a name that it did not offer (RFC 6455 §4.1).
 func (r *Request) subprotocol() string {
+	if r.Raw != nil {
+		return r.Raw.Approval.Identity.Subprotocol
+	}
 	name := r.Protocol.Subprotocol()
 	if !r.Protocol.IsDialect() {
 		return name

@@ -24,8 +24,9 @@ type Refusal struct {
 	RetryAfter int        // Retry-After value in seconds; 0 omits the header
 	Close      cause.Code // WebSocket close code for browsers; if 0, browsers get the HTTP response instead
 
-	wait time.Duration // the retry delay with sub-second precision; if 0, RetryAfter is used
-	url  string        // base URL of the node to redirect to
+	wait      time.Duration // the retry delay with sub-second precision; if 0, RetryAfter is used
+	challenge string        // the WWW-Authenticate header for status 401; the default is Bearer
+	url       string        // base URL of the node to redirect to
 }
 
 // NewRefusal returns a Refusal. Metrics count only the refusals that are listed in the
@@ -87,7 +88,7 @@ var (
 // Refusals lists all handshake refusals.
 var Refusals = []*Refusal{RefuseFull, RefuseRate, RefusePerIP, RefuseDraining, RefuseHeaderTimeout, RefuseHeaderTooBig,
 	RefuseBadRequest, RefusePlaintext, RefuseNotFound, RefuseMethod, RefuseNotWebSocket, RefuseKey, RefuseTenant, RefusePath, RefuseEarly, RefuseOrigin,
-	RefuseSubprotocol, RefuseDialect, RefuseTenantLimit, RefuseMoved, RefuseNotReady, RefuseSaturated}
+	RefuseSubprotocol, RefuseDialect, RefuseLogin, RefuseLoginUnavailable, RefuseTenantLimit, RefuseMoved, RefuseNotReady, RefuseSaturated}
 
 // Error implements error.
 func (r *Refusal) Error() string { return r.Message }
@@ -101,6 +102,8 @@ func (r *Refusal) response(path string) []byte {
 	switch r.Status {
 	case http.StatusUpgradeRequired: // RFC 9110 §15.5.22 and §7.8, RFC 6455 §4.4
 		b.WriteString("Connection: close, Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n")
+	case http.StatusUnauthorized: // RFC 9110 §15.5.2
+		fmt.Fprintf(&b, "Connection: close\r\nWWW-Authenticate: %s\r\n", cmp.Or(r.challenge, "Bearer"))
 	case http.StatusMethodNotAllowed:
 		b.WriteString("Connection: close\r\nAllow: GET\r\n")
 	default:
@@ -166,7 +169,7 @@ func (r *Refusal) Respond(w http.ResponseWriter) {
 		w.Header().Set("Retry-After", strconv.Itoa(r.RetryAfter))
 	}
 	if r.Status == http.StatusUnauthorized {
-		w.Header().Set("WWW-Authenticate", "Bearer") // required by RFC 9110 §15.5.2
+		w.Header().Set("WWW-Authenticate", cmp.Or(r.challenge, "Bearer")) // required by RFC 9110 §15.5.2
 	}
 	w.WriteHeader(r.Status)
 	json.NewEncoder(w).Encode(r.body()) // fails only if the client has disconnected

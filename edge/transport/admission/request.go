@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 
+	"hawser/actors/session"
 	"hawser/edge/transport/message"
 	"hawser/proto/codec"
 	"hawser/proto/names"
@@ -32,6 +33,8 @@ type Request struct {
 	Deflate  bool              // permessage-deflate was negotiated; set by the engine
 	Token    string            // bearer token from the Authorization header, if any
 	Header   map[string]string // headers to pass to the backend; set by the engine
+	// Raw is set on a raw path. The engine must then call Approve before it accepts the handshake.
+	Raw *session.RawHandshake
 }
 
 // WebSocketPath is the prefix of the client endpoint. It is followed by the tenant.
@@ -132,12 +135,15 @@ func (a *Admission) route(r *http.Request) (Request, *Refusal) {
 // checkHandshake validates the path, origin and subprotocol of a handshake in any HTTP
 // version.
 func (a *Admission) checkHandshake(r *http.Request) (Request, *Refusal) {
-	tenant, path, refusal := a.ReadPath(r)
+	tenant, path, refusal := a.readPath(r)
 	if refusal != nil {
 		return Request{HTTP: r}, refusal
 	}
 	if refusal := a.checkOrigin(r, tenant); refusal != nil {
 		return Request{HTTP: r}, refusal
+	}
+	if protocol, allowed, isRaw := a.matchRaw(path); isRaw {
+		return checkRaw(Request{HTTP: r, Tenant: tenant, Path: path, Protocol: protocol}, allowed)
 	}
 	protocol, ok := chooseProtocol(r.Header)
 	if !ok {
@@ -157,8 +163,16 @@ func isEarly(r *http.Request) bool { return r.Header.Get("Early-Data") == "1" }
 
 // ReadPath extracts the tenant from a path of the form /ws/TENANT. The path may continue
 // after the tenant if a configured pattern allows it. In that case, the second result is
-// the full escaped path. Otherwise the second result is empty.
+// the full escaped path. Otherwise the second result is empty. A raw path is refused.
 func (a *Admission) ReadPath(r *http.Request) (tenant, path string, refusal *Refusal) {
+	tenant, path, refusal = a.readPath(r)
+	if _, _, isRaw := a.matchRaw(path); isRaw {
+		return "", "", RefusePath.withMessage("a raw path accepts only WebSocket connections")
+	}
+	return tenant, path, refusal
+}
+
+func (a *Admission) readPath(r *http.Request) (tenant, path string, refusal *Refusal) {
 	tenant, more, longer := strings.Cut(strings.TrimPrefix(r.URL.Path, WebSocketPath), "/")
 	switch {
 	case names.CheckTenant(tenant) != nil:

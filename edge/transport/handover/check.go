@@ -37,6 +37,7 @@ type reply struct {
 	Unsupported bool   `json:"unsupported,omitempty"`
 	Replays     bool   `json:"replays,omitempty"`
 	AllKinds    bool   `json:"all_kinds,omitempty"`
+	Raw         bool   `json:"raw,omitempty"`
 }
 
 const (
@@ -82,7 +83,7 @@ func Check(ctx context.Context, p Program, r Request) (Checked, error) {
 	case answer.Refusal != "":
 		return Checked{}, fmt.Errorf("the new binary %s rejects the configuration: %s", p.Path, answer.Refusal)
 	}
-	checked := Checked{Release: answer.Release, Replays: answer.Replays, AllKinds: answer.AllKinds, path: p.Path, file: file}
+	checked := Checked{Release: answer.Release, Replays: answer.Replays, AllKinds: answer.AllKinds, Raw: answer.Raw, path: p.Path, file: file}
 	return checked, checked.Unchanged()
 }
 
@@ -93,7 +94,7 @@ func Answer(in io.Reader, out io.Writer, release string, check func(Request) err
 	if err := json.NewDecoder(in).Decode(&r); err != nil {
 		return fmt.Errorf("--%s is used only by a running node: %w", CheckFlag, err)
 	}
-	answer := reply{Release: release, Replays: true, AllKinds: true}
+	answer := reply{Release: release, Replays: true, AllKinds: true, Raw: true}
 	if err := check(r); err != nil {
 		answer.Unsupported = errors.Is(err, ErrUnsupported)
 		answer.Refusal = strings.TrimPrefix(err.Error(), ErrUnsupported.Error()+": ")

@@ -56,6 +56,7 @@ type Checked struct {
 	Release  string // the version of hawser in the binary
 	Replays  bool   // the binary delivers the messages that another node buffers during the pause
 	AllKinds bool   // the binary takes over event streams and relayed clients
+	Raw      bool   // the binary takes over connections on raw paths
 	path     string
 	file     os.FileInfo
 }

@@ -51,6 +51,11 @@ type ConnectHook struct {
 	Path string `protobuf:"bytes,8,opt,name=path,proto3" json:"path,omitempty"`
 	// The claims that auth.app_claims selects, as a JSON object.
 	AppClaims []byte `protobuf:"bytes,9,opt,name=app_claims,json=appClaims,proto3" json:"app_claims,omitempty"`
+	// On a raw path, the query string of the URL, without "?" and still escaped.
+	Query string `protobuf:"bytes,10,opt,name=query,proto3" json:"query,omitempty"`
+	// On a raw path, the path's subprotocols that the client has offered, in the
+	// client's order.
+	Subprotocols []string `protobuf:"bytes,11,rep,name=subprotocols,proto3" json:"subprotocols,omitempty"`
 	// The data of a Centrifugo client's connect command.
 	Data []byte `protobuf:"bytes,20,opt,name=data,proto3" json:"data,omitempty"`
 	// The headers in a Centrifugo client's connect command that hooks.headers
@@ -149,6 +154,20 @@ func (x *ConnectHook) GetPath() string {
 func (x *ConnectHook) GetAppClaims() []byte {
 	if x != nil {
 		return x.AppClaims
+	}
+	return nil
+}
+
+func (x *ConnectHook) GetQuery() string {
+	if x != nil {
+		return x.Query
+	}
+	return ""
+}
+
+func (x *ConnectHook) GetSubprotocols() []string {
+	if x != nil {
+		return x.Subprotocols
 	}
 	return nil
 }
@@ -272,7 +291,11 @@ type ConnectDecision struct {
 	// How long the node may reuse this decision for identical Connect requests,
 	// in milliseconds. The maximum is one hour. If the value is 0, the decision
 	// is not cached.
-	CacheMs       uint64 `protobuf:"varint,8,opt,name=cache_ms,json=cacheMs,proto3" json:"cache_ms,omitempty"`
+	CacheMs uint64 `protobuf:"varint,8,opt,name=cache_ms,json=cacheMs,proto3" json:"cache_ms,omitempty"`
+	// On a raw path, one of the request's subprotocols. The default is the first.
+	Subprotocol string `protobuf:"bytes,9,opt,name=subprotocol,proto3" json:"subprotocol,omitempty"`
+	// On a raw path, the context for the first Message call, up to 4 KiB.
+	Context       string `protobuf:"bytes,10,opt,name=context,proto3" json:"context,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -361,6 +384,20 @@ func (x *ConnectDecision) GetCacheMs() uint64 {
 		return x.CacheMs
 	}
 	return 0
+}
+
+func (x *ConnectDecision) GetSubprotocol() string {
+	if x != nil {
+		return x.Subprotocol
+	}
+	return ""
+}
+
+func (x *ConnectDecision) GetContext() string {
+	if x != nil {
+		return x.Context
+	}
+	return ""
 }
 
 // SubscribeHook describes a client's request to subscribe to a channel.
@@ -863,6 +900,258 @@ func (x *RpcAnswer) GetData() []byte {
 	return nil
 }
 
+// MessageHook holds one WebSocket message from a client on a raw path. The next
+// message of the connection is sent after the response to this one.
+type MessageHook struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The unique ID of the message. A repeated call has the same ID.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The tenant that the client connected to.
+	Tenant string `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// The user ID. It is empty for an anonymous client.
+	User string `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`
+	// The session ID, which identifies the connection.
+	Session string `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"`
+	// The path of the client's connection URL.
+	Path string `protobuf:"bytes,5,opt,name=path,proto3" json:"path,omitempty"`
+	// The negotiated subprotocol, if any.
+	Subprotocol string `protobuf:"bytes,6,opt,name=subprotocol,proto3" json:"subprotocol,omitempty"`
+	// The context that the backend stored last.
+	Context string `protobuf:"bytes,7,opt,name=context,proto3" json:"context,omitempty"`
+	// The claims that auth.app_claims selects, as a JSON object.
+	AppClaims []byte `protobuf:"bytes,8,opt,name=app_claims,json=appClaims,proto3" json:"app_claims,omitempty"`
+	// Types that are valid to be assigned to Payload:
+	//
+	//	*MessageHook_Text
+	//	*MessageHook_Binary
+	Payload       isMessageHook_Payload `protobuf_oneof:"payload"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MessageHook) Reset() {
+	*x = MessageHook{}
+	mi := &file_app_v1_hooks_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MessageHook) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MessageHook) ProtoMessage() {}
+
+func (x *MessageHook) ProtoReflect() protoreflect.Message {
+	mi := &file_app_v1_hooks_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MessageHook.ProtoReflect.Descriptor instead.
+func (*MessageHook) Descriptor() ([]byte, []int) {
+	return file_app_v1_hooks_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *MessageHook) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *MessageHook) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *MessageHook) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *MessageHook) GetSession() string {
+	if x != nil {
+		return x.Session
+	}
+	return ""
+}
+
+func (x *MessageHook) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *MessageHook) GetSubprotocol() string {
+	if x != nil {
+		return x.Subprotocol
+	}
+	return ""
+}
+
+func (x *MessageHook) GetContext() string {
+	if x != nil {
+		return x.Context
+	}
+	return ""
+}
+
+func (x *MessageHook) GetAppClaims() []byte {
+	if x != nil {
+		return x.AppClaims
+	}
+	return nil
+}
+
+func (x *MessageHook) GetPayload() isMessageHook_Payload {
+	if x != nil {
+		return x.Payload
+	}
+	return nil
+}
+
+func (x *MessageHook) GetText() string {
+	if x != nil {
+		if x, ok := x.Payload.(*MessageHook_Text); ok {
+			return x.Text
+		}
+	}
+	return ""
+}
+
+func (x *MessageHook) GetBinary() []byte {
+	if x != nil {
+		if x, ok := x.Payload.(*MessageHook_Binary); ok {
+			return x.Binary
+		}
+	}
+	return nil
+}
+
+type isMessageHook_Payload interface {
+	isMessageHook_Payload()
+}
+
+type MessageHook_Text struct {
+	// A text message.
+	Text string `protobuf:"bytes,9,opt,name=text,proto3,oneof"`
+}
+
+type MessageHook_Binary struct {
+	// A binary message. In JSON, it is a base64 string.
+	Binary []byte `protobuf:"bytes,10,opt,name=binary,proto3,oneof"`
+}
+
+func (*MessageHook_Text) isMessageHook_Payload() {}
+
+func (*MessageHook_Binary) isMessageHook_Payload() {}
+
+// MessageAnswer tells the node what to do with a raw connection. The fields are
+// applied in the order in which they are listed.
+type MessageAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// If set, the other fields are ignored. A temporary error repeats the call.
+	// Any other error closes the connection with code 1008.
+	Error *v1.Error `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
+	// Up to 64 channels to unsubscribe the connection from.
+	Unsubscribe []string `protobuf:"bytes,2,rep,name=unsubscribe,proto3" json:"unsubscribe,omitempty"`
+	// Up to 64 channels to subscribe the connection to, regardless of the
+	// permissions in their rules.
+	Subscribe []string `protobuf:"bytes,3,rep,name=subscribe,proto3" json:"subscribe,omitempty"`
+	// The messages to send to the client.
+	Replies []*MessageAnswer_Reply `protobuf:"bytes,4,rep,name=replies,proto3" json:"replies,omitempty"`
+	// If set, replaces the context that later calls carry. The limit is 4 KiB.
+	Context *string `protobuf:"bytes,5,opt,name=context,proto3,oneof" json:"context,omitempty"`
+	// If set, the connection is closed and its waiting messages are discarded.
+	Close         *MessageAnswer_Close `protobuf:"bytes,6,opt,name=close,proto3" json:"close,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MessageAnswer) Reset() {
+	*x = MessageAnswer{}
+	mi := &file_app_v1_hooks_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MessageAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MessageAnswer) ProtoMessage() {}
+
+func (x *MessageAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_app_v1_hooks_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MessageAnswer.ProtoReflect.Descriptor instead.
+func (*MessageAnswer) Descriptor() ([]byte, []int) {
+	return file_app_v1_hooks_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *MessageAnswer) GetError() *v1.Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+func (x *MessageAnswer) GetUnsubscribe() []string {
+	if x != nil {
+		return x.Unsubscribe
+	}
+	return nil
+}
+
+func (x *MessageAnswer) GetSubscribe() []string {
+	if x != nil {
+		return x.Subscribe
+	}
+	return nil
+}
+
+func (x *MessageAnswer) GetReplies() []*MessageAnswer_Reply {
+	if x != nil {
+		return x.Replies
+	}
+	return nil
+}
+
+func (x *MessageAnswer) GetContext() string {
+	if x != nil && x.Context != nil {
+		return *x.Context
+	}
+	return ""
+}
+
+func (x *MessageAnswer) GetClose() *MessageAnswer_Close {
+	if x != nil {
+		return x.Close
+	}
+	return nil
+}
+
 // Header is one header of the client's handshake request.
 type ConnectHook_Header struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -875,7 +1164,7 @@ type ConnectHook_Header struct {
 
 func (x *ConnectHook_Header) Reset() {
 	*x = ConnectHook_Header{}
-	mi := &file_app_v1_hooks_proto_msgTypes[9]
+	mi := &file_app_v1_hooks_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -887,7 +1176,7 @@ func (x *ConnectHook_Header) String() string {
 func (*ConnectHook_Header) ProtoMessage() {}
 
 func (x *ConnectHook_Header) ProtoReflect() protoreflect.Message {
-	mi := &file_app_v1_hooks_proto_msgTypes[9]
+	mi := &file_app_v1_hooks_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -917,11 +1206,151 @@ func (x *ConnectHook_Header) GetValue() string {
 	return ""
 }
 
+// Reply is a WebSocket message for the client.
+type MessageAnswer_Reply struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Types that are valid to be assigned to Payload:
+	//
+	//	*MessageAnswer_Reply_Text
+	//	*MessageAnswer_Reply_Binary
+	Payload       isMessageAnswer_Reply_Payload `protobuf_oneof:"payload"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MessageAnswer_Reply) Reset() {
+	*x = MessageAnswer_Reply{}
+	mi := &file_app_v1_hooks_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MessageAnswer_Reply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MessageAnswer_Reply) ProtoMessage() {}
+
+func (x *MessageAnswer_Reply) ProtoReflect() protoreflect.Message {
+	mi := &file_app_v1_hooks_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MessageAnswer_Reply.ProtoReflect.Descriptor instead.
+func (*MessageAnswer_Reply) Descriptor() ([]byte, []int) {
+	return file_app_v1_hooks_proto_rawDescGZIP(), []int{10, 0}
+}
+
+func (x *MessageAnswer_Reply) GetPayload() isMessageAnswer_Reply_Payload {
+	if x != nil {
+		return x.Payload
+	}
+	return nil
+}
+
+func (x *MessageAnswer_Reply) GetText() string {
+	if x != nil {
+		if x, ok := x.Payload.(*MessageAnswer_Reply_Text); ok {
+			return x.Text
+		}
+	}
+	return ""
+}
+
+func (x *MessageAnswer_Reply) GetBinary() []byte {
+	if x != nil {
+		if x, ok := x.Payload.(*MessageAnswer_Reply_Binary); ok {
+			return x.Binary
+		}
+	}
+	return nil
+}
+
+type isMessageAnswer_Reply_Payload interface {
+	isMessageAnswer_Reply_Payload()
+}
+
+type MessageAnswer_Reply_Text struct {
+	// A text message.
+	Text string `protobuf:"bytes,1,opt,name=text,proto3,oneof"`
+}
+
+type MessageAnswer_Reply_Binary struct {
+	// A binary message. In JSON, it is a base64 string.
+	Binary []byte `protobuf:"bytes,2,opt,name=binary,proto3,oneof"`
+}
+
+func (*MessageAnswer_Reply_Text) isMessageAnswer_Reply_Payload() {}
+
+func (*MessageAnswer_Reply_Binary) isMessageAnswer_Reply_Payload() {}
+
+// Close is a WebSocket close frame.
+type MessageAnswer_Close struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 1000 to 1003, 1007 to 1014, or 3000 to 4999. The default is 1000.
+	Code uint32 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
+	// The reason, which is truncated to 123 bytes.
+	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MessageAnswer_Close) Reset() {
+	*x = MessageAnswer_Close{}
+	mi := &file_app_v1_hooks_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MessageAnswer_Close) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MessageAnswer_Close) ProtoMessage() {}
+
+func (x *MessageAnswer_Close) ProtoReflect() protoreflect.Message {
+	mi := &file_app_v1_hooks_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MessageAnswer_Close.ProtoReflect.Descriptor instead.
+func (*MessageAnswer_Close) Descriptor() ([]byte, []int) {
+	return file_app_v1_hooks_proto_rawDescGZIP(), []int{10, 1}
+}
+
+func (x *MessageAnswer_Close) GetCode() uint32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
+func (x *MessageAnswer_Close) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 var File_app_v1_hooks_proto protoreflect.FileDescriptor
 
 const file_app_v1_hooks_proto_rawDesc = "" +
 	"\n" +
-	"\x12app/v1/hooks.proto\x12\rhawser.app.v1\x1a\x16client/v1/client.proto\"\xb3\x03\n" +
+	"\x12app/v1/hooks.proto\x12\rhawser.app.v1\x1a\x16client/v1/client.proto\"\xed\x03\n" +
 	"\vConnectHook\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x16\n" +
@@ -933,7 +1362,10 @@ const file_app_v1_hooks_proto_rawDesc = "" +
 	"\aheaders\x18\a \x03(\v2!.hawser.app.v1.ConnectHook.HeaderR\aheaders\x12\x12\n" +
 	"\x04path\x18\b \x01(\tR\x04path\x12\x1d\n" +
 	"\n" +
-	"app_claims\x18\t \x01(\fR\tappClaims\x12\x12\n" +
+	"app_claims\x18\t \x01(\fR\tappClaims\x12\x14\n" +
+	"\x05query\x18\n" +
+	" \x01(\tR\x05query\x12\"\n" +
+	"\fsubprotocols\x18\v \x03(\tR\fsubprotocols\x12\x12\n" +
 	"\x04data\x18\x14 \x01(\fR\x04data\x12H\n" +
 	"\x0eclient_headers\x18\x15 \x03(\v2!.hawser.app.v1.ConnectHook.HeaderR\rclientHeaders\x1a2\n" +
 	"\x06Header\x12\x12\n" +
@@ -944,7 +1376,7 @@ const file_app_v1_hooks_proto_rawDesc = "" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x16\n" +
 	"\x06claims\x18\x03 \x01(\fR\x06claims\x12\x1d\n" +
 	"\n" +
-	"app_claims\x18\x04 \x01(\fR\tappClaims\"\xfa\x01\n" +
+	"app_claims\x18\x04 \x01(\fR\tappClaims\"\xb6\x02\n" +
 	"\x0fConnectDecision\x12-\n" +
 	"\x05error\x18\x01 \x01(\v2\x17.hawser.client.v1.ErrorR\x05error\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x16\n" +
@@ -954,7 +1386,10 @@ const file_app_v1_hooks_proto_rawDesc = "" +
 	"\tsubscribe\x18\x05 \x03(\tR\tsubscribe\x12\x18\n" +
 	"\apublish\x18\x06 \x03(\tR\apublish\x12\x1a\n" +
 	"\bchannels\x18\a \x03(\tR\bchannels\x12\x19\n" +
-	"\bcache_ms\x18\b \x01(\x04R\acacheMs\"\xba\x01\n" +
+	"\bcache_ms\x18\b \x01(\x04R\acacheMs\x12 \n" +
+	"\vsubprotocol\x18\t \x01(\tR\vsubprotocol\x12\x18\n" +
+	"\acontext\x18\n" +
+	" \x01(\tR\acontext\"\xba\x01\n" +
 	"\rSubscribeHook\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x16\n" +
@@ -994,13 +1429,44 @@ const file_app_v1_hooks_proto_rawDesc = "" +
 	"app_claims\x18\a \x01(\fR\tappClaims\"N\n" +
 	"\tRpcAnswer\x12-\n" +
 	"\x05error\x18\x01 \x01(\v2\x17.hawser.client.v1.ErrorR\x05error\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data2\xe2\x02\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"\x8d\x02\n" +
+	"\vMessageHook\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
+	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x12\n" +
+	"\x04user\x18\x03 \x01(\tR\x04user\x12\x18\n" +
+	"\asession\x18\x04 \x01(\tR\asession\x12\x12\n" +
+	"\x04path\x18\x05 \x01(\tR\x04path\x12 \n" +
+	"\vsubprotocol\x18\x06 \x01(\tR\vsubprotocol\x12\x18\n" +
+	"\acontext\x18\a \x01(\tR\acontext\x12\x1d\n" +
+	"\n" +
+	"app_claims\x18\b \x01(\fR\tappClaims\x12\x14\n" +
+	"\x04text\x18\t \x01(\tH\x00R\x04text\x12\x18\n" +
+	"\x06binary\x18\n" +
+	" \x01(\fH\x00R\x06binaryB\t\n" +
+	"\apayload\"\x9a\x03\n" +
+	"\rMessageAnswer\x12-\n" +
+	"\x05error\x18\x01 \x01(\v2\x17.hawser.client.v1.ErrorR\x05error\x12 \n" +
+	"\vunsubscribe\x18\x02 \x03(\tR\vunsubscribe\x12\x1c\n" +
+	"\tsubscribe\x18\x03 \x03(\tR\tsubscribe\x12<\n" +
+	"\areplies\x18\x04 \x03(\v2\".hawser.app.v1.MessageAnswer.ReplyR\areplies\x12\x1d\n" +
+	"\acontext\x18\x05 \x01(\tH\x00R\acontext\x88\x01\x01\x128\n" +
+	"\x05close\x18\x06 \x01(\v2\".hawser.app.v1.MessageAnswer.CloseR\x05close\x1aB\n" +
+	"\x05Reply\x12\x14\n" +
+	"\x04text\x18\x01 \x01(\tH\x00R\x04text\x12\x18\n" +
+	"\x06binary\x18\x02 \x01(\fH\x00R\x06binaryB\t\n" +
+	"\apayload\x1a3\n" +
+	"\x05Close\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\rR\x04code\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reasonB\n" +
+	"\n" +
+	"\b_context2\xa7\x03\n" +
 	"\x05Hooks\x12E\n" +
 	"\aConnect\x12\x1a.hawser.app.v1.ConnectHook\x1a\x1e.hawser.app.v1.ConnectDecision\x12E\n" +
 	"\aRefresh\x12\x1a.hawser.app.v1.RefreshHook\x1a\x1e.hawser.app.v1.ConnectDecision\x12K\n" +
 	"\tSubscribe\x12\x1c.hawser.app.v1.SubscribeHook\x1a .hawser.app.v1.SubscribeDecision\x12E\n" +
 	"\aPublish\x12\x1a.hawser.app.v1.PublishHook\x1a\x1e.hawser.app.v1.PublishDecision\x127\n" +
-	"\x03Rpc\x12\x16.hawser.app.v1.RpcHook\x1a\x18.hawser.app.v1.RpcAnswerB\x1bZ\x19hawser/proto/app/v1;appv1b\x06proto3"
+	"\x03Rpc\x12\x16.hawser.app.v1.RpcHook\x1a\x18.hawser.app.v1.RpcAnswer\x12C\n" +
+	"\aMessage\x12\x1a.hawser.app.v1.MessageHook\x1a\x1c.hawser.app.v1.MessageAnswerB\x1bZ\x19hawser/proto/app/v1;appv1b\x06proto3"
 
 var (
 	file_app_v1_hooks_proto_rawDescOnce sync.Once
@@ -1014,44 +1480,53 @@ func file_app_v1_hooks_proto_rawDescGZIP() []byte {
 	return file_app_v1_hooks_proto_rawDescData
 }
 
-var file_app_v1_hooks_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_app_v1_hooks_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_app_v1_hooks_proto_goTypes = []any{
-	(*ConnectHook)(nil),        // 0: hawser.app.v1.ConnectHook
-	(*RefreshHook)(nil),        // 1: hawser.app.v1.RefreshHook
-	(*ConnectDecision)(nil),    // 2: hawser.app.v1.ConnectDecision
-	(*SubscribeHook)(nil),      // 3: hawser.app.v1.SubscribeHook
-	(*SubscribeDecision)(nil),  // 4: hawser.app.v1.SubscribeDecision
-	(*PublishHook)(nil),        // 5: hawser.app.v1.PublishHook
-	(*PublishDecision)(nil),    // 6: hawser.app.v1.PublishDecision
-	(*RpcHook)(nil),            // 7: hawser.app.v1.RpcHook
-	(*RpcAnswer)(nil),          // 8: hawser.app.v1.RpcAnswer
-	(*ConnectHook_Header)(nil), // 9: hawser.app.v1.ConnectHook.Header
-	(*v1.Error)(nil),           // 10: hawser.client.v1.Error
-	(*v1.Operation)(nil),       // 11: hawser.client.v1.Operation
+	(*ConnectHook)(nil),         // 0: hawser.app.v1.ConnectHook
+	(*RefreshHook)(nil),         // 1: hawser.app.v1.RefreshHook
+	(*ConnectDecision)(nil),     // 2: hawser.app.v1.ConnectDecision
+	(*SubscribeHook)(nil),       // 3: hawser.app.v1.SubscribeHook
+	(*SubscribeDecision)(nil),   // 4: hawser.app.v1.SubscribeDecision
+	(*PublishHook)(nil),         // 5: hawser.app.v1.PublishHook
+	(*PublishDecision)(nil),     // 6: hawser.app.v1.PublishDecision
+	(*RpcHook)(nil),             // 7: hawser.app.v1.RpcHook
+	(*RpcAnswer)(nil),           // 8: hawser.app.v1.RpcAnswer
+	(*MessageHook)(nil),         // 9: hawser.app.v1.MessageHook
+	(*MessageAnswer)(nil),       // 10: hawser.app.v1.MessageAnswer
+	(*ConnectHook_Header)(nil),  // 11: hawser.app.v1.ConnectHook.Header
+	(*MessageAnswer_Reply)(nil), // 12: hawser.app.v1.MessageAnswer.Reply
+	(*MessageAnswer_Close)(nil), // 13: hawser.app.v1.MessageAnswer.Close
+	(*v1.Error)(nil),            // 14: hawser.client.v1.Error
+	(*v1.Operation)(nil),        // 15: hawser.client.v1.Operation
 }
 var file_app_v1_hooks_proto_depIdxs = []int32{
-	9,  // 0: hawser.app.v1.ConnectHook.headers:type_name -> hawser.app.v1.ConnectHook.Header
-	9,  // 1: hawser.app.v1.ConnectHook.client_headers:type_name -> hawser.app.v1.ConnectHook.Header
-	10, // 2: hawser.app.v1.ConnectDecision.error:type_name -> hawser.client.v1.Error
-	10, // 3: hawser.app.v1.SubscribeDecision.error:type_name -> hawser.client.v1.Error
-	11, // 4: hawser.app.v1.PublishHook.ops:type_name -> hawser.client.v1.Operation
-	10, // 5: hawser.app.v1.PublishDecision.error:type_name -> hawser.client.v1.Error
-	10, // 6: hawser.app.v1.RpcAnswer.error:type_name -> hawser.client.v1.Error
-	0,  // 7: hawser.app.v1.Hooks.Connect:input_type -> hawser.app.v1.ConnectHook
-	1,  // 8: hawser.app.v1.Hooks.Refresh:input_type -> hawser.app.v1.RefreshHook
-	3,  // 9: hawser.app.v1.Hooks.Subscribe:input_type -> hawser.app.v1.SubscribeHook
-	5,  // 10: hawser.app.v1.Hooks.Publish:input_type -> hawser.app.v1.PublishHook
-	7,  // 11: hawser.app.v1.Hooks.Rpc:input_type -> hawser.app.v1.RpcHook
-	2,  // 12: hawser.app.v1.Hooks.Connect:output_type -> hawser.app.v1.ConnectDecision
-	2,  // 13: hawser.app.v1.Hooks.Refresh:output_type -> hawser.app.v1.ConnectDecision
-	4,  // 14: hawser.app.v1.Hooks.Subscribe:output_type -> hawser.app.v1.SubscribeDecision
-	6,  // 15: hawser.app.v1.Hooks.Publish:output_type -> hawser.app.v1.PublishDecision
-	8,  // 16: hawser.app.v1.Hooks.Rpc:output_type -> hawser.app.v1.RpcAnswer
-	12, // [12:17] is the sub-list for method output_type
-	7,  // [7:12] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	11, // 0: hawser.app.v1.ConnectHook.headers:type_name -> hawser.app.v1.ConnectHook.Header
+	11, // 1: hawser.app.v1.ConnectHook.client_headers:type_name -> hawser.app.v1.ConnectHook.Header
+	14, // 2: hawser.app.v1.ConnectDecision.error:type_name -> hawser.client.v1.Error
+	14, // 3: hawser.app.v1.SubscribeDecision.error:type_name -> hawser.client.v1.Error
+	15, // 4: hawser.app.v1.PublishHook.ops:type_name -> hawser.client.v1.Operation
+	14, // 5: hawser.app.v1.PublishDecision.error:type_name -> hawser.client.v1.Error
+	14, // 6: hawser.app.v1.RpcAnswer.error:type_name -> hawser.client.v1.Error
+	14, // 7: hawser.app.v1.MessageAnswer.error:type_name -> hawser.client.v1.Error
+	12, // 8: hawser.app.v1.MessageAnswer.replies:type_name -> hawser.app.v1.MessageAnswer.Reply
+	13, // 9: hawser.app.v1.MessageAnswer.close:type_name -> hawser.app.v1.MessageAnswer.Close
+	0,  // 10: hawser.app.v1.Hooks.Connect:input_type -> hawser.app.v1.ConnectHook
+	1,  // 11: hawser.app.v1.Hooks.Refresh:input_type -> hawser.app.v1.RefreshHook
+	3,  // 12: hawser.app.v1.Hooks.Subscribe:input_type -> hawser.app.v1.SubscribeHook
+	5,  // 13: hawser.app.v1.Hooks.Publish:input_type -> hawser.app.v1.PublishHook
+	7,  // 14: hawser.app.v1.Hooks.Rpc:input_type -> hawser.app.v1.RpcHook
+	9,  // 15: hawser.app.v1.Hooks.Message:input_type -> hawser.app.v1.MessageHook
+	2,  // 16: hawser.app.v1.Hooks.Connect:output_type -> hawser.app.v1.ConnectDecision
+	2,  // 17: hawser.app.v1.Hooks.Refresh:output_type -> hawser.app.v1.ConnectDecision
+	4,  // 18: hawser.app.v1.Hooks.Subscribe:output_type -> hawser.app.v1.SubscribeDecision
+	6,  // 19: hawser.app.v1.Hooks.Publish:output_type -> hawser.app.v1.PublishDecision
+	8,  // 20: hawser.app.v1.Hooks.Rpc:output_type -> hawser.app.v1.RpcAnswer
+	10, // 21: hawser.app.v1.Hooks.Message:output_type -> hawser.app.v1.MessageAnswer
+	16, // [16:22] is the sub-list for method output_type
+	10, // [10:16] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_app_v1_hooks_proto_init() }
@@ -1059,13 +1534,22 @@ func file_app_v1_hooks_proto_init() {
 	if File_app_v1_hooks_proto != nil {
 		return
 	}
+	file_app_v1_hooks_proto_msgTypes[9].OneofWrappers = []any{
+		(*MessageHook_Text)(nil),
+		(*MessageHook_Binary)(nil),
+	}
+	file_app_v1_hooks_proto_msgTypes[10].OneofWrappers = []any{}
+	file_app_v1_hooks_proto_msgTypes[12].OneofWrappers = []any{
+		(*MessageAnswer_Reply_Text)(nil),
+		(*MessageAnswer_Reply_Binary)(nil),
+	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_app_v1_hooks_proto_rawDesc), len(file_app_v1_hooks_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

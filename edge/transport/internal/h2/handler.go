@@ -134,6 +134,9 @@ func (h *Handler) serveHealth(w *response, l *Link, r *http.Request) {
 	w.send(last) // fails only if the client has disconnected
 }
 
+// refusalTimeout limits the time for writing the response to a failed login.
+const refusalTimeout = 10 * time.Second
+
 // upgrade serves a WebSocket until it has ended.
 func (h *Handler) upgrade(w *response, l *Link, request admission.Request) {
 	r := request.HTTP
@@ -146,6 +149,11 @@ func (h *Handler) upgrade(w *response, l *Link, request admission.Request) {
 	defer l.Counted.Exit()
 	w.SetReadDeadline(time.Time{}) // clear the timeouts meant for ordinary requests
 	w.SetWriteDeadline(time.Time{})
+	if refusal := l.Counted.AwaitApproval(&request, remote, client); refusal != nil {
+		w.SetWriteDeadline(time.Now().Add(refusalTimeout))
+		l.Counted.Refuse(w, r, refusal)
+		return
+	}
 	header := w.Header()
 	request.SetSubprotocol(header)
 	if request.Deflate {

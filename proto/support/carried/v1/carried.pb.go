@@ -134,7 +134,7 @@ func (x Session_Phase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Session_Phase.Descriptor instead.
 func (Session_Phase) EnumDescriptor() ([]byte, []int) {
-	return file_support_carried_v1_carried_proto_rawDescGZIP(), []int{12, 0}
+	return file_support_carried_v1_carried_proto_rawDescGZIP(), []int{13, 0}
 }
 
 type Subscription_Stage int32
@@ -189,7 +189,7 @@ func (x Subscription_Stage) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Subscription_Stage.Descriptor instead.
 func (Subscription_Stage) EnumDescriptor() ([]byte, []int) {
-	return file_support_carried_v1_carried_proto_rawDescGZIP(), []int{14, 0}
+	return file_support_carried_v1_carried_proto_rawDescGZIP(), []int{15, 0}
 }
 
 // State is everything that package actors hands over.
@@ -1259,11 +1259,14 @@ func (x *Login) GetByProxy() bool {
 
 // Handshake holds values from the client's HTTP request.
 type Handshake struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Token         string                 `protobuf:"bytes,1,opt,name=token" json:"token,omitempty"`
-	Remote        string                 `protobuf:"bytes,2,opt,name=remote" json:"remote,omitempty"`
-	Header        map[string]string      `protobuf:"bytes,3,rep,name=header" json:"header,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Path          string                 `protobuf:"bytes,4,opt,name=path" json:"path,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Token  string                 `protobuf:"bytes,1,opt,name=token" json:"token,omitempty"`
+	Remote string                 `protobuf:"bytes,2,opt,name=remote" json:"remote,omitempty"`
+	Header map[string]string      `protobuf:"bytes,3,rep,name=header" json:"header,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Path   string                 `protobuf:"bytes,4,opt,name=path" json:"path,omitempty"`
+	// These fields are set only on a raw path.
+	Query         string   `protobuf:"bytes,5,opt,name=query" json:"query,omitempty"`
+	Subprotocols  []string `protobuf:"bytes,6,rep,name=subprotocols" json:"subprotocols,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1326,6 +1329,91 @@ func (x *Handshake) GetPath() string {
 	return ""
 }
 
+func (x *Handshake) GetQuery() string {
+	if x != nil {
+		return x.Query
+	}
+	return ""
+}
+
+func (x *Handshake) GetSubprotocols() []string {
+	if x != nil {
+		return x.Subprotocols
+	}
+	return nil
+}
+
+// RawLink is the translator state of a connection on a raw path.
+type RawLink struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Subprotocol string                 `protobuf:"bytes,1,opt,name=subprotocol" json:"subprotocol,omitempty"`
+	Context     string                 `protobuf:"bytes,2,opt,name=context" json:"context,omitempty"`
+	// Number of messages whose responses have been applied.
+	Handled uint64 `protobuf:"varint,3,opt,name=handled" json:"handled,omitempty"`
+	// The backend may already have received the first of these messages.
+	Waiting       []*RawLink_Message `protobuf:"bytes,4,rep,name=waiting" json:"waiting,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RawLink) Reset() {
+	*x = RawLink{}
+	mi := &file_support_carried_v1_carried_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RawLink) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RawLink) ProtoMessage() {}
+
+func (x *RawLink) ProtoReflect() protoreflect.Message {
+	mi := &file_support_carried_v1_carried_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RawLink.ProtoReflect.Descriptor instead.
+func (*RawLink) Descriptor() ([]byte, []int) {
+	return file_support_carried_v1_carried_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *RawLink) GetSubprotocol() string {
+	if x != nil {
+		return x.Subprotocol
+	}
+	return ""
+}
+
+func (x *RawLink) GetContext() string {
+	if x != nil {
+		return x.Context
+	}
+	return ""
+}
+
+func (x *RawLink) GetHandled() uint64 {
+	if x != nil {
+		return x.Handled
+	}
+	return 0
+}
+
+func (x *RawLink) GetWaiting() []*RawLink_Message {
+	if x != nil {
+		return x.Waiting
+	}
+	return nil
+}
+
 // Session is the state of the protocol state machine.
 type Session struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1363,7 +1451,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_support_carried_v1_carried_proto_msgTypes[12]
+	mi := &file_support_carried_v1_carried_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1375,7 +1463,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_support_carried_v1_carried_proto_msgTypes[12]
+	mi := &file_support_carried_v1_carried_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1388,7 +1476,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_support_carried_v1_carried_proto_rawDescGZIP(), []int{12}
+	return file_support_carried_v1_carried_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Session) GetPhase() Session_Phase {
@@ -1554,7 +1642,7 @@ type Reservation struct {
 
 func (x *Reservation) Reset() {
 	*x = Reservation{}
-	mi := &file_support_carried_v1_carried_proto_msgTypes[13]
+	mi := &file_support_carried_v1_carried_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1566,7 +1654,7 @@ func (x *Reservation) String() string {
 func (*Reservation) ProtoMessage() {}
 
 func (x *Reservation) ProtoReflect() protoreflect.Message {
-	mi := &file_support_carried_v1_carried_proto_msgTypes[13]
+	mi := &file_support_carried_v1_carried_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1579,7 +1667,7 @@ func (x *Reservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reservation.ProtoReflect.Descriptor instead.
 func (*Reservation) Descriptor() ([]byte, []int) {
-	return file_support_carried_v1_carried_proto_rawDescGZIP(), []int{13}
+	return file_support_carried_v1_carried_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Reservation) GetResumed() bool {
@@ -1664,7 +1752,7 @@ type Subscription struct {
 
 func (x *Subscription) Reset() {
 	*x = Subscription{}
-	mi := &file_support_carried_v1_carried_proto_msgTypes[14]
+	mi := &file_support_carried_v1_carried_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1676,7 +1764,7 @@ func (x *Subscription) String() string {
 func (*Subscription) ProtoMessage() {}
 
 func (x *Subscription) ProtoReflect() protoreflect.Message {
-	mi := &file_support_carried_v1_carried_proto_msgTypes[14]
+	mi := &file_support_carried_v1_carried_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1689,7 +1777,7 @@ func (x *Subscription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscription.ProtoReflect.Descriptor instead.
 func (*Subscription) Descriptor() ([]byte, []int) {
-	return file_support_carried_v1_carried_proto_rawDescGZIP(), []int{14}
+	return file_support_carried_v1_carried_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Subscription) GetChannel() string {
@@ -1817,7 +1905,7 @@ type Permit struct {
 
 func (x *Permit) Reset() {
 	*x = Permit{}
-	mi := &file_support_carried_v1_carried_proto_msgTypes[15]
+	mi := &file_support_carried_v1_carried_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1829,7 +1917,7 @@ func (x *Permit) String() string {
 func (*Permit) ProtoMessage() {}
 
 func (x *Permit) ProtoReflect() protoreflect.Message {
-	mi := &file_support_carried_v1_carried_proto_msgTypes[15]
+	mi := &file_support_carried_v1_carried_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1842,7 +1930,7 @@ func (x *Permit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Permit.ProtoReflect.Descriptor instead.
 func (*Permit) Descriptor() ([]byte, []int) {
-	return file_support_carried_v1_carried_proto_rawDescGZIP(), []int{15}
+	return file_support_carried_v1_carried_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Permit) GetUser() string {
@@ -1871,6 +1959,58 @@ func (x *Permit) GetPublish() bool {
 		return x.Publish
 	}
 	return false
+}
+
+type RawLink_Message struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Text          bool                   `protobuf:"varint,1,opt,name=text" json:"text,omitempty"`
+	Payload       []byte                 `protobuf:"bytes,2,opt,name=payload" json:"payload,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RawLink_Message) Reset() {
+	*x = RawLink_Message{}
+	mi := &file_support_carried_v1_carried_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RawLink_Message) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RawLink_Message) ProtoMessage() {}
+
+func (x *RawLink_Message) ProtoReflect() protoreflect.Message {
+	mi := &file_support_carried_v1_carried_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RawLink_Message.ProtoReflect.Descriptor instead.
+func (*RawLink_Message) Descriptor() ([]byte, []int) {
+	return file_support_carried_v1_carried_proto_rawDescGZIP(), []int{12, 0}
+}
+
+func (x *RawLink_Message) GetText() bool {
+	if x != nil {
+		return x.Text
+	}
+	return false
+}
+
+func (x *RawLink_Message) GetPayload() []byte {
+	if x != nil {
+		return x.Payload
+	}
+	return nil
 }
 
 var File_support_carried_v1_carried_proto protoreflect.FileDescriptor
@@ -1990,15 +2130,25 @@ const file_support_carried_v1_carried_proto_rawDesc = "" +
 	"\bby_proxy\x18\x16 \x01(\bR\abyProxy\x1a?\n" +
 	"\x11ClientHeaderEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xca\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x84\x02\n" +
 	"\tHandshake\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x16\n" +
 	"\x06remote\x18\x02 \x01(\tR\x06remote\x12@\n" +
 	"\x06header\x18\x03 \x03(\v2(.hawser.carried.v1.Handshake.HeaderEntryR\x06header\x12\x12\n" +
-	"\x04path\x18\x04 \x01(\tR\x04path\x1a9\n" +
+	"\x04path\x18\x04 \x01(\tR\x04path\x12\x14\n" +
+	"\x05query\x18\x05 \x01(\tR\x05query\x12\"\n" +
+	"\fsubprotocols\x18\x06 \x03(\tR\fsubprotocols\x1a9\n" +
 	"\vHeaderEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xac\a\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd6\x01\n" +
+	"\aRawLink\x12 \n" +
+	"\vsubprotocol\x18\x01 \x01(\tR\vsubprotocol\x12\x18\n" +
+	"\acontext\x18\x02 \x01(\tR\acontext\x12\x18\n" +
+	"\ahandled\x18\x03 \x01(\x04R\ahandled\x12<\n" +
+	"\awaiting\x18\x04 \x03(\v2\".hawser.carried.v1.RawLink.MessageR\awaiting\x1a7\n" +
+	"\aMessage\x12\x12\n" +
+	"\x04text\x18\x01 \x01(\bR\x04text\x12\x18\n" +
+	"\apayload\x18\x02 \x01(\fR\apayload\"\xac\a\n" +
 	"\aSession\x126\n" +
 	"\x05phase\x18\x01 \x01(\x0e2 .hawser.carried.v1.Session.PhaseR\x05phase\x12\x1f\n" +
 	"\vclose_cause\x18\x02 \x01(\rR\n" +
@@ -2087,7 +2237,7 @@ func file_support_carried_v1_carried_proto_rawDescGZIP() []byte {
 }
 
 var file_support_carried_v1_carried_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_support_carried_v1_carried_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_support_carried_v1_carried_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_support_carried_v1_carried_proto_goTypes = []any{
 	(Event_Kind)(0),          // 0: hawser.carried.v1.Event.Kind
 	(Session_Phase)(0),       // 1: hawser.carried.v1.Session.Phase
@@ -2104,17 +2254,19 @@ var file_support_carried_v1_carried_proto_goTypes = []any{
 	(*Event)(nil),            // 12: hawser.carried.v1.Event
 	(*Login)(nil),            // 13: hawser.carried.v1.Login
 	(*Handshake)(nil),        // 14: hawser.carried.v1.Handshake
-	(*Session)(nil),          // 15: hawser.carried.v1.Session
-	(*Reservation)(nil),      // 16: hawser.carried.v1.Reservation
-	(*Subscription)(nil),     // 17: hawser.carried.v1.Subscription
-	(*Permit)(nil),           // 18: hawser.carried.v1.Permit
-	nil,                      // 19: hawser.carried.v1.Login.ClientHeaderEntry
-	nil,                      // 20: hawser.carried.v1.Handshake.HeaderEntry
-	(*v1.Move)(nil),          // 21: hawser.client.v1.Move
-	(*v1.ClientMessage)(nil), // 22: hawser.client.v1.ClientMessage
-	(*v1.ServerMessage)(nil), // 23: hawser.client.v1.ServerMessage
-	(*v1.Position)(nil),      // 24: hawser.client.v1.Position
-	(*v1.Condition)(nil),     // 25: hawser.client.v1.Condition
+	(*RawLink)(nil),          // 15: hawser.carried.v1.RawLink
+	(*Session)(nil),          // 16: hawser.carried.v1.Session
+	(*Reservation)(nil),      // 17: hawser.carried.v1.Reservation
+	(*Subscription)(nil),     // 18: hawser.carried.v1.Subscription
+	(*Permit)(nil),           // 19: hawser.carried.v1.Permit
+	nil,                      // 20: hawser.carried.v1.Login.ClientHeaderEntry
+	nil,                      // 21: hawser.carried.v1.Handshake.HeaderEntry
+	(*RawLink_Message)(nil),  // 22: hawser.carried.v1.RawLink.Message
+	(*v1.Move)(nil),          // 23: hawser.client.v1.Move
+	(*v1.ClientMessage)(nil), // 24: hawser.client.v1.ClientMessage
+	(*v1.ServerMessage)(nil), // 25: hawser.client.v1.ServerMessage
+	(*v1.Position)(nil),      // 26: hawser.client.v1.Position
+	(*v1.Condition)(nil),     // 27: hawser.client.v1.Condition
 }
 var file_support_carried_v1_carried_proto_depIdxs = []int32{
 	4,  // 0: hawser.carried.v1.State.frames:type_name -> hawser.carried.v1.Frame
@@ -2123,32 +2275,33 @@ var file_support_carried_v1_carried_proto_depIdxs = []int32{
 	8,  // 3: hawser.carried.v1.State.takeovers:type_name -> hawser.carried.v1.Takeover
 	6,  // 4: hawser.carried.v1.AbsentSession.holder:type_name -> hawser.carried.v1.Rank
 	6,  // 5: hawser.carried.v1.Takeover.owner:type_name -> hawser.carried.v1.Rank
-	15, // 6: hawser.carried.v1.Connection.session:type_name -> hawser.carried.v1.Session
+	16, // 6: hawser.carried.v1.Connection.session:type_name -> hawser.carried.v1.Session
 	13, // 7: hawser.carried.v1.Connection.login:type_name -> hawser.carried.v1.Login
 	11, // 8: hawser.carried.v1.Connection.move:type_name -> hawser.carried.v1.PendingMove
 	10, // 9: hawser.carried.v1.Connection.outbox:type_name -> hawser.carried.v1.Outbox
 	12, // 10: hawser.carried.v1.Connection.events:type_name -> hawser.carried.v1.Event
-	21, // 11: hawser.carried.v1.PendingMove.move:type_name -> hawser.client.v1.Move
+	23, // 11: hawser.carried.v1.PendingMove.move:type_name -> hawser.client.v1.Move
 	0,  // 12: hawser.carried.v1.Event.kind:type_name -> hawser.carried.v1.Event.Kind
-	21, // 13: hawser.carried.v1.Event.move:type_name -> hawser.client.v1.Move
+	23, // 13: hawser.carried.v1.Event.move:type_name -> hawser.client.v1.Move
 	14, // 14: hawser.carried.v1.Login.handshake:type_name -> hawser.carried.v1.Handshake
-	19, // 15: hawser.carried.v1.Login.client_header:type_name -> hawser.carried.v1.Login.ClientHeaderEntry
-	20, // 16: hawser.carried.v1.Handshake.header:type_name -> hawser.carried.v1.Handshake.HeaderEntry
-	1,  // 17: hawser.carried.v1.Session.phase:type_name -> hawser.carried.v1.Session.Phase
-	17, // 18: hawser.carried.v1.Session.subscriptions:type_name -> hawser.carried.v1.Subscription
-	14, // 19: hawser.carried.v1.Session.handshake:type_name -> hawser.carried.v1.Handshake
-	16, // 20: hawser.carried.v1.Session.reservation:type_name -> hawser.carried.v1.Reservation
-	22, // 21: hawser.carried.v1.Session.commands:type_name -> hawser.client.v1.ClientMessage
-	23, // 22: hawser.carried.v1.Session.failures:type_name -> hawser.client.v1.ServerMessage
-	2,  // 23: hawser.carried.v1.Subscription.stage:type_name -> hawser.carried.v1.Subscription.Stage
-	24, // 24: hawser.carried.v1.Subscription.since:type_name -> hawser.client.v1.Position
-	25, // 25: hawser.carried.v1.Subscription.filter:type_name -> hawser.client.v1.Condition
-	18, // 26: hawser.carried.v1.Subscription.permit:type_name -> hawser.carried.v1.Permit
-	27, // [27:27] is the sub-list for method output_type
-	27, // [27:27] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	20, // 15: hawser.carried.v1.Login.client_header:type_name -> hawser.carried.v1.Login.ClientHeaderEntry
+	21, // 16: hawser.carried.v1.Handshake.header:type_name -> hawser.carried.v1.Handshake.HeaderEntry
+	22, // 17: hawser.carried.v1.RawLink.waiting:type_name -> hawser.carried.v1.RawLink.Message
+	1,  // 18: hawser.carried.v1.Session.phase:type_name -> hawser.carried.v1.Session.Phase
+	18, // 19: hawser.carried.v1.Session.subscriptions:type_name -> hawser.carried.v1.Subscription
+	14, // 20: hawser.carried.v1.Session.handshake:type_name -> hawser.carried.v1.Handshake
+	17, // 21: hawser.carried.v1.Session.reservation:type_name -> hawser.carried.v1.Reservation
+	24, // 22: hawser.carried.v1.Session.commands:type_name -> hawser.client.v1.ClientMessage
+	25, // 23: hawser.carried.v1.Session.failures:type_name -> hawser.client.v1.ServerMessage
+	2,  // 24: hawser.carried.v1.Subscription.stage:type_name -> hawser.carried.v1.Subscription.Stage
+	26, // 25: hawser.carried.v1.Subscription.since:type_name -> hawser.client.v1.Position
+	27, // 26: hawser.carried.v1.Subscription.filter:type_name -> hawser.client.v1.Condition
+	19, // 27: hawser.carried.v1.Subscription.permit:type_name -> hawser.carried.v1.Permit
+	28, // [28:28] is the sub-list for method output_type
+	28, // [28:28] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_support_carried_v1_carried_proto_init() }
@@ -2162,7 +2315,7 @@ func file_support_carried_v1_carried_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_support_carried_v1_carried_proto_rawDesc), len(file_support_carried_v1_carried_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   18,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,69 @@
+package ports
+
+import (
+	"context"
+	"time"
+
+	"hawser/proto/cause"
+)
+
+// RawDialect is a Dialect for an application's own protocol. It forwards the client's messages
+// instead of translating them, and its clients receive bare payloads. Its clients present ordinary
+// tokens, so Verify is not called. None of its methods may block.
+type RawDialect interface {
+	Dialect
+	// NewLink replaces NewTranslator.
+	NewLink(approved Identity) Translator
+	// Receive replaces Translator.FromClient. It must not retain payload.
+	Receive(c RawConn, text bool, payload []byte)
+	// IsFull reports whether the node must stop reading from the client.
+	IsFull(c RawConn) bool
+	// IsCalling reports whether the backend is handling one of the client's messages.
+	IsCalling(c RawConn) bool
+	// Review is called in the connection's actor after an import, and by System.ReviewRaw.
+	Review(c RawConn)
+	// Ending is called in the connection's actor before the session ends.
+	Ending(c RawConn)
+}
+
+// RawConn is the connection of a RawDialect. It remains usable after the socket has closed.
+type RawConn interface {
+	Tenant() string
+	// Link returns the result of NewLink or RestoreTranslator.
+	Link() Translator
+	// ResumeReading must be called when RawDialect.IsFull has become false.
+	ResumeReading()
+	// Kick closes the connection.
+	Kick(code cause.Code, retryAfter time.Duration)
+	// Change subscribes to a channel or unsubscribes from it, and waits. It returns false if the
+	// attempt should be repeated. A subscription that can never start closes the connection.
+	Change(ctx context.Context, channel string, subscribe bool) bool
+	// Post runs f in the connection's actor. A handover carries either all of f's effects or none.
+	// The remaining methods may be called only in the actor.
+	Post(f func())
+
+	// Sender describes the client. The result is incomplete once the session has ended.
+	Sender() RawSender
+	// Admit decides whether a message may be sent to the backend, and charges it to the rate limits
+	// unless it is a repeat. If wait is not 0, the caller must ask again after that time. If ok is
+	// false, the connection's messages must be discarded.
+	Admit(bytes int, isRepeat bool) (wait time.Duration, ok bool)
+	// Reply sends a message to the client.
+	Reply(text bool, payload []byte)
+	// Report records a failed message for "hawser why" and for live traces.
+	Report(err error)
+	// Close is like Kick, but takes effect before it returns.
+	Close(code cause.Code)
+}
+
+// RawSender identifies the client of a raw connection.
+type RawSender struct {
+	User, Session, Path string
+	Claims              []byte // the claims that are passed to the backend
+}
+
+// ReadResumer is a Transport that stops reading while Conn.IsReadPaused is true.
+type ReadResumer interface {
+	// ResumeReading makes the transport check that condition again. It does not block.
+	ResumeReading()
+}

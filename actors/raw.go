@@ -1,0 +1,207 @@
+package actors
+
+import (
+	"context"
+	"time"
+	"unicode/utf8"
+
+	"hawser/actors/outbox"
+	"hawser/actors/ports"
+	"hawser/actors/session"
+	"hawser/proto/cause"
+	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/codec"
+	"hawser/proto/support/status"
+)
+
+// A raw message that cannot be sent yet is offered again after one of these delays.
+const (
+	rawWait       = 20 * time.Millisecond
+	rawTenantWait = 250 * time.Millisecond // longer, because all of a tenant's connections may be waiting
+)
+
+var errRawState = status.Permanent(status.BadRequest, "a raw connection cannot subscribe to a state channel")
+
+// rawConn is the view of a connection that its ports.RawDialect has.
+type rawConn struct{ *Conn }
+
+var _ ports.RawConn = rawConn{}
+
+// rawTask is the event of rawConn.Post. Unlike a visit, it is postponed during a handover.
+type rawTask struct {
+	session.Event
+	run func()
+}
+
+// raw returns the connection's dialect if the connection is on a raw path, and nil otherwise.
+func (c *Conn) raw() ports.RawDialect {
+	d, _ := c.dialect().(ports.RawDialect)
+	return d
+}
+
+// IsRaw reports whether the client speaks its application's own protocol.
+func (c *Conn) IsRaw() bool { return c.raw() != nil }
+
+// IsReadPaused reports whether the I/O engine must leave the client's data in the socket. A raw
+// client is not read before its session is open, so that it can send a message and close at once.
+// If the client has hung up, its remaining data is read even though the queue is full.
+func (c *Conn) IsReadPaused(hasHungUp bool) bool {
+	d := c.raw()
+	return d != nil && (!c.established.Load() || !hasHungUp && d.IsFull(rawConn{c})) && !c.out.Sealed()
+}
+
+// ReviewRaw calls RawDialect.Review for each raw connection.
+func (s *System) ReviewRaw() {
+	for _, c := range s.Snapshot() {
+		c.reviewRaw()
+	}
+}
+
+func (c *Conn) reviewRaw() {
+	if d := c.raw(); d != nil {
+		rawConn{c}.Post(func() { d.Review(rawConn{c}) })
+	}
+}
+
+func (c *Conn) endRaw() {
+	if d := c.raw(); d != nil {
+		d.Ending(rawConn{c})
+	}
+}
+
+func (c *Conn) resumeRaw() {
+	if c.IsRaw() {
+		rawConn{c}.ResumeReading()
+	}
+}
+
+// Link implements ports.RawConn.
+func (c rawConn) Link() ports.Translator { return c.translated().translator }
+
+// ResumeReading implements ports.RawConn.
+func (c rawConn) ResumeReading() {
+	c.Touch()
+	if t, ok := c.translated().Transport.(ports.ReadResumer); ok {
+		t.ResumeReading()
+	}
+}
+
+// Post implements ports.RawConn.
+func (c rawConn) Post(f func()) { c.mailbox.Post(rawTask{run: f}, (*connActor)(c.Conn)) }
+
+// Close implements ports.RawConn.
+func (c rawConn) Close(code cause.Code) { c.handle(session.Disconnect{Code: code}) }
+
+// Sender implements ports.RawConn.
+func (c rawConn) Sender() ports.RawSender {
+	return ports.RawSender{User: c.user, Session: c.sessionID, Path: c.session.Path(), Claims: c.system.private.claims(c.Conn)}
+}
+
+// Admit implements ports.RawConn.
+func (c rawConn) Admit(bytes int, isRepeat bool) (wait time.Duration, ok bool) {
+	s, now := c.system, c.system.clock.Now()
+	isClosing := c.session.State() >= session.Disconnecting
+	switch {
+	case isClosing && !c.mayOutliveSocket():
+		return 0, false
+	case !isClosing && (!c.established.Load() || c.session.IsSubscribing() || s.handover.Load() != nil):
+		return rawWait, true
+	case isRepeat:
+		return 0, true
+	case !c.session.CanSpend(now, bytes):
+		return rawWait, true
+	}
+	if s.limiter != nil {
+		if err := s.limiter.AdmitMessage(c.tenant); err != nil {
+			c.Report(err)
+			return rawTenantWait, true
+		}
+	}
+	c.session.Spend(now, bytes)
+	return 0, true
+}
+
+// mayOutliveSocket reports whether the backend still receives the messages of a closing connection.
+func (c rawConn) mayOutliveSocket() bool {
+	switch c.session.Cause() {
+	case cause.Kicked, cause.Forbidden, cause.TokenExpired, cause.RateLimited, cause.Internal:
+		return false
+	}
+	return c.established.Load() && c.system.checkAccess(c.tenant, c.user) == nil
+}
+
+// Reply implements ports.RawConn.
+func (c rawConn) Reply(text bool, payload []byte) {
+	f := rawFrame(c.system.framer, c.wire, text, payload)
+	first, err := c.put(f)
+	if err == nil {
+		c.system.countDeliveries(c.tenant, 1, f.Len())
+	}
+	if first {
+		c.flush()
+	}
+}
+
+// Change implements ports.RawConn.
+func (c rawConn) Change(ctx context.Context, channel string, subscribe bool) bool {
+	change := Change{Unsubscribe: []string{channel}}
+	if subscribe {
+		change = Change{Subscribe: []string{channel}}
+	}
+	err := c.system.changeAll(ctx, []*Conn{c.Conn}, change, channel)[c.Conn]
+	switch {
+	case ctx.Err() != nil:
+		return false
+	case err == nil, err == session.ErrSessionGone, !subscribe:
+		return true
+	case session.ErrorMessageFor(0, err).GetError().Temporary:
+		return false
+	}
+	c.Post(func() { c.failSubscription(channel, err) })
+	return true
+}
+
+// failSubscription closes the connection, because a raw client cannot be told in any other way.
+func (c rawConn) failSubscription(channel string, err error) {
+	failed, code := session.ErrorMessageFor(0, err).GetError(), cause.Internal
+	switch {
+	case err == session.ErrSessionGone, failed.Code == status.Forbidden, failed.Code == status.Conflict:
+		return // the backend has ended the subscription, or has requested it twice
+	case failed.Temporary:
+		code = cause.Overload
+	}
+	c.system.log.Warn("closing a raw connection because a subscription that the backend requested has failed", "tenant", c.tenant, "channel", channel, "err", err)
+	c.record("subscribe", channel, err)
+	c.Close(code)
+}
+
+// Report implements ports.RawConn.
+func (c rawConn) Report(err error) { c.record("message", "", err) }
+
+func (c rawConn) record(command, channel string, err error) {
+	failed := session.ErrorMessageFor(0, err).GetError()
+	if c.system.isTracing() {
+		c.trace("command refused", "command", command, "channel", channel, "code", failed.Code, "err", failed.Message)
+	}
+	c.recordRefusal(command, channel, failed)
+}
+
+// bareFrame encodes a shared message for the clients on a raw path. A payload that is not UTF-8 is
+// always binary, because a client must fail the connection on such a text frame (RFC 6455 §8.1).
+func (f ruleEncoder) bareFrame(w ports.Wire, m *clientv1.ServerMessage) *outbox.Frame {
+	payload, binary := m.GetDirect().GetData(), false
+	if p := m.GetPublication(); p != nil {
+		payload = p.Data
+		binary, _ = f.config.dataForm(p.Channel)
+	} else if m.GetDirect() == nil {
+		return outbox.NewFrame(nil)
+	}
+	return rawFrame(f.framer, w, w.Protocol.Text() && !binary && utf8.Valid(payload), payload)
+}
+
+func rawFrame(f ports.Framer, w ports.Wire, text bool, payload []byte) *outbox.Frame {
+	if w.Protocol = codec.Proto; text { // the framer derives the opcode from the protocol
+		w.Protocol = codec.JSON
+	}
+	return f.Data(w, payload)
+}

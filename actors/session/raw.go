@@ -1,0 +1,57 @@
+package session
+
+import (
+	"slices"
+	"time"
+
+	carriedv1 "hawser/proto/support/carried/v1"
+)
+
+// RawHandshake holds the parts of a handshake that exist only on a raw path.
+type RawHandshake struct {
+	Query        string
+	Subprotocols []string // offered by the client and allowed on the path
+	// Approval is nil before the client has been approved, and after the login has used it.
+	Approval *Approval
+}
+
+// Approval is the result of a login that preceded the response to the handshake.
+type Approval struct {
+	Identity    Identity
+	Epoch       uint64 // see Verified.Epoch
+	Changes     uint64 // identifies the settings under which the login began
+	IsRenewable bool   // the connect hook alone has identified the client
+}
+
+func importRaw(h *carriedv1.Handshake) *RawHandshake {
+	if h.GetQuery() == "" && len(h.GetSubprotocols()) == 0 {
+		return nil
+	}
+	return &RawHandshake{Query: h.Query, Subprotocols: h.Subprotocols}
+}
+
+// Path returns Handshake.Path, or "" after the session has ended.
+func (s *Session) Path() string { return s.path() }
+
+// IsSubscribing reports whether a subscription has been requested but has not started yet.
+func (s *Session) IsSubscribing() bool {
+	return slices.ContainsFunc(s.subs, func(sub subscription) bool { return !sub.joined })
+}
+
+// controlReserve is the number of pings and pongs for which CanSpend leaves room.
+const controlReserve = 2
+
+// CanSpend reports whether the rate limits allow a raw message now. A client whose messages are
+// being delayed can still exchange pings.
+func (s *Session) CanSpend(now time.Time, size int) bool {
+	const maxControlPayload = 125 // bytes, RFC 6455 §5.5
+	messages, bytes, c := s.messages, s.bytes, s.config
+	return messages.takeTokens(now, 1+controlReserve, c.RateMessages, c.RateBurst) &&
+		bytes.takeTokens(now, size+controlReserve*maxControlPayload, c.RateBytes, byteBurst*c.RateBytes)
+}
+
+// Spend charges a message that CanSpend has allowed.
+func (s *Session) Spend(now time.Time, size int) {
+	s.spendBytes(now, size)
+	s.spendMessage(now)
+}

@@ -1,0 +1,184 @@
+package raw
+
+import (
+	"context"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"hawser/actors/ports"
+	"hawser/actors/session"
+	"hawser/edge/protocols"
+	appv1 "hawser/proto/app/v1"
+	"hawser/proto/codec"
+	"hawser/proto/names"
+	"hawser/proto/support/fair"
+	"hawser/proto/support/status"
+	"hawser/proto/support/ticks"
+)
+
+const (
+	// totalBytes is the memory for waiting messages that the tenants of a node share.
+	totalBytes = 256 << 20
+	// closeWait is how long Close waits for the last messages of connections that have ended.
+	closeWait = 500 * time.Millisecond
+)
+
+var tenantShare = fair.Share{Num: 1, Den: 2, Min: maxWaitingBytes}
+
+var (
+	errNoHook      = status.Temporary(status.Unavailable, "a raw path needs a backend, but neither hooks.url nor the tenant's hooks are set")
+	errSubprotocol = status.Temporary(status.Unavailable, "the application chose a subprotocol that the client has not offered or the path does not list")
+)
+
+// Backend calls the hooks of all tenants. See hooks.Client.Message.
+type Backend interface {
+	HasHooks(tenant string) bool
+	Message(m *appv1.MessageHook, done func(*appv1.MessageAnswer, error))
+}
+
+// Logins is implemented by actors.System.
+type Logins interface {
+	Approve(tenant string, h ports.Handshake, done func(*session.Approval, error))
+}
+
+// Path is an entry of the "paths" setting.
+type Path struct {
+	Pattern      string
+	Protocol     codec.Protocol // Text or Binary; 0 if the path is not raw
+	Subprotocols []string
+}
+
+// Service serves the raw paths of a node. It is safe for concurrent use.
+type Service struct {
+	// Immutable after Attach.
+	backend Backend
+	logins  Logins
+	ctx     context.Context // canceled by Close, with mu held
+	cancel  context.CancelFunc
+
+	paths                       atomic.Pointer[[]Path]
+	waiting, paused, ended      atomic.Int64 // messages, full queues, and queues without a socket
+	handled, retries, discarded atomic.Uint64
+
+	mu      sync.Mutex
+	memory  fair.Counter[string] // guarded by mu; by tenant
+	running sync.WaitGroup
+}
+
+var _ protocols.RawPaths = (*Service)(nil)
+
+// New returns a Service. Attach must be called before the first client connects.
+func New(b Backend, paths []Path) *Service {
+	s := &Service{backend: b, memory: fair.Counter[string]{Capacity: totalBytes}}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.SetPaths(paths)
+	return s
+}
+
+// Dialects returns the dialects that the actor system needs.
+func (s *Service) Dialects() []ports.Dialect {
+	return []ports.Dialect{&dialect{s, Text}, &dialect{s, Binary}}
+}
+
+// Attach supplies the actor system.
+func (s *Service) Attach(l Logins) { s.logins = l }
+
+// SetPaths replaces the paths. The list includes those that are not raw, because the first match applies.
+func (s *Service) SetPaths(paths []Path) { s.paths.Store(&paths) }
+
+// Match implements protocols.RawPaths.
+func (s *Service) Match(path string) (_ codec.Protocol, subprotocols []string, ok bool) {
+	path, _ = url.PathUnescape(path) // empty if the path is invalid
+	if parts := strings.SplitN(path, "/", 4); len(parts) == 4 {
+		for _, p := range *s.paths.Load() {
+			if names.MatchPath(p.Pattern, parts[3]) {
+				return p.Protocol, p.Subprotocols, p.Protocol != 0
+			}
+		}
+	}
+	return 0, nil, false
+}
+
+// Approve implements protocols.RawPaths.
+func (s *Service) Approve(tenant string, h ports.Handshake, done func(*session.Approval, error)) {
+	if !s.backend.HasHooks(tenant) {
+		done(nil, errNoHook)
+		return
+	}
+	offered := h.Raw.Subprotocols
+	s.logins.Approve(tenant, h, func(a *session.Approval, err error) {
+		switch {
+		case err != nil:
+		case a.Identity.Subprotocol == "" && len(offered) > 0:
+			a.Identity.Subprotocol = offered[0]
+		case a.Identity.Subprotocol != "" && !slices.Contains(offered, a.Identity.Subprotocol):
+			err = errSubprotocol
+		}
+		done(a, err)
+	})
+}
+
+// Close stops all calls. The messages of open connections stay in their queues for a handover.
+func (s *Service) Close(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, closeWait)
+	defer cancel()
+	_ = ticks.Await(ctx, closeWait/100, func() bool { return s.ended.Load() == 0 }) // the backend may be down
+	s.mu.Lock()
+	s.cancel()
+	s.mu.Unlock()
+	s.running.Wait()
+	return nil
+}
+
+// spawn runs f on a new goroutine, unless the service has been closed.
+func (s *Service) spawn(f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ctx.Err() == nil {
+		s.running.Go(f)
+	}
+}
+
+// charge adds to a tenant's waiting messages, and reports whether the tenant is within its share.
+func (s *Service) charge(tenant string, messages, bytes int) bool {
+	s.waiting.Add(int64(messages))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.memory.Add(bytes, tenant)
+	return tenantShare.Admits(s.memory.Held(tenant), s.memory.Free(), 0)
+}
+
+// Stats holds the metrics of the raw paths.
+type Stats struct {
+	// Number of messages from raw connections that the backend has handled.
+	Handled uint64 `metric:"hawser_raw_messages_total"`
+	// Number of calls to the message hook that failed and were scheduled again.
+	Retries uint64 `metric:"hawser_raw_retries_total"`
+	// Number of messages from raw connections that were discarded because the connection closed
+	// before the backend had handled them.
+	Discarded uint64 `metric:"hawser_raw_discarded_messages_total"`
+	// Number of messages from raw connections that are waiting for the backend or for a rate limit.
+	Waiting int `metric:"hawser_raw_waiting_messages"`
+	// Memory that the waiting messages of raw connections use, in bytes.
+	WaitingBytes int `metric:"hawser_raw_waiting_bytes"`
+	// Number of raw connections that the node does not read because too many messages are waiting.
+	Paused int `metric:"hawser_raw_paused_connections"`
+}
+
+// Stats returns the current metrics.
+func (s *Service) Stats() Stats {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return Stats{
+		Handled:      s.handled.Load(),
+		Retries:      s.retries.Load(),
+		Discarded:    s.discarded.Load(),
+		Waiting:      int(s.waiting.Load()),
+		WaitingBytes: s.memory.Used(),
+		Paused:       int(s.paused.Load()),
+	}
+}
