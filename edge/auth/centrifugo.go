@@ -31,6 +31,8 @@ type CentrifugoKeys struct {
 	Secret, PreviousSecret string
 	// PublicKey is a public key in the format of PublicKey.PEM.
 	PublicKey string
+	// Audience and Issuer, if not empty, are required in every token that these keys verify.
+	Audience, Issuer string
 }
 
 func (c CentrifugoKeys) isFor(tenant string) bool { return c.Tenant == "" || c.Tenant == tenant }
@@ -189,7 +191,12 @@ func (r *rules) checkCentrifugoToken(t token, want scope, now time.Time) (centri
 	if err != nil {
 		return c, permanentError(ReasonBadClaims, "invalid token payload: %v", err)
 	}
-	switch {
+	issuer, _ := o.stringField("iss") // a claim of another type matches no issuer
+	switch own := r.Centrifugo; {
+	case own.Audience != "" && !slices.Contains(c.audience, own.Audience):
+		return c, permanentError(ReasonWrongAudience, `token's "aud" claim does not match centrifugo.token_audience`)
+	case own.Issuer != "" && issuer != own.Issuer:
+		return c, permanentError(ReasonWrongIssuer, `token's "iss" claim does not match centrifugo.token_issuer`)
 	case want.channel == "" && o["channel"] != nil:
 		return c, errSubscriptionToken()
 	case want.channel != "" && c.channel == "":

@@ -68,7 +68,7 @@ func (p cfProxied) runCommon(t *testing.T) {
 	t.Run("refusals", p.testRefusals)
 	t.Run("refresh", p.testRefresh)
 	t.Run("namespaces", p.testNamespaces)
-	t.Run("disconnect codes", p.testDisconnectCodes)
+	t.Run("disconnect codes", func(t *testing.T) { p.wantDisconnectCodes(t, p.address) })
 }
 
 func (p cfProxied) logIn(t *testing.T, expireAt int64) cfSocket {
@@ -229,11 +229,11 @@ func (p cfProxied) testNamespaces(t *testing.T) {
 	}
 }
 
-func (p cfProxied) testDisconnectCodes(t *testing.T) {
+func (p cfProxied) wantDisconnectCodes(t *testing.T, apiAddress string) {
 	for _, code := range []int{4501, 4000} {
 		s := p.withToken(t, jwt.MapClaims{"sub": "eve"})
 		body := fmt.Sprintf(`{"user":"eve","disconnect":{"code":%d,"reason":"signed in elsewhere"}}`, code)
-		response, err := http.Post("http://"+p.address+"/api/disconnect?api_key=the+key+of+the+HTTP+API", "application/json", strings.NewReader(body))
+		response, err := http.Post("http://"+apiAddress+"/api/disconnect?api_key=the+key+of+the+HTTP+API", "application/json", strings.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
 		}

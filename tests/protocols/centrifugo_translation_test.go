@@ -82,3 +82,24 @@ func drawNamespaces(random *rand.Rand) (config string, channels []string) {
 	})
 	return string(encoded), channels
 }
+
+const cfTokenOptions = `{"channel":{"namespaces":[{"name":"own"}]},"client":{
+	"token":{"hmac_secret_key":"` + cfSecret + `","audience":"shop","issuer":"login"},
+	"subscribe_to_user_personal_channel":{"enabled":true,"personal_channel_namespace":"own"}}}`
+
+func TestCentrifugoTokenOptions(t *testing.T) {
+	t.Parallel()
+	checkTokenOptions(t, startTranslated(t, cfTokenOptions, "").Edge)
+}
+
+func TestCentrifugoTokenOptionsOnCentrifugo(t *testing.T) {
+	checkTokenOptions(t, startOriginal(t, cfTokenOptions))
+}
+
+func checkTokenOptions(t *testing.T, address string) {
+	for _, c := range [][3]string{{"shop", "login", `…"subs":{"own:#ann":{}}…`}, {"other", "login", "close 3500 …"}, {"shop", "other", "close 3500 …"}} {
+		s := dialWith(t, cfURL(address))
+		s.send(`{"id":1,"connect":{"token":%q}}`, cfToken(jwt.MapClaims{"sub": "ann", "aud": c[0], "iss": c[1]}))
+		s.want(c[2])
+	}
+}

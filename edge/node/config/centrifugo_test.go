@@ -12,13 +12,15 @@ func TestCentrifugoSection(t *testing.T) {
 	for want, change := range map[string]func(*Config){
 		"":                                 func(*Config) {},
 		`centrifugo.tenant "": required`:   func(c *Config) { c.Centrifugo.Tenant = "" },
+		"must be an http or https URL":     func(c *Config) { c.Centrifugo.Proxies = []centrifugonode.Proxy{{Type: "rpc", URL: "grpc://a:1"}} },
+		"channel_regex":                    func(c *Config) { c.Centrifugo.Namespaces = []centrifugonode.Namespace{{ChannelRegex: "("}} },
 		"must be a single name":            func(c *Config) { c.Centrifugo.Tenant = "a.b" },
 		"must differ from auth.hmac":       func(c *Config) { c.Auth.HMACSecret = long },
 		"requires centrifugo.token_secret": func(c *Config) { c.Centrifugo.TokenSecret, c.Centrifugo.TokenPreviousSecret = "", long },
 		"no client could connect":          func(c *Config) { c.Centrifugo.TokenSecret = "" },
 	} {
 		c := Default()
-		c.Centrifugo = centrifugonode.Section{Tenant: "shop", TokenSecret: long}
+		c.Centrifugo = centrifugonode.Section{Tenant: "shop", TokenSecret: long, Anonymous: "token"}
 		change(&c)
 		if err := c.Validate(); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)

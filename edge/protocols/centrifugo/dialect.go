@@ -88,7 +88,7 @@ func (d *Dialect) Verify(c ports.Credential, done func(ports.Identity, error)) {
 		if auth.ReasonOf(err) == auth.ReasonExpired {
 			err = status.Permanent(statusTokenExpired, err.Error())
 		}
-		done(id, err)
+		done(d.withPersonalChannel(id), err)
 	})
 }
 

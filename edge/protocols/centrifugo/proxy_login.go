@@ -12,6 +12,7 @@ import (
 	"hawser/actors/ports"
 	"hawser/edge/protocols/centrifugo/centrifugoproxy"
 	"hawser/proto/codec"
+	"hawser/proto/names"
 	"hawser/proto/support/status"
 )
 
@@ -54,8 +55,16 @@ func (d *Dialect) Connect(p ports.Peer, l ports.LoginRequest, session string, do
 		if err != nil {
 			err = refuse(p, connectID, &centrifugoproxy.Response{Error: &centrifugoproxy.Error{Code: errorExpired, Message: "expired"}})
 		}
-		done(id, err)
+		done(d.withPersonalChannel(id), err)
 	})
+}
+
+func (d *Dialect) withPersonalChannel(id ports.Identity) ports.Identity {
+	prefix := d.policy().PersonalPrefix
+	if prefix != "" && id.User != "" && names.CheckChannel(prefix+id.User) == nil && !slices.Contains(id.Channels, prefix+id.User) {
+		id.Channels = append(slices.Clip(id.Channels), prefix+id.User)
+	}
+	return id
 }
 
 // Renew implements ports.Proxy.

@@ -53,6 +53,10 @@ func (t *translation) translateChannels() {
 		return
 	}
 	t.eachNamespace(t.path("channel.", "")+"namespaces", t.path("channel.without_namespace.", ""), t.translateNamespace)
+	const personal = "client.subscribe_to_user_personal_channel."
+	if t.flag(t.path(personal+"enabled", "user_subscribe_to_personal")) {
+		t.centrifugo.add("personal_prefix", strings.TrimPrefix(t.text(t.path(personal, "user_")+"personal_channel_namespace")+":#", ":"))
+	}
 }
 
 func patternsOf(namespace string) []string {

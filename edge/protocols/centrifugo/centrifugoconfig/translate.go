@@ -124,10 +124,12 @@ func (t *translation) translateTokens() {
 	token := t.path("client.token.", "token_")
 	if t.noteIfSet("hawser cannot apply this setting to tokens in Centrifugo's format, so the token keys are left out; "+
 		"use the auth section, or set centrifugo.token_secret to do without it",
-		token+"audience", token+"audience_regex", token+"issuer", token+"issuer_regex", token+"user_id_claim", token+"jwks_public_endpoint",
+		token+"audience_regex", token+"issuer_regex", token+"user_id_claim", token+"jwks_public_endpoint",
 		t.path("client.subscription_token.enabled", "separate_subscription_token_config")) {
 		return
 	}
+	t.centrifugo.add("token_audience", t.text(token+"audience"))
+	t.centrifugo.add("token_issuer", t.text(token+"issuer"))
 	secret := t.text(token + "hmac_secret_key")
 	t.centrifugo.add("token_secret", secret)
 	if t.isV6 && secret != "" && !t.isSet(token+"hmac_previous_secret_key_valid_until") {
@@ -164,8 +166,6 @@ func (t *translation) translateLogin() {
 	case allows:
 		t.note(client+"allow_anonymous_connect_without_token", `not translated, because "centrifugo.anonymous: allow" would admit more clients than the original`)
 	}
-	t.noteIfSet(`not translated; list the personal channel under "channels" in the token or in the result of the connect proxy`,
-		t.path("client.subscribe_to_user_personal_channel.enabled", "user_subscribe_to_personal"))
 	if refuses {
 		t.centrifugo.add("anonymous", word("refuse"))
 	}

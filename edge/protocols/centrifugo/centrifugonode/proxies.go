@@ -12,6 +12,7 @@ import (
 	"hawser/edge/backend/hooks"
 	"hawser/edge/protocols/centrifugo/centrifugoproxy"
 	"hawser/edge/protocols/module"
+	"hawser/proto/names"
 	"hawser/proto/support/channelrule"
 )
 
@@ -37,6 +38,7 @@ func (Namespace) Syntax() (noun, required, example string) {
 // policy converts a section that has passed Check.
 func (s *Section) policy() centrifugoproxy.Policy {
 	policy := centrifugoproxy.Policy{AllowsTokenless: s.Anonymous == "allow", RequiresUser: s.Anonymous == "refuse", Namespaces: map[string]*centrifugoproxy.Namespace{}}
+	policy.PersonalPrefix = s.PersonalPrefix
 	for _, p := range s.Proxies {
 		policy.Proxies = append(policy.Proxies, p.WithDefaults().(Proxy).convert())
 	}
@@ -86,6 +88,9 @@ func (s *Section) hasProxy(kinds ...string) bool {
 }
 
 func (s *Section) checkPolicy(k module.Checker) {
+	if err := names.CheckChannel(s.PersonalPrefix + "42"); err != nil {
+		k.Fail("centrifugo.personal_prefix", s.PersonalPrefix, "must be the beginning of a channel name (%v)", err)
+	}
 	for i, p := range s.Proxies {
 		prefix := fmt.Sprintf("centrifugo.proxies[%d].", i)
 		p.check(k, prefix)
@@ -117,8 +122,8 @@ func (p Proxy) check(k module.Checker, prefix string) {
 			k.Fail(prefix+"namespaces", name, `must be a name such as "chat", and applies only to the types subscribe, publish and rpc`)
 		}
 	}
-	checkNames := func(key string, names []string) {
-		for _, name := range names {
+	checkNames := func(key string, all []string) {
+		for _, name := range all {
 			if err := hooks.CheckHeader(name); err != nil {
 				k.Fail(prefix+key, name, "%v", err)
 			}

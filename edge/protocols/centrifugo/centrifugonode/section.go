@@ -30,9 +30,15 @@ type Section struct {
 	// signed with the previous secret remain valid until you remove this setting.
 	TokenPreviousSecret secret.Text `yaml:"token_previous_secret" reload:"live" scope:"confidential"`
 	// TokenPublicKeyFile is a PEM file with an RSA, EC or Ed25519 public key for tokens in
-	// Centrifugo's format. The audience of these tokens is not checked, so use a key that signs
+	// Centrifugo's format. Unless token_audience is set, use a key that signs
 	// tokens for no other service. For an identity provider's keys, use the auth section.
 	TokenPublicKeyFile string `yaml:"token_public_key_file" reload:"live" scope:"cluster"`
+	// TokenAudience is the value that the "aud" claim of tokens in Centrifugo's format must contain.
+	// If this setting is empty, the claim is optional.
+	TokenAudience string `yaml:"token_audience" reload:"live" scope:"cluster"`
+	// TokenIssuer is the value that the "iss" claim of tokens in Centrifugo's format must have.
+	// If this setting is empty, the claim is ignored.
+	TokenIssuer string `yaml:"token_issuer" reload:"live" scope:"cluster"`
 	// APIKey is a key that backends can send in the X-API-Key header to use all methods of
 	// Centrifugo's HTTP API. The keys in applications.keys are accepted as well.
 	APIKey secret.Text `yaml:"api_key" reload:"live" scope:"confidential"`
@@ -44,6 +50,10 @@ type Section struct {
 	// "token", they need a token with an empty "sub" claim, unless auth.allow_anonymous is set. With
 	// "allow", they need no token. With "refuse", only a connect proxy or the connect hook can admit them.
 	Anonymous string `yaml:"anonymous" enum:"token,allow,refuse" reload:"live" scope:"cluster"`
+	// PersonalPrefix subscribes each Centrifugo client to the channel whose name is this prefix
+	// followed by its user, such as "personal:#42" for the prefix "personal:#". The user must come
+	// from a token or a connect proxy.
+	PersonalPrefix string `yaml:"personal_prefix" reload:"live" scope:"cluster"`
 	// Proxies lists the HTTP endpoints of a backend that was written for Centrifugo's proxies. A
 	// subscribe or publish proxy decides for the tenant's channels whose rule sets "app", instead of
 	// the hooks. The first proxy that has the right type and namespace is called.
@@ -129,7 +139,8 @@ func (s *Section) admitsTokenless() bool {
 // keys returns the keys for tokens in Centrifugo's format. It reads
 // centrifugo.token_public_key_file.
 func (s *Section) keys() (auth.CentrifugoKeys, error) {
-	keys := auth.CentrifugoKeys{Tenant: s.Tenant, Secret: s.TokenSecret.Reveal(), PreviousSecret: s.TokenPreviousSecret.Reveal()}
+	keys := auth.CentrifugoKeys{Tenant: s.Tenant, Secret: s.TokenSecret.Reveal(), PreviousSecret: s.TokenPreviousSecret.Reveal(),
+		Audience: s.TokenAudience, Issuer: s.TokenIssuer}
 	if s.TokenPublicKeyFile == "" {
 		return keys, nil
 	}

@@ -13,6 +13,8 @@ type Policy struct {
 	Namespaces map[string]*Namespace
 	// AllowsTokenless admits clients that have no token. RequiresUser rejects tokens that have no user.
 	AllowsTokenless, RequiresUser bool
+	// PersonalPrefix, if not empty, precedes the user in the name of a server-side subscription.
+	PersonalPrefix string
 }
 
 // Namespace holds the permissions of the channels whose names start with "NAME:".
