@@ -540,6 +540,12 @@ paths:
   # pattern consists of slash-separated segments. The wildcard "*" matches exactly one
   # segment, and a final ">" matches one or more segments. Required. Accepts pattern.
   # (live)
+  # raw: Makes this a path for the application's own protocol. The connect hook decides
+  # before the handshake completes, and each message goes to the message hook. The value
+  # is the frame type in which publications and direct messages arrive. By default,
+  # clients speak hawser's protocol. Accepts text or binary. (live)
+  # subprotocols: Lists the WebSocket subprotocols of a raw path. A client must offer
+  # one of them. If the list is empty, no subprotocol is negotiated. (live)
   # channels: Restricts the clients on this path to channels that match one of the
   # listed patterns. The channel rules still control access. An empty list means no
   # restriction. (live)
@@ -1140,9 +1146,15 @@ centrifugo:
   # trailing white space is ignored. (shared)
   token_previous_secret_file: ""
   # A PEM file with an RSA, EC or Ed25519 public key for tokens in Centrifugo's format.
-  # The audience of these tokens is not checked, so use a key that signs tokens for no
-  # other service. For an identity provider's keys, use the auth section. (shared)
+  # Unless token_audience is set, use a key that signs tokens for no other service. For
+  # an identity provider's keys, use the auth section. (shared)
   token_public_key_file: ""
+  # The value that the "aud" claim of tokens in Centrifugo's format must contain. If
+  # this setting is empty, the claim is optional. (shared)
+  token_audience: ""
+  # The value that the "iss" claim of tokens in Centrifugo's format must have. If this
+  # setting is empty, the claim is ignored. (shared)
+  token_issuer: ""
   # A key that backends can send in the X-API-Key header to use all methods of
   # Centrifugo's HTTP API. The keys in applications.keys are accepted as well. (shared)
   api_key: ""
@@ -1158,6 +1170,10 @@ centrifugo:
   # set. With "allow", they need no token. With "refuse", only a connect proxy or the
   # connect hook can admit them. Accepts token, allow or refuse. (shared)
   anonymous: token
+  # Subscribes each Centrifugo client to the channel whose name is this prefix followed
+  # by its user, such as "personal:#42" for the prefix "personal:#". The user must come
+  # from a token or a connect proxy. (shared)
+  personal_prefix: ""
   # Lists the HTTP endpoints of a backend that was written for Centrifugo's proxies. A
   # subscribe or publish proxy decides for the tenant's channels whose rule sets "app",
   # instead of the hooks. The first proxy that has the right type and namespace is
