@@ -42,15 +42,18 @@ type reader interface {
 
 // login describes how a client connects. The function dial fills in the defaults.
 type login struct {
-	region       *region
-	tenant, user string
-	secret       string        // signs the credentials; by default, the secret that the protocol normally uses
-	lifetime     time.Duration // by default, longer than the test
-	origin       string
-	visitor      string // a header for the connect hook
+	region        *region
+	tenant, user  string
+	secret        string        // signs the credentials; by default, the secret that the protocol normally uses
+	lifetime      time.Duration // by default, longer than the test
+	origin        string
+	visitor       string // a header for the connect hook
+	authorization string // the header of that name
 }
 
-func (l login) headers() []string { return []string{"Origin", l.origin, "X-Visitor", l.visitor} }
+func (l login) headers() []string {
+	return []string{"Origin", l.origin, "X-Visitor", l.visitor, "Authorization", l.authorization}
+}
 
 // token returns a connection token, or a subscription token if a channel is given.
 func (l login) token(c *cell, channel string) string {

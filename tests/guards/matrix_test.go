@@ -53,11 +53,11 @@ var rounds = []struct {
 	name      string
 	entrances []*entrance
 }{
-	{"clients", of(webSocket, httpStream, eventSource, pusher, tenantApp, centrifugo, link)},
+	{"clients", of(webSocket, httpStream, eventSource, pusher, tenantApp, centrifugo, link, rawPath)},
 	{"backends", of(httpAPI, grpcAPI, pusherAPI, tenantAppAPI, centrifugoAPI, natsLogin, outbox)},
 	{"proxies", of(proxied)},
 	{"upgrade with proxies", of(upgradedProxied)},
-	{"upgrade", of(upgradedSocket, upgradedPusher, upgradedTenantApp, upgradedCentrifugo)},
+	{"upgrade", of(upgradedSocket, upgradedPusher, upgradedTenantApp, upgradedCentrifugo, upgradedRaw)},
 }
 
 // These groups abbreviate the table. Add an entrance to one only if every row that names the group fits it.
@@ -109,73 +109,73 @@ type guard struct {
 
 // guards is the matrix. Suspension is the last row, because it closes the connections of the others.
 var guards = []guard{
-	{"subscribe rules", []string{"access allow", "access token"}, []span{run(checkSubscribeRules, clients), trustedBackends}},
-	{"publish rules", []string{"access refuse", "access subscriber"}, []span{run(checkPublishRules, publishers), readOnly, trustedBackends}},
+	{"subscribe rules", []string{"access allow", "access token"}, []span{run(checkSubscribeRules, clients), commandless, trustedBackends}},
+	{"publish rules", []string{"access refuse", "access subscriber"}, []span{run(checkPublishRules, publishers), commandless, readOnly, trustedBackends}},
 	{"history and presence reads", nil, []span{
-		run(checkReads, hawserClients, centrifugoClients, of(link)),
+		run(checkReads, hawserClients, centrifugoClients, of(link)), commandless,
 		skip("the protocol has no command that reads a channel", pusherClients),
 		readOnly, trustedBackends}},
 	{"state updates and appends", nil, []span{
-		run(checkStateUpdates, hawserClients, of(link)),
+		run(checkStateUpdates, hawserClients, of(link)), commandless,
 		skip("the protocol has no state channels", pusherClients, centrifugoClients),
 		readOnly, trustedBackends}},
-	{"user channels", []string{"access user"}, []span{run(checkUserChannels, clients), trustedBackends}},
+	{"user channels", []string{"access user"}, []span{run(checkUserChannels, clients), commandless, trustedBackends}},
 	{"subscription tokens and signatures", nil, []span{
-		run(checkSubscriptionTokens, publishers),
+		run(checkSubscriptionTokens, publishers), commandless,
 		skip("the request has no place for a subscription token", of(eventSource)),
 		trustedBackends}},
-	{"connect hook", []string{"tenant setting hooks"}, []span{run(checkConnectHook, clients), trustedBackends}},
-	{"subscribe hook", []string{"access app"}, []span{run(checkSubscribeHook, clients), trustedBackends}},
+	{"connect hook", []string{"tenant setting hooks"}, []span{run(checkConnectHook, clients, rawClients), trustedBackends}},
+	{"subscribe hook", []string{"access app"}, []span{run(checkSubscribeHook, clients), commandless, trustedBackends}},
 	{"subscribe hook after a signature", nil, []span{
-		run(checkSignedSubscribeHook, pusherClients),
+		run(checkSignedSubscribeHook, pusherClients), commandless,
 		skip("a subscription token is the backend's decision and replaces the hook", hawserClients, centrifugoClients, of(link)),
 		skip("the request has no place for a subscription token", of(eventSource)),
 		trustedBackends}},
-	{"publish hook", nil, []span{run(checkPublishHook, publishers), readOnly, trustedBackends}},
+	{"publish hook", nil, []span{run(checkPublishHook, publishers), commandless, readOnly, trustedBackends}},
 	{"connect proxy", nil, []span{
 		run(checkConnectProxy, of(proxied, upgradedProxied)),
-		skip("the proxy is called only for a Centrifugo client without a token", hawserClients, pusherClients, of(centrifugo, upgradedCentrifugo, eventSource, link)),
+		skip("the proxy is called only for a Centrifugo client without a token", rawClients, hawserClients, pusherClients, of(centrifugo, upgradedCentrifugo, eventSource, link)),
 		trustedBackends}},
-	{"subscribe proxy", nil, []span{run(checkSubscribeProxy, clients), trustedBackends}},
-	{"publish proxy", nil, []span{run(checkPublishProxy, publishers), readOnly, trustedBackends}},
-	{"namespaces", nil, []span{run(checkNamespaces, clients), trustedBackends}},
-	{"subscribe filters", nil, []span{run(checkSubscribeFilter, clients), trustedBackends}},
-	{"publish filters", nil, []span{run(checkPublishFilter, publishers), readOnly, trustedBackends}},
-	{"redaction", nil, []span{run(checkRedaction, clients), trustedBackends}},
+	{"subscribe proxy", nil, []span{run(checkSubscribeProxy, clients), commandless, trustedBackends}},
+	{"publish proxy", nil, []span{run(checkPublishProxy, publishers), commandless, readOnly, trustedBackends}},
+	{"namespaces", nil, []span{run(checkNamespaces, clients), commandless, trustedBackends}},
+	{"subscribe filters", nil, []span{run(checkSubscribeFilter, clients), commandless, trustedBackends}},
+	{"publish filters", nil, []span{run(checkPublishFilter, publishers), commandless, readOnly, trustedBackends}},
+	{"redaction", nil, []span{run(checkRedaction, clients, rawClients), trustedBackends}},
 	{"client events", nil, []span{
-		run(checkClientEvents, publishers),
+		run(checkClientEvents, publishers), commandless,
 		skip("a backend's events need no mark", backends),
 		readOnly}},
-	{"blocks", []string{"cause forbidden"}, []span{run(checkBlocks, clients), userlessBackend}},
-	{"disconnects", []string{"cause kicked"}, []span{run(checkDisconnects, clients), userlessBackend}},
-	{"revoked grants", nil, []span{run(checkRevokedGrants, clients), userlessBackend}},
+	{"blocks", []string{"cause forbidden"}, []span{run(checkBlocks, clients, rawClients), userlessBackend}},
+	{"disconnects", []string{"cause kicked"}, []span{run(checkDisconnects, clients, rawClients), userlessBackend}},
+	{"revoked grants", nil, []span{run(checkRevokedGrants, clients, rawClients), userlessBackend}},
 	{"token expiry", []string{"cause token_expired"}, []span{
-		run(checkExpiry, clients),
+		run(checkExpiry, clients, rawClients),
 		skip("keys and passwords do not expire", of(httpAPI, grpcAPI, centrifugoAPI, natsLogin, outbox)),
 		run(checkSignatureAge, of(pusherAPI, tenantAppAPI))}},
 	{"origins", []string{"tenant setting origins"}, []span{
-		run(checkOrigins, clients),
+		run(checkOrigins, clients, rawClients),
 		skip("a backend is not a web page, and a browser does not send its credentials", backends)}},
-	{"sessions per user", []string{"cause session_limit"}, []span{run(checkSessionLimit, clients), userlessBackend}},
+	{"sessions per user", []string{"cause session_limit"}, []span{run(checkSessionLimit, clients, rawClients), userlessBackend}},
 	{"tenant keys", []string{"cause bad_token", "tenant setting auth", "tenant setting api_keys", "tenant setting nats"}, []span{
-		run(checkTenantKeys, clients),
+		run(checkTenantKeys, clients, rawClients),
 		run(checkBackendKeys, callers),
 		skip("a row has no key, and the database decides who may insert it", of(outbox))}},
 	{"key scopes", nil, []span{
 		run(checkScopes, of(httpAPI, grpcAPI, centrifugoAPI)),
 		skip("the credential has no scopes", of(pusherAPI, tenantAppAPI, natsLogin, outbox)),
-		skip("a client has grants instead of scopes", clients)}},
-	{"revoked credentials", nil, []span{run(checkRevokedSecret, clients), run(checkRevokedKey, backends)}},
-	{"another tenant's data", nil, []span{run(checkIsolation, clients), run(checkBackendIsolation, backends)}},
+		skip("a client has grants instead of scopes", clients, rawClients)}},
+	{"revoked credentials", nil, []span{run(checkRevokedSecret, clients, rawClients), run(checkRevokedKey, backends)}},
+	{"another tenant's data", nil, []span{run(checkIsolation, clients, rawClients), run(checkBackendIsolation, backends)}},
 	{"tenant identity", []string{"tenant setting identity"}, []span{
 		run(checkIdentity, of(link)),
-		skip("a region has only one registration of a name", localClients, backends)}},
+		skip("a region has only one registration of a name", localClients, rawClients, backends)}},
 	{"connection limit", []string{"cause tenant_limit", "tenant limit connections"}, []span{
-		run(checkConnectionLimit, clients),
+		run(checkConnectionLimit, clients, rawClients),
 		skip("the limit counts only clients", backends)}},
-	{"message rate", []string{"tenant limit messages_per_second"}, []span{run(checkClientRate, publishers), run(checkBackendRate, callers), run(checkOutboxRate, of(outbox)), readOnly}},
+	{"message rate", []string{"tenant limit messages_per_second"}, []span{run(checkClientRate, publishers), run(checkRawRate, rawClients), run(checkBackendRate, callers), run(checkOutboxRate, of(outbox)), readOnly}},
 	{"suspension", []string{"cause tenant_suspended", "tenant setting suspended"}, []span{
-		run(checkSuspension, localClients),
+		run(checkSuspension, localClients, rawClients),
 		run(checkSuspensionAtHome, of(link)),
 		run(checkBackendSuspension, callers),
 		run(checkOutboxSuspension, of(outbox))}},

@@ -43,6 +43,7 @@ hooks: {url: %[2]q, connect: true, headers: [X-Visitor], timeout: 30s}
 centrifugo: {tenant: ` + centrifugoTenant + `, token_secret: "` + centrifugoSecret + `", proxies: PROXIES,
   namespaces: [{name: spaced, allow: [subscribe_for_client]}, {name: spaced.closed}]}
 pusher: {cache_age: 0s, apps: [%[3]s]}
+paths: [{path: raw, raw: text}]
 channels:
   - {pattern: "open.>", subscribe: allow, shared: true}
   - {pattern: "user.{user}", subscribe: user, shared: true}
@@ -170,6 +171,9 @@ func startHooks(t *testing.T) (url string) {
 		}
 		if strings.Contains(string(body), proxyLogin) {
 			response = `{"subscribe":["doc.mine.>"]}`
+		}
+		if text, ok := rawResponse(body); ok {
+			response = text
 		}
 		if rejected {
 			w.WriteHeader(http.StatusForbidden)
