@@ -188,6 +188,7 @@ func (r *run) settings(g *region) (testbed.Settings, error) {
 		"pusher.apps":          []testbed.Settings{{"id": mainTenant, "key": mainTenant, "secret": rand.Text()}},
 	}
 	acceptKeys(s, g.keys.shared)
+	r.addRawSettings(s)
 	if r.database != nil && g.name != "west" {
 		s["outbox.url"], s["outbox.tenants"] = r.database.URL(), []string{mainTenant, otherTenant}
 	}

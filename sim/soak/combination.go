@@ -120,6 +120,7 @@ func Combine(seed uint64, steps int) Config {
 	cfg.drawSettingsChanges()
 	cfg.drawCoreNodes()
 	cfg.drawOutbox()
+	cfg.drawRawPaths()
 	cfg.drawCentrifugoLogin()
 	return cfg
 }

@@ -134,6 +134,9 @@ func (r *run) addClients(f *feed, v visitor) (all []*member) {
 			all = append(all, r.addClient(f, kind, v))
 		}
 	}
+	if r.admitsRaw(f, v) {
+		all = append(all, r.addClient(f, subscriber.Raw, v))
+	}
 	return all
 }
 

@@ -43,6 +43,7 @@ type run struct {
 	network                    *proxy.Network
 	transport                  *http.Transport  // for the application API
 	loginProxy                 *httptest.Server // nil without the feature CentrifugoLogin
+	rawBackend                 *httptest.Server // nil without the feature RawPaths
 	ledger                     ledger.Ledger
 	disconnects                *disconnects
 	busy, private              *feed // feeds with history, in a run with a Combination
@@ -115,6 +116,10 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	if cfg.has(CentrifugoLogin) {
 		r.loginProxy = startLoginProxy()
 		defer r.loginProxy.Close()
+	}
+	if cfg.has(RawPaths) {
+		r.rawBackend = startRawBackend()
+		defer r.rawBackend.Close()
 	}
 	defer r.close()
 	defer r.balancer.stop()

@@ -40,11 +40,11 @@ func (k Kind) IsSDK() bool { return k == SDKProto || k == SDKJSON }
 func (k Kind) IsCentrifugo() bool { return k == CentrifugoJSON || k == CentrifugoProto }
 
 // IsNative reports whether k speaks hawser's own protocol.
-func (k Kind) IsNative() bool { return k != Pusher && !k.IsCentrifugo() }
+func (k Kind) IsNative() bool { return k != Pusher && k != Raw && !k.IsCentrifugo() }
 
 // Describe returns what a ledger must know about a client of this kind.
 func (k Kind) Describe(name string) ledger.Client {
-	return ledger.Client{Name: name, Recovers: k != Pusher, Warned: k.IsNative()}
+	return ledger.Client{Name: name, Recovers: k != Pusher && k != Raw, Warned: k.IsNative()}
 }
 
 // A client waits for a random time before each reconnect. The upper bound starts at firstBackoff and
@@ -141,6 +141,8 @@ func (c *Client) attempter() func(context.Context) error {
 	case HTTP:
 		p = &pingingProtocol{plainProtocol: plainProtocol{client: c}}
 		serve = func(conn net.Conn) { c.serveHTTP(conn, p) }
+	case Raw:
+		p = &rawProtocol{client: c}
 	case Pusher:
 		p = pusherProtocol{c}
 	case CentrifugoJSON:

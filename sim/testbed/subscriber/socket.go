@@ -26,6 +26,9 @@ func serveSocket(conn net.Conn, p socketProtocol) {
 	if name := p.wire().Subprotocol(); name != "" {
 		header.Set("Sec-WebSocket-Protocol", name)
 	}
+	if raw, ok := p.(*rawProtocol); ok {
+		header.Set("Authorization", "Bearer "+raw.client.Token())
+	}
 	h := &socketHandler{protocol: p}
 	socket, _, err := gws.NewClientFromConn(h, &gws.ClientOption{
 		Addr:             "ws://localhost" + p.path(), // the caller has already applied TLS
