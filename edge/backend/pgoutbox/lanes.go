@@ -2,6 +2,7 @@ package pgoutbox
 
 import (
 	"maps"
+	"net/http"
 	"time"
 
 	"hawser/edge/backend/api"
@@ -17,6 +18,8 @@ const (
 	maxLanes    = 50_000
 	// A lane that has failed waits for a time that doubles from minBackoff to maxBackoff.
 	minBackoff, maxBackoff = 20 * time.Millisecond, 2 * time.Second
+	// restTime is how long the surveys skip a tenant with many lanes that is suspended or over its rate limit.
+	restTime = 250 * time.Millisecond
 )
 
 var tenantShare = fair.Share{Num: 1, Den: 2}
@@ -61,6 +64,7 @@ func (l *lane) rowLimit() int {
 type cursor struct {
 	after            string
 	oldest, previous head // of this pass and of the previous one
+	restUntil        time.Time
 }
 
 func older(a, b head) head {
@@ -93,11 +97,13 @@ func (t *term) schedule(found map[string][]head, now time.Time) (batches []*batc
 		case isFull || len(heads) == surveyLanes:
 			t.cursors[tenant], isComplete = c, isComplete && isFull
 		case isFirst:
-			c.previous = head{}
+			oldest = older(oldest, c.oldest)
 			delete(t.cursors, tenant)
 		default:
 			t.cursors[tenant] = cursor{previous: c.oldest}
 		}
+	}
+	for _, c := range t.cursors { // includes the tenants that rest
 		oldest = older(oldest, older(c.oldest, c.previous))
 	}
 	t.status.update(func(s *status) {
@@ -137,6 +143,10 @@ func (t *term) collect(b *batch) {
 		b.backoff = min(max(2*b.backoff, minBackoff), maxBackoff)
 	}
 	b.isRunning, b.readyAt, b.stall = false, time.Now().Add(b.backoff), b.failure.GetMessage()
+	if c, ok := t.cursors[b.tenant]; ok && (b.failure.GetCode() == http.StatusForbidden || b.failure.GetCode() == http.StatusTooManyRequests) {
+		c.restUntil = time.Now().Add(restTime)
+		t.cursors[b.tenant] = c
+	}
 	if len(t.lanes) > maxLanes {
 		delete(t.lanes, b.laneID)
 		t.forgottenID = max(t.forgottenID, b.failedID)

@@ -50,7 +50,8 @@ const surveySQL = `WITH RECURSIVE tenants AS (
 		UNION ALL
 		SELECT o.tenant FROM tenants t, LATERAL (SELECT tenant FROM hawser.outbox WHERE tenant > t.tenant ORDER BY tenant LIMIT 1) o
 	), heads AS (
-		SELECT tenant, coalesce(jsonb_object($1::text[], $2::text[]) ->> tenant, '') COLLATE "C" AS lane, 0 AS bytes, now() AS created_at, 0 AS n FROM tenants
+		SELECT tenant, coalesce(jsonb_object($1::text[], $2::text[]) ->> tenant, '') COLLATE "C" AS lane, 0 AS bytes, now() AS created_at, 0 AS n
+		FROM tenants WHERE tenant <> ALL ($4::text[])
 		UNION ALL
 		SELECT h.tenant, o.lane, o.bytes, o.created_at, h.n + 1 FROM heads h, LATERAL (
 			SELECT lane, bytes, created_at FROM hawser.outbox WHERE tenant = h.tenant AND lane > h.lane ORDER BY lane, id LIMIT 1) o
@@ -58,11 +59,15 @@ const surveySQL = `WITH RECURSIVE tenants AS (
 	)
 	SELECT tenant, lane, bytes, least(greatest(date_part('epoch', now()) - date_part('epoch', created_at), 0), 1e9) FROM heads WHERE n > 0 ORDER BY n`
 
-// survey returns the lanes after each tenant's cursor, by tenant.
+// survey returns the lanes after each tenant's cursor, by tenant. It leaves out the tenants that rest.
 func (d *database) survey(ctx context.Context, cursors map[string]cursor) (map[string][]head, error) {
 	var tenants, lanes []string
-	found := map[string][]head{}
+	found, resting := map[string][]head{}, []string{}
 	for tenant, c := range cursors {
+		if time.Now().Before(c.restUntil) {
+			resting = append(resting, tenant)
+			continue
+		}
 		tenants, lanes, found[tenant] = append(tenants, tenant), append(lanes, c.after), nil
 	}
 	return found, d.read(ctx, func(rows pgx.Rows) error {
@@ -72,7 +77,15 @@ func (d *database) survey(ctx context.Context, cursors map[string]cursor) (map[s
 		h.age = time.Duration(seconds * float64(time.Second))
 		found[h.tenant] = append(found[h.tenant], h)
 		return err
-	}, surveySQL, tenants, lanes, surveyLanes)
+	}, surveySQL, tenants, lanes, surveyLanes, resting)
+}
+
+// hasRows costs the database less than a survey, which takes longer to plan.
+func (d *database) hasRows(ctx context.Context) (found bool, err error) {
+	err = d.transact(ctx, func(b *pgx.Batch) {
+		b.Queue("SELECT EXISTS (SELECT FROM hawser.outbox)").QueryRow(func(r pgx.Row) error { return r.Scan(&found) })
+	})
+	return found, err
 }
 
 const fetchSQL = `SELECT b.i, o.id, o.writer::text, greatest(o.number, 0), left(o.method, 100), CASE WHEN o.bytes <= $5 THEN o.params::text END,

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"hawser/proto/support/fair"
+	"hawser/proto/support/ticks"
 )
 
 const (
@@ -89,6 +90,12 @@ func (t *term) step(ctx, commands context.Context) error {
 	if err := t.renew(ctx); err != nil {
 		return err
 	}
+	if t.memory.Used() == 0 && time.Since(t.lastRows) > idleAfter {
+		if found, err := t.db.hasRows(ctx); !found || err != nil {
+			ticks.Sleep(ctx, idlePoll)
+			return err
+		}
+	}
 	began, check := time.Now(), t.nextCheck.Swap(new(make(chan struct{})))
 	heads, err := t.db.survey(ctx, t.cursors)
 	t.isEnding.Store(err != nil)
@@ -100,12 +107,11 @@ func (t *term) step(ctx, commands context.Context) error {
 	if err := t.start(ctx, commands, batches); err != nil {
 		return err
 	}
-	switch {
-	case !isComplete:
-	case began.Sub(t.lastRows) < idleAfter:
+	if len(heads) > 0 {
+		t.lastRows = began
+	}
+	if isComplete {
 		pause = max(pause, busyPoll)
-	default:
-		pause = max(pause, idlePoll)
 	}
 	select {
 	case <-time.After(min(pause, renewInterval)):
@@ -157,7 +163,6 @@ func (t *term) start(ctx, commands context.Context, batches []*batch) error {
 	}
 	err := t.db.fetch(ctx, batches, t.firstTransaction)
 	t.isEnding.Store(err != nil)
-	t.lastRows = time.Now()
 	for _, b := range batches {
 		for i := range b.rows {
 			b.rows[i].suspect = b.rows[i].suspect || b.rows[i].id <= t.forgottenID
