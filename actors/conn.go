@@ -306,7 +306,7 @@ func (c *Conn) step(e session.Event) {
 	queued := c.queuedCommands(e)
 	scratch := effectPool.Get().(*effects)
 	before := c.session.State()
-	c.session.UseSettings(c.system.config.sessionsFor(c.tenant))
+	c.useSettings()
 	scratch.list = c.session.Step(e, scratch.list[:0])
 	c.recordStateChange(before)
 	flush := false
@@ -462,6 +462,7 @@ func (c *Conn) reply(m *clientv1.ServerMessage) (flush bool) {
 // that the node is degraded.
 func (c *Conn) markEstablished() {
 	c.established.Store(true)
+	c.reviewRaw() // the path may have been removed during the login
 	c.resumeRaw()
 	if c.system.Degraded() != "" {
 		c.shard.send(notifyOne{c})

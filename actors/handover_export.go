@@ -131,6 +131,9 @@ func (s *shard) exportConn(x *exportedConn, now time.Time) {
 	r := &carriedv1.Connection{Tenant: c.tenant, Protocol: uint32(c.wire.Protocol), Deflate: c.wire.Deflate, KeepsUrl: c.keepsURL, OpenedUnixMs: unixMillis(c.opened),
 		Session: c.session.Export(s.outstanding.list(c)), IdleMs: system.millis.Load() - seen, Pinged: c.pinged.Load() == seen,
 		StateMs: uint32(millis) - c.session.StateTime(), Dropped: c.dropped.Load(), Degraded: c.degradationID != 0}
+	if d := c.raw(); d != nil {
+		r.Session.Path = d.Path(rawConn{c})
+	}
 	if r.Session.Phase != carriedv1.Session_PHASE_NEW {
 		ref, owner := system.directory.sessionRef(c)
 		r.SessionId, r.User, r.Generation, r.SinceUnixMs, r.Owner = ref.Session, ref.User, ref.Generation, c.since, owner

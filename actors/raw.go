@@ -59,7 +59,20 @@ func (s *System) ReviewRaw() {
 
 func (c *Conn) reviewRaw() {
 	if d := c.raw(); d != nil {
-		rawConn{c}.Post(func() { d.Review(rawConn{c}) })
+		rawConn{c}.Post(func() {
+			c.session.ShedClaims()
+			d.Review(rawConn{c})
+		})
+	}
+}
+
+// useSettings applies the current settings of the connection's tenant and path to its session.
+func (c *Conn) useSettings() {
+	settings := c.system.config.sessionsFor(c.tenant)
+	if d := c.raw(); d != nil {
+		c.session.UseSettingsOn(settings, d.Path(rawConn{c}))
+	} else {
+		c.session.UseSettings(settings)
 	}
 }
 
@@ -94,12 +107,13 @@ func (c rawConn) Close(code cause.Code) { c.handle(session.Disconnect{Code: code
 
 // Sender implements ports.RawConn.
 func (c rawConn) Sender() ports.RawSender {
-	return ports.RawSender{User: c.user, Session: c.sessionID, Path: c.session.Path(), Claims: c.system.private.claims(c.Conn)}
+	return ports.RawSender{User: c.user, Session: c.sessionID, Path: c.raw().Path(c), Claims: c.system.private.claims(c.Conn)}
 }
 
 // Admit implements ports.RawConn.
 func (c rawConn) Admit(bytes int, isRepeat bool) (wait time.Duration, ok bool) {
 	s, now := c.system, c.system.clock.Now()
+	c.useSettings()
 	isClosing := c.session.State() >= session.Disconnecting
 	switch {
 	case isClosing && !c.mayOutliveSocket():

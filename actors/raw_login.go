@@ -8,6 +8,7 @@ import (
 )
 
 var (
+	errRawChannel   = status.Temporary(status.Unavailable, "the application has named a channel that no channel rule matches")
 	errRawBlocked   = status.Permanent(status.Forbidden, "the user is blocked")
 	errRawAnonymous = status.Permanent(status.Unauthorized, "the client has no user, and cannot log in by RPC on a raw path")
 )
@@ -58,6 +59,12 @@ func (s *System) checkIdentity(tenant string, id ports.Identity) error {
 	}
 	if err := s.checkRevocation(tenant, id.User, id.Issued); err != nil {
 		return err
+	}
+	for _, channel := range id.Channels {
+		if _, known := s.config.tenantRule(tenant, channel); !known {
+			s.log.Warn("refusing a raw connection because no channel rule matches a channel of its login", "tenant", tenant, "channel", channel)
+			return errRawChannel
+		}
 	}
 	return s.checkAccess(tenant, id.User)
 }

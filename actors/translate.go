@@ -33,7 +33,7 @@ func (c *Conn) translated() *translated {
 
 func newTranslator(d ports.Dialect, tenant string, h ports.Handshake) ports.Translator {
 	if raw, ok := d.(ports.RawDialect); ok {
-		return raw.NewLink(h.Raw.Approval.Identity)
+		return raw.NewLink(h.Raw.Approval.Identity, h.Path)
 	}
 	return d.NewTranslator(tenant)
 }

@@ -13,14 +13,16 @@ import (
 type RawDialect interface {
 	Dialect
 	// NewLink replaces NewTranslator.
-	NewLink(approved Identity) Translator
+	NewLink(approved Identity, path string) Translator
+	// Path returns the path that was passed to NewLink.
+	Path(c RawConn) string
 	// Receive replaces Translator.FromClient. It must not retain payload.
 	Receive(c RawConn, text bool, payload []byte)
 	// IsFull reports whether the node must stop reading from the client.
 	IsFull(c RawConn) bool
 	// IsCalling reports whether the backend is handling one of the client's messages.
 	IsCalling(c RawConn) bool
-	// Review is called in the connection's actor after an import, and by System.ReviewRaw.
+	// Review is called in the connection's actor after the login, after an import, and by System.ReviewRaw.
 	Review(c RawConn)
 	// Ending is called in the connection's actor before the session ends.
 	Ending(c RawConn)
@@ -50,7 +52,7 @@ type RawConn interface {
 	Admit(bytes int, isRepeat bool) (wait time.Duration, ok bool)
 	// Reply sends a message to the client.
 	Reply(text bool, payload []byte)
-	// Report records a failed message for "hawser why" and for live traces.
+	// Report records a failed message for "hawser session get" and for live traces.
 	Report(err error)
 	// Close is like Kick, but takes effect before it returns.
 	Close(code cause.Code)

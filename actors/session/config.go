@@ -187,12 +187,15 @@ func (s *Settings) keepAdvertised(old *Settings) *Settings {
 
 // UseSettings replaces the session's settings if the given ones have another Config.Version or
 // Config.Tenant. The latter changes when a reload adds the tenant's first scoped rule or removes its last one.
-func (s *Session) UseSettings(config *Settings) {
+func (s *Session) UseSettings(config *Settings) { s.UseSettingsOn(config, s.path()) }
+
+// UseSettingsOn is like UseSettings for a session whose path the caller stores; see ShedClaims.
+func (s *Session) UseSettingsOn(config *Settings, path string) {
 	if config.Version == s.config.Version && config.Tenant == s.config.Tenant {
 		return
 	}
 	isDialect := s.config.isDialect
-	if s.config = config.forPath(s.path()).keepAdvertised(s.config); isDialect {
+	if s.config = config.forPath(path).keepAdvertised(s.config); isDialect {
 		s.UseDialect()
 	}
 }

@@ -30,8 +30,13 @@ func importRaw(h *carriedv1.Handshake) *RawHandshake {
 	return &RawHandshake{Query: h.Query, Subprotocols: h.Subprotocols}
 }
 
-// Path returns Handshake.Path, or "" after the session has ended.
-func (s *Session) Path() string { return s.path() }
+// ShedClaims frees the grants and the path of an open raw session, which runs no commands. The
+// caller must store the path, pass it to UseSettingsOn, and add it to the result of Export.
+func (s *Session) ShedClaims() {
+	if s.claims != nil && s.claims.public == nil {
+		s.claims = nil
+	}
+}
 
 // IsSubscribing reports whether a subscription has been requested but has not started yet.
 func (s *Session) IsSubscribing() bool {

@@ -35,7 +35,7 @@ func (d *dialect) Protocol() codec.Protocol { return d.protocol }
 func (*dialect) ListsUsers() bool { return false }
 
 // NewTranslator implements ports.Dialect.
-func (d *dialect) NewTranslator(string) ports.Translator { return d.NewLink(ports.Identity{}) }
+func (d *dialect) NewTranslator(string) ports.Translator { return d.NewLink(ports.Identity{}, "") }
 
 // AppendShared implements ports.Dialect. The actors frame bare payloads themselves.
 func (*dialect) AppendShared(dst []byte, _ *clientv1.ServerMessage, _ bool) []byte { return dst }

@@ -17,6 +17,7 @@ import (
 // link is the state of one connection.
 type link struct {
 	subprotocol unique.Handle[string] // immutable
+	path        string                // immutable
 
 	mu      sync.Mutex
 	context string // guarded by mu
@@ -32,9 +33,12 @@ func lock(c ports.RawConn) *link {
 }
 
 // NewLink implements ports.RawDialect.
-func (*dialect) NewLink(id ports.Identity) ports.Translator {
-	return &link{subprotocol: unique.Make(id.Subprotocol), context: id.Context}
+func (*dialect) NewLink(id ports.Identity, path string) ports.Translator {
+	return &link{subprotocol: unique.Make(id.Subprotocol), path: path, context: id.Context}
 }
+
+// Path implements ports.RawDialect.
+func (*dialect) Path(c ports.RawConn) string { return c.Link().(*link).path }
 
 // RestoreTranslator implements ports.Dialect. Review starts sending the waiting messages.
 func (*dialect) RestoreTranslator(_ string, encoded []byte) (ports.Translator, error) {
@@ -42,7 +46,7 @@ func (*dialect) RestoreTranslator(_ string, encoded []byte) (ports.Translator, e
 	if err := proto.Unmarshal(encoded, &state); err != nil {
 		return nil, fmt.Errorf("raw: decode the connection's state: %w", err)
 	}
-	l := &link{subprotocol: unique.Make(state.Subprotocol), context: state.Context, handled: state.Handled}
+	l := &link{subprotocol: unique.Make(state.Subprotocol), path: state.Path, context: state.Context, handled: state.Handled}
 	if len(state.Waiting) > 0 {
 		l.queue = new(queue)
 	}
@@ -56,7 +60,7 @@ func (*dialect) RestoreTranslator(_ string, encoded []byte) (ports.Translator, e
 func (l *link) AppendState(dst []byte) ([]byte, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	state := &carriedv1.RawLink{Subprotocol: l.subprotocol.Value(), Context: l.context, Handled: l.handled}
+	state := &carriedv1.RawLink{Subprotocol: l.subprotocol.Value(), Path: l.path, Context: l.context, Handled: l.handled}
 	if l.queue != nil {
 		for _, m := range l.queue.messages {
 			state.Waiting = append(state.Waiting, &carriedv1.RawLink_Message{Text: m.isText, Payload: []byte(m.payload)})

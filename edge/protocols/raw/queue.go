@@ -80,7 +80,7 @@ func (*dialect) IsCalling(c ports.RawConn) bool {
 
 // Review implements ports.RawDialect. It closes the connection if its path is no longer of the same kind.
 func (d *dialect) Review(c ports.RawConn) {
-	if p, _, _ := d.Match(c.Sender().Path); p != d.protocol {
+	if p, _, _ := d.Match(d.Path(c)); p != d.protocol {
 		c.Close(cause.Shutdown)
 	}
 	l := lock(c)

@@ -1352,6 +1352,7 @@ type RawLink struct {
 	Handled uint64 `protobuf:"varint,3,opt,name=handled" json:"handled,omitempty"`
 	// The backend may already have received the first of these messages.
 	Waiting       []*RawLink_Message `protobuf:"bytes,4,rep,name=waiting" json:"waiting,omitempty"`
+	Path          string             `protobuf:"bytes,5,opt,name=path" json:"path,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1412,6 +1413,13 @@ func (x *RawLink) GetWaiting() []*RawLink_Message {
 		return x.Waiting
 	}
 	return nil
+}
+
+func (x *RawLink) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
 }
 
 // Session is the state of the protocol state machine.
@@ -2140,12 +2148,13 @@ const file_support_carried_v1_carried_proto_rawDesc = "" +
 	"\fsubprotocols\x18\x06 \x03(\tR\fsubprotocols\x1a9\n" +
 	"\vHeaderEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd6\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xea\x01\n" +
 	"\aRawLink\x12 \n" +
 	"\vsubprotocol\x18\x01 \x01(\tR\vsubprotocol\x12\x18\n" +
 	"\acontext\x18\x02 \x01(\tR\acontext\x12\x18\n" +
 	"\ahandled\x18\x03 \x01(\x04R\ahandled\x12<\n" +
-	"\awaiting\x18\x04 \x03(\v2\".hawser.carried.v1.RawLink.MessageR\awaiting\x1a7\n" +
+	"\awaiting\x18\x04 \x03(\v2\".hawser.carried.v1.RawLink.MessageR\awaiting\x12\x12\n" +
+	"\x04path\x18\x05 \x01(\tR\x04path\x1a7\n" +
 	"\aMessage\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\bR\x04text\x12\x18\n" +
 	"\apayload\x18\x02 \x01(\fR\apayload\"\xac\a\n" +
