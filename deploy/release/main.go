@@ -57,7 +57,7 @@ func parse(args []string) (options, error) {
 	flags.StringVar(&o.out, "out", "dist", "output `directory`")
 	flags.StringVar(&o.binary, "binary", "", "use this prebuilt binary `file` instead of building one (requires a single platform)")
 	flags.BoolVar(&o.images, "images", true, "also build container images")
-	flags.BoolVar(&o.packages, "packages", true, "also build .deb and .rpm packages")
+	flags.BoolVar(&o.packages, "packages", true, "also build the .deb and .rpm packages, the SDKs and the chart")
 	list := flags.String("platforms", "linux/amd64,linux/arm64,darwin/amd64,darwin/arm64", "comma-separated list of `OS/ARCH` platforms to build for")
 	if err := flags.Parse(args); err != nil {
 		return o, err
@@ -102,7 +102,7 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 			return err
 		}
 		d.write("hawser-"+b.system+"-"+b.arch+".tar.gz", func(w io.Writer) error { return packGzip(w, files, b.time) })
-		if b == builds[0] {
+		if o.packages && b == builds[0] {
 			d.writePortable(b, files)
 		}
 		if o.packages && b.system == "linux" {
