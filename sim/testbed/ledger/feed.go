@@ -60,8 +60,9 @@ func (l *Ledger) AddFeed(f Feed) *Feed {
 	return &f
 }
 
-// Payload returns the data of a publication.
-func (f *Feed) Payload(n uint64) []byte { return fmt.Appendf(nil, `{"feed":%q,"n":%d}`, f.Name, n) }
+// Payload returns the data of a publication. Its keys are in the order of PostgreSQL's jsonb, so that the
+// bytes also survive the outbox.
+func (f *Feed) Payload(n uint64) []byte { return fmt.Appendf(nil, `{"n":%d,"feed":%q}`, n, f.Name) }
 
 // Begin returns the number that the publisher must send next.
 func (f *Feed) Begin() uint64 {
