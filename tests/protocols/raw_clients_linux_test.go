@@ -48,7 +48,7 @@ func TestRawClients(t *testing.T) {
 		case "stop":
 			stop()
 		case "wait":
-			testkit.Eventually(t, "messages are waiting", func() bool { return n.Metric("hawser_raw_waiting_messages") >= 2 })
+			testkit.Eventually(t, "messages are waiting", func() bool { return n.Metric("hawser_edge_raw_waiting_messages") >= 2 })
 		case "upgrade":
 			n.upgrade(2, 0)
 		case "push":

@@ -108,20 +108,20 @@ func checkRawOutage(n *rawNode, b *rawBackend) {
 	kicked.say(slices.Repeat([]string{"ignored"}, 70)...)
 	var writer sync.WaitGroup
 	writer.Go(func() { s.say(numberedTexts("%-4000d", 300)...) })
-	n.awaitMetric("hawser_raw_paused_connections", 2)
+	n.awaitMetric("hawser_edge_raw_paused_connections", 2)
 	if _, got := n.dial("demo/text", ""); got != 503 {
 		n.T.Errorf("a handshake without a backend has status %d, want 503", got)
 	}
 	n.call("disconnect", `{"tenant":"demo","user":"eve"}`)
 	kicked.want("close 1008 kicked")
-	if got := n.Metric("hawser_raw_waiting_bytes"); got > 400<<10 {
+	if got := n.Metric("hawser_edge_raw_waiting_bytes"); got > 400<<10 {
 		n.T.Errorf("%v bytes are waiting, want at most the limit and one read", got)
 	}
 	b.isDown.Store(false)
 	s.want(numberedTexts("%d", 300)...)
 	writer.Wait()
-	n.awaitMetric("hawser_raw_waiting_bytes", 0)
-	n.awaitMetric("hawser_raw_paused_connections", 0)
+	n.awaitMetric("hawser_edge_raw_waiting_bytes", 0)
+	n.awaitMetric("hawser_edge_raw_paused_connections", 0)
 	if len(b.idsOf("farewell")) != 1 || len(b.idsOf("ignored")) != 0 {
 		n.T.Errorf("got the calls %q after a client's close and %q after the backend's, want one and none", b.idsOf("farewell"), b.idsOf("ignored"))
 	}
@@ -179,7 +179,7 @@ func TestRawLimits(t *testing.T) {
 	if took := time.Since(began); took < 400*time.Millisecond {
 		t.Errorf("30 messages took %v at a rate limit of 50 per second", took)
 	}
-	n.awaitMetric("hawser_raw_waiting_messages", 150)
+	n.awaitMetric("hawser_edge_raw_waiting_messages", 150)
 	own.isStalled.Store(false)
 	for _, s := range stalled {
 		s.want("late")
@@ -190,7 +190,7 @@ func TestRawLimits(t *testing.T) {
 	flood.EnableWriteCompression(true)
 	flood.say(numberedTexts("%-60000d", 100)...).Close()
 	n.awaitMetric(harness.ClosedBy("rate_limited"), 1)
-	n.awaitMetric("hawser_raw_waiting_bytes", 0)
+	n.awaitMetric("hawser_edge_raw_waiting_bytes", 0)
 	own.isDown.Store(false)
 
 	restricted := n.open("demo/binary", "")
@@ -228,7 +228,7 @@ func TestRawUpgrade(t *testing.T) {
 	s.say("before").want("kept:before")
 	b.isStalled.Store(true)
 	s.say(numberedTexts("%d", 70)...)
-	n.awaitMetric("hawser_raw_paused_connections", 1)
+	n.awaitMetric("hawser_edge_raw_paused_connections", 1)
 	s.say("unread")
 	status := make(chan int, 1)
 	go func() { _, got := n.dial("demo/text", ""); status <- got }()

@@ -155,18 +155,18 @@ func (s *Service) charge(tenant string, messages, bytes int) bool {
 // Stats holds the metrics of the raw paths.
 type Stats struct {
 	// Number of messages from raw connections that the backend has handled.
-	Handled uint64 `metric:"hawser_raw_messages_total"`
+	Handled uint64 `metric:"hawser_edge_raw_messages_total"`
 	// Number of calls to the message hook that failed and were scheduled again.
-	Retries uint64 `metric:"hawser_raw_retries_total"`
+	Retries uint64 `metric:"hawser_edge_raw_retries_total"`
 	// Number of messages from raw connections that were discarded because the connection closed
 	// before the backend had handled them.
-	Discarded uint64 `metric:"hawser_raw_discarded_messages_total"`
+	Discarded uint64 `metric:"hawser_edge_raw_discarded_messages_total"`
 	// Number of messages from raw connections that are waiting for the backend or for a rate limit.
-	Waiting int `metric:"hawser_raw_waiting_messages"`
+	Waiting int `metric:"hawser_edge_raw_waiting_messages"`
 	// Memory that the waiting messages of raw connections use, in bytes.
-	WaitingBytes int `metric:"hawser_raw_waiting_bytes"`
+	WaitingBytes int `metric:"hawser_edge_raw_waiting_bytes"`
 	// Number of raw connections that the node does not read because too many messages are waiting.
-	Paused int `metric:"hawser_raw_paused_connections"`
+	Paused int `metric:"hawser_edge_raw_paused_connections"`
 }
 
 // Stats returns the current metrics.
