@@ -163,7 +163,7 @@ func (s *System) reattachTopics() {
 func (ts *topics) failAttach(t *topic) {
 	ts.mu.Lock()
 	ts.moves.attaching--
-	if t.source = sourceDetached; t.refs == 1 {
+	if t.source, t.isLate = sourceDetached, true; t.refs == 1 {
 		ts.removeAndUnlock([]*topic{t})
 		return
 	}
@@ -177,8 +177,9 @@ func (s *System) finishAttach(t *topic, p *clientv1.Position) {
 	if !s.gate.enter() {
 		return
 	}
-	ts, now, d := s.topics, s.millis.Load(), &delivery{topic: t, notice: true, isRuleChange: true}
+	ts, now, d := s.topics, s.millis.Load(), &delivery{topic: t, notice: true}
 	ts.mu.Lock()
+	d.isRuleChange, t.isLate = !t.isLate, false
 	tail := t.tail.Load()
 	if p != nil {
 		if tail == nil {

@@ -50,6 +50,7 @@ type topic struct {
 	idleSince uint32 // value of System.millis when the last subscriber left
 	ready     bool   // the NATS server has registered the subscription
 	queued    bool   // the topic is in the linger queue
+	isLate    bool   // an attempt to attach it to its new source has failed, so writes may have resumed without it
 	source    sourceState
 }
 
@@ -302,6 +303,7 @@ func (ts *topics) close() {
 func (ts *topics) removeAndUnlock(gone []*topic) {
 	gone = slices.DeleteFunc(gone, func(t *topic) bool { return t.source == sourceEnded }) // it has stayed in the linger queue
 	for _, t := range gone {
+		t.source = sourceEnded
 		delete(ts.byKey, t.key)
 		delete(ts.moves.dormant, t)
 	}

@@ -37,7 +37,7 @@ func (p *plainProtocol) handle(message []byte, _ func([]byte)) bool {
 		case *clientv1.ServerMessage_Join:
 			p.client.handleJoin(body.Join.Member.GetUser())
 		case *clientv1.ServerMessage_Subscribed:
-			if p.position != nil && !body.Subscribed.Recovered {
+			if isPush := m.Id == 0; (isPush || p.position != nil) && !body.Subscribed.Recovered {
 				p.client.Account.Gap()
 			}
 			p.position = body.Subscribed.Position
