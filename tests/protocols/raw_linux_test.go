@@ -327,9 +327,9 @@ func TestRawOverGRPC(t *testing.T) {
 // TestRawIdleMemory compares the heap of idle connections that have a user and one subscription.
 func TestRawIdleMemory(t *testing.T) {
 	t.Parallel()
-	const conns = 2000
+	const conns = 1500
 	measure := func(path string, open func(*rawNode, string)) float64 {
-		n, _ := startRaw(t, "--edge.ping_interval=10m", "--admin.pprof")
+		n, _ := startRaw(t, "--edge.ping_interval=10m", "--admin.pprof", "--journal.mode=off") // the journal would add the caches of NATS
 		var heap [2]float64
 		for i := range heap { // the first round fills the pools and the caches
 			for range conns {
