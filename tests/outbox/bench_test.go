@@ -22,7 +22,6 @@ func startBench(b *testing.B) (harness.Postgres, *testbed.Node) {
 	db := harness.StartPostgres(b, "fsync=on")
 	c, err := testbed.NewCluster(testbed.Config{Name: "node", Launch: testbed.Program(harness.HawserBinary(b)), Settings: testbed.Settings{
 		"auth.allow_anonymous": true,
-		"admin.pprof":          true,
 		"outbox.url":           db.URL(),
 		"outbox.tenants":       []string{"demo"},
 		"channels": []testbed.Settings{
