@@ -351,7 +351,7 @@ func TestRawIdleMemory(t *testing.T) {
 	raw := measure("demo/text", func(n *rawNode, path string) {
 		n.open(path, "").say(`{"subscribe":["news.a"],"replies":[{"text":"ok"}]}`).want("ok")
 	})
-	if raw > 1.03*own { // the heap of a running node varies
+	if raw > own+200 { // runs differ by about 100 bytes, and a retained queue or goroutine costs more than 200
 		t.Errorf("an idle raw connection uses %.0f bytes, and one of hawser's own protocol %.0f", raw, own)
 	}
 }
