@@ -24,7 +24,7 @@ func TestApplicationSettings(t *testing.T) {
 	for _, page := range []string{
 		"apps/authentication", "apps/channels", "apps/event-streams", "apps/filters", "apps/grpc-services",
 		"apps/history", "apps/laravel", "apps/mobile", "apps/presence", "apps/pusher", "apps/pusher-api",
-		"apps/rpc", "apps/shared-channels", "apps/state", "apps/webhooks",
+		"apps/raw", "apps/rpc", "apps/shared-channels", "apps/state", "apps/webhooks",
 		"apps/centrifugo", "apps/centrifugo-api", "apps/hooks",
 		"reference/across-regions", "reference/channels", "reference/pusher",
 	} {
