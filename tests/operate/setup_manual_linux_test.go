@@ -38,7 +38,11 @@ func TestFirstCluster(t *testing.T) {
 		}
 		return output
 	}
-	mustRun(n1, "mkdir /etc/hawser; hawser cert ca .; hawser cert node . public --host "+n3.address)
+	mustRun(n1, "hawser cert ca .; hawser cert node . public --host "+n3.address)
+
+	remoteAPI := regexp.MustCompile("`(--set applications.listen=)(.*?)`").FindStringSubmatch(page)
+	other := newSetupMachine(t, "other")
+	mustRun(other, strings.TrimSpace(start)+" "+remoteAPI[1]+other.address+remoteAPI[2])
 
 	in := parseJoinLine(t, mustRun(n1, start))
 	n1.serve()
@@ -59,6 +63,11 @@ func TestFirstCluster(t *testing.T) {
 	if output := mustRun(n3, send); !strings.Contains(output, `{"text":"hello"}`) {
 		t.Errorf("the subscriber did not print the message:\n%s", output)
 	}
+	change := "sed s/app.example/new.example/ /etc/hawser/hawser.yml > /etc/hawser/next.yml; mv /etc/hawser/next.yml /etc/hawser/hawser.yml; export HAWSER_CONFIG=/etc/hawser/hawser.yml; " +
+		"hawser config apply /etc/hawser/hawser.yml > /dev/null; hawser config show"
+	if output := mustRun(n2, change); !strings.Contains(output, "https://new.example.org") {
+		t.Errorf("editing the origin in hawser.yml had no effect:\n%s", output)
+	}
 }
 
 // runManualStep runs shell commands from the manual with this machine's directory and address. The
@@ -67,7 +76,6 @@ func (m *setupMachine) runManualStep(workDir, script string) (string, error) {
 	flags := fmt.Sprintf(" --dir %s --name %s --address %s", m.dir, m.name, m.address)
 	script = strings.NewReplacer(
 		"sudo ", "",
-		"-g hawser ", "",
 		"/etc/hawser", m.dir,
 		"cluster init", "cluster init"+flags,
 		"cluster join", "cluster join"+flags,

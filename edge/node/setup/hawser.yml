@@ -6,7 +6,7 @@ node:
   drain_timeout: 60s
 edge:
   listen: :8080
-  # The web pages that may connect. Replace the entry with your site, such as https://app.example.org.
+  # The web pages that may connect, such as https://app.example.org.
   origins: [loopback]
   stream_secret: required
   # Load balancers check the node's health on this port.

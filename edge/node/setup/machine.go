@@ -35,6 +35,8 @@ type Machine struct {
 	Address string
 	// Settings holds additional entries for node.env, by configuration key.
 	Settings map[string]string
+	// Site is added to the hawser.yml that Init writes.
+	Site Site
 	// Owner is the account that runs the node, or nil for the current user.
 	Owner *Account
 	// Service starts the node. If it is nil, the operator starts the node later.
@@ -165,6 +167,11 @@ func (m *Machine) writeEnvFile(j *journal, settings map[string]string) error {
 // validated configuration.
 func (m *Machine) install(j *journal, settings map[string]string, ca peer.Pair) (config.Config, error) {
 	maps.Copy(settings, m.Settings)
+	for _, key := range config.Keys(config.Default()) {
+		if key.IsStored() && m.Settings[key.Path] != "" {
+			m.report("Note: %s is written to node.env. To change it later, remove it there, because node.env overrides hawser.yml.", key.Path)
+		}
+	}
 	if err := m.writeEnvFile(j, settings); err != nil {
 		return config.Config{}, err
 	}

@@ -32,7 +32,11 @@ const (
 var secretFiles = []string{hmacSecretFile, resumeSecretFile, natsSecretFile}
 
 // writeNewConfig writes hawser.yml and the secrets that it refers to.
-func writeNewConfig(j *journal) error {
+func writeNewConfig(j *journal, site Site) error {
+	text, err := site.addTo(j, template)
+	if err != nil {
+		return err
+	}
 	for _, name := range secretFiles {
 		if err := writeSecret(j, name); err != nil {
 			return err
@@ -49,7 +53,7 @@ func writeNewConfig(j *journal) error {
 	if err != nil {
 		return err
 	}
-	return j.createConfig("hawser.yml", []byte(strings.NewReplacer("{{ADMIN_TOKEN}}", admin, "{{API_KEY}}", key.String()).Replace(template)))
+	return j.createConfig("hawser.yml", []byte(strings.NewReplacer("{{ADMIN_TOKEN}}", admin, "{{API_KEY}}", key.String()).Replace(text)))
 }
 
 // writeSecret writes a random secret, unless the operator has provided the file.

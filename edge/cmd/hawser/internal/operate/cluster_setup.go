@@ -94,6 +94,7 @@ func (s *setupFlags) parseSettings() (map[string]string, error) {
 
 func newClusterInit(p command.Process) *cobra.Command {
 	var s setupFlags
+	var site setup.Site
 	var uses uint32
 	var ttl time.Duration
 	cmd := &cobra.Command{
@@ -117,6 +118,7 @@ func newClusterInit(p command.Process) *cobra.Command {
 			}
 			ctx, stop := p.Interruptible(cmd.Context())
 			defer stop()
+			m.Site = site
 			r, err := setup.Init(ctx, m, api.CreateToken{Uses: &uses, TTLSeconds: uint32(ttl / time.Second), Voter: true})
 			if err != nil {
 				return err
@@ -139,6 +141,10 @@ func newClusterInit(p command.Process) *cobra.Command {
 		},
 	}
 	s.add(cmd, "this machine's only private address")
+	cmd.Flags().StringSliceVar(&site.Origins, "origin", nil, "`origin` of the web pages that may connect, such as https://app.example.org (repeatable)")
+	cmd.Flags().StringVar(&site.CertFile, "cert", "", "PEM `file` with the certificate chain for the client port, which is copied to all nodes")
+	cmd.Flags().StringVar(&site.KeyFile, "key", "", "PEM `file` with the private key for --cert")
+	cmd.MarkFlagsRequiredTogether("cert", "key")
 	cmd.Flags().Uint32Var(&uses, "uses", 2, "number of machines that can join with the printed token (0 means no limit)")
 	cmd.Flags().DurationVar(&ttl, "ttl", time.Hour, "lifetime of the printed token, at most 720h")
 	return cmd
