@@ -26,7 +26,7 @@ import (
 // or as data_base64.
 
 // AppendMessage appends m as a JSON object. Numbers, booleans and lists are always
-// included. Empty strings and unset messages are omitted.
+// included, except as isOptionalList describes. Empty strings and unset messages are omitted.
 func AppendMessage(b []byte, m proto.Message) []byte {
 	return appendReflected(b, m.ProtoReflect(), false)
 }
@@ -50,12 +50,19 @@ func appendReflected(b []byte, m protoreflect.Message, asBytes bool) []byte {
 	o := object{b: append(b, '{')}
 	for i := range fields.Len() {
 		field := fields.Get(i)
-		if field.HasPresence() && !m.Has(field) {
+		if (field.HasPresence() || isOptionalList(field)) && !m.Has(field) {
 			continue
 		}
 		o.writeField(field, m.Get(field), asBytes)
 	}
 	return append(o.b, '}')
+}
+
+// isOptionalList reports whether a list is omitted when it is empty. These lists were added to a
+// released request, and an existing backend may reject unknown fields.
+func isOptionalList(field protoreflect.FieldDescriptor) bool {
+	name := field.FullName()
+	return name == "hawser.app.v1.ConnectHook.subprotocols" || name == "hawser.app.v1.ConnectHook.client_headers"
 }
 
 func (o *object) writeField(field protoreflect.FieldDescriptor, value protoreflect.Value, asBytes bool) {
