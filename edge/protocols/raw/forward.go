@@ -20,7 +20,7 @@ const (
 	// maxInvalid is the number of invalid responses to one message that close the connection. A
 	// backend or its proxy may send a few during a restart.
 	maxInvalid = 8
-	// maxOutage is how long the calls for one message may fail before the connection is closed.
+	// maxOutage is how long the calls or the subscriptions for one message may fail before the connection is closed.
 	maxOutage = 10 * time.Minute
 )
 
@@ -135,8 +135,15 @@ func (q *queue) admit(isRepeat bool) *appv1.MessageHook {
 
 // change subscribes or unsubscribes, and reports whether the queue may continue.
 func (q *queue) change(channels []string, subscribe bool) bool {
+	began := time.Now()
 	for _, channel := range channels {
 		for failures := 0; !q.conn.Change(q.ctx, channel, subscribe); failures++ {
+			if time.Since(began) >= maxOutage {
+				return inActor(q, func() bool {
+					q.close(cause.Overload, ports.Farewell{Code: uint16(cause.Overload), Reason: "a channel is unavailable"})
+					return false
+				})
+			}
 			if !q.backOff(failures) {
 				return false
 			}
