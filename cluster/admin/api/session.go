@@ -16,7 +16,7 @@ type Session struct {
 	// Opened is when the current connection was opened.
 	Opened time.Time `json:"opened"`
 	// Protocol is the client's wire protocol: "json", "proto", "typed", "pusher",
-	// "centrifugo-json" or "centrifugo-proto".
+	// "centrifugo-json", "centrifugo-proto", "raw-text" or "raw-binary".
 	Protocol string `json:"protocol"`
 	// Moving is true if the client has been asked to move to another node.
 	Moving bool `json:"moving"`

@@ -1034,7 +1034,8 @@ type SessionInfo struct {
 	Generation uint64                 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
 	// Time at which the connection opened, in Unix milliseconds.
 	OpenedMs int64 `protobuf:"varint,5,opt,name=opened_ms,json=openedMs,proto3" json:"opened_ms,omitempty"`
-	// The client protocol: json, proto, typed, pusher, centrifugo-json or centrifugo-proto.
+	// The client protocol: json, proto, typed, pusher, centrifugo-json, centrifugo-proto,
+	// raw-text or raw-binary.
 	Protocol string `protobuf:"bytes,6,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	// True if the client has been asked to move to another node.
 	Moving bool `protobuf:"varint,7,opt,name=moving,proto3" json:"moving,omitempty"`
