@@ -123,6 +123,8 @@ func (c *Conn) setExpiry(t time.Time) {
 	case l == nil:
 	case t.IsZero() || !t.Equal(l.identity.Expires):
 		c.system.logins.remove(c)
+	case c.IsRaw():
+		t = t.Add(-min(t.Sub(c.system.clock.Now())/2, maxRawRenewalLead))
 	default:
 		t = t.Add(-min(t.Sub(c.system.clock.Now())/4, maxRenewalLead))
 	}
@@ -156,6 +158,10 @@ func (c *Conn) renewLogin(l *login) {
 	l.attempts++
 	if request.ByProxy {
 		c.renewByProxy(request, before)
+		return
+	}
+	if c.IsRaw() {
+		c.renewRaw(l)
 		return
 	}
 	var channels []string

@@ -1,10 +1,20 @@
 package actors
 
 import (
+	"time"
+
 	"hawser/actors/ports"
 	"hawser/actors/session"
 	"hawser/proto/cause"
 	"hawser/proto/support/status"
+)
+
+const (
+	// A raw client cannot resume its session, so its login is renewed early enough to outlast a
+	// restart of the backend: after half of its lifetime, or maxRawRenewalLead before it expires.
+	maxRawRenewalLead = 10 * time.Minute
+	// maxRawRenewalDelay is the longest pause before a failed renewal is repeated.
+	maxRawRenewalDelay = 30 * time.Second
 )
 
 var (
@@ -101,4 +111,28 @@ func (c *Conn) useApproval(e session.Authenticate) bool {
 	}
 	c.finishLogin(e, a.Changes, session.Verified{Identity: a.Identity, Epoch: a.Epoch}, renewal)
 	return true
+}
+
+// renewRaw is renewLogin for a raw client. It does not call the subscribe hook, because the backend
+// has made all subscriptions itself.
+func (c *Conn) renewRaw(l *login) {
+	before := l.identity
+	c.system.approveLogin(l.request, func(id ports.Identity, err error) {
+		switch {
+		case err == nil && hasSameAccess(id, before):
+			c.send(renewed{identity: id})
+		case err != nil && session.ErrorMessageFor(0, err).GetError().Temporary:
+			rawConn{c}.Post(func() { c.retryRenewal(l) })
+		}
+	})
+}
+
+// retryRenewal schedules another renewal if it can finish before the login expires.
+func (c *Conn) retryRenewal(l *login) {
+	now := c.system.clock.Now()
+	left := l.identity.Expires.Sub(now) - minRenewalTime - time.Second // scheduleExpiry rounds up
+	if left > 0 && c.system.logins.find(c) == l {
+		l.renewing, l.attempts = false, 0
+		c.scheduleExpiry(now.Add(min(left/4, maxRawRenewalDelay)))
+	}
 }

@@ -31,6 +31,7 @@ hooks: {url: %q, connect: true, timeout: 30s}
 edge: {accept_rate: 0, connect_timeout: 1m, rate_messages: 0, rate_bytes: 0B, compression: "on"}
 channels:
   - {pattern: "news.>", subscribe: allow}
+  - {pattern: asked, subscribe: app}
   - {pattern: plain, subscribe: refuse, data: text}
   - {pattern: bytes, subscribe: refuse, data: bytes}
   - {pattern: board, subscribe: refuse, class: state}
@@ -48,6 +49,7 @@ type rawBackend struct {
 	*httptest.Server
 	isDown, isStalled atomic.Bool
 	stalled           atomic.Int32 // number of requests that have been stalled
+	failed            atomic.Int32 // number of requests while isDown was set
 
 	mu  sync.Mutex
 	ids map[string][]string // by text
@@ -58,6 +60,7 @@ func startRawBackend(t *testing.T) *rawBackend {
 	b.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		if b.isDown.Load() {
+			b.failed.Add(1)
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return
 		}
