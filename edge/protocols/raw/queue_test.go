@@ -2,6 +2,7 @@ package raw
 
 import (
 	"context"
+	"os"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,7 +10,10 @@ import (
 	"hawser/actors/ports"
 	appv1 "hawser/proto/app/v1"
 	"hawser/proto/cause"
+	"hawser/tests/testkit"
 )
+
+func TestMain(m *testing.M) { os.Exit(testkit.Run(m)) }
 
 // fixedBackend gives the same response to every message.
 type fixedBackend struct {
@@ -49,7 +53,7 @@ func TestQueue_OutageLimit(t *testing.T) {
 		"backend": {err: errNoHook},
 		"channel": {answer: &appv1.MessageAnswer{Subscribe: []string{"news"}}},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		testkit.Bubble(t, func(t *testing.T) {
 			d := &dialect{New(b, nil), Text}
 			defer d.Close(t.Context())
 			c, began := newStuckConn(d, "demo"), time.Now()
