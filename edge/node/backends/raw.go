@@ -22,7 +22,7 @@ var (
 
 // NewRawPaths creates the service and registers its metrics.
 func NewRawPaths(env component.Env, b raw.Backend) *RawPaths {
-	r := &RawPaths{Service: raw.New(b, rawPathsOf(env.Config()))}
+	r := &RawPaths{Service: raw.New(b, rawPathsOf(env.Config()), env.Log)}
 	metrics.Register(env.Registry, r.Stats)
 	return r
 }

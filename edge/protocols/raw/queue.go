@@ -148,7 +148,7 @@ func (q *queue) pop() {
 func (q *queue) discard() {
 	n := len(q.messages)
 	q.messages, q.isStopped, q.isCalling = nil, true, false
-	q.service.discarded.Add(uint64(n))
+	q.service.countDiscarded(q.conn.Tenant(), n)
 	q.account(-n, -q.bytes)
 }
 

@@ -2,7 +2,9 @@ package raw
 
 import (
 	"context"
+	"log/slog"
 	"os"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -54,7 +56,8 @@ func TestQueue_OutageLimit(t *testing.T) {
 		"channel": {answer: &appv1.MessageAnswer{Subscribe: []string{"news"}}},
 	} {
 		testkit.Bubble(t, func(t *testing.T) {
-			d := &dialect{New(b, nil), Text}
+			var log strings.Builder
+			d := &dialect{New(b, nil, slog.New(slog.NewTextHandler(&log, nil))), Text}
 			defer d.Close(t.Context())
 			c, began := newStuckConn(d, "demo"), time.Now()
 			d.Receive(c, true, nil)
@@ -67,6 +70,9 @@ func TestQueue_OutageLimit(t *testing.T) {
 				t.Fatalf("%s: the connection is still open", name)
 			}
 			synctest.Wait()
+			if !strings.Contains(log.String(), "tenant=demo messages=1") {
+				t.Errorf("%s: got the log %q, want a warning about the message", name, &log)
+			}
 			if got := d.Stats(); got.Discarded != 1 || got.WaitingBytes != 0 {
 				t.Errorf("%s: got %+v, want one discarded message and no waiting bytes", name, got)
 			}
@@ -75,7 +81,7 @@ func TestQueue_OutageLimit(t *testing.T) {
 }
 
 func TestQueue_TenantShare(t *testing.T) {
-	d := &dialect{New(fixedBackend{err: errNoHook}, nil), Text}
+	d := &dialect{New(fixedBackend{err: errNoHook}, nil, slog.New(slog.DiscardHandler)), Text}
 	defer d.Close(t.Context())
 	d.memory.Capacity = 1 << 20
 	isPausedAfterOne := func(tenant string) bool {

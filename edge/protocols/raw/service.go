@@ -2,6 +2,7 @@ package raw
 
 import (
 	"context"
+	"log/slog"
 	"net/url"
 	"slices"
 	"strings"
@@ -57,12 +58,14 @@ type Service struct {
 	// Immutable after Attach.
 	backend Backend
 	logins  Logins
+	log     *slog.Logger
 	ctx     context.Context // canceled by Close, with mu held
 	cancel  context.CancelFunc
 
 	paths                       atomic.Pointer[[]Path]
 	waiting, paused, ended      atomic.Int64 // messages, full queues, and queues without a socket
 	handled, retries, discarded atomic.Uint64
+	warnedAt                    atomic.Int64 // Unix time in seconds
 
 	mu      sync.Mutex
 	memory  fair.Counter[string] // guarded by mu; by tenant
@@ -72,8 +75,8 @@ type Service struct {
 var _ protocols.RawPaths = (*Service)(nil)
 
 // New returns a Service. Attach must be called before the first client connects.
-func New(b Backend, paths []Path) *Service {
-	s := &Service{backend: b, memory: fair.Counter[string]{Capacity: totalBytes}}
+func New(b Backend, paths []Path, log *slog.Logger) *Service {
+	s := &Service{backend: b, log: log, memory: fair.Counter[string]{Capacity: totalBytes}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.SetPaths(paths)
 	return s
@@ -132,6 +135,14 @@ func (s *Service) Close(ctx context.Context) error {
 	s.mu.Unlock()
 	s.running.Wait()
 	return nil
+}
+
+// countDiscarded counts messages that the backend will never receive, and warns at most once a minute.
+func (s *Service) countDiscarded(tenant string, n int) {
+	s.discarded.Add(uint64(n))
+	if last, now := s.warnedAt.Load(), time.Now().Unix(); n > 0 && now-last >= 60 && s.warnedAt.CompareAndSwap(last, now) {
+		s.log.Warn("discarding messages of a closed raw connection that the backend has not accepted", "tenant", tenant, "messages", n)
+	}
 }
 
 // spawn runs f on a new goroutine, unless the service has been closed.
