@@ -307,6 +307,7 @@ func (c *Conn) step(e session.Event) {
 	scratch := effectPool.Get().(*effects)
 	before := c.session.State()
 	c.useSettings()
+	c.session.SetRestricted(c.isRestricted())
 	scratch.list = c.session.Step(e, scratch.list[:0])
 	c.recordStateChange(before)
 	flush := false

@@ -28,7 +28,7 @@ func TestHandoverFields(t *testing.T) {
 			rebuilt: "invoker system shard transport counted slot held nextOfUser prevOfUser slots",
 			dropped: "mailbox frames stopped failed dirty"},
 		sessionType: {
-			carried: "phase closeCause strikes moving invited superseded byLogin warnedAt setup stateTime user claims subs transient messages bytes",
+			carried: "phase closeCause strikes moving flags superseded byLogin warnedAt setup stateTime user claims subs transient messages bytes",
 			rebuilt: "config refreshing attempts inFlight presenceInFlight group"},
 		fieldType(sessionType, "subs"):   {carried: "channel id joined present watch byServer byToken", rebuilt: "attempt"},
 		fieldType(sessionType, "claims"): {carried: "subscribe publish public path permits"},

@@ -11,6 +11,22 @@ func (c *Conn) proxy() ports.Proxy {
 	return p
 }
 
+// findProxy returns the first dialect that is a ports.Proxy, or nil.
+func findProxy(all []ports.Dialect) ports.Proxy {
+	for _, d := range all {
+		if p, ok := d.(ports.Proxy); ok {
+			return p
+		}
+	}
+	return nil
+}
+
+// isRestricted reports whether ports.Proxy.Withhold applies to the connection.
+func (c *Conn) isRestricted() bool {
+	p := c.system.proxy
+	return p != nil && p.Restricts(c.tenant) && c.proxy() == nil
+}
+
 // peer implements ports.Peer.
 func (c *Conn) peer(call func(ports.Translator, *ports.Translation)) {
 	if c.wire.Protocol.IsDialect() {

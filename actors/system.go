@@ -108,6 +108,7 @@ type System struct {
 	resumer        ports.Resumer
 	encoder        ports.Encoder
 	dialects       *dialects
+	proxy          ports.Proxy  // nil if no dialect is one
 	framer         ports.Framer // nil if there are no dialects
 	recorder       ports.Recorder
 	clock          ports.Clock
@@ -193,10 +194,14 @@ func NewSystem(config Config, deps Deps) (*System, error) {
 	if err != nil {
 		return nil, err
 	}
+	proxy := findProxy(deps.Dialects)
+	if proxy != nil {
+		config.Withhold = proxy.Withhold
+	}
 	settings := newSettings(config)
 	encoder := ruleEncoder{deps.Encoder, settings, &dialects, deps.Framer}
 	s := &System{
-		config: settings, broker: deps.Broker, authenticator: deps.Authenticator, resumer: deps.Resumer,
+		config: settings, proxy: proxy, broker: deps.Broker, authenticator: deps.Authenticator, resumer: deps.Resumer,
 		encoder: encoder, dialects: encoder.dialects, framer: deps.Framer, recorder: deps.Recorder, clock: deps.Clock, log: deps.Logger,
 		start: deps.Clock.Now(), random: deps.Random, jitter: deps.Jitter,
 		hot: &recent.Cache{Limit: config.HotTotalBytes}, directory: newDirectory(), fence: deps.Fence, isHome: deps.IsHome, rejectsResume: deps.RejectsResume, presence: deps.Presence,

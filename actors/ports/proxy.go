@@ -18,6 +18,10 @@ type Proxy interface {
 	Renew(p Peer, l LoginRequest, session string, done func(Identity, error))
 	// Decide is offered every request for the Decider, from the clients of all protocols.
 	Decide(p Peer, q DecisionRequest, done func(session.Decided)) bool
+	// Restricts reports whether Withhold applies to a tenant.
+	Restricts(tenant string) bool
+	// Withhold returns what the clients of other protocols may not read.
+	Withhold(channel string, hasUser bool) session.Withheld
 	// Call is offered every RPC of the dialect's clients before the Router.
 	Call(p Peer, c Call) bool
 	// ExplainClose supplies the code and the reason for a disconnect that the backend is about to request.

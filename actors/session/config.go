@@ -64,6 +64,8 @@ type Config struct {
 	// IsFiltered reports whether a filter examines a channel's subscribe commands, or else its
 	// publish and update commands. It may be nil.
 	IsFiltered func(subscribe bool, channel string) bool
+	// Withhold limits what restricted sessions may read; see Session.SetRestricted.
+	Withhold func(channel string, hasUser bool) Withheld
 	// Tenant identifies settings whose rules are specific to one tenant. It is empty in the
 	// settings that the other tenants share. See Session.UseSettings.
 	Tenant string

@@ -100,6 +100,9 @@ func (s *Session) applyDecision(q pendingDecision, out []Effect) []Effect {
 		return append(out, errorReplyFor(q.id, q.decision.Err))
 	}
 	if q.subscribe == nil {
+		if rule, known := s.config.rule(q.channel); q.decision.SkipsHistory && known && rule.IsHistory() && q.publish.Destination == channelrule.ToChannel {
+			return append(out, errorReply(q.id, 403, `the backend has set "skip_history", which is not supported on a channel with history`, false))
+		}
 		if data := q.decision.Data; data != nil {
 			q.publish.setData(data)
 		}

@@ -60,6 +60,8 @@ type (
 		ByToken bool
 		// Permit is the content of that token if a dialect has verified it, and nil otherwise.
 		Permit *Permit
+		// SkipsHistory is true if the publication must not be stored.
+		SkipsHistory bool
 		// Tags, if not nil, replaces the tags of the client's publication.
 		Tags map[string]string
 	}

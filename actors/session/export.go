@@ -49,7 +49,7 @@ func (s *Session) Export(outstanding []Effect) *carriedv1.Session {
 		state.Phase, state.CloseCause, outstanding = carriedv1.Session_PHASE_CLOSING, uint32(s.closeCause), nil
 	}
 	state.User, state.Subscribe, state.Publish, state.PublicClaims = s.user, s.subscribeGrants(), s.publishGrants(), s.publicClaims()
-	state.ByLogin, state.Moving, state.Invited, state.Superseded = s.byLogin, s.moving, s.invited, s.superseded
+	state.ByLogin, state.Moving, state.Invited, state.Superseded = s.byLogin, s.moving, s.WasInvited(), s.superseded
 	for i := range s.subs {
 		if sub := s.exportSubscription(&s.subs[i], outstanding); sub != nil {
 			state.Subscriptions = append(state.Subscriptions, sub)

@@ -153,6 +153,8 @@ func (s *Session) handleHistory(id uint32, q *clientv1.GetHistory, out []Effect)
 		return append(out, s.rejectUnknownChannel(id, channel))
 	case rule.IsState():
 		return append(out, rejectOnState(id, `"history"`, "subscribe to receive its keys"))
+	case s.withheld(rule, channel).History:
+		return append(out, rejectWithheld(id, "history"))
 	case !s.mayRead(rule, channel):
 		return append(out, s.rejectRead(id, "reading the history of", rule, channel))
 	case s.isBusy():

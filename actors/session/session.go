@@ -20,6 +20,20 @@ const (
 	phaseEnded
 )
 
+// flags packs Boolean fields into one byte, which keeps a connection within its size class.
+type flags uint8
+
+const (
+	flagInvited    flags = 1 << iota // the client was invited to move to another node but may stay
+	flagRestricted                   // see SetRestricted
+)
+
+func (f *flags) set(flag flags, on bool) {
+	if *f &^= flag; on {
+		*f |= flag
+	}
+}
+
 // Session is the protocol state machine for one connection. It is not safe for concurrent
 // use. Only the connection's actor calls it.
 type Session struct {
@@ -33,8 +47,8 @@ type Session struct {
 	inFlight         uint16     // number of outstanding RPC and history requests
 	presenceInFlight uint16     // number of outstanding presence requests
 
-	moving     bool      // the client must move to another node
-	invited    bool      // the client was invited to move to another node but may stay
+	moving     bool // the client must move to another node
+	flags      flags
 	superseded bool      // the client has moved to a newer connection, so this one only completes work in progress
 	byLogin    bool      // the connect hook approved this connection
 	warnedAt   uint16    // when the client got its first 429 error since it last paused, in truncated Unix seconds; 0 if never
@@ -251,7 +265,7 @@ func (s *Session) forwardMove(e Move, out []Effect) []Effect {
 	}
 	out = append(out, Reply{&clientv1.ServerMessage{Body: &clientv1.ServerMessage_Move{Move: e.Move}}})
 	if e.Stay {
-		s.invited = true
+		s.flags.set(flagInvited, true)
 		return out
 	}
 	s.moving = true
@@ -267,7 +281,7 @@ const InviteGracePeriod = 10 * time.Second
 // connection keeps delivering publications until the client closes it or its deadline
 // passes. If the client is not moving, the old connection is closed.
 func (s *Session) handleFenced(out []Effect) []Effect {
-	if s.invited && !s.moving {
+	if s.WasInvited() && !s.moving {
 		s.moving = true
 		out = append(out, AwaitMove{Within: InviteGracePeriod})
 	}

@@ -64,6 +64,7 @@ func (s *Session) subscribe(id uint32, m *clientv1.Subscribe, out []Effect) []Ef
 	if rule.IsState() && selection != (Selection{}) {
 		return append(out, rejectOnState(id, `"filter" and "recover"`, "every subscriber receives all keys"))
 	}
+	s.restrictSubscribe(m, &selection, rule)
 	mustVerify := s.config.isDialect && m.GetToken() != ""
 	if i := s.findSubscription(channel); i >= 0 && s.subs[i].byServer {
 		if mustVerify && s.findPendingSubscribe(channel) < 0 {
@@ -271,6 +272,8 @@ func (s *Session) handlePresence(id uint32, m *clientv1.GetPresence, out []Effec
 		return append(out, s.rejectUnknownChannel(id, channel))
 	case !rule.Presence:
 		return append(out, errorReply(id, 403, "presence is not enabled for this channel", false))
+	case s.withheld(rule, channel).Presence:
+		return append(out, rejectWithheld(id, "presence"))
 	case !s.mayRead(rule, channel):
 		return append(out, s.rejectRead(id, "reading the presence of", rule, channel))
 	case int(s.presenceInFlight) >= max(s.config.MaxRPCInFlight, s.config.MaxChannels): // a reconnecting client requests presence for all its channels in one burst

@@ -119,4 +119,4 @@ func rejectOnState(id uint32, what, advice string) Reply {
 
 // WasInvited reports whether the client was invited to move to another node. If such a client
 // closes its connection, it may already have opened the next one.
-func (s *Session) WasInvited() bool { return s.invited }
+func (s *Session) WasInvited() bool { return s.flags&flagInvited != 0 }

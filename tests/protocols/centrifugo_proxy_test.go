@@ -195,6 +195,7 @@ func (p cfProxied) testRefusals(t *testing.T) {
 func (p cfProxied) testNonsense(t *testing.T) {
 	outcomes := map[string]string{}
 	for _, response := range []string{"null", "302", `{"detail":"hush"}`, `{"error":{"code":103},"error":null,"result":{}}`,
+		`{"result":{"override":{"presence":{"value":false}}}}`, `{"result":{"subs":{"chat:a":{"override":{"join_leave":{}}}}}}`,
 		`{"disconnect":{"code":1005}}`, `{"result":{"server_tags_filter":{"key":"a"}}}`} {
 		outcomes[response] = cfInternalError
 	}
@@ -206,6 +207,10 @@ func (p cfProxied) testRefresh(t *testing.T) {
 	p.answer(t, `/refresh [Cookie: sid=hush] {"client":"…","encoding":"json","meta":{"m":"hush"},`+cfRequestEnd,
 		fmt.Sprintf(`{"result":{"expire_at":%d,"meta":{"m":2}}}`, cfIn(7*time.Second)))
 	p.answer(t, `/refresh …"meta":{"m":2}…`, `{"result":{"expired":true}}`)
+	s.want("close 3005 connection expired")
+
+	s = p.logIn(t, cfIn(3*time.Second))
+	p.answer(t, "/refresh …", `{"result":{}}`)
 	s.want("close 3005 connection expired")
 }
 
@@ -249,7 +254,7 @@ func (p cfProxied) testUpgrade(t *testing.T, node *harness.Process) {
 	}
 	s := p.logIn(t, cfIn(20*time.Second))
 	harness.MustRun(t, "node", "upgrade", "--admin=http://"+node.Admin)
-	p.answer(t, `/refresh [Cookie: sid=hush] …"meta":{"m":"hush"}…`, `{"result":{}}`)
+	p.answer(t, `/refresh [Cookie: sid=hush] …"meta":{"m":"hush"}…`, fmt.Sprintf(`{"result":{"expire_at":%d}}`, cfIn(time.Hour)))
 	p.wantRPC(t, s)
 }
 

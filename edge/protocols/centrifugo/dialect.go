@@ -85,16 +85,22 @@ func (d *Dialect) Verify(c ports.Credential, done func(ports.Identity, error)) {
 		if err == nil && id.User == "" && d.policy().RequiresUser {
 			err = errNeedsUser
 		}
+		if err == nil {
+			err = d.checkTokenOptions(c.Token)
+		}
 		if auth.ReasonOf(err) == auth.ReasonExpired {
 			err = status.Permanent(statusTokenExpired, err.Error())
 		}
-		done(d.withPersonalChannel(id), err)
+		done(d.completeChannels(id), err)
 	})
 }
 
 // VerifySubscription implements ports.Dialect.
 func (d *Dialect) VerifySubscription(c ports.Credential, done func(session.Permit, error)) {
 	d.verifier.VerifyCentrifugoSubscription(c.Tenant, c.User, c.Channel, c.Token, func(s auth.CentrifugoSubscription, err error) {
+		if err == nil {
+			err = d.checkTokenOptions(c.Token)
+		}
 		done(session.Permit{Data: s.Info}, err)
 	})
 }

@@ -1,12 +1,16 @@
 package centrifugo
 
 import (
+	"encoding/json"
 	"slices"
 
 	"github.com/centrifugal/protocol"
 
+	"hawser/actors/session"
+	"hawser/edge/protocols/centrifugo/centrifugoproxy"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
+	"hawser/proto/support/status"
 )
 
 // checkNamespace returns an error if the namespace forbids a command, whatever the channel's rule allows.
@@ -52,4 +56,42 @@ func (t *translator) restrictSubscription(m *clientv1.Subscribe) {
 	}
 	m.Presence = m.Presence && s.policy.MayRead("presence", m.Channel, t.hasUser) ||
 		slices.ContainsFunc(s.joinLeave, func(pattern string) bool { return names.Match(pattern, m.Channel) })
+}
+
+// Restricts implements ports.Proxy.
+func (d *Dialect) Restricts(tenant string) bool {
+	s := d.settings.Load()
+	return len(s.policy.Namespaces) > 0 && s.tenant == tenant
+}
+
+// Withhold implements ports.Proxy.
+func (d *Dialect) Withhold(channel string, hasUser bool) session.Withheld {
+	p := d.policy()
+	if p.CheckName(channel) != nil {
+		return session.Withheld{History: true, Recovery: true, Presence: true}
+	}
+	return session.Withheld{
+		History:  !p.MayRead("history", channel, hasUser),
+		Recovery: !p.MayRecover(channel, hasUser),
+		Presence: !p.MayRead("presence", channel, hasUser),
+	}
+}
+
+// checkTokenOptions rejects a token whose subscriptions have restrictions that cannot be enforced.
+// Without namespaces, a token's options are ignored.
+func (d *Dialect) checkTokenOptions(token string) error {
+	if len(d.policy().Namespaces) == 0 {
+		return nil
+	}
+	claims := d.peekClaims(token)
+	var r centrifugoproxy.Result
+	for name, into := range map[string]any{"override": &r.Override, "server_tags_filter": &r.Filter, "subs": &r.Subs} {
+		if claims[name] != nil && json.Unmarshal(claims[name], into) != nil {
+			return status.Permanent(status.Forbidden, `the token's "`+name+`" claim is invalid`)
+		}
+	}
+	if err := r.CheckEnforceable(); err != nil {
+		return status.Permanent(status.Forbidden, err.Error())
+	}
+	return nil
 }

@@ -62,7 +62,7 @@ func (d *Dialect) Decide(p ports.Peer, q ports.DecisionRequest, done func(sessio
 			case q.Subscribe:
 				done(d.applySubscription(p, q, result))
 			default:
-				done(session.Decided{Data: result.Data(), Tags: result.Tags})
+				done(session.Decided{Data: result.Data(), Tags: result.Tags, SkipsHistory: result.SkipHistory})
 			}
 		})
 	}
@@ -108,6 +108,11 @@ func (d *Dialect) Call(p ports.Peer, c ports.Call) bool {
 	return true
 }
 
+// outageError marks a request on which the backend has not decided.
+type outageError struct{ error }
+
+func (e outageError) Unwrap() error { return e.error }
+
 // ask sends a request for the call with the given id. The result is nil after an error, and also if
 // the backend has approved without a result.
 func (d *Dialect) ask(p ports.Peer, proxy *centrifugoproxy.Proxy, id uint32, r centrifugoproxy.Request, done func(*centrifugoproxy.Result, error)) {
@@ -127,12 +132,12 @@ func (d *Dialect) ask(p ports.Peer, proxy *centrifugoproxy.Proxy, id uint32, r c
 	proxy.Send(r, func(response *centrifugoproxy.Response, err error) {
 		switch {
 		case err != nil:
-			done(nil, err)
+			done(nil, outageError{err})
 		case response.IsRefusal():
 			done(nil, refuse(p, id, response))
 		default:
-			if r := response.Result; r != nil && (r.SkipHistory || len(r.Override) > 0) {
-				d.settings.Load().log.Warn(`a Centrifugo proxy has set "skip_history" or "override", which has no effect; the channel's rule applies`, "proxy", proxy.Kind)
+			if r := response.Result; r != nil && len(r.Override) > 0 {
+				d.settings.Load().log.Warn(`a Centrifugo proxy has set "override", which has no effect; the channel's rule applies`, "proxy", proxy.Kind)
 			}
 			done(response.Result, nil)
 		}

@@ -3,6 +3,7 @@ package centrifugo
 import (
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"maps"
 	"net/http"
 	"slices"
@@ -55,11 +56,13 @@ func (d *Dialect) Connect(p ports.Peer, l ports.LoginRequest, session string, do
 		if err != nil {
 			err = refuse(p, connectID, &centrifugoproxy.Response{Error: &centrifugoproxy.Error{Code: errorExpired, Message: "expired"}})
 		}
-		done(d.withPersonalChannel(id), err)
+		done(d.completeChannels(id), err)
 	})
 }
 
-func (d *Dialect) withPersonalChannel(id ports.Identity) ports.Identity {
+// completeChannels adds the personal channel, and leaves out the channels of unknown namespaces.
+func (d *Dialect) completeChannels(id ports.Identity) ports.Identity {
+	id.Channels = slices.DeleteFunc(slices.Clone(id.Channels), d.policy().IsUnknown)
 	prefix := d.policy().PersonalPrefix
 	if prefix != "" && id.User != "" && names.CheckChannel(prefix+id.User) == nil && !slices.Contains(id.Channels, prefix+id.User) {
 		id.Channels = append(slices.Clip(id.Channels), prefix+id.User)
@@ -71,12 +74,41 @@ func (d *Dialect) withPersonalChannel(id ports.Identity) ports.Identity {
 func (d *Dialect) Renew(p ports.Peer, l ports.LoginRequest, session string, done func(ports.Identity, error)) {
 	r := centrifugoproxy.Request{Client: session, User: l.Identity.User, Tenant: l.Tenant}
 	d.ask(p, d.policy().Find(centrifugoproxy.Refresh, ""), 0, r, func(result *centrifugoproxy.Result, err error) {
-		if err != nil || result == nil || result.Expired {
+		if until := graceAfter(p, err); !until.IsZero() {
+			l.Identity.Expires = until
+			done(l.Identity, nil)
+			return
+		}
+		if err != nil || result == nil || result.Expired || result.ExpireAt == 0 {
 			done(ports.Identity{}, errLoginExpired)
 			return
 		}
 		done(d.applyLogin(p, l.Identity, result))
 	})
+}
+
+// A login outlasts about a minute of failed refresh requests. Otherwise, a restart of the backend
+// would disconnect clients just when they cannot log in again.
+const (
+	refreshGrace       = 20 * time.Second // the request is repeated after three quarters of this time
+	maxFailedRefreshes = 4
+)
+
+// graceAfter records the outcome of a refresh request. It returns the login's new expiry time if
+// the request should be repeated, and the zero time otherwise.
+func graceAfter(p ports.Peer, err error) (until time.Time) {
+	visit(p, func(t *translator, out *ports.Translation) {
+		switch {
+		case !errors.As(err, new(outageError)):
+			if t.subs != nil {
+				t.subs.failedRefreshes = 0
+			}
+		case t.ensureSubscriptions().failedRefreshes < maxFailedRefreshes:
+			t.subs.failedRefreshes++
+			until = out.Now.Add(refreshGrace)
+		}
+	})
+	return until
 }
 
 // applyLogin applies the result of the connect proxy or the refresh proxy.

@@ -29,6 +29,8 @@ type subscriptions struct {
 	list   []subscription
 	listed string // a digest of the channels in the connection token, or ""; see auth.Verifier.PeekCentrifugoChannels
 	caller *centrifugoproxy.Caller
+
+	failedRefreshes uint8 // consecutive failures of the refresh proxy
 }
 
 func (t *translator) ensureSubscriptions() *subscriptions {
@@ -97,7 +99,7 @@ func (t *translator) removeSubscriptions(remove func(subscription) bool) {
 	if t.subs == nil {
 		return
 	}
-	if t.subs.list = slices.DeleteFunc(t.subs.list, remove); len(t.subs.list) == 0 && t.subs.listed == "" && t.subs.caller == nil {
+	if t.subs.list = slices.DeleteFunc(t.subs.list, remove); len(t.subs.list) == 0 && t.subs.listed == "" && t.subs.caller == nil && t.subs.failedRefreshes == 0 {
 		t.subs = nil
 	}
 }

@@ -75,6 +75,9 @@ func (p *Policy) CheckName(channel string) *Error {
 	return nil
 }
 
+// IsUnknown reports whether the channel's namespace does not exist.
+func (p *Policy) IsUnknown(channel string) bool { return p.CheckName(channel) == errUnknownChannel }
+
 // Verdict is the result of Policy.Decide. The zero value permits the command.
 type Verdict struct {
 	Refusal *Error

@@ -63,13 +63,18 @@ type Result struct {
 
 // Options holds the fields that both a connection and a subscription have.
 type Options struct {
-	ExpireAt int64           `json:"expire_at"` // Unix seconds
-	RawInfo  json.RawMessage `json:"info"`
-	B64Info  []byte          `json:"b64info"`
-	RawData  json.RawMessage `json:"data"`
-	B64Data  []byte          `json:"b64data"`
-	Override map[string]any  `json:"override"`
-	Filter   map[string]any  `json:"server_tags_filter"`
+	ExpireAt int64              `json:"expire_at"` // Unix seconds
+	RawInfo  json.RawMessage    `json:"info"`
+	B64Info  []byte             `json:"b64info"`
+	RawData  json.RawMessage    `json:"data"`
+	B64Data  []byte             `json:"b64data"`
+	Override map[string]*Switch `json:"override"`
+	Filter   map[string]any     `json:"server_tags_filter"`
+}
+
+// Switch turns an option of a namespace on or off for one subscription.
+type Switch struct {
+	Value bool `json:"value"`
 }
 
 // Info returns the info in either encoding, or nil.
@@ -120,16 +125,29 @@ func (p *Proxy) read(status int, body []byte) (r Response, err error) {
 	return r, nil
 }
 
+// CheckEnforceable returns an error if ignoring an option would reveal publications or members.
+func (r *Result) CheckEnforceable() error {
+	for _, o := range append(slices.Collect(maps.Values(r.Subs)), r.Options) {
+		if len(o.Filter) > 0 {
+			return errors.New(`"server_tags_filter" is not supported`)
+		}
+		for _, name := range []string{"presence", "join_leave", "force_push_join_leave", "force_recovery"} {
+			if s := o.Override[name]; s != nil && !s.Value {
+				return fmt.Errorf(`an "override" that turns off %q is not supported`, name)
+			}
+		}
+	}
+	return nil
+}
+
 // check validates r and completes r.Channels.
 func (r *Result) check() error {
-	isFiltered := len(r.Filter) > 0
-	for channel, options := range r.Subs {
-		r.Channels, isFiltered = append(r.Channels, channel), isFiltered || len(options.Filter) > 0
+	if err := r.CheckEnforceable(); err != nil {
+		return err
 	}
+	r.Channels = slices.AppendSeq(r.Channels, maps.Keys(r.Subs))
 	slices.Sort(r.Channels)
 	switch r.Channels = slices.Compact(r.Channels); {
-	case isFiltered: // ignoring the filter would reveal publications
-		return errors.New(`"server_tags_filter" is not supported`)
 	case r.User != "" && names.CheckUser(r.User) != nil:
 		return fmt.Errorf(`"user" must have at most %d bytes and no control characters`, names.MaxUserBytes)
 	case len(r.Meta) > maxMetaBytes:
