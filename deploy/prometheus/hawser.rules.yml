@@ -367,6 +367,14 @@ groups:
         annotations:
           summary: "{{ $value }} rows of the PostgreSQL outbox have been set aside"
           runbook: RUNBOOK.md#the-postgresql-outbox-lags-or-fails
+      - alert: HawserOutboxRowsUnverified
+        expr: >-
+          increase(hawser_app_outbox_unverified_total[1h]) > 0
+          or (hawser_app_outbox_unverified_total > 0 unless hawser_app_outbox_unverified_total offset 1h)
+        labels: {severity: ticket}
+        annotations:
+          summary: "Rows of the PostgreSQL outbox may have run twice"
+          runbook: RUNBOOK.md#the-postgresql-outbox-lags-or-fails
       - alert: HawserWebhookDown
         expr: >-
           hawser_webhook_receivers_down > 0

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
@@ -24,6 +25,10 @@ func (h *History) Checkpoint(ctx context.Context, s *Stream, subject string, sin
 		return nil, err
 	}
 	c := &clusterv1.Checkpoint{Position: &clientv1.Position{Incarnation: end.Epoch, Seq: end.Seq}, Retained: uint32(s.Class().HistoryMessages)}
+	c.ReachMs = streams.DuplicateWindow.Milliseconds()
+	if age := s.Class().MaxAge(); age > 0 {
+		c.ReachMs = min(c.ReachMs, age.Milliseconds())
+	}
 	if since == nil || end.Seq == 0 {
 		return c, nil
 	}
@@ -31,6 +36,8 @@ func (h *History) Checkpoint(ctx context.Context, s *Stream, subject string, sin
 	if since.Incarnation == end.Epoch && since.Seq <= end.Seq {
 		c.Position.Seq = since.Seq
 	}
+	var count int
+	var oldest time.Duration
 	for c.Position.Seq < end.Seq {
 		page, err := awaitRead(ctx, h, func(done func([]streams.Message, *status.Error)) {
 			q := streams.Query{Seq: c.Position.Seq + 1, NextFor: subject, Batch: streams.PageMessages, MaxBytes: streams.PageBytes}
@@ -44,8 +51,15 @@ func (h *History) Checkpoint(ctx context.Context, s *Stream, subject string, sin
 		if len(page) == 0 { // this replica lags behind the one that reported the end
 			break
 		}
-		c.Position.Seq = page[len(page)-1].Seq
+		if stored, err := time.Parse(time.RFC3339Nano, page[0].Time); err == nil {
+			oldest = max(oldest, time.Since(stored))
+		}
+		c.Position.Seq, count = page[len(page)-1].Seq, count+len(page)
 	}
+	if count >= int(c.Retained) { // a restart makes NATS forget the IDs of displaced messages
+		c.ReachMs = 0
+	}
+	c.ReachMs = max(c.ReachMs, oldest.Milliseconds())
 	return c, nil
 }
 

@@ -29,6 +29,7 @@ type batch struct {
 	rows []row
 
 	done, refused int             // the number of rows that have run, and how many of them are set aside
+	conflicts     int             // how often another publisher got in first
 	failure       *clientv1.Error // why the next row must be retried
 }
 
@@ -53,6 +54,9 @@ func (b *batch) run(ctx context.Context) {
 		}
 		r.params, r.refusal = nil, failure
 		b.done++
+		if b.unknownID == r.id {
+			b.unknownID = 0
+		}
 		if failure != nil {
 			b.refused++
 			b.term.deps.Log.Warn("outbox row set aside in hawser.outbox_failed", "id", r.id, "tenant", b.tenant, "err", failure.Message)

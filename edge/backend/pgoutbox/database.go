@@ -30,6 +30,8 @@ var errLeaseLost = errors.New("another node has taken over the outbox, or the da
 type database struct {
 	conn  *pgx.Conn
 	token string // the lease's token, which changes with every write of this node
+	// formerEnd is the Unix time at which the lease that acquire has replaced would expire, or nil if it left no row in doubt.
+	formerEnd *float64
 }
 
 func parseURL(url string) (*pgx.ConnConfig, error) {
@@ -144,6 +146,7 @@ func (d *database) acquire(ctx context.Context, cluster, node, process string, w
 	d.token = rand.Text()
 	var owner string
 	err = d.transact(ctx, func(b *pgx.Batch) {
+		b.Queue("SELECT date_part('epoch', max(expires_at)) FROM hawser.outbox_lease WHERE token <> ''").QueryRow(func(r pgx.Row) error { return r.Scan(&d.formerEnd) })
 		b.Queue(acquireSQL, cluster, node, process, d.token, leaseTime.Seconds(), wanted)
 		b.Queue("SELECT coalesce(min(cluster), $1), count(*) FILTER (WHERE token = $2) > 0 FROM hawser.outbox_lease", cluster, d.token).
 			QueryRow(func(r pgx.Row) error { return r.Scan(&owner, &held) })

@@ -32,11 +32,12 @@ type lane struct {
 	isRunning bool
 	backoff   time.Duration // 0 unless the last batch has failed
 	readyAt   time.Time
-	stall     string // why the last batch has failed
+	stall     string // why the last batch has failed or was slow
 
 	// Owned by the running batch.
-	channel  knownEnd
-	failedID int64 // the highest ID of a row that has failed temporarily, and may have taken effect
+	channel   knownEnd
+	failedID  int64 // the highest ID of a row that has failed temporarily, and may have taken effect
+	unknownID int64 // the waiting row that was sent without a clear result, or 0
 }
 
 // knownEnd is what a lane knows about its channel.
@@ -46,7 +47,9 @@ type knownEnd struct {
 	retained  int
 	progress  map[string]uint32 // from the stamps that have been read
 	isScanned bool              // progress covers all retained publications
-	trustedAt time.Time         // when the lease was last known to cover the position
+	scannedAt time.Time
+	reach     time.Time // the scan would have found a row that ran after this time
+	trustedAt time.Time // when the lease was last known to cover the position
 }
 
 // rowLimit returns the maximum size of a batch. History must retain the stamps of all unsettled rows.
@@ -79,17 +82,22 @@ func older(a, b head) head {
 func (t *term) schedule(found map[string][]head, now time.Time) (batches []*batch, isComplete bool) {
 	var oldest head
 	isComplete = true
+	room := t.fetchBytes
 	for tenant, heads := range found { // the random order is fair to the tenants
 		c, isFull := t.cursors[tenant], false
 		isFirst := c.after == ""
 		for _, h := range heads {
 			c.oldest = older(c.oldest, h)
 			if l := t.lanes[h.laneID]; l == nil || !l.isRunning && !now.Before(l.readyAt) {
+				if room <= 0 {
+					isFull, isComplete = true, false
+					break
+				}
 				b := t.reserve(h)
 				if isFull = b == nil; isFull {
 					break
 				}
-				batches = append(batches, b)
+				batches, room = append(batches, b), room-b.cost
 			}
 			c.after = h.name
 		}
@@ -106,6 +114,7 @@ func (t *term) schedule(found map[string][]head, now time.Time) (batches []*batc
 	for _, c := range t.cursors { // includes the tenants that rest
 		oldest = older(oldest, older(c.oldest, c.previous))
 	}
+	t.hasCaughtUp = t.hasCaughtUp || len(t.cursors) == 0 && oldest.age < now.Sub(t.beganAt)
 	t.status.update(func(s *status) {
 		s.Lag, s.oldest, s.stall = oldest.age, oldest.laneID, ""
 		if l := t.lanes[oldest.laneID]; l != nil {
@@ -136,13 +145,16 @@ func (t *term) reserve(h head) *batch {
 func (t *term) collect(b *batch) {
 	t.memory.Add(-b.cost, b.tenant)
 	t.unsettled = append(t.unsettled, b.rows[:b.done]...)
-	if b.done > 0 {
+	if b.done > 0 || b.conflicts >= maxConflicts { // waiting longer does not help against other publishers
 		b.backoff = 0
 	}
 	if b.failure != nil {
 		b.backoff = min(max(2*b.backoff, minBackoff), maxBackoff)
 	}
 	b.isRunning, b.readyAt, b.stall = false, time.Now().Add(b.backoff), b.failure.GetMessage()
+	if b.failure == nil && 2*b.conflicts > b.done {
+		b.stall = contended
+	}
 	if c, ok := t.cursors[b.tenant]; ok && (b.failure.GetCode() == http.StatusForbidden || b.failure.GetCode() == http.StatusTooManyRequests) {
 		c.restUntil = time.Now().Add(restTime)
 		t.cursors[b.tenant] = c
@@ -153,6 +165,7 @@ func (t *term) collect(b *batch) {
 	}
 	t.status.update(func(s *status) {
 		s.Applied, s.SetAside = s.Applied+uint64(b.done-b.refused), s.SetAside+uint64(b.refused)
+		s.Conflicts += uint64(b.conflicts)
 		if b.failure != nil {
 			s.Retries++
 		}

@@ -2,7 +2,6 @@ package pgoutbox
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"strconv"
 	"strings"
@@ -42,6 +41,9 @@ type row struct {
 	params  []byte // nil if the row is too large or has run
 	suspect bool
 	refusal *clientv1.Error // why the row is set aside
+
+	isInherited bool      // a former term may have run the row without settling it
+	createdAt   time.Time // by this node's clock
 }
 
 // surveySQL jumps through the index from lane to lane, so the backlog of a stalled lane costs nothing.
@@ -89,7 +91,9 @@ func (d *database) hasRows(ctx context.Context) (found bool, err error) {
 }
 
 const fetchSQL = `SELECT b.i, o.id, o.writer::text, greatest(o.number, 0), left(o.method, 100), CASE WHEN o.bytes <= $5 THEN o.params::text END,
-		age(o.xmin) >= age($6::xid) OR o.created_at < now() - make_interval(secs => $7)
+		age(o.xmin) >= age($6::xid) OR o.created_at < now() - make_interval(secs => $7),
+		age(o.xmin) >= age($6::xid) AND coalesce(o.created_at < to_timestamp($8), false),
+		least(greatest(date_part('epoch', now()) - date_part('epoch', o.created_at), 0), 1e9)
 	FROM unnest($1::text[], $2::text[], $3::int[]) WITH ORDINALITY AS b(tenant, lane, count, i), LATERAL (
 		SELECT *, xmin, sum(bytes) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) AS total
 		FROM hawser.outbox WHERE tenant = b.tenant AND lane = b.lane ORDER BY id LIMIT b.count) o
@@ -99,20 +103,22 @@ const fetchSQL = `SELECT b.i, o.id, o.writer::text, greatest(o.number, 0), left(
 func (d *database) fetch(ctx context.Context, batches []*batch, firstTransaction string) error {
 	var tenants, lanes []string
 	var counts []int
+	began := time.Now()
 	for _, b := range batches {
 		tenants, lanes, counts = append(tenants, b.tenant), append(lanes, b.name), append(counts, b.rowLimit())
 	}
 	return d.read(ctx, func(rows pgx.Rows) error {
 		var i int
 		var r row
-		if err := rows.Scan(&i, &r.id, &r.writer, &r.number, &r.method, &r.params, &r.suspect); err != nil {
+		var age float64
+		if err := rows.Scan(&i, &r.id, &r.writer, &r.number, &r.method, &r.params, &r.suspect, &r.isInherited, &age); err != nil {
 			return err
 		}
 		b := batches[i-1]
-		r.lane = b.laneID
+		r.lane, r.createdAt = b.laneID, began.Add(-time.Duration(age*float64(time.Second)))
 		b.rows = append(b.rows, r)
 		return nil
-	}, fetchSQL, tenants, lanes, counts, batchBytes, api.MaxRequestBytes, firstTransaction, suspectAge.Seconds())
+	}, fetchSQL, tenants, lanes, counts, batchBytes, api.MaxRequestBytes, firstTransaction, suspectAge.Seconds(), d.formerEnd)
 }
 
 // settleSQL compares the stamp too, because another row may have the ID after a failover. The
@@ -126,8 +132,9 @@ const settleSQL = `WITH deleted AS (
 	INSERT INTO hawser.outbox_failed (id, method, params, created_at, code, reason)
 	SELECT id, method, params, created_at, (refusal ->> 0)::int, refusal ->> 1 FROM deleted WHERE refusal IS NOT NULL`
 
-// settle removes the rows that have run, and makes the lease expire after the given time.
-func (d *database) settle(ctx context.Context, finished []row, lease time.Duration) error {
+// settle removes the rows that have run, and makes the lease expire after the given time. An
+// empty token tells the next term that no remaining row has run.
+func (d *database) settle(ctx context.Context, finished []row, lease time.Duration, token string) error {
 	var tenants, lanes, writers []string
 	var ids, numbers []int64
 	refusals := map[string][2]any{}
@@ -140,7 +147,7 @@ func (d *database) settle(ctx context.Context, finished []row, lease time.Durati
 	}
 	reasons, _ := json.Marshal(refusals) // numbers and strings can always be encoded
 	last := d.token
-	d.token = rand.Text()
+	d.token = token
 	return d.transact(ctx, func(b *pgx.Batch) {
 		b.Queue(settleSQL, tenants, lanes, ids, writers, numbers, string(reasons))
 		b.Queue("UPDATE hawser.outbox_lease SET token = $2, expires_at = clock_timestamp() + make_interval(secs => $3) WHERE single AND token = $1",

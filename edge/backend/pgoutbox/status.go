@@ -30,6 +30,10 @@ type Stats struct {
 	Retries uint64 `metric:"hawser_app_outbox_retries_total"`
 	// Number of times that a tenant's rows were left in the PostgreSQL outbox because its share of memory was in use.
 	Deferred uint64 `metric:"hawser_app_outbox_deferred_total"`
+	// Number of times that a row of the PostgreSQL outbox was sent again because another publisher got in first.
+	Conflicts uint64 `metric:"hawser_app_outbox_conflicts_total"`
+	// Number of rows of the PostgreSQL outbox that ran although their channel could not rule out a repeat.
+	Unverified uint64 `metric:"hawser_app_outbox_unverified_total"`
 }
 
 // status is the part of a Worker that other goroutines read.
@@ -40,6 +44,8 @@ type status struct {
 	oldest       laneID // the lane that causes the lag
 	stall        string // the last failure of that lane, if any
 	failedReason string
+	doubt        string // the latest row that may have run twice
+	doubtAt      time.Time
 }
 
 func (s *status) update(change func(*status)) {
@@ -72,6 +78,9 @@ func (w *Worker) Problems() (all []string) {
 	}
 	if s.Failed > 0 {
 		all = append(all, shorten(fmt.Sprintf("the outbox has set rows aside (%d in hawser.outbox_failed); the latest reason is: %s", s.Failed, s.failedReason)))
+	}
+	if time.Since(s.doubtAt) < doubtTime {
+		all = append(all, shorten(fmt.Sprintf("the outbox may have run rows twice (%d since the node started); the latest is %s", s.Unverified, s.doubt)))
 	}
 	return all
 }

@@ -2,6 +2,7 @@ package pgoutbox
 
 import (
 	"context"
+	"crypto/rand"
 	"sync/atomic"
 	"time"
 
@@ -15,6 +16,9 @@ const (
 	renewInterval                 = time.Second
 	// stopTime is how long the end of a term waits for the commands in progress.
 	stopTime = 500 * time.Millisecond
+	// A read of rows must end well within the lease, even on a slow link. Its size starts at firstFetchBytes,
+	// and is adjusted so that it takes about fetchTime longer than a survey.
+	firstFetchBytes, fetchTime = 8 * batchBytes, time.Second
 )
 
 // term is a period in which this node holds the lease.
@@ -37,20 +41,25 @@ type term struct {
 	cursors          map[string]cursor    // by tenant
 	memory           fair.Counter[string] // by tenant
 	forgottenID      int64                // rows up to this ID are suspect, because a failing lane was forgotten
+	fetchBytes       int                  // the limit for the reserved memory of the batches that one query reads
+	beganAt          time.Time
+	hasCaughtUp      bool // no row from before beganAt is left
 	renewAt          time.Time
 	lastRows         time.Time
 }
 
 func newTerm(w *Worker, cfg Config, db *database) *term {
 	t := &term{
-		Worker:   w,
-		cfg:      cfg,
-		db:       db,
-		finished: make(chan *batch, memoryBytes/batchBytes),
-		wake:     make(chan struct{}, 1),
-		lanes:    map[laneID]*lane{},
-		cursors:  map[string]cursor{},
-		memory:   fair.Counter[string]{Capacity: memoryBytes},
+		Worker:     w,
+		cfg:        cfg,
+		db:         db,
+		fetchBytes: firstFetchBytes,
+		beganAt:    time.Now(),
+		finished:   make(chan *batch, memoryBytes/batchBytes),
+		wake:       make(chan struct{}, 1),
+		lanes:      map[laneID]*lane{},
+		cursors:    map[string]cursor{},
+		memory:     fair.Counter[string]{Capacity: memoryBytes},
 	}
 	t.nextCheck.Store(new(make(chan struct{})))
 	return t
@@ -79,7 +88,10 @@ func (t *term) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	return t.settle(queries, 0)
+	if t.leavesDoubt() {
+		return t.settle(queries, 0, rand.Text())
+	}
+	return t.settle(queries, 0, "")
 }
 
 // step settles the finished batches, starts new ones, and waits until there may be more to do.
@@ -92,6 +104,7 @@ func (t *term) step(ctx, commands context.Context) error {
 	}
 	if t.memory.Used() == 0 && time.Since(t.lastRows) > idleAfter {
 		if found, err := t.db.hasRows(ctx); !found || err != nil {
+			t.hasCaughtUp = true
 			ticks.Sleep(ctx, idlePoll)
 			return err
 		}
@@ -104,7 +117,7 @@ func (t *term) step(ctx, commands context.Context) error {
 	}
 	pause := time.Since(began) // surveys of stalled lanes take at most half of the connection's time
 	batches, isComplete := t.schedule(heads, began)
-	if err := t.start(ctx, commands, batches); err != nil {
+	if err := t.start(ctx, commands, batches, pause); err != nil {
 		return err
 	}
 	if len(heads) > 0 {
@@ -129,7 +142,7 @@ func (t *term) renew(ctx context.Context) error {
 	if !isDue && len(t.unsettled) == 0 {
 		return nil
 	}
-	if err := t.settle(ctx, leaseTime); err != nil || !isDue {
+	if err := t.settle(ctx, leaseTime, rand.Text()); err != nil || !isDue {
 		return err
 	}
 	count, reason, err := t.db.countFailed(ctx)
@@ -146,9 +159,9 @@ func (t *term) renew(ctx context.Context) error {
 	return nil
 }
 
-func (t *term) settle(ctx context.Context, lease time.Duration) error {
+func (t *term) settle(ctx context.Context, lease time.Duration, token string) error {
 	until := time.Now().Add(lease)
-	if err := t.db.settle(ctx, t.unsettled, lease); err != nil {
+	if err := t.db.settle(ctx, t.unsettled, lease, token); err != nil {
 		return err
 	}
 	t.unsettled = nil
@@ -157,11 +170,16 @@ func (t *term) settle(ctx context.Context, lease time.Duration) error {
 }
 
 // start reads the rows of the batches and runs them. Every batch is sent to t.finished, even after an error.
-func (t *term) start(ctx, commands context.Context, batches []*batch) error {
+func (t *term) start(ctx, commands context.Context, batches []*batch, surveyTime time.Duration) error {
 	if len(batches) == 0 {
 		return nil
 	}
+	began := time.Now()
 	err := t.db.fetch(ctx, batches, t.firstTransaction)
+	t.resizeFetch(batches, time.Since(began)-surveyTime)
+	if err == nil && time.Since(began) > renewInterval {
+		err = t.renew(ctx)
+	}
 	t.isEnding.Store(err != nil)
 	for _, b := range batches {
 		for i := range b.rows {
@@ -173,6 +191,18 @@ func (t *term) start(ctx, commands context.Context, batches []*batch) error {
 		}()
 	}
 	return err
+}
+
+// resizeFetch sets the size of the next read from the duration of the last one.
+func (t *term) resizeFetch(batches []*batch, took time.Duration) {
+	var cost float64
+	for _, b := range batches {
+		cost += float64(b.cost)
+	}
+	size := int(cost * float64(fetchTime) / float64(max(took, fetchTime/4)))
+	if took > fetchTime || size > t.fetchBytes {
+		t.fetchBytes = max(size, batchBytes)
+	}
 }
 
 // mayAct reports whether a command may start. It also reads the wall clock, because the monotonic clock

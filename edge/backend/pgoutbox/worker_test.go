@@ -89,6 +89,11 @@ func (w world) healthyFabric() faultyFabric {
 
 // startWorker returns when the worker has the lease. The worker calls beforeStep in its main loop.
 func (w world) startWorker(t *testing.T, f faultyFabric, beforeStep func()) (stop func()) {
+	_, stop = w.startWorkerAt(t, w.db.URL(), f, beforeStep)
+	return stop
+}
+
+func (w world) startWorkerAt(t *testing.T, url string, f faultyFabric, beforeStep func()) (_ *pgoutbox.Worker, stop func()) {
 	logger := slog.New(slog.DiscardHandler)
 	worker := pgoutbox.New(pgoutbox.Deps{
 		Execute:   api.New(api.Config{}, api.Deps{Recorder: metrics.New(prometheus.NewRegistry()), Logger: logger}, api.Access{Rules: rules}).Execute,
@@ -100,10 +105,10 @@ func (w world) startWorker(t *testing.T, f faultyFabric, beforeStep func()) (sto
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
-	running.Go(func() { worker.Run(ctx, pgoutbox.Config{URL: w.db.URL(), Tenants: []string{api.AnyTenant}}) })
+	running.Go(func() { worker.Run(ctx, pgoutbox.Config{URL: url, Tenants: []string{api.AnyTenant}}) })
 	t.Cleanup(running.Wait)
 	testkit.Eventually(t, "the worker is active", func() bool { return worker.Stats().Active })
-	return func() { cancel(); running.Wait() }
+	return worker, func() { cancel(); running.Wait() }
 }
 
 // addRows adds the numbers from 1 to n to a channel. Each row has its own writer.

@@ -20,20 +20,23 @@ const (
 	// trustTime is how long a lane follows other publishers without confirming the lease again, because a
 	// confirmation would give them time to publish once more. It reads all of their stamps meanwhile.
 	trustTime = time.Second
+
+	contended = "other publishers keep getting in first; publish through the outbox only, or give it its own channel"
 )
 
 var (
 	errEnding    = api.NewError(http.StatusServiceUnavailable, "this node's lease on the outbox has expired")
-	errContended = api.NewError(http.StatusServiceUnavailable, "other publishers leave no pause in which the outbox can write to the channel")
+	errContended = api.NewError(http.StatusServiceUnavailable, contended)
 	errWrongLane = api.NewError(http.StatusBadRequest, "the row's channel was changed after its insertion; insert a new row instead")
 )
 
 // write stores the effect of one row at most once. It lives as long as the row's command.
 type write struct {
 	*batch
-	ctx     context.Context
-	row     *row
-	wasSent bool
+	ctx          context.Context
+	row          *row
+	wasSent      bool
+	isUnverified bool // the row may have run before, and the channel cannot tell
 }
 
 var _ api.Writer = (*write)(nil)
@@ -45,10 +48,13 @@ func (w *write) Publish(tenant, key string, p *clientv1.Publication, done callba
 	writer := w.writerName()
 	stamp := writer + ":" + strconv.FormatUint(uint64(w.row.number), 10)
 	done(w.store(p.Channel, func(after *clientv1.Position, stored callback) {
-		if last, found := w.channel.progress[writer]; found && w.row.number <= last {
+		last, found := w.channel.progress[writer]
+		if found && w.row.number <= last {
 			stored(nil, nil)
 			return
 		}
+		// History loses its oldest publications first, so an earlier stamp of the writer proves that the row has not run.
+		w.isUnverified = after != nil && !found && w.mayHaveRun() && w.row.createdAt.Before(w.channel.reach)
 		w.term.deps.Channels.PublishAfter(tenant, key, stamp, after, p, stored)
 	}))
 }
@@ -60,6 +66,11 @@ func (w *write) Update(tenant string, u *clientv1.Update, _, _ string, _ bool, d
 		if u.RetrySince = after; after == nil { // the channel had another class
 			stored(nil, api.NewError(http.StatusPreconditionFailed, "the channel's rule has changed"))
 			return
+		}
+		if w.mayHaveRun() && !w.isUnverified {
+			// With this position, the channel refuses an unknown writer if it has ever forgotten one.
+			u.RetrySince = &clientv1.Position{Incarnation: after.Incarnation}
+			w.isUnverified = after.Seq == 0 && time.Since(w.row.createdAt) > suspectAge // the channel may have expired
 		}
 		w.term.deps.States.Update(tenant, u, "", "", false, stored)
 	}))
@@ -78,7 +89,7 @@ func (w *write) store(channel string, send func(after *clientv1.Position, stored
 	}
 	c := &w.channel
 	switch {
-	case w.row.suspect && !c.isScanned:
+	case w.row.suspect && !c.isScanned, w.row.id == w.unknownID && time.Since(w.row.createdAt) > rescanAge && time.Since(c.scannedAt) > rescanAge:
 		err = w.findEnd(new(clientv1.Position))
 		c.isScanned = err == nil
 	case !c.isKnown:
@@ -86,12 +97,21 @@ func (w *write) store(channel string, send func(after *clientv1.Position, stored
 	}
 	for conflicts := 0; err == nil; conflicts++ {
 		if conflicts == maxConflicts {
+			w.term.deps.Log.Warn("outbox row delayed", "tenant", w.tenant, "channel", w.name, "err", contended)
 			return nil, errContended
 		}
 		if at, err = w.sendOnce(send); statusOf(err).Code != http.StatusPreconditionFailed {
 			break
 		}
+		if c.retained > 0 {
+			w.conflicts++
+		} else {
+			w.isUnverified = w.mayHaveRun()
+		}
 		err = w.findEnd(c.position)
+	}
+	if err == nil && at != nil && w.isUnverified {
+		w.reportUnverified()
 	}
 	if e := statusOf(err); e.Code == http.StatusForbidden { // for example, the tenant is suspended in the channel's home region
 		return nil, api.NewError(http.StatusServiceUnavailable, e.Message)
@@ -116,8 +136,12 @@ func (w *write) sendOnce(send func(after *clientv1.Position, stored callback)) (
 		if at != nil && w.channel.retained > 0 {
 			w.channel.position = at
 		}
+		if code := statusOf(err).Code; err != nil && (code == 0 || code >= http.StatusInternalServerError) {
+			w.unknownID = w.row.id
+		}
 		return at, err
 	case <-w.ctx.Done():
+		w.unknownID = w.row.id
 		return nil, w.ctx.Err()
 	}
 }
@@ -130,11 +154,15 @@ func (w *write) findEnd(since *clientv1.Position) error {
 	if err != nil {
 		return api.NewError(http.StatusServiceUnavailable, statusOf(err).Message)
 	}
+	if since != nil && since.Incarnation == "" {
+		c.scannedAt = time.Now()
+		c.reach = c.scannedAt.Add(-time.Duration(end.GetReachMs()) * time.Millisecond)
+	}
 	if now := time.Now(); end.GetPosition() != nil && (since == nil || end.Retained == 0 || now.Sub(c.trustedAt) > trustTime) {
 		if !w.term.confirmLease() {
 			return errEnding
 		}
-		c.trustedAt = now
+		c.trustedAt = time.Now() // on a slow link, the confirmation itself can take longer than trustTime
 	}
 	c.isKnown, c.position, c.retained = true, end.GetPosition(), int(end.GetRetained())
 	for writer, number := range end.GetProgress() {

@@ -716,7 +716,9 @@ type Checkpoint struct {
 	// The number of publications that the channel retains, or 0 if it has no history.
 	Retained uint32 `protobuf:"varint,2,opt,name=retained,proto3" json:"retained,omitempty"`
 	// The highest number of each writer in the stamps that were read.
-	Progress      map[string]uint32 `protobuf:"bytes,3,rep,name=progress,proto3" json:"progress,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Progress map[string]uint32 `protobuf:"bytes,3,rep,name=progress,proto3" json:"progress,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// If all stamps were read: how far back, in milliseconds, the channel can recognize a repeated publication.
+	ReachMs       int64 `protobuf:"varint,4,opt,name=reach_ms,json=reachMs,proto3" json:"reach_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -770,6 +772,13 @@ func (x *Checkpoint) GetProgress() map[string]uint32 {
 		return x.Progress
 	}
 	return nil
+}
+
+func (x *Checkpoint) GetReachMs() int64 {
+	if x != nil {
+		return x.ReachMs
+	}
+	return 0
 }
 
 var File_cluster_v1_home_proto protoreflect.FileDescriptor
@@ -830,12 +839,13 @@ const file_cluster_v1_home_proto_rawDesc = "" +
 	"\x10numbered_updates\x18\v \x01(\bR\x0fnumberedUpdates\x12=\n" +
 	"\n" +
 	"checkpoint\x18\f \x01(\v2\x1d.hawser.cluster.v1.CheckpointR\n" +
-	"checkpoint\"\xe6\x01\n" +
+	"checkpoint\"\x81\x02\n" +
 	"\n" +
 	"Checkpoint\x126\n" +
 	"\bposition\x18\x01 \x01(\v2\x1a.hawser.client.v1.PositionR\bposition\x12\x1a\n" +
 	"\bretained\x18\x02 \x01(\rR\bretained\x12G\n" +
-	"\bprogress\x18\x03 \x03(\v2+.hawser.cluster.v1.Checkpoint.ProgressEntryR\bprogress\x1a;\n" +
+	"\bprogress\x18\x03 \x03(\v2+.hawser.cluster.v1.Checkpoint.ProgressEntryR\bprogress\x12\x19\n" +
+	"\breach_ms\x18\x04 \x01(\x03R\areachMs\x1a;\n" +
 	"\rProgressEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01*\xe8\x03\n" +
