@@ -56,6 +56,7 @@ const commands = {
   evaluate: ({ page, value }) => page.evaluate(value),
   problems: ({ problems }) => problems.splice(0),
   shot: ({ page, value }) => page.screenshot({ path: value, fullPage: true }).then(() => null),
+  window: ({ page, value }) => page.screenshot({ path: value }).then(() => null),
   reload: ({ page }) => page.reload().then(() => null),
   close: async ({ profile, page, tab }) => {
     await page.close();
