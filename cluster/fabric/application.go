@@ -83,7 +83,7 @@ var errPublishToState = &status.Error{Code: status.CodeBadName, Message: "cannot
 // deduplicates across all channels of a stream, so different arguments must produce
 // different IDs.
 //
-// Release 1f2dc874 uses the format of dottedKeyID for every key. keyID keeps that format
+// Release 0.2.0 uses the format of dottedKeyID for every key. keyID keeps that format
 // whenever it is unambiguous. During an upgrade, old and new nodes then produce the same
 // ID, so a retry is stored only once. A key such as "17.paid" is ambiguous, because its
 // first token could be part of the channel name. Such a key is separated from the channel

@@ -104,7 +104,7 @@ func (f *Fabric) withCopy(m *nats.Msg, o bus.Outgoing, isStored bool) bus.Outgoi
 	if !f.hasListeners(m.Subject) {
 		return o
 	}
-	// A forwarding node of release 7398eeef or earlier does not recognize the copy. It drops a stray because
+	// A forwarding node of release 0.3.0 or earlier does not recognize the copy. It drops a stray because
 	// of headerForwarded, but it stores any other publication, so the stream must be able to detect a duplicate.
 	if isStored && o.Header.Get(jetstream.MsgIDHeader) == "" {
 		o.Header.Set(jetstream.MsgIDHeader, nuid.Next())

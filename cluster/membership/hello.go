@@ -26,7 +26,7 @@ type hello struct {
 	// does not run an embedded server.
 	NATSRoute string `json:"nats_route,omitempty"`
 	// HasJetStream is true if the node's embedded server belongs to a JetStream cluster that
-	// has a leader. Release 1f2dc874 and earlier do not set this field.
+	// has a leader. Release 0.2.0 and earlier do not set this field.
 	HasJetStream bool `json:"has_jetstream,omitempty"`
 	// Term and ModifyIndex identify the ring that the You field was read from.
 	Term        uint64 `json:"term"`
@@ -59,7 +59,7 @@ type earlierStart struct {
 	Incarnation uint64 `json:"incarnation"`
 	PeerAddr    string `json:"peer_addr"`
 	Gone        bool   `json:"gone"`                // the node is down or has left the cluster
-	JoinedMs    int64  `json:"joined_ms,omitempty"` // when the node joined; release 1f2dc874 and earlier do not set this field
+	JoinedMs    int64  `json:"joined_ms,omitempty"` // when the node joined; release 0.2.0 and earlier do not set this field
 }
 
 // startOf converts a node record to an earlierStart. It returns nil if record is nil.

@@ -34,7 +34,7 @@ const (
 
 	headerLeader      = "Hawser-Leader"      // in a 421 response: the leader, if known
 	headerIncarnation = "Hawser-Incarnation" // in a request: the calling node's incarnation number; not sent by release 0.1.0
-	headerJoined      = "Hawser-Joined"      // in a request: when the calling node joined (see joinTime); not sent by release 1f2dc874 and earlier
+	headerJoined      = "Hawser-Joined"      // in a request: when the calling node joined (see joinTime); not sent by release 0.2.0 and earlier
 
 	maxPeerBody = 8 << 20 // in bytes; the state of a 10,000-node cluster takes 3 MB
 	maxRingWait = 30 * time.Second

@@ -114,7 +114,7 @@ func TestOverlappingHandovers(t *testing.T) {
 	})
 }
 
-// TestHandoverLearnsOfUnsignedData starts from the state of release 7398eeef, which does not record
+// TestHandoverLearnsOfUnsignedData starts from the state of release 0.3.0, which does not record
 // who has chosen a member's data.
 func TestHandoverLearnsOfUnsignedData(t *testing.T) {
 	bubble(t, nil, func(w *world) {

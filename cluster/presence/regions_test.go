@@ -266,7 +266,7 @@ func TestRegions_NodesChange(t *testing.T) {
 }
 
 // TestRegions_HandoverLearnsOfUnsignedData starts with owners that have dropped the origin of
-// another region's member data, as release 7398eeef does.
+// another region's member data, as release 0.3.0 does.
 func TestRegions_HandoverLearnsOfUnsignedData(t *testing.T) {
 	withRegions(t, DefaultGrace, func(p *regionPair) {
 		for _, k := range p.channels {

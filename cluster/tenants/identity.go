@@ -16,7 +16,7 @@ type Registration struct {
 	// Identity is the same in all regions that have registered the same tenant. It is FirstIdentity,
 	// or the time in Unix milliseconds at which some region gave the name to this tenant. It is never
 	// greater than Created. It is 0 for a successor that was registered outside a named region, or by
-	// release 7398eeef.
+	// release 0.3.0.
 	Identity int64
 }
 

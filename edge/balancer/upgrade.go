@@ -8,13 +8,13 @@ import (
 	"hawser/proto/textfile"
 )
 
-// Release 1f2dc874 responded to the agent check with "drain" during shutdown. HAProxy stays
+// Release 0.2.0 responded to the agent check with "drain" during shutdown. HAProxy stays
 // in that state until an agent sends "ready". However, "ready" also cancels a drain that an
 // operator has set. A node therefore sends "ready" only during the UndrainPeriod that
 // follows an upgrade from that release.
 
 // UndrainPeriod is how long a node responds to HAProxy's agent check with "ready" after an
-// upgrade from release 1f2dc874. It is long enough for every load balancer to run its agent
+// upgrade from release 0.2.0. It is long enough for every load balancer to run its agent
 // check.
 const UndrainPeriod = 30 * time.Second
 

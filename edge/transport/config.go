@@ -40,7 +40,7 @@ type Config struct {
 	// backend. By default, no headers are passed.
 	PassHeaders []string
 	// RequireStreamSecret rejects event stream commands that do not include the stream's
-	// secret. The default is false, because SDKs from release 1f2dc874 do not send the
+	// secret. The default is false, because SDKs from release 0.2.0 do not send the
 	// secret.
 	RequireStreamSecret bool
 	// CloseTimeout limits how long a closing connection may take to flush its remaining

@@ -65,7 +65,7 @@ type Scope uint8
 // The values of Scope.
 const (
 	AllKinds       Scope = iota
-	OnlyWebSockets       // release 7398eeef takes neither event streams nor relayed clients
+	OnlyWebSockets       // release 0.3.0 takes neither event streams nor relayed clients
 )
 
 // carrierEngine is an Engine that can carry its sockets.

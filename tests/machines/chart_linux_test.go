@@ -217,7 +217,7 @@ func (c chart) scale(t *testing.T) {
 	}
 }
 
-// releasedChart upgrades a second release, whose pods do not run, from the chart of release 7398eeef.
+// releasedChart upgrades a second release, whose pods do not run, from the chart of release 0.3.0.
 func (c chart) releasedChart(t *testing.T) {
 	old := t.TempDir()
 	if out, err := exec.Command("sh", "-c", `git -C ../.. archive 7398eeef deploy/helm | tar -x -C "$0"`, old).CombinedOutput(); err != nil {

@@ -47,7 +47,7 @@ func awaitDoctorText(t *testing.T, n *harness.Node, text string, times int) {
 }
 
 // TestSwitchToNATSTLS follows the manual's procedure under traffic. It starts with nodes of
-// release 1f2dc874, whose certificates contain no host names.
+// release 0.2.0, whose certificates contain no host names.
 func TestSwitchToNATSTLS(t *testing.T) {
 	t.Parallel()
 	_, released := harness.Releases[1].Build(t)

@@ -6,7 +6,7 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-// This file converts the errors of release 7398eeef and earlier to their current form. No other
+// This file converts the errors of release 0.3.0 and earlier to their current form. No other
 // code depends on the wording of a message, so the file can be deleted once those releases are no
 // longer supported.
 

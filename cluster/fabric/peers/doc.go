@@ -31,7 +31,7 @@
 //  6. It is linked with another client as soon as it receives that client's heartbeat.
 //  7. It confirms a publication only when its core node has received it, so its failure is no risk to others.
 //
-// Nodes of release 7398eeef and earlier send heartbeats without any content. They count toward the
+// Nodes of release 0.3.0 and earlier send heartbeats without any content. They count toward the
 // majority, and a starting node waits until it hears them, but they are never linked.
 //
 // The package uses no clock, goroutine or I/O.

@@ -10,7 +10,7 @@ import (
 )
 
 // numbering says how a request relies on the numbers of updates. This node promises its clients that
-// the numbers take effect, but a home that runs release 7398eeef ignores them.
+// the numbers take effect, but a home that runs release 0.3.0 ignores them.
 type numbering uint8
 
 const (

@@ -113,7 +113,7 @@ func TestLaggingNodeDoesNotReplaceTheList(t *testing.T) {
 	})
 }
 
-// Release 7398eeef has no listener for the list.
+// Release 0.3.0 has no listener for the list.
 func TestRegionWithAnEarlierRelease(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		w := new(regionstest.Network)

@@ -63,7 +63,7 @@ func (s *Service) Call(ctx context.Context, call *clusterv1.RegionCall, meanwhil
 		if result != nil {
 			all.ByRegion[up[i]] = result
 		}
-		// Release 7398eeef reports success without having revoked the tokens.
+		// Release 0.3.0 reports success without having revoked the tokens.
 		if result == nil || result.GetIncomplete() || revokesTokens(call) && !result.GetTokensRevoked() {
 			all.Unreached = append(all.Unreached, up[i])
 		}

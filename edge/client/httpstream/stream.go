@@ -133,7 +133,7 @@ func (s *stream) serve() error {
 		return errors.New("invalid streaming response: the server is not hawser, or a proxy modified the response")
 	}
 	s.url += querySeparator(s.url) + "stream=" + opened.Stream
-	if opened.Secret != "" { // release 1f2dc874 does not send a secret
+	if opened.Secret != "" { // release 0.2.0 does not send a secret
 		s.secret = []byte("secret=" + opened.Secret + "\n")
 	}
 	proof := sha1.Sum([]byte(handshake.Header.Get("Sec-WebSocket-Key") + guid))

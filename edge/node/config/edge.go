@@ -35,7 +35,7 @@ type Edge struct {
 	// StreamSecret selects whether commands for an event stream (SSE) must include the
 	// stream's secret. Default optional. The SDKs fall back to event streams when WebSocket
 	// is unavailable. With "optional", the node also accepts commands without the secret. Older
-	// SDKs (release 1f2dc874) need this, because they identify a stream only by its URL. Anyone
+	// SDKs (release 0.2.0) need this, because they identify a stream only by its URL. Anyone
 	// who can read a proxy's access log can impersonate the users of those SDKs. Switch to
 	// "required" once the metric hawser_edge_stream_commands_total{kind="name"} stops increasing.
 	StreamSecret string `yaml:"stream_secret" enum:"optional,required" reload:"live"`

@@ -14,10 +14,10 @@ import (
 
 // An event stream's name appears in URLs and therefore in access logs, so commands are
 // authenticated with a separate secret. The body of a command request starts with the line
-// "secret=SECRET". A header would not work with nodes from release 1f2dc874, which forward
+// "secret=SECRET". A header would not work with nodes from release 0.2.0, which forward
 // only the body and do not allow additional headers in CORS requests.
 //
-// SDKs from release 1f2dc874 send only the name. Their commands are accepted unless
+// SDKs from release 0.2.0 send only the name. Their commands are accepted unless
 // Config.RequireSecret is set or an earlier command on the stream included the secret.
 const (
 	secretPrefix = "secret="
@@ -50,7 +50,7 @@ func cutSecret(body []byte) (secret, commands []byte, found bool) {
 }
 
 // authorize returns the commands in body if the sender may use the stream. The only error
-// that it returns is ErrNoStream, because nodes from release 1f2dc874 treat any other error
+// that it returns is ErrNoStream, because nodes from release 0.2.0 treat any other error
 // as success.
 func (s *Server) authorize(c *inbox, body []byte) ([]byte, error) {
 	secret, commands, found := cutSecret(body)

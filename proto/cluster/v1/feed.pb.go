@@ -322,7 +322,7 @@ type Settings struct {
 	KeyedBy string `protobuf:"bytes,2,opt,name=keyed_by,json=keyedBy,proto3" json:"keyed_by,omitempty"`
 	// Configuration keys that a reload could not apply, because they require a restart.
 	PendingRestart []string `protobuf:"bytes,3,rep,name=pending_restart,json=pendingRestart,proto3" json:"pending_restart,omitempty"`
-	// Release 7398eeef and earlier do not set this field.
+	// Release 0.3.0 and earlier do not set this field.
 	BackendPorts *BackendPorts `protobuf:"bytes,4,opt,name=backend_ports,json=backendPorts,proto3" json:"backend_ports,omitempty"`
 	// The version of the stored settings that the node uses, or 0 if it uses its files.
 	StoredVersion uint64 `protobuf:"varint,5,opt,name=stored_version,json=storedVersion,proto3" json:"stored_version,omitempty"`
@@ -1480,7 +1480,7 @@ type RelayAnswer struct {
 	// Reason for the rejection: draining, full, wrong_node, wrong_cluster, bad_request or
 	// unknown_trunk.
 	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
-	// True if the shared connection can be suspended and resumed. Release 7398eeef does not set it.
+	// True if the shared connection can be suspended and resumed. Release 0.3.0 does not set it.
 	Resumable     bool `protobuf:"varint,3,opt,name=resumable,proto3" json:"resumable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -468,7 +468,7 @@ type ChannelsAnswer struct {
 	Channels []*ChannelsAnswer_Channel `protobuf:"bytes,1,rep,name=channels,proto3" json:"channels,omitempty"`
 	More     bool                      `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
 	// The number of the tenant's connections, in the response to a SubscribersAsk without channels.
-	// Release 7398eeef and earlier do not set this field.
+	// Release 0.3.0 and earlier do not set this field.
 	Connections   *uint64 `protobuf:"varint,3,opt,name=connections,proto3,oneof" json:"connections,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -538,7 +538,7 @@ type ChangeAsk struct {
 	Claims      []byte                 `protobuf:"bytes,7,opt,name=claims,proto3" json:"claims,omitempty"`
 	Refresh     bool                   `protobuf:"varint,8,opt,name=refresh,proto3" json:"refresh,omitempty"`    // if true, apply expires_ms and claims
 	Withdrawn   []*Block               `protobuf:"bytes,9,rep,name=withdrawn,proto3" json:"withdrawn,omitempty"` // blocks that keep the client from restoring the ended subscriptions
-	// Release 7398eeef and earlier ignore the following fields.
+	// Release 0.3.0 and earlier ignore the following fields.
 	Data        []byte `protobuf:"bytes,10,opt,name=data,proto3" json:"data,omitempty"`                                   // sent to Centrifugo clients with each new subscription
 	KickMembers bool   `protobuf:"varint,11,opt,name=kick_members,json=kickMembers,proto3" json:"kick_members,omitempty"` // close the connections that have the user only in a presence channel
 	// If not 0, the user's tokens from before this time in Unix milliseconds are revoked. The request

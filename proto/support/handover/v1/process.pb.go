@@ -56,7 +56,7 @@ type Process struct {
 	Steps []*Step `protobuf:"bytes,13,rep,name=steps,proto3" json:"steps,omitempty"`
 	// The suspended relay connections on which this node is the entry node and the home node.
 	//
-	// Release 7398eeef would misread a state with trunks, tunnels or event streams. They are written
+	// Release 0.3.0 would misread a state with trunks, tunnels or event streams. They are written
 	// only for a binary that has declared in its check that it reads them.
 	EntryTrunks   []*Trunk `protobuf:"bytes,14,rep,name=entry_trunks,json=entryTrunks,proto3" json:"entry_trunks,omitempty"`
 	HomeTrunks    []*Trunk `protobuf:"bytes,15,rep,name=home_trunks,json=homeTrunks,proto3" json:"home_trunks,omitempty"`
