@@ -48,8 +48,15 @@ tasks:
     desc: Run all scenarios with thousands of seeds for up to eight hours
     cmds: ["go run ./edge/cmd/hawser sim soak sim/testdata --seeds 10000 --for 8h {{.CLI_ARGS}}"]
 
+  pictures:
+    desc: Regenerate the manual's screenshots, benchmarks and chart; needs Chromium, Bun, Centrifugo and an idle machine
+    cmds:
+      - npm ci --prefix tests/browser/js
+      - HAWSER_REQUIRE_BROWSER=1 HAWSER_SCREENSHOTS="$PWD/deploy/manual/images" go test -count=1 -run TestManualScreenshots ./tests/browser
+      - go run ./sim/bench/page {{.CLI_ARGS}}
+
   release:
-    desc: Build the release archives, container images and checksums in dist
+    desc: Build the archives, packages, images, SDKs and checksums in dist
     cmds: ["go run ./deploy/release {{.CLI_ARGS}}"]
 
   install:check:

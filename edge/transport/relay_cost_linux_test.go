@@ -19,8 +19,7 @@ import (
 	"hawser/proto/codec"
 )
 
-// crowd enables TestRelay_Cost and sets its number of clients. The results are in
-// deploy/manual/reference/benchmarks.md.
+// crowd enables TestRelay_Cost and sets its number of clients.
 var crowd = flag.Int("crowd", 0, "clients of which TestRelay_Cost measures what relaying them costs; 0 skips it")
 
 // crowdEnv is the environment variable that passes the node's address and the first message

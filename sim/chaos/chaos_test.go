@@ -62,8 +62,8 @@ length 30s
 
 // TestChaos injects failures into every component of a cluster with 3 nodes, 3 NATS servers
 // and many clients. On channels with history, each client must receive every publication
-// once and in order, or be notified of a gap. Set HAWSER_SCALE=full to run at the scale
-// used in deploy/manual/reference/benchmarks.md. Use go test -artifacts to keep the trace.
+// once and in order, or be notified of a gap. Set HAWSER_SCALE=full to run with 2,000
+// clients for three minutes. Use go test -artifacts to keep the trace.
 func TestChaos(t *testing.T) {
 	t.Parallel()
 	playChaos(t, programs(t), chaosClients+serverFaults, "cluster event", "evicted while running; the node keeps its connections and registers again", "nats error")

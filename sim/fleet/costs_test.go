@@ -17,7 +17,7 @@ func TestCostsMatchBenchmarks(t *testing.T) {
 		t.Fatal(err)
 	}
 	measured := func(section, row, column string) time.Duration {
-		cell := tableCell(string(page), section, row, column)
+		cell, _, _ := strings.Cut(tableCell(string(page), section, row, column), " (") // the range follows the median
 		d, err := time.ParseDuration(strings.NewReplacer(",", "", " ", "").Replace(cell))
 		if err != nil {
 			t.Fatalf("benchmarks.md, section %q, row %q, column %q: %v", section, row, column, err)
@@ -25,7 +25,7 @@ func TestCostsMatchBenchmarks(t *testing.T) {
 		return d
 	}
 	costs := DefaultCosts()
-	if want := measured("TLS", "hawser", "CPU per connect"); costs.Handshake != want {
+	if want := measured("TLS", "CPU per connect", "hawser"); costs.Handshake != want {
 		t.Errorf("Costs.Handshake is %v, but benchmarks.md has %v", costs.Handshake, want)
 	}
 	if want := measured("Large cluster", "Subscribe with history", "On non-core nodes"); costs.Subscribe != want {
@@ -34,7 +34,7 @@ func TestCostsMatchBenchmarks(t *testing.T) {
 	if want := measured("Large cluster", "Subscribe with history", "On each core node"); costs.SubscribeOnCore != want {
 		t.Errorf("Costs.SubscribeOnCore is %v, but benchmarks.md has %v", costs.SubscribeOnCore, want)
 	}
-	want := measured("Cluster", "Server CPU per reconnect", "hawser") - measured("Cluster", "Server CPU per new connection", "hawser")
+	want := measured("Cluster", "CPU per reconnect", "hawser") - measured("Cluster", "CPU per connect", "hawser")
 	if costs.Resume != want {
 		t.Errorf("Costs.Resume is %v, but benchmarks.md has a difference of %v", costs.Resume, want)
 	}

@@ -1,0 +1,110 @@
+// Command page measures hawser beside Bun and Centrifugo, and writes the results to the manual's
+// benchmark page, the README and the chart. Run it in the root of the repository, on an idle machine:
+//
+//	go run ./sim/bench/page
+//
+// The file page.tmpl contains the benchmark commands and the text around their results.
+package main
+
+import (
+	"context"
+	"crypto/sha256"
+	"debug/buildinfo"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"hawser/sim/bench"
+)
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer stop()
+	if err := run(ctx); err != nil {
+		fmt.Fprintln(os.Stderr, "page:", err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context) error {
+	bun := flag.String("bun", "bun", "`path` of Bun")
+	centrifugo := flag.String("centrifugo", "centrifugo", "`path` of Centrifugo")
+	rounds := flag.Int("rounds", 3, "`number` of times to run each benchmark")
+	reports := flag.String("reports", "", "`directory` in which to keep the JSON reports; the ones that it already has are not measured again")
+	flag.Parse()
+	if *rounds < 1 || flag.NArg() > 0 {
+		return errors.New("-rounds must be at least 1, and the command accepts only flags")
+	}
+	dir, err := os.MkdirTemp("", "hawser-page-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	if *reports == "" {
+		*reports = dir
+	}
+	p := &page{Rounds: *rounds, Versions: make(map[string]string)}
+	paths := map[string]string{"BUN": *bun, "CENTRIFUGO": *centrifugo, "hawser": filepath.Join(dir, "hawser")}
+	if _, err := output(ctx, "go", "build", "-o", paths["hawser"], "./edge/cmd/hawser"); err != nil {
+		return err
+	}
+	for name, argument := range map[string]string{"BUN": "--version", "CENTRIFUGO": "version", "hawser": "version"} {
+		if paths[name], err = exec.LookPath(paths[name]); err != nil {
+			return fmt.Errorf("%w; set -bun and -centrifugo", err)
+		}
+		if p.Versions[name], err = versionOf(ctx, paths[name], argument); err != nil {
+			return err
+		}
+	}
+	p.measure = func(command string, round int) (report bench.Report, err error) {
+		file := filepath.Join(*reports, fmt.Sprintf("%.6x-%d.json", sha256.Sum256([]byte(command)), round))
+		text, err := os.ReadFile(file)
+		if err != nil {
+			fmt.Fprintf(os.Stderr, "round %d: %s\n", round+1, command)
+			words := strings.Fields(command + " --output json")
+			for i, word := range words {
+				if path, ok := paths[word]; ok {
+					words[i] = path
+				}
+			}
+			if text, err = output(ctx, words...); err != nil {
+				return report, err
+			}
+			err = errors.Join(os.MkdirAll(*reports, 0o755), os.WriteFile(file, text, 0o644))
+		}
+		err = errors.Join(err, json.Unmarshal(text, &report))
+		return report, err
+	}
+	return p.write(".")
+}
+
+var versionNumber = regexp.MustCompile(`\d+\.\d+\.\d+`)
+
+// versionOf asks a program for its version. Centrifugo reports 0.0.0 if it was built by go install.
+func versionOf(ctx context.Context, path, argument string) (string, error) {
+	out, err := output(ctx, path, argument)
+	version := string(versionNumber.Find(out))
+	if info, err := buildinfo.ReadFile(path); err == nil && version == "0.0.0" {
+		version = versionNumber.FindString(info.Main.Version)
+	}
+	return version, err
+}
+
+// output runs a program. It interrupts the program when ctx is done, so that a benchmark can stop its servers.
+func output(ctx context.Context, words ...string) ([]byte, error) {
+	c := exec.CommandContext(ctx, words[0], words[1:]...)
+	c.Stderr, c.Env = os.Stderr, append(os.Environ(), "CGO_ENABLED=0")
+	c.Cancel = func() error { return c.Process.Signal(os.Interrupt) }
+	out, err := c.Output()
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", strings.Join(words, " "), err)
+	}
+	return out, nil
+}

@@ -1,0 +1,64 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"hawser/sim/bench"
+)
+
+// reportAll returns a report in which every figure of the templates has the given value.
+func reportAll(value float64) (r bench.Report) {
+	for _, m := range regexp.MustCompile(` = (.*)/(.*)/(\w+)"`).FindAllStringSubmatch(templates, -1) {
+		r.Runs = append(r.Runs,
+			bench.Run{Target: "hawser", Scenario: m[1], Case: m[2], Values: []bench.Value{{Name: m[3], Value: value}}},
+			bench.Run{Target: "bun", Scenario: m[1], Case: m[2], Values: []bench.Value{{Name: m[3], Value: 2 * value}}})
+	}
+	return r
+}
+
+func TestWrite(t *testing.T) {
+	root := t.TempDir()
+	wanted := map[string][]string{
+		"README.md":                             {"| CPU per connect | 2,000 µs | 4,100 µs |\n", "go test ./..."},
+		"deploy/manual/reference/benchmarks.md": {"| Memory per idle connection | 2.0 KB (0.84 to 13) |", "\n## Long runs\n"},
+		"deploy/manual/images/benchmarks.svg":   {`width="105"`, `width="210"`, "</svg>"},
+	}
+	for name := range wanted {
+		text, err := os.ReadFile("../../../" + name)
+		path := filepath.Join(root, name)
+		if err != nil || os.MkdirAll(filepath.Dir(path), 0o755) != nil || os.WriteFile(path, text, 0o644) != nil {
+			t.Fatalf("cannot copy %s: %v", name, err)
+		}
+	}
+	p := &page{Rounds: 3, measure: func(command string, round int) (bench.Report, error) {
+		c, flags, err := bench.Command().Find(strings.Fields(command)[2:])
+		if err == nil {
+			err = c.ParseFlags(flags)
+		}
+		return reportAll([]float64{12600, 840, 2040}[round]), err
+	}}
+	if err := p.write(root); err != nil {
+		t.Fatal(err)
+	}
+	for name, parts := range wanted {
+		text, _ := os.ReadFile(filepath.Join(root, name))
+		for _, part := range parts {
+			if !strings.Contains(string(text), part) {
+				t.Errorf("%s does not contain %q", name, part)
+			}
+		}
+	}
+
+	lossy := reportAll(1)
+	lossy.Runs[0].Values = append(lossy.Runs[0].Values, bench.Value{Name: "lost_count", Value: 1})
+	for want, report := range map[string]bench.Report{"lost_count is 1": lossy, "does not report": {}} {
+		p.measure = func(string, int) (bench.Report, error) { return report, nil }
+		if err := p.write(root); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want an error with %q", err, want)
+		}
+	}
+}
