@@ -2,6 +2,7 @@ package outbox
 
 import (
 	"encoding/json"
+	"fmt"
 	"regexp"
 	"strings"
 	"sync"
@@ -206,4 +207,23 @@ func TestManual(t *testing.T) {
 	db.Run(t, retry)
 	orders.Want(t, []byte(`{"id":17,"status":"paid"}`))
 	testkit.Eventually(t, "both rows have run", func() bool { return n.Metric(`hawser_app_outbox_rows_total{outcome="applied"}`) == 2 })
+}
+
+// TestUnusualDatabases uses conditions that have made other outboxes skip or reorder rows.
+func TestUnusualDatabases(t *testing.T) {
+	t.Parallel()
+	db := startDatabase(t, "timezone=Pacific/Kiritimati")
+	c := startCluster(t, 1, db.URL())
+	log, one, two := subscribe(c, "log:1"), db.Connect(t), db.Connect(t)
+	run(t, two, "SET timezone = 'Pacific/Honolulu'")
+	for i, change := range []string{
+		"SELECT setval(pg_get_serial_sequence('hawser.outbox', 'id'), 9007199254740990)",
+		"TRUNCATE hawser.outbox RESTART IDENTITY",
+		"VACUUM FULL",
+	} {
+		run(t, one, change)
+		run(t, one, fmt.Sprintf("SELECT count_to(%d, %[1]d)", 2*i+1))
+		run(t, two, fmt.Sprintf("SELECT count_to(%d, %[1]d)", 2*i+2))
+		wantCounted(c, db, log, 2*i+2)
+	}
 }
