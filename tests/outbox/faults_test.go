@@ -20,6 +20,9 @@ import (
 	"hawser/tests/testkit"
 )
 
+// maxBacklog is the number of waiting rows at which the writers pause, so that a slow node can catch up.
+const maxBacklog = 600
+
 // startWriters starts eight writers that count with count_to and roll back every fifth transaction. They
 // reconnect after an error. The result stops them and returns the last number that was committed.
 func startWriters(t *testing.T, db harness.Postgres, url string) (stop func() int) {
@@ -32,6 +35,10 @@ func startWriters(t *testing.T, db harness.Postgres, url string) (stop func() in
 			for ticks.Sleep(ctx, 50*time.Millisecond) {
 				conn, err := pgx.Connect(t.Context(), url)
 				for i := 1; err == nil && ticks.Sleep(ctx, 30*time.Millisecond); i++ {
+					var backlog int
+					if err = conn.QueryRow(t.Context(), "SELECT count(*) FROM hawser.outbox", pgx.QueryExecModeSimpleProtocol).Scan(&backlog); err != nil || backlog > maxBacklog {
+						continue
+					}
 					end := "COMMIT"
 					if i%5 == 0 {
 						end = "SELECT count_to(-1, -1); ROLLBACK"
