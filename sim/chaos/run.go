@@ -60,7 +60,7 @@ func (p Programs) Run(ctx context.Context, s *scenario.Scenario, seed uint64, cf
 		binary:   p.Hawser,
 		scenario: s,
 		network:  proxy.NewNetwork(seed),
-		web:      &http.Client{Timeout: time.Second, Transport: newTransport()},
+		web:      &http.Client{Timeout: 3 * time.Second, Transport: newTransport()},
 	}
 	defer w.network.Close()
 	defer w.web.CloseIdleConnections()
