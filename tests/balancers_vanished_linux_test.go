@@ -124,10 +124,15 @@ func startVanishingRelay(t *testing.T, to string) (address string, vanish func()
 	}
 }
 
-// unacknowledgedBytes returns the length of a socket's send queue, or 0 if the socket is closed.
+// unacknowledgedBytes returns the length of a socket's send queue, or 0 if the socket is closed. HAProxy
+// ends a health check with a reset, after which the length never changes.
 func unacknowledgedBytes(c net.Conn) (n int) {
 	if raw, err := c.(*net.TCPConn).SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) { n, _ = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ) })
+		_ = raw.Control(func(fd uintptr) {
+			if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil && info.State != unix.BPF_TCP_CLOSE {
+				n, _ = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ)
+			}
+		})
 	}
 	return n
 }
