@@ -136,8 +136,8 @@ func (d *Dialect) ask(p ports.Peer, proxy *centrifugoproxy.Proxy, id uint32, r c
 		case response.IsRefusal():
 			done(nil, refuse(p, id, response))
 		default:
-			if r := response.Result; r != nil && len(r.Override) > 0 {
-				d.settings.Load().log.Warn(`a Centrifugo proxy has set "override", which has no effect; the channel's rule applies`, "proxy", proxy.Kind)
+			for _, name := range response.Result.IgnoredFields() {
+				d.settings.Load().log.Warn(`a Centrifugo proxy has set "`+name+`", which has no effect; the channel's rule applies`, "proxy", proxy.Kind)
 			}
 			done(response.Result, nil)
 		}

@@ -59,6 +59,27 @@ type Result struct {
 	Expired     bool               `json:"expired"`
 	Tags        map[string]string  `json:"tags"`
 	SkipHistory bool               `json:"skip_history"`
+
+	// These fields are read only by IgnoredFields.
+	IdempotencyKey any `json:"idempotency_key"`
+	Version        any `json:"version"`
+}
+
+// IgnoredFields returns the names of the fields that are set in r but have no effect. r may be nil.
+func (r *Result) IgnoredFields() (names []string) {
+	if r == nil {
+		return nil
+	}
+	if len(r.Override) > 0 {
+		names = append(names, "override")
+	}
+	if r.IdempotencyKey != nil && r.IdempotencyKey != "" {
+		names = append(names, "idempotency_key")
+	}
+	if r.Version != nil && r.Version != 0.0 {
+		names = append(names, "version")
+	}
+	return names
 }
 
 // Options holds the fields that both a connection and a subscription have.
@@ -125,7 +146,7 @@ func (p *Proxy) read(status int, body []byte) (r Response, err error) {
 	return r, nil
 }
 
-// CheckEnforceable returns an error if ignoring an option would reveal publications or members.
+// CheckEnforceable returns an error if r restricts what a client may see with an option that hawser does not support.
 func (r *Result) CheckEnforceable() error {
 	for _, o := range append(slices.Collect(maps.Values(r.Subs)), r.Options) {
 		if len(o.Filter) > 0 {
