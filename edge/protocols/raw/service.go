@@ -138,6 +138,7 @@ func (s *Service) Close(ctx context.Context) error {
 }
 
 // countDiscarded counts messages that the backend will never receive, and warns at most once a minute.
+// It cannot use a conditions.Log, which stops warning when the node shuts down.
 func (s *Service) countDiscarded(tenant string, n int) {
 	s.discarded.Add(uint64(n))
 	if last, now := s.warnedAt.Load(), time.Now().Unix(); n > 0 && now-last >= 60 && s.warnedAt.CompareAndSwap(last, now) {
