@@ -1,0 +1,62 @@
+package manual
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"hawser/tests/harness"
+)
+
+const manualDir = "deploy/manual/"
+
+// A codeBlock is a fenced block on a page of the manual.
+type codeBlock struct {
+	line     int // of the opening fence
+	language string
+	code     string // without the fences and their indentation
+}
+
+var openingFence = regexp.MustCompile("^([ \t>]*)(```+|~~~+)([^`]*)$")
+
+// blocks returns the code blocks of a page, such as "apps/state.md".
+func blocks(t *testing.T, page string) []codeBlock {
+	t.Helper()
+	return parseBlocks(harness.MustRead(t, harness.FromRoot(manualDir+page)))
+}
+
+func parseBlocks(text string) (all []codeBlock) {
+	var indent, fence string
+	for i, line := range strings.Split(text, "\n") {
+		if fence == "" {
+			if m := openingFence.FindStringSubmatch(line); m != nil {
+				indent, fence = m[1], m[2]
+				all = append(all, codeBlock{line: i + 1, language: m[3]})
+			}
+		} else if line = strings.TrimPrefix(line, indent); strings.TrimSpace(line) == fence {
+			fence = ""
+		} else {
+			all[len(all)-1].code += line + "\n"
+		}
+	}
+	return all
+}
+
+// selectBlocks returns the blocks that contain a marker. The fences count as part of a block, so
+// a marker can name a language.
+func selectBlocks(all []codeBlock, marker string) []codeBlock {
+	return slices.DeleteFunc(slices.Clone(all), func(b codeBlock) bool {
+		return !strings.Contains("```"+b.language+"\n"+b.code+"```", marker)
+	})
+}
+
+// block returns the code of the only block on a page that contains the marker.
+func block(t *testing.T, page, marker string) string {
+	t.Helper()
+	found := selectBlocks(blocks(t, page), marker)
+	if len(found) != 1 {
+		t.Fatalf("%s: %d code blocks contain %q, want 1", page, len(found), marker)
+	}
+	return found[0].code
+}

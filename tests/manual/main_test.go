@@ -1,0 +1,14 @@
+package manual
+
+import (
+	"os"
+	"testing"
+
+	"hawser/tests/harness"
+	"hawser/tests/testkit"
+)
+
+func TestMain(m *testing.M) {
+	testkit.SkipPackageIfShort()
+	os.Exit(harness.RunTests(m))
+}
