@@ -757,8 +757,8 @@ cluster:
   # client anyway. Accepts relay, redirect or accept.
   placement: relay
   # The time limit for a client to move to another node during a drain or rebalance.
-  # Default 10s. If the client has not moved by then, its connection is closed with code
-  # 4307. Accepts 1s to 5m. (live)
+  # Default 10s. If the client has not moved by then, a drain closes its connection with
+  # code 4307. A rebalance leaves the client connected. Accepts 1s to 5m. (live)
   move_within: 10s
   # The directory with the cluster's CA (ca.crt and ca.key), which "hawser cluster init"
   # and "hawser cluster join" create. The node keeps its own certificate in this
@@ -825,9 +825,8 @@ journal:
   # records. Reading them can take more than 10s if the journal is larger than the
   # default. Accepts 1MiB to 1TiB.
   bytes: 256MiB
-  # The number of NATS servers that store the journal. A value of 0 selects 3 replicas
-  # if the NATS cluster has at least three servers, and 1 replica otherwise. Accepts 0
-  # to 5.
+  # The number of NATS servers that store the journal. A value of 0 selects 3 replicas,
+  # or fewer until the NATS cluster has three servers. Accepts 0 to 5.
   replicas: 0
   # The maximum number of new connections that can wait for a journal write. Default
   # 65536. If journal.mode is "prefer", additional connections are accepted without
@@ -903,9 +902,9 @@ applications:
   # API by default.
   listen: ""
   # The API keys that backends may use. Each entry has the form NAME:TENANT:SCOPES:HASH.
-  # TENANT may be * for all tenants. SCOPES is one or more of "publish", "read" and
-  # "users", separated by plus signs. HASH is the hex-encoded SHA-256 hash of the key.
-  # Generate a key with "hawser token app". (shared)
+  # TENANT may be * for all tenants. SCOPES is one or more of "publish", "read", "users"
+  # and "purge", separated by plus signs. HASH is the hex-encoded SHA-256 hash of the
+  # key. Generate a key with "hawser token app". (shared)
   keys: []
   # A file that contains additional API keys, one per line. The node rereads the file on
   # SIGHUP. (shared)
@@ -1213,7 +1212,8 @@ centrifugo:
     # subscribe_for_client, subscribe_for_anonymous, user_limited_channels and recovery,
     # and also publish, history and presence with the endings _for_client,
     # _for_subscriber and _for_anonymous. The options for history, recovery and presence
-    # restrict only Centrifugo clients. (live)
+    # restrict Centrifugo clients, and also the clients of other protocols if the rule
+    # sets "subscribe: app". (live)
     # channel_regex: A regular expression that the text after the colon must match.
     # Without it, the names of the channels must be ASCII. (live)
   namespaces: []

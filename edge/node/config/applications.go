@@ -15,7 +15,7 @@ type Applications struct {
 	Listen string `yaml:"listen"`
 	// Keys are the API keys that backends may use. Each entry has the form
 	// NAME:TENANT:SCOPES:HASH. TENANT may be * for all tenants. SCOPES is one or more of
-	// "publish", "read" and "users", separated by plus signs. HASH is the hex-encoded
+	// "publish", "read", "users" and "purge", separated by plus signs. HASH is the hex-encoded
 	// SHA-256 hash of the key. Generate a key with "hawser token app".
 	Keys []string `yaml:"keys" reload:"live"`
 	// KeysFile is a file that contains additional API keys, one per line. The node rereads

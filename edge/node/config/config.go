@@ -230,8 +230,8 @@ type Cluster struct {
 	// accepts the client anyway.
 	Placement string `yaml:"placement" enum:"relay,redirect,accept"`
 	// MoveWithin is the time limit for a client to move to another node during a drain or
-	// rebalance. Default 10s. If the client has not moved by then, its connection is closed
-	// with code 4307.
+	// rebalance. Default 10s. If the client has not moved by then, a drain closes its connection
+	// with code 4307. A rebalance leaves the client connected.
 	MoveWithin time.Duration `yaml:"move_within" range:"1s..5m" reload:"live"`
 	// TLSDir is the directory with the cluster's CA (ca.crt and ca.key), which "hawser cluster
 	// init" and "hawser cluster join" create. The node keeps its own certificate in this directory
@@ -288,7 +288,7 @@ type Journal struct {
 	// default.
 	Bytes Size `yaml:"bytes" range:"1MiB..1TiB"`
 	// Replicas is the number of NATS servers that store the journal. A value of 0 selects 3
-	// replicas if the NATS cluster has at least three servers, and 1 replica otherwise.
+	// replicas, or fewer until the NATS cluster has three servers.
 	Replicas int `yaml:"replicas" range:"0..5"`
 	// Queue is the maximum number of new connections that can wait for a journal write.
 	// Default 65536. If journal.mode is "prefer", additional connections are accepted

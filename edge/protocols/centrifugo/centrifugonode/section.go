@@ -103,7 +103,8 @@ type Namespace struct {
 	// Allow lists Centrifugo's options without their prefix "allow_": subscribe_for_client,
 	// subscribe_for_anonymous, user_limited_channels and recovery, and also publish, history and
 	// presence with the endings _for_client, _for_subscriber and _for_anonymous. The options for
-	// history, recovery and presence restrict only Centrifugo clients.
+	// history, recovery and presence restrict Centrifugo clients, and also the clients of other
+	// protocols if the rule sets "subscribe: app".
 	Allow []string `yaml:"allow,omitempty"`
 	// ChannelRegex is a regular expression that the text after the colon must match. Without it,
 	// the names of the channels must be ASCII.
