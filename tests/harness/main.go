@@ -11,8 +11,8 @@ import (
 
 // RunTests implements TestMain and returns the exit code. It normally runs the tests. If
 // the harness started this process to act as a NATS server, RunTests runs that server
-// instead.
-func RunTests(m *testing.M) int {
+// instead. The "endless" arguments are passed to testkit.Run.
+func RunTests(m *testing.M, endless ...string) int {
 	if len(os.Args) == 3 && os.Args[1] == natsArgument {
 		if err := testbed.ServeNATS(os.Args[2], os.Stdin); err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -24,5 +24,5 @@ func RunTests(m *testing.M) int {
 		return natsFileMain()
 	}
 	defer removeBuilds()
-	return testkit.Run(m)
+	return testkit.Run(m, endless...)
 }

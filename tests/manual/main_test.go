@@ -4,11 +4,12 @@ import (
 	"os"
 	"testing"
 
+	"hawser/cluster/acme/acmetest"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
 
 func TestMain(m *testing.M) {
 	testkit.SkipPackageIfShort()
-	os.Exit(harness.RunTests(m))
+	os.Exit(harness.RunTests(m, acmetest.Endless))
 }
