@@ -9,6 +9,7 @@
 //   - To settle a row is to delete it, or to move it to the table of failed rows.
 //   - A stamp is a row's writer and number. The channel stores it together with the row's effect.
 //   - A suspect row is one that may have taken effect before this term.
+//   - An origin is a value whose change lets channels start over: the epoch of a stream, or a digest of the rules.
 //
 // # Goroutines
 //
@@ -23,4 +24,5 @@
 //	a batch            batchRows, and batchBytes unless it has one row
 //	batches in memory  memoryBytes, of which a tenant gets tenantShare; Stats.Deferred
 //	remembered lanes   maxLanes
+//	cached origins     maxLanes; the cache is then emptied
 package pgoutbox

@@ -2,7 +2,11 @@ package pgoutbox
 
 import (
 	"fmt"
+	"net/http"
+	"strings"
 	"time"
+
+	"hawser/proto/support/channelrule"
 )
 
 const (
@@ -13,7 +17,33 @@ const (
 )
 
 // mayHaveRun reports whether an earlier attempt may have stored the row.
-func (w *write) mayHaveRun() bool { return w.row.isInherited || w.row.id == w.unknownID }
+func (w *write) mayHaveRun() bool {
+	return w.row.isInherited || w.row.isCopied || w.row.id == w.unknownID
+}
+
+// mayHaveStartedOver reports whether the channel may have lost all stamps since the row's insertion.
+func (w *write) mayHaveStartedOver() bool {
+	l := w.term.layout.Load()
+	if rule, _ := channelrule.Find(l.rules, w.tenant, w.name); rule.StateAge > 0 && time.Since(w.row.createdAt) > rule.StateAge {
+		return true
+	}
+	// The time of a copy may not be that of the original.
+	return w.row.isCopied || w.row.createdUnix < max(w.channel.startedUnix, w.term.origins.changedAt(layoutName, l.digest))
+}
+
+// originName returns the name under which the epoch of the channel's stream is stored. A tenant can have its own streams.
+func (w *write) originName() string {
+	rule, _ := channelrule.Find(w.term.layout.Load().rules, w.tenant, w.name)
+	return fmt.Sprintf("%s %+q", w.tenant, rule.Pattern)
+}
+
+// leavesResultUnknown reports whether a write may have been stored despite its error. The refusals during a change of
+// rules must not count, because the channel starts over right after them. Only their text survives the way from another region.
+func leavesResultUnknown(err error) bool {
+	e := statusOf(err)
+	isRefusal := strings.HasPrefix(e.Message, "the channel's rule or stream leader is changing") || strings.HasPrefix(e.Message, "the nodes have different rules")
+	return err != nil && (e.Code == 0 || e.Code >= http.StatusInternalServerError) && !isRefusal
+}
 
 // reportUnverified reports a row that has run although its channel could not rule out a repeat. Such a
 // row is not set aside, because it has usually not run before, and later rows would overtake it.

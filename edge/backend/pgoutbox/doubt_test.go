@@ -40,7 +40,7 @@ func TestLostStamps(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			w.db.Run(t, "INSERT INTO hawser.outbox OVERRIDING SYSTEM VALUE TABLE backup")
+			w.db.Run(t, "INSERT INTO hawser.outbox OVERRIDING SYSTEM VALUE TABLE backup; UPDATE hawser.outbox SET copied = false")
 			if c.want == 0 {
 				w.addRows(t, c.channel, 1) // the channel can tell that this row has not run
 			}

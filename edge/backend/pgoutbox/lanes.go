@@ -42,14 +42,15 @@ type lane struct {
 
 // knownEnd is what a lane knows about its channel.
 type knownEnd struct {
-	isKnown   bool
-	position  *clientv1.Position // nil if the channel stores nothing
-	retained  int
-	progress  map[string]uint32 // from the stamps that have been read
-	isScanned bool              // progress covers all retained publications
-	scannedAt time.Time
-	reach     time.Time // the scan would have found a row that ran after this time
-	trustedAt time.Time // when the lease was last known to cover the position
+	isKnown     bool
+	position    *clientv1.Position // nil if the channel stores nothing
+	retained    int
+	progress    map[string]uint32 // from the stamps that have been read
+	isScanned   bool              // progress covers all retained publications
+	scannedAt   time.Time
+	reach       time.Time // the scan would have found a row that ran after this time
+	startedUnix float64   // when the position's epoch replaced another, by the database's clock
+	trustedAt   time.Time // when the lease was last known to cover the position
 }
 
 // rowLimit returns the maximum size of a batch. History must retain the stamps of all unsettled rows.

@@ -43,7 +43,9 @@ type row struct {
 	refusal *clientv1.Error // why the row is set aside
 
 	isInherited bool      // a former term may have run the row without settling it
+	isCopied    bool      // the row was copied back into the table
 	createdAt   time.Time // by this node's clock
+	createdUnix float64   // by the database's clock
 }
 
 // surveySQL jumps through the index from lane to lane, so the backlog of a stalled lane costs nothing.
@@ -91,8 +93,8 @@ func (d *database) hasRows(ctx context.Context) (found bool, err error) {
 }
 
 const fetchSQL = `SELECT b.i, o.id, o.writer::text, greatest(o.number, 0), left(o.method, 100), CASE WHEN o.bytes <= $5 THEN o.params::text END,
-		age(o.xmin) >= age($6::xid) OR o.created_at < now() - make_interval(secs => $7),
-		age(o.xmin) >= age($6::xid) AND coalesce(o.created_at < to_timestamp($8), false),
+		o.copied OR age(o.xmin) >= age($6::xid) OR o.created_at < now() - make_interval(secs => $7),
+		age(o.xmin) >= age($6::xid) AND coalesce(o.created_at < to_timestamp($8), false), o.copied, date_part('epoch', o.created_at),
 		least(greatest(date_part('epoch', now()) - date_part('epoch', o.created_at), 0), 1e9)
 	FROM unnest($1::text[], $2::text[], $3::int[]) WITH ORDINALITY AS b(tenant, lane, count, i), LATERAL (
 		SELECT *, xmin, sum(bytes) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) AS total
@@ -111,7 +113,7 @@ func (d *database) fetch(ctx context.Context, batches []*batch, firstTransaction
 		var i int
 		var r row
 		var age float64
-		if err := rows.Scan(&i, &r.id, &r.writer, &r.number, &r.method, &r.params, &r.suspect, &r.isInherited, &age); err != nil {
+		if err := rows.Scan(&i, &r.id, &r.writer, &r.number, &r.method, &r.params, &r.suspect, &r.isInherited, &r.isCopied, &r.createdUnix, &age); err != nil {
 			return err
 		}
 		b := batches[i-1]

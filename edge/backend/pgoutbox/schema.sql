@@ -18,6 +18,7 @@ CREATE TABLE IF NOT EXISTS hawser.outbox (
   bytes      integer NOT NULL,
   writer     uuid NOT NULL,             -- with number, identifies the row even if IDs are reused
   number     integer NOT NULL,
+  copied     boolean NOT NULL DEFAULT false, -- the row was inserted with a writer, so it may have run
   PRIMARY KEY (tenant, lane, id)
 ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000, vacuum_truncate = false);
 
@@ -43,6 +44,13 @@ CREATE TABLE IF NOT EXISTS hawser.outbox_lease (
   expires_at timestamptz NOT NULL
 );
 
+-- Where the channels are stored. A change means that they may have forgotten which rows have run.
+CREATE TABLE IF NOT EXISTS hawser.outbox_origins (
+  name       text COLLATE "C" PRIMARY KEY,
+  value      text NOT NULL,
+  changed_at timestamptz
+);
+
 CREATE OR REPLACE FUNCTION hawser.complete_row() RETURNS trigger LANGUAGE plpgsql AS $$
 DECLARE
   stamp text := current_setting('hawser.stamp', true);
@@ -56,7 +64,8 @@ BEGIN
   NEW.tenant := left(coalesce(NEW.params->>'tenant', ''), 100);
   NEW.lane := left(coalesce(nullif(NEW.params->>'channel', ''), 'user ' || (NEW.params->>'user'), 'session ' || (NEW.params->>'session'), 'no target'), 300);
   NEW.bytes := octet_length(convert_to(NEW.params::text, 'UTF8'));
-  IF NEW.writer IS NULL THEN -- a restored row keeps its identity
+  NEW.copied := NEW.writer IS NOT NULL;
+  IF NOT NEW.copied THEN -- a restored row keeps its identity
     IF length(stamp) BETWEEN 37 AND 45 THEN
       NEW.writer := left(stamp, 36)::uuid;
       NEW.number := substr(stamp, 37)::integer + 1;

@@ -33,6 +33,7 @@ type term struct {
 	validUntil atomic.Pointer[time.Time]     // by this node's clock
 	nextCheck  atomic.Pointer[chan struct{}] // closed when a check of the lease that has not begun yet succeeds
 	isEnding   atomic.Bool
+	origins    origins
 
 	// Owned by run.
 	db               *database
@@ -99,6 +100,11 @@ func (t *term) step(ctx, commands context.Context) error {
 	for len(t.finished) > 0 {
 		t.collect(<-t.finished)
 	}
+	if t.origins.note(layoutName, t.layout.Load().digest) {
+		if err := t.origins.flush(ctx, t.db); err != nil {
+			return err
+		}
+	}
 	if err := t.renew(ctx); err != nil {
 		return err
 	}
@@ -109,8 +115,13 @@ func (t *term) step(ctx, commands context.Context) error {
 			return err
 		}
 	}
-	began, check := time.Now(), t.nextCheck.Swap(new(make(chan struct{})))
-	heads, err := t.db.survey(ctx, t.cursors)
+	check := t.nextCheck.Swap(new(make(chan struct{})))
+	err := t.origins.flush(ctx, t.db)
+	var heads map[string][]head
+	began := time.Now()
+	if err == nil {
+		heads, err = t.db.survey(ctx, t.cursors)
+	}
 	t.isEnding.Store(err != nil)
 	if close(*check); err != nil {
 		return err

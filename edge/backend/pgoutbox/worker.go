@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"hawser/edge/backend/api"
@@ -51,6 +52,8 @@ type Worker struct {
 	// Owned by Run.
 	unsettled []row // they have run; kept across terms, so that a database restart repeats nothing
 
+	// Safe for concurrent use.
+	layout atomic.Pointer[layout]
 	status status
 }
 

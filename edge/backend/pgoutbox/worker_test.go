@@ -41,33 +41,38 @@ type callback = func(*clientv1.Position, error)
 // publication a new idempotency key, as if two minutes had passed since the last one.
 type faultyFabric struct {
 	api.States
-	fabric     *fabric.Fabric
+	fabric     *atomic.Pointer[fabric.Fabric]
 	beforeRead func()
 	write      func(send func(callback), done callback)
 }
 
 func (f faultyFabric) Checkpoint(ctx context.Context, tenant, channel string, since *clientv1.Position) (*clusterv1.Checkpoint, error) {
 	f.beforeRead()
-	return f.fabric.Checkpoint(context.WithoutCancel(ctx), tenant, channel, since)
+	return f.fabric.Load().Checkpoint(context.WithoutCancel(ctx), tenant, channel, since)
 }
 
 func (f faultyFabric) PublishAfter(tenant, _, stamp string, after *clientv1.Position, p *clientv1.Publication, done callback) {
-	f.write(func(done callback) { f.fabric.PublishAfter(tenant, rand.Text(), stamp, after, p, done) }, done)
+	f.write(func(done callback) { f.fabric.Load().PublishAfter(tenant, rand.Text(), stamp, after, p, done) }, done)
 }
 
 func (f faultyFabric) Update(tenant string, u *clientv1.Update, _, _ string, _ bool, done callback) {
-	f.write(func(done callback) { f.States.Update(tenant, u, "", "", false, done) }, done)
+	f.write(func(done callback) { f.fabric.Load().States().Update(tenant, u, "", "", false, done) }, done)
 }
 
 // world is a real database and a real NATS server.
 type world struct {
 	db     harness.Postgres
 	fabric *fabric.Fabric
+	layout []channelrule.Rule // for Worker.SetRules
 }
 
 func startWorld(t *testing.T) world {
 	testkit.SkipIfShort(t)
-	db, cfg := harness.StartPostgres(t), fabric.DefaultConfig()
+	return world{harness.StartPostgres(t), startFabric(t), rules}
+}
+
+func startFabric(t *testing.T) *fabric.Fabric {
+	cfg := fabric.DefaultConfig()
 	cfg.NodeID, cfg.Classes = "n1", history.Classes{{Rule: rules[0]}, {Rule: rules[1]}}
 	cfg.URL = natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() }).ClientURL()
 	f, err := fabric.Open(t.Context(), cfg, struct{ fabric.Receiver }{}) // nobody subscribes
@@ -80,11 +85,13 @@ func startWorld(t *testing.T) world {
 		f.Close(ctx)
 	})
 	testkit.Eventually(t, "the streams are usable", func() bool { return f.HistoryReady() == nil })
-	return world{db, f}
+	return f
 }
 
 func (w world) healthyFabric() faultyFabric {
-	return faultyFabric{w.fabric.States(), w.fabric, func() {}, func(send func(callback), done callback) { send(done) }}
+	current := new(atomic.Pointer[fabric.Fabric])
+	current.Store(w.fabric)
+	return faultyFabric{w.fabric.States(), current, func() {}, func(send func(callback), done callback) { send(done) }}
 }
 
 // startWorker returns when the worker has the lease. The worker calls beforeStep in its main loop.
@@ -103,6 +110,7 @@ func (w world) startWorkerAt(t *testing.T, url string, f faultyFabric, beforeSte
 		IsRemoved: func(string) bool { return false },
 		Log:       conditions.NewLog(logger),
 	})
+	worker.SetRules(w.layout)
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { worker.Run(ctx, pgoutbox.Config{URL: url, Tenants: []string{api.AnyTenant}}) })

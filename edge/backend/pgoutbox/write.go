@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"errors"
+	"math"
 	"net/http"
 	"strconv"
 	"time"
@@ -36,6 +37,7 @@ type write struct {
 	ctx          context.Context
 	row          *row
 	wasSent      bool
+	isRecognized bool // the channel has the row's stamp, or the row has changed nothing
 	isUnverified bool // the row may have run before, and the channel cannot tell
 }
 
@@ -50,6 +52,7 @@ func (w *write) Publish(tenant, key string, p *clientv1.Publication, done callba
 	done(w.store(p.Channel, func(after *clientv1.Position, stored callback) {
 		last, found := w.channel.progress[writer]
 		if found && w.row.number <= last {
+			w.isRecognized = true
 			stored(nil, nil)
 			return
 		}
@@ -110,7 +113,7 @@ func (w *write) store(channel string, send func(after *clientv1.Position, stored
 		}
 		err = w.findEnd(c.position)
 	}
-	if err == nil && at != nil && w.isUnverified {
+	if err == nil && !w.isRecognized && (w.isUnverified || w.mayHaveRun() && w.mayHaveStartedOver()) {
 		w.reportUnverified()
 	}
 	if e := statusOf(err); e.Code == http.StatusForbidden { // for example, the tenant is suspended in the channel's home region
@@ -132,11 +135,18 @@ func (w *write) sendOnce(send func(after *clientv1.Position, stored callback)) (
 	})
 	select {
 	case err := <-result:
+		switch c := &w.channel; {
+		case at == nil:
+		case c.retained > 0:
+			c.position = at
 		// The position of an update is no substitute for a confirmed lease, because it may be that of a successor's update.
-		if at != nil && w.channel.retained > 0 {
-			w.channel.position = at
+		case at.Incarnation == c.position.GetIncarnation():
+			w.isRecognized = at.Seq <= c.position.GetSeq()
+		default: // unlike a publication, an update succeeds in a new epoch
+			c.isKnown, c.startedUnix = false, math.Inf(1)
+			w.term.origins.note(w.originName(), at.Incarnation)
 		}
-		if code := statusOf(err).Code; err != nil && (code == 0 || code >= http.StatusInternalServerError) {
+		if leavesResultUnknown(err) {
 			w.unknownID = w.row.id
 		}
 		return at, err
@@ -158,12 +168,14 @@ func (w *write) findEnd(since *clientv1.Position) error {
 		c.scannedAt = time.Now()
 		c.reach = c.scannedAt.Add(-time.Duration(end.GetReachMs()) * time.Millisecond)
 	}
-	if now := time.Now(); end.GetPosition() != nil && (since == nil || end.Retained == 0 || now.Sub(c.trustedAt) > trustTime) {
+	name, epoch := w.originName(), end.GetPosition().GetIncarnation()
+	if end.GetPosition() != nil && (w.term.origins.note(name, epoch) || since == nil || end.Retained == 0 || time.Since(c.trustedAt) > trustTime) {
 		if !w.term.confirmLease() {
 			return errEnding
 		}
 		c.trustedAt = time.Now() // on a slow link, the confirmation itself can take longer than trustTime
 	}
+	c.startedUnix = w.term.origins.changedAt(name, epoch)
 	c.isKnown, c.position, c.retained = true, end.GetPosition(), int(end.GetRetained())
 	for writer, number := range end.GetProgress() {
 		if c.progress == nil {

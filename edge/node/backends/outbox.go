@@ -55,8 +55,21 @@ func NewOutbox(env component.Env, deps OutboxDeps) *Outbox {
 		IsRemoved: func(tenant string) bool { return deps.Credentials.Refusal(tenant) == cause.TenantRemoved },
 		Log:       env.Conditions.With("node", env.Node),
 	})}
+	ob.worker.SetRules(streamRules(cfg))
 	metrics.Register(env.Registry, ob.worker.Stats)
 	return ob
+}
+
+// streamRules returns the rules that assign the channels to streams, in this region or in their home.
+func streamRules(cfg config.Config) (rules []config.ChannelRule) {
+	written := cfg.Rules()
+	for _, class := range cfg.Streams() {
+		if i := slices.IndexFunc(written, func(r config.ChannelRule) bool { return r.Pattern == class.Pattern }); i >= 0 {
+			class.StateAge = written[i].StateAge // a class with a home in another region has no retention
+		}
+		rules = append(rules, class.Rule)
+	}
+	return rules
 }
 
 // Start implements component.Start.
@@ -77,6 +90,7 @@ func (ob *Outbox) Start(ctx context.Context) (stop func(), err error) {
 func (ob *Outbox) Reload(next config.Config) error {
 	ob.mu.Lock()
 	defer ob.mu.Unlock()
+	ob.worker.SetRules(streamRules(next))
 	if next.Outbox.URL != ob.config.URL || !slices.Equal(next.Outbox.Tenants, ob.config.Tenants) {
 		ob.config = next.Outbox
 		ob.restartWorker()
