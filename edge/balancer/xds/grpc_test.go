@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -84,9 +85,30 @@ func build(t *testing.T) (program string) {
 	return program
 }
 
+// writeBootstrap writes the manual's bootstrap file for the given server, and returns its path.
+func writeBootstrap(t *testing.T, at netip.AddrPort) string {
+	t.Helper()
+	page, err := os.ReadFile("../../../deploy/manual/reference/balancers.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, text, _ := strings.Cut(string(page), "```json\n")
+	text, _, _ = strings.Cut(text, "```")
+	before, after, found := strings.Cut(text, "10.0.0.1:8091")
+	if !found {
+		t.Fatalf("the bootstrap file has an unexpected address: %s", text)
+	}
+	file := filepath.Join(t.TempDir(), "bootstrap.json")
+	if err := os.WriteFile(file, []byte(before+at.String()+after), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
 func startClient(t *testing.T, program string, at netip.AddrPort) *client {
 	t.Helper()
-	command := exec.Command(program, "call", at.String()) // exits when its input is closed
+	command := exec.Command(program, "call", "xds:///hawser") // exits when its input is closed
+	command.Env = []string{"GRPC_XDS_BOOTSTRAP=" + writeBootstrap(t, at)}
 	log := new(bytes.Buffer)
 	command.Stderr = log
 	in, err := command.StdinPipe()

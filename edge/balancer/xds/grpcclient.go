@@ -7,8 +7,8 @@
 // Usage:
 //
 //	grpcclient check ADDRESS   fetches all resources and validates them against Envoy's schema
-//	grpcclient call ADDRESS    calls xds:///hawser once for each key on standard input, and
-//	                           prints the address of the node that responded
+//	grpcclient call TARGET     calls TARGET once for each key on standard input, and prints the
+//	                           address of the node that responded; needs GRPC_XDS_BOOTSTRAP
 //	grpcclient file -          reads an Envoy configuration as JSON and validates it
 package main
 
@@ -40,7 +40,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
-	"google.golang.org/grpc/xds"
+	_ "google.golang.org/grpc/xds"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -169,13 +169,8 @@ func valid(m proto.Message) error {
 
 // call makes one call per input line until EOF. A call fails if its node stops before
 // responding.
-func call(address string) error {
-	resolver, err := xds.NewXDSResolverWithConfigForTesting(fmt.Appendf(nil,
-		`{"xds_servers":[{"server_uri":"passthrough:///%s","channel_creds":[{"type":"insecure"}],"server_features":["xds_v3"]}],"node":{"id":"test"}}`, address))
-	if err != nil {
-		return err
-	}
-	conn, err := grpc.NewClient("xds:///hawser", grpc.WithResolvers(resolver), grpc.WithTransportCredentials(insecure.NewCredentials()))
+func call(target string) error {
+	conn, err := grpc.NewClient(target, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		return err
 	}
