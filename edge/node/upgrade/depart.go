@@ -190,7 +190,7 @@ func (up *Upgrader) freeze(ctx context.Context, d *departure, closed map[*actors
 	d.state.PausedAt = pausedAt.UnixNano()
 	endStep(d.state, "quiesce")
 	closedRelays := sockets.Export(d.state, func(c *actors.Conn) (uint32, bool) {
-		if closed[c] && c.IsRaw() && !d.checked.Raw { // the client has not answered the close frame
+		if older, ok := d.carrier.(olderCarrier); ok && closed[c] && older.rejects(c) { // the client has not answered the close frame
 			return 0, false
 		}
 		record, ok := d.actors.Carry(c)

@@ -26,13 +26,28 @@ func (up *Upgrader) uncarriable(carrier transport.Carrier) []*actors.Conn {
 	return withoutConns(all, carrier.Conns())
 }
 
-// withoutRaw is the carrier for a binary that has no raw paths.
-type withoutRaw struct{ transport.Carrier }
+// olderCarrier is the carrier for release 0.3.0, which has neither raw paths nor Centrifugo's proxies and namespaces.
+type olderCarrier struct {
+	transport.Carrier
+	proxiedTenant string // empty if there are no proxies or namespaces
+}
+
+func (up *Upgrader) newOlderCarrier(carrier transport.Carrier) olderCarrier {
+	o := olderCarrier{Carrier: carrier}
+	if c := up.env.Config().Centrifugo; len(c.Proxies)+len(c.Namespaces) > 0 {
+		o.proxiedTenant = c.Tenant
+	}
+	return o
+}
+
+// rejects reports whether a connection must be closed. In any protocol, a client of the proxied tenant
+// would keep its subscriptions but lose their restrictions.
+func (o olderCarrier) rejects(c *actors.Conn) bool { return c.IsRaw() || c.Tenant() == o.proxiedTenant }
 
 // Conns implements transport.Carrier.
-func (w withoutRaw) Conns() map[*actors.Conn]bool {
-	conns := w.Carrier.Conns()
-	maps.DeleteFunc(conns, func(c *actors.Conn, _ bool) bool { return c.IsRaw() })
+func (o olderCarrier) Conns() map[*actors.Conn]bool {
+	conns := o.Carrier.Conns()
+	maps.DeleteFunc(conns, func(c *actors.Conn, _ bool) bool { return o.rejects(c) })
 	return conns
 }
 

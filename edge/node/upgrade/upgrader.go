@@ -150,7 +150,7 @@ func (up *Upgrader) carrierFor(checked handover.Checked) transport.Carrier {
 	}
 	carrier, _ := up.carrier(scope) // checkUpgrade has seen any error
 	if !checked.Raw {
-		return withoutRaw{carrier}
+		return up.newOlderCarrier(carrier)
 	}
 	return carrier
 }
