@@ -53,6 +53,21 @@ test("Node has no origin, and says why", async () => {
   assert.match(world.warnings[0]!, /Unexpected server response: 404\. Check that hawser is running at ws:\/\/host\/ws\/demo and that the path is \/ws\/TENANT\. If the port uses TLS, use wss:\/\/\.$/);
 });
 
+test("the advice names the certificate if it can be the cause", async () => {
+  for (const [cause, want, unwanted] of [
+    ["unable to verify the first certificate", /valid and trusted.*NODE_EXTRA_CA_CERTS/, /path/],
+    ["Received network error or non-101 status code.", /certificate is trusted, and that the path.*NODE_EXTRA_CA_CERTS/, /origin/],
+    ["Unexpected server response: 404", /path/, /certificate/],
+  ] as const) {
+    const { client, world, socket } = bench({ url: "wss://host/ws/demo" });
+    void client.connect();
+    await settled();
+    await socket().fail(2, cause);
+    assert.match(world.warnings[0]!, want);
+    assert.doesNotMatch(world.warnings[0]!, unwanted);
+  }
+});
+
 test("whoever listens reads it there, and not in the console", async () => {
   const { client, world, socket } = bench();
   const told: string[] = [];
