@@ -4,13 +4,16 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"hawser/tests/harness"
 )
 
 // TestGoModule verifies that another module can use the Go SDK and run hawser as a Go tool.
-// It installs both from a Git URL with the commands in the README.
+// It installs both from a Git URL with the commands in the manual.
 func TestGoModule(t *testing.T) {
 	required(t, "git")
 	r := hosted(t)
@@ -18,8 +21,16 @@ func TestGoModule(t *testing.T) {
 	app := t.TempDir()
 	sh := func(line string) string { return run(t, app, env, strings.Fields(line)...) }
 	sh("go mod init example.org/app")
-	sh("go mod edit -replace hawser=" + host + "/team/hawser.git@" + r.tag)
-	sh("go get hawser/edge/client")
+	page := harness.MustRead(t, harness.FromRoot("deploy/manual/apps/sdks.md"))
+	example := func(pattern string) string {
+		line := regexp.MustCompile("(?m)^" + pattern).FindStringSubmatch(page)
+		if line == nil {
+			t.Fatalf("the manual has no command that matches %s", pattern)
+		}
+		return strings.Replace(line[1], "git.example.org", host, 1)
+	}
+	sh(example(`(go mod edit .*@)v`) + r.tag)
+	sh(example(`(go get \S+)$`))
 	program, err := os.ReadFile("testdata/app/main.go")
 	if err != nil {
 		t.Fatal(err)
@@ -31,7 +42,7 @@ func TestGoModule(t *testing.T) {
 	}
 
 	const tool = "hawser/edge/cmd/hawser"
-	sh("go get -tool " + tool)
+	sh(example(`(go get -tool .*) && go tool hawser dev$`))
 	if got := strings.Fields(sh("go tool")); !slices.Contains(got, tool) {
 		t.Errorf("go tool knows %q, want %s", got, tool)
 	}

@@ -1,0 +1,41 @@
+package manual
+
+// These entries cover the blocks in start and apps that the scenarios in js do not run.
+func init() {
+	const python = "edge/client/python/tests."
+	for page, entries := range map[string][]entry{
+		"start/quickstart.md": {runBy("tests/browser.TestQuickStart", "```html", "Bearer dev", "node drain")},
+		// TestTutorialCode verifies that these blocks are part of the program that TestTutorial runs.
+		"start/tutorial-go.md": {runBy("tests.TestTutorial", "```go").every()},
+		"start/tutorial-python.md": {
+			runBy(python+"test_the_bot_answers", "/roll"),
+			runBy(python+"test_nothing_is_missed", "done.json", "app.publish"),
+			runBy(python+"test_the_token_is_good", "hmac.digest"),
+		},
+		"apps/centrifugo-proxies.md":      {runBy("tests/protocols.TestCentrifugoProxyExample", "```yaml", "```js")},
+		"apps/event-streams.md":           {runBy("tests/browser.TestEventSource", "function follow")},
+		"apps/grpc-services.md":           {runBy("edge/backend/route.TestTutorial", "shop.v1.Shop", "```json client", "```json server")},
+		"apps/laravel.md":                 {notExecutable("needs a Laravel application and packages from Packagist", "composer require", "Broadcast::channel", "toOthers")},
+		"apps/migrate/from-centrifugo.md": {runBy("tests/protocols.TestCentrifugoMigrationExample", "```yaml")},
+		"apps/mobile.md":                  {notExecutable("needs the Dart toolchain and a package from pub.dev", "```dart")},
+		"apps/nats.md":                    {runBy("tests.TestProtocolPermissions", "```conf")},
+		"apps/outbox.md": {
+			runBy("TestAppOutboxSchema", "```sh"),
+			runBy("tests/outbox.TestManual", "```yaml", "GRANT USAGE", "BEGIN;", "outbox_failed"),
+		},
+		"apps/sdks.md":     {runBy("tests/install.TestGoModule", "go mod edit", "go get -tool")},
+		"apps/state.md":    {runBy(python+"test_the_examples_of_the_manual_run", "```python").every()},
+		"apps/testing.md":  {runBy("tests.TestTestingPage", "```js\n")},
+		"apps/webhooks.md": {runBy("tests.TestWebhookReceiver", "```python")},
+
+		"apps/recipes/database-page.md":   {runBy("tests/browser.TestDatabaseRecipe", "# hawser.yml", "-- orders.sql", "// page.js", "-- demo.sql")},
+		"apps/recipes/live-board.md":      {runBy("tests/browser.TestBoardRecipe", "// Board.jsx")},
+		"apps/recipes/shared-editor.md":   {runBy("tests/browser.TestEditorRecipe", "# hawser.yml", "// editor.js")},
+		"apps/recipes/streamed-answer.md": {runBy("tests.TestRecipes", "# demo.sh")},
+	} {
+		account(page, entries...)
+	}
+	for _, name := range []string{"notifications", "logout", "chat", "streamed-answer", "live-board"} {
+		account("apps/recipes/"+name+".md", runBy("tests.TestRecipes", "# hawser.yml", ".mjs\n", "```text").every())
+	}
+}

@@ -1,0 +1,152 @@
+// The pages about the clients of other protocols.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { evaluate, load } from "./libraries.js";
+import { HOST, page, SECRET, shapeOf } from "./page.js";
+import { PATIENCE_MS, until } from "./processes.js";
+
+/** @typedef {import("./page.js").Page} Page */
+
+// These libraries are loaded before the React examples define a global window.
+const Pusher = load("pusher-js"), PusherServer = load("pusher"), { Centrifuge } = load("centrifuge");
+globalThis.WebSocket ??= load("ws");
+
+/** Returns an authorization endpoint for an app. @param {string} key @param {string} secret */
+const authorizeWith = (key, secret) => (/** @type {any} */ { socketId, channelName }, /** @type {Function} */ respond) =>
+  respond(null, new PusherServer({ appId: "unused", key, secret }).authorizeChannel(socketId, channelName, channelName.startsWith("presence-") ? { user_id: "ann" } : undefined));
+
+/** Subscribes a new Pusher client. @param {Page} p @param {string} key @param {string} name */
+async function subscribePusher(p, key, name) {
+  const channelAuthorization = { customHandler: authorizeWith(key, SECRET) };
+  const client = new Pusher(key, { wsHost: HOST, wsPort: p.port(8080), forceTLS: false, enabledTransports: ["ws"], cluster: "unused", channelAuthorization });
+  p.cleanups.push(() => client.disconnect());
+  const channel = client.subscribe(name);
+  await until(() => {
+    if (client.connection.state === "disconnected") client.connect(); // the node had not loaded a new app yet
+    return channel.subscribed;
+  });
+  return channel;
+}
+
+/** Returns the Pusher webhooks that arrive, by event name. @param {Page} p */
+async function receiveWebhooks(p) {
+  const events = new Map();
+  (await p.express()).post("/pusher/webhook", load("express").json(), (/** @type {any} */ req, /** @type {any} */ res) => {
+    events.set(req.body.events[0].name, req.body);
+    res.sendStatus(200);
+  });
+  return events;
+}
+
+/** Subscribes a new Centrifugo client. @param {Page} p @param {string} channel */
+async function subscribeCentrifugo(p, channel, token = "") {
+  const client = new Centrifuge(`ws://${p.at(8080)}/connection/websocket`, { token, timeout: PATIENCE_MS }), subscription = client.newSubscription(channel);
+  p.cleanups.push(() => client.disconnect());
+  subscription.on("publication", ({ data = null }) => p.show(data)).subscribe();
+  client.connect();
+  await subscription.ready(PATIENCE_MS);
+}
+
+page("apps/pusher.md", async (p) => {
+  await p.serve("```yaml");
+  const { pusher } = await p.js("```js");
+  p.cleanups.push(() => pusher.disconnect());
+  await until(() => pusher.channel("news").subscribed);
+  await evaluate(p.code("pusher.trigger", "apps/pusher-api.md"), {}, load);
+  await p.expect({ title: "Hello" });
+  pusher.subscribe("other").bind("pusher:subscription_error", () => p.show("refused"));
+  pusher.connection.bind("error", () => p.show("refused"));
+  await p.expect("refused");
+
+  const events = await receiveWebhooks(p), [, key] = /Pusher key +(\S+)/.exec(await p.sh("tenant add")) ?? assert.fail("no key");
+  await p.shell(p.code("tenant set", "apps/pusher-api.md"));
+  await subscribePusher(p, key, "news");
+  await until(() => events.has("channel_occupied"));
+});
+
+page("apps/pusher-api.md", async (p) => {
+  const events = await receiveWebhooks(p);
+  p.write("shop.secret", SECRET);
+  await p.serve("```yaml", "      subscription_count: true");
+  let count = 0;
+  await p.js("channel.bind", { channel: await subscribePusher(p, "shop-key", "news"), console: { log: (n = 0) => (count = n) } });
+  await subscribePusher(p, "shop-key", "news");
+  await until(() => count === 2 && events.has("channel_occupied"));
+});
+
+page("apps/migrate/from-pusher.md", async (p) => {
+  const events = await receiveWebhooks(p);
+  p.write("shop.secret", SECRET);
+  await p.dev();
+  await p.sh("tenant add");
+  await subscribePusher(p, "shop-key", "presence-room");
+  await until(() => events.has("member_added"));
+  const got = events.get("member_added"), want = JSON.parse(p.code("```json", "apps/pusher-api.md"));
+  assert.deepEqual([shapeOf(got), got.events], [shapeOf(want), want.events]);
+});
+
+// Pusher's server library for Node.js takes the place of Laravel.
+page("apps/laravel.md", async (p) => {
+  p.write("shop.secret", SECRET);
+  await p.serve("```yaml", "    - {id: dev, key: dev, secret: dev, tenant: demo}");
+  await subscribePusher(p, "shop-key", "private-orders.1");
+  const env = Object.fromEntries((await p.shell(`set -a\n${p.code("```ini")}env | grep PUSHER_`)).split("\n").map((line) => line.split("=")));
+  /** @type {any} */
+  const window = {};
+  await p.js("new Echo", { env, window });
+  p.cleanups.push(() => window.Echo.disconnect());
+  window.Echo.connector.pusher.config.channelAuthorizer = authorizeWith(env.PUSHER_APP_KEY, env.PUSHER_APP_SECRET);
+  await p.js("Echo.private", { Echo: window.Echo, id: 17, reloadOrder: () => p.show("reload"), showOrder: p.show });
+  await p.expect("reload");
+  const backend = new PusherServer({ appId: env.PUSHER_APP_ID, key: env.PUSHER_APP_KEY, secret: env.PUSHER_APP_SECRET, host: env.PUSHER_HOST ?? HOST, port: env.PUSHER_PORT });
+  await backend.trigger("private-orders.17", "App\\Events\\OrderShipped", { order: 17 });
+  await p.expect(17);
+});
+
+page("apps/centrifugo.md", async (p) => {
+  p.write("centrifugo.secret", `other${SECRET}`);
+  await p.serve("```yaml");
+  const { client, news } = await p.js("new Centrifuge");
+  p.cleanups.push(() => client.disconnect());
+  await p.js("wasRecovering", { news, reloadFromBackend: () => p.show("reload") });
+  await p.expect("reload");
+  client.disconnect();
+  await p.shell(p.code("curl", "apps/centrifugo-api.md"));
+  client.connect();
+  await p.expect({ headline: "rain" });
+});
+
+page("apps/mobile.md", async (p) => {
+  p.write("centrifugo.secret", `other${SECRET}`);
+  await p.dev(p.code("```yaml").replace("centrifugo:\n  tenant: shop\n", p.code("```yaml", "apps/centrifugo-api.md")));
+  const requireLogin = (req = {}, _ = {}, next = () => {}) => Object.assign(req, { user: { id: 7 } }) && next();
+  await p.js("```js", { app: await p.express(), requireLogin, process: { env: { TOKEN_SECRET: p.read("centrifugo.secret") } } });
+  await subscribeCentrifugo(p, "inbox:7", await (await fetch(`${p.site}/realtime-token`)).text());
+  await p.shell(`curl http://$AT_8080/api/publish -H 'X-API-Key: a long random key' -d '{"channel":"inbox:7","data":"hello"}'`);
+  await p.expect("hello");
+});
+
+page("apps/migrate/from-centrifugo.md", async (p) => {
+  (await p.express()).post("/connect", (/** @type {unknown} */ _, /** @type {any} */ res) => res.json({ result: { user: "ann" } }));
+  p.write("config.json", p.code("```json"));
+  await p.start("```sh", "serving");
+  await subscribeCentrifugo(p, "personal:#ann");
+});
+
+page("apps/raw.md", async (p) => {
+  p.write("backend.mjs", p.code("createServer"));
+  p.spawn("unset PORT; node backend.mjs");
+  await p.serve("```yaml");
+  await p.listening(3000);
+  const [ocpp, graphql] = p.code("RPCClient").split("\n");
+  const { charger, client } = await evaluate(`const charger = ${ocpp}\nconst client = ${graphql}`, { ...load("ocpp-rpc"), ...load("graphql-ws") }, load);
+  p.cleanups.push(() => charger.close({ force: true }), () => client.dispose());
+  await charger.connect();
+  assert.equal((await charger.call("BootNotification", {})).status, "Accepted");
+  client.subscribe({ operationName: "prices", query: "subscription prices { price }" }, { next: p.show, error: p.show, complete() {} });
+  await p.expect({ data: { price: 0 } });
+  const call = once(charger, "call");
+  await p.sh("```sh");
+  await p.expect({ data: { price: 7 } });
+  assert.equal((await call)[0].payload[2], "Reset");
+});
