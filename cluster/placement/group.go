@@ -148,7 +148,7 @@ func (g *Group) open() error {
 		Stream: g.streams, Logger: logger, MaxPool: 3, Timeout: g.cfg.TransportTimeout,
 		MaxRPCsInFlight: 1, // pipelining can stall replication permanently; see cluster/DESIGN.md
 	})
-	g.heartbeats = heartbeatTransport{g.transport, g.cfg.LeaseTimeout, new(heartbeatGate)}
+	g.heartbeats = heartbeatTransport{g.transport, g.cfg.LeaseTimeout, new(heartbeatGate), new(sync.Map)}
 	if g.raft, err = raft.NewRaft(g.cfg.raftConfig(logger), g.fsm, g.store, g.store, g.snaps, g.heartbeats); err != nil {
 		return fmt.Errorf("placement: start raft in %s: %w", g.cfg.DataDir, err)
 	}

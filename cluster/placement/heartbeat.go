@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -17,6 +18,7 @@ type heartbeatTransport struct {
 	*raft.NetworkTransport
 	lease    time.Duration
 	received *heartbeatGate
+	sent     *sync.Map // time of the last heartbeat to each follower, by raft.ServerID
 }
 
 // AppendEntries implements raft.Transport. It can safely sleep, because raft sends each
@@ -24,18 +26,20 @@ type heartbeatTransport struct {
 // HeartbeatTimeout between heartbeats.
 func (b heartbeatTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if isHeartbeat(args) {
-		if wait := ticks.Within(ticks.Step); wait <= b.maxDelay() {
+		wait := ticks.Within(ticks.Step)
+		if last, ok := b.sent.Load(id); ok && time.Since(last.(time.Time))+wait <= b.maxGap() {
 			time.Sleep(wait)
 		}
+		b.sent.Store(id, time.Now())
 	}
 	return b.NetworkTransport.AppendEntries(id, target, args, resp)
 }
 
-// maxDelay returns the longest time that a heartbeat may be delayed. A leader must reach a
-// majority once per lease. raft waits up to 40% of the lease between heartbeats (see
-// setHeartbeatTimeout). A delay of up to 30% therefore keeps the gap within 70% of the
-// lease. If the next tick is further away than maxDelay, the heartbeat is sent immediately.
-func (b heartbeatTransport) maxDelay() time.Duration { return min(b.lease*3/10, ticks.Step) }
+// maxGap returns the longest gap between two heartbeats that a delay may cause. A leader must
+// reach a majority once per lease. raft waits for the response to a heartbeat, and then for up to
+// 40% of the lease (see setHeartbeatTimeout). On a slow link or a busy machine, that leaves no
+// time for a delay, so the heartbeat is sent immediately.
+func (b heartbeatTransport) maxGap() time.Duration { return b.lease * 6 / 10 }
 
 // isHeartbeat reports whether a request is a heartbeat. It uses the same test as the raft
 // library.

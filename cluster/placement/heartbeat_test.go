@@ -2,6 +2,7 @@ package placement
 
 import (
 	"net"
+	"sync"
 	"testing"
 	"time"
 
@@ -18,13 +19,13 @@ func TestBeats(t *testing.T) {
 	probe := raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 5, PrevLogTerm: 1}
 	for _, tt := range []struct {
 		name         string
-		lease, after time.Duration // the after field is the time since the last tick
+		lease, after time.Duration // the after field is the time since the last heartbeat, which was sent on a tick
 		args         raft.AppendEntriesRequest
 		want         time.Duration
 	}{
-		{"near", 400 * time.Millisecond, 80 * time.Millisecond, beat, 120 * time.Millisecond},
-		{"far", 400 * time.Millisecond, 70 * time.Millisecond, beat, 0},
-		{"short lease", 80 * time.Millisecond, 150 * time.Millisecond, beat, 0},
+		{"fast follower", 400 * time.Millisecond, 80 * time.Millisecond, beat, 120 * time.Millisecond},
+		{"slow follower", 400 * time.Millisecond, 290 * time.Millisecond, beat, 0},
+		{"short lease", 80 * time.Millisecond, 30 * time.Millisecond, beat, 0},
 		{"long lease", 4 * time.Second, time.Millisecond, beat, 199 * time.Millisecond},
 		{"entries", 400 * time.Millisecond, 80 * time.Millisecond, probe, 0},
 	} {
@@ -32,11 +33,17 @@ func TestBeats(t *testing.T) {
 			testkit.Bubble(t, func(t *testing.T) {
 				wire := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: nowhere{}, Timeout: time.Second})
 				defer wire.Close()
-				<-time.After(ticks.Within(ticks.Step) + tt.after)
-				began := time.Now()
-				if err := (heartbeatTransport{NetworkTransport: wire, lease: tt.lease}).AppendEntries("b", "b", &tt.args, new(raft.AppendEntriesResponse)); err == nil {
-					t.Error("a request reached nobody without an error")
+				transport := heartbeatTransport{NetworkTransport: wire, lease: tt.lease, sent: new(sync.Map)}
+				send := func(args *raft.AppendEntriesRequest) {
+					if err := transport.AppendEntries("b", "b", args, new(raft.AppendEntriesResponse)); err == nil {
+						t.Error("a request reached nobody without an error")
+					}
 				}
+				<-time.After(ticks.Within(ticks.Step))
+				send(&beat)
+				<-time.After(tt.after)
+				began := time.Now()
+				send(&tt.args)
 				if got := time.Since(began); got != tt.want {
 					t.Errorf("it waited %v, want %v", got, tt.want)
 				}
