@@ -23,6 +23,7 @@ import (
 type xdsClient struct {
 	t      *testing.T
 	stream *connect.BidiStreamForClient[xdsv1.DiscoveryRequest, xdsv1.DiscoveryResponse]
+	open   func() // replaces the stream
 	next   *xdsv1.DiscoveryRequest
 	last   *xdsv1.ClusterLoadAssignment // nil before the first response
 }
@@ -32,10 +33,35 @@ func followRing(t *testing.T, address, endpoints string) *xdsClient {
 	transport := &http.Transport{Protocols: new(http.Protocols)}
 	transport.Protocols.SetUnencryptedHTTP2(true)
 	t.Cleanup(transport.CloseIdleConnections)
-	stream := connect.NewClient[xdsv1.DiscoveryRequest, xdsv1.DiscoveryResponse](&http.Client{Transport: transport}, "http://"+address+xds.Path, connect.WithGRPC()).
-		CallBidiStream(testkit.Context(t))
-	t.Cleanup(func() { _, _ = stream.CloseRequest(), stream.CloseResponse() })
-	return &xdsClient{t: t, stream: stream, next: &xdsv1.DiscoveryRequest{TypeUrl: "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment", ResourceNames: []string{endpoints}}}
+	client := connect.NewClient[xdsv1.DiscoveryRequest, xdsv1.DiscoveryResponse](&http.Client{Transport: transport}, "http://"+address+xds.Path, connect.WithGRPC())
+	c := &xdsClient{t: t}
+	c.open = func() {
+		stream := client.CallBidiStream(testkit.Context(t))
+		t.Cleanup(func() { _, _ = stream.CloseRequest(), stream.CloseResponse() })
+		c.stream, c.next = stream, &xdsv1.DiscoveryRequest{TypeUrl: "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment", ResourceNames: []string{endpoints}}
+	}
+	c.open()
+	return c
+}
+
+// exchange sends the next request and returns the response. Like Envoy, it reconnects while the
+// node is unavailable. A busy node can be unready briefly, and it treats a client that is slow
+// to send its first byte as an agent check.
+func (c *xdsClient) exchange() (answer *xdsv1.DiscoveryResponse) {
+	c.t.Helper()
+	var err error
+	testkit.Poll(func() bool {
+		_ = c.stream.Send(c.next) // Receive returns the cause of a failure
+		if answer, err = c.stream.Receive(); err == nil || c.next.GetResponseNonce() != "" && connect.CodeOf(err) != connect.CodeUnavailable {
+			return true
+		}
+		c.open()
+		return false
+	})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return answer
 }
 
 // await reads responses until the wanted function accepts the endpoint of the given node.
@@ -43,13 +69,7 @@ func followRing(t *testing.T, address, endpoints string) *xdsClient {
 func (c *xdsClient) await(id string, wanted func(*xdsv1.LbEndpoint) bool) {
 	c.t.Helper()
 	for c.last == nil || !wanted(c.find(id)) {
-		if err := c.stream.Send(c.next); err != nil {
-			c.t.Fatal(err)
-		}
-		answer, err := c.stream.Receive()
-		if err != nil {
-			c.t.Fatal(err)
-		}
+		answer := c.exchange()
 		c.next.ResponseNonce = answer.GetNonce()
 		if len(answer.GetResources()) == 0 {
 			continue // the "applications" resource does not exist until a node is active

@@ -51,11 +51,11 @@ func (c *conn) Read(p []byte) (int, error) {
 // detectHTTP reports whether the connection carries an HTTP request. If it does not,
 // detectHTTP responds to the agent check.
 func (c *conn) detectHTTP() bool {
-	c.Conn.SetReadDeadline(time.Now().Add(agentCheckDelay))
-	if c.skipProxyHeader() {
-		c.Conn.SetReadDeadline(time.Now().Add(agentCheckDelay))
+	first, err := c.peekFirst(agentCheckDelay)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		// If this process was stalled, the deadline expired although a request was waiting.
+		first, err = c.peekFirst(agentCheckDelay / 5)
 	}
-	first, err := c.reader.Peek(1)
 	if err == nil && first[0] >= 'A' && first[0] <= 'Z' {
 		return c.Conn.SetReadDeadline(c.expiry) == nil
 	}
@@ -64,6 +64,15 @@ func (c *conn) detectHTTP() bool {
 		io.WriteString(c.Conn, c.server.node.Status().agentLine())
 	}
 	return false
+}
+
+// peekFirst waits for the first byte after any PROXY header.
+func (c *conn) peekFirst(timeout time.Duration) ([]byte, error) {
+	c.Conn.SetReadDeadline(time.Now().Add(timeout))
+	if c.skipProxyHeader() {
+		c.Conn.SetReadDeadline(time.Now().Add(timeout))
+	}
+	return c.reader.Peek(1)
 }
 
 // skipProxyHeader discards a PROXY header and reports whether one was present. Any peer may
