@@ -83,7 +83,7 @@ func wantUnbroken(t *testing.T, r *report.Result, proves ...string) {
 	t.Log(text.String())
 	for _, c := range r.Checks {
 		if c.Count > 0 {
-			t.Errorf("%s %s: broken %d times", c.ID, c.Title, c.Count)
+			t.Errorf("%s %s: broken %d times: %v", c.ID, c.Title, c.Count, c.Broken)
 		}
 		if c.Judged == 0 && slices.Contains(proves, c.ID) {
 			t.Errorf("%s %s was never judged", c.ID, c.Title)

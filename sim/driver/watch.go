@@ -191,6 +191,7 @@ func (d *Driver) ringLoop(ctx context.Context, n *Node, c *adminclient.Client) {
 // "reset" event. Each check reads the term from the Raft statistics.
 func (d *Driver) leaderLoop(ctx context.Context, n *Node, c *adminclient.Client) {
 	var led uint64 // most recent Raft term in which this node was the leader
+	lost := false  // whether LeaderLost was recorded after LeaderSeen
 	last := ""     // ID of the last event
 	take := func(e api.Event) error {
 		var change api.LeaderEvent
@@ -201,6 +202,7 @@ func (d *Driver) leaderLoop(ctx context.Context, n *Node, c *adminclient.Client)
 				return err
 			}
 			if change.Leader == "" {
+				lost = true
 				d.RecordEvent(event.Event{Kind: event.LeaderLost, Node: n.ID})
 			}
 		default:
@@ -210,8 +212,9 @@ func (d *Driver) leaderLoop(ctx context.Context, n *Node, c *adminclient.Client)
 		if err != nil {
 			return err
 		}
-		if term > led {
-			led = term
+		// The statistics can be ahead of the events, so the loss may have preceded the recorded term.
+		if term > led || term > 0 && lost && change.Leader == n.ID {
+			led, lost = term, false
 			d.mu.Lock()
 			d.leader = n.ID
 			d.mu.Unlock()
