@@ -240,7 +240,7 @@ func (s State) checkNode(n api.Node, all *findings) {
 			add("a-drain-does-not-end", "the node is draining and does not accept new sessions: %s", reason)
 		}
 	case "left":
-		add("a-node-is-not-ready", "the node has stopped and has not rejoined the cluster; check its log and restart it, or run hawser node remove %s if it is no longer needed", n.ID)
+		add("a-node-has-stopped", "the node has stopped and has not rejoined the cluster; check its log and restart it, or run hawser node remove %s if it is no longer needed", n.ID)
 	default:
 		add("remove-a-node", "the node is in the %q state and does not accept sessions", n.State)
 	}

@@ -36,7 +36,7 @@ func TestInactiveNodes(t *testing.T) {
 	for want, n := range map[string]api.Node{
 		"a-drain-does-not-end: the node is draining":           {State: "draining", Status: &api.NodeStatus{Ready: true, Sessions: 1}},
 		"a-drain-does-not-end: the node has finished draining": {State: "draining", Status: &api.NodeStatus{Ready: true}},
-		"a-node-is-not-ready: the node has stopped":            {State: "left", Status: &api.NodeStatus{Ready: true}},
+		"a-node-has-stopped: the node has stopped":             {State: "left", Status: &api.NodeStatus{Ready: true}},
 	} {
 		n.ID, n.HealthPermille, n.Status.Reports = "n2", 1000, true
 		s := State{Cluster: &api.Cluster{Leader: "n1"}, Nodes: &api.Nodes{Nodes: []api.Node{n}}, Voters: new(api.RaftServers)}

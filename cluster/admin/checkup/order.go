@@ -12,7 +12,7 @@ import (
 // that are not listed describe local causes, and they rank with the row that contains "".
 var causalOrder = [][]string{
 	{"disk-full"},
-	{"a-node-was-evicted"},
+	{"a-node-was-evicted", "a-node-has-stopped"},
 	{NodeLinkRunbook},
 	{"a-node-does-not-answer"},
 	{""},
