@@ -105,6 +105,9 @@ func listen(lc *net.ListenConfig, key, address string) (net.Listener, error) {
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return nil, fmt.Errorf("%s %s: address already in use; stop the process that is using it, or choose another port with --%s", key, address, key)
 	}
+	if errors.Is(err, syscall.EACCES) {
+		return nil, fmt.Errorf("%s %s: %w; a port below 1024 needs the capability CAP_NET_BIND_SERVICE; see deploy/manual/operate/tls.md#listen-on-port-443", key, address, err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%s %s: %w", key, address, err)
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 
 	"hawser/edge/cmd/hawser/internal/remote"
@@ -66,7 +68,20 @@ func writeBanner(w io.Writer, members []member) {
 	if len(members) > 1 {
 		writeDrainExample(w, admin, members)
 	}
-	fmt.Fprintf(w, "\nNext steps: deploy/manual/start/quickstart.md. Press Ctrl-C to drain and stop.\n\n")
+	fmt.Fprintf(w, "\nNext steps: %s. Press Ctrl-C to drain and stop.\n\n", quickStartPath())
+}
+
+// quickStartPath returns the path of the quick start in the package that installed this binary,
+// or else its path in the repository and in the release archive.
+func quickStartPath() string {
+	const page = "deploy/manual/start/quickstart.md"
+	if binary, err := os.Executable(); err == nil {
+		installed := filepath.Join(filepath.Dir(binary), "../share/hawser", page)
+		if _, err := os.Stat(installed); err == nil {
+			return installed
+		}
+	}
+	return page
 }
 
 func adminURL(cfg config.Config, at node.Addrs) string {
