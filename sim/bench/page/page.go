@@ -43,11 +43,6 @@ func (p *page) Run(command string) (*results, error) {
 	return r, r.check()
 }
 
-// RunOnce runs a slow benchmark command for a single round.
-func (p *page) RunOnce(command string) (*results, error) {
-	return (&page{Rounds: 1, measure: p.measure}).Run(command)
-}
-
 // Main returns the results that all three files show.
 func (p *page) Main() (*results, error) {
 	return p.Run("hawser bench all --spawn --tls --bun BUN --centrifugo CENTRIFUGO --conns 9000 --bursts 1,16 --payload 100")
