@@ -18,7 +18,7 @@ func init() {
 		"apps/laravel.md":                 {notExecutable("needs a Laravel application and packages from Packagist", "composer require", "Broadcast::channel", "toOthers")},
 		"apps/migrate/from-centrifugo.md": {runBy("tests/protocols.TestCentrifugoMigrationExample", "```yaml")},
 		"apps/mobile.md":                  {notExecutable("needs the Dart toolchain and a package from pub.dev", "```dart")},
-		"apps/nats.md":                    {runBy("tests.TestProtocolPermissions", "```conf")},
+		"apps/nats.md":                    {runBy("tests.TestProtocolPermissions", "```conf"), notExecutable("needs nats-py from PyPI, which the tests do not use", "```python")},
 		"apps/outbox.md": {
 			runBy("TestAppOutboxSchema", "```sh"),
 			runBy("tests/outbox.TestManual", "```yaml", "GRANT USAGE", "BEGIN;", "outbox_failed"),

@@ -18,9 +18,6 @@ page("apps/api.md", async (p) => {
   await p.follow("chat", ann);
   await p.shell(p.code("nats pub", "apps/nats.md"));
   await p.expect({ text: "hello from a terminal" });
-  p.write("publish.py", p.code("```python", "apps/nats.md"));
-  await p.shell("python3 publish.py");
-  await p.expect({ text: "hello from Python" });
 });
 
 page("start/tutorial-python.md", async (p) => {
