@@ -22,7 +22,7 @@ import (
 // clients' real addresses.
 func TestProxies(t *testing.T) {
 	t.Parallel()
-	h := harness.Start(t, harness.Setup{Config: harness.OpenConfig + "\nedge: {forwarded_from: [127.0.0.1]}\n"})
+	h := harness.Start(t, harness.Setup{Config: harness.OpenConfig + harness.Example(t, "operate/proxies.md", "```yaml")})
 	app := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "the application") }))
 	t.Cleanup(app.Close)
 	page := harness.MustRead(t, harness.FromRoot("deploy/manual/operate/proxies.md"))

@@ -43,6 +43,7 @@ func TestGoModule(t *testing.T) {
 
 	const tool = "hawser/edge/cmd/hawser"
 	sh(example(`(go get -tool .*) && go tool hawser dev$`))
+	run(t, app, env, "sh", "-ec", harness.Example(t, "operate/install.md", "go mod edit", "go tool hawser dev", ""))
 	if got := strings.Fields(sh("go tool")); !slices.Contains(got, tool) {
 		t.Errorf("go tool knows %q, want %s", got, tool)
 	}

@@ -163,11 +163,14 @@ func (n *node) stop(t *testing.T) {
 	}
 }
 
+// devFlags makes "hawser dev" run one node on free ports, with a log that start can read.
+const devFlags = "--nodes=1 --node.log_format=json --edge.listen=127.0.0.1:0 --admin.listen=127.0.0.1:0 " +
+	"--nats.listen=127.0.0.1:0 --cluster.listen=127.0.0.1:0 --applications.listen=127.0.0.1:0"
+
 // dev runs "hawser dev" the way that a new user would, but on free ports.
 func dev(t *testing.T, hawser string) *node {
 	t.Helper()
-	command := exec.Command(hawser, "dev", "--nodes=1", "--node.log_format=json", "--edge.listen=127.0.0.1:0", "--admin.listen=127.0.0.1:0",
-		"--nats.listen=127.0.0.1:0", "--cluster.listen=127.0.0.1:0")
+	command := exec.Command(hawser, strings.Fields("dev "+devFlags)...)
 	command.Dir, command.Env = t.TempDir(), environ()
 	return start(t, command)
 }

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-var released = sync.OnceValues(func() (string, error) { return release("one", "umask 022") })
+var released = sync.OnceValues(func() (string, error) { return release("one", "umask 022", "go run ./deploy/release") })
 
 // dist returns the directory of a release that was built from the tag for this platform.
 func dist(t *testing.T) string {
@@ -28,7 +28,7 @@ func dist(t *testing.T) string {
 
 // release builds a release from a clone of the repository and returns its directory. The
 // first parameter is a shell command to run before cloning.
-func release(name, first string) (string, error) {
+func release(name, first, command string) (string, error) {
 	r, err := published()
 	if err != nil {
 		return "", err
@@ -37,7 +37,7 @@ func release(name, first string) (string, error) {
 	make := exec.Command("sh", "-euc", first+`
 git clone --quiet --branch "$1" "$2" "$3"
 cd "$3"
-go run ./deploy/release -platforms "$4" >&2`, "sh", r.tag, filepath.Join(r.dir, "hawser.git"), clone, runtime.GOOS+"/"+runtime.GOARCH)
+`+command+` -platforms "$4" >&2`, "sh", r.tag, filepath.Join(r.dir, "hawser.git"), clone, runtime.GOOS+"/"+runtime.GOARCH)
 	make.Env = environ("GIT_CONFIG_GLOBAL="+os.DevNull, "GIT_CONFIG_NOSYSTEM=1")
 	if out, err := make.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("release: %w\n%s", err, out)
@@ -122,7 +122,7 @@ func TestRPM(t *testing.T) {
 func TestReproducible(t *testing.T) {
 	required(t, "git")
 	first := dist(t)
-	second, err := release("two", "umask 077")
+	second, err := release("two", "umask 077", releaseCommand(t))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,7 @@ func TestChart(t *testing.T) {
 	if unable != "" {
 		t.Skip(unable)
 	}
-	for _, program := range []string{"helm", "etcd", "kube-apiserver", "kube-controller-manager"} {
+	for _, program := range []string{"helm", "kubectl", "etcd", "kube-apiserver", "kube-controller-manager"} {
 		if _, err := exec.LookPath(program); err != nil && os.Getenv("CI") == "" {
 			t.Skipf("%v; .ci/run installs the program", err)
 		}
@@ -35,6 +35,7 @@ func TestChart(t *testing.T) {
 		run  func(t *testing.T)
 	}{
 		{"Install", c.install},
+		{"ExistingSecret", c.existingSecret},
 		{"BadConfiguration", c.badConfiguration},
 		{"PodIsDown", c.podIsDown},
 		{"PodFailsDuringRollout", c.podFailsDuringRollout},
@@ -85,10 +86,16 @@ func (c chart) publish(t *testing.T, ordinal int) {
 
 func (c chart) install(t *testing.T) {
 	finish(t, c.helm("lint", "--strict", c.dir, "--set=image.repository=example"))
-	finish(t, c.helm("install", "demo", c.dir, "--set=image.repository=example,drainSeconds=20,storage.className=fast"))
+	must(t, os.WriteFile(c.kubernetes.dir+"/values.yaml", []byte(c.example(t, "```yaml")+"drainSeconds: 20\nstorage: {className: fast}\n"), 0o600))
+	install, status, _ := strings.Cut(c.example(t, "helm install"), "kubectl exec demo-hawser-0 -- hawser") // the kubelet has no API for exec
+	c.runScript(t, install)
 	c.awaitRollout(t, 3)
 	c.publish(t, 0)
 	p := c.containers[0].pod
+	c.await(t, "the command line in a pod shows the status", func() bool {
+		out, err := c.command(t, p, strings.Fields(status)...).Output()
+		return err == nil && strings.Contains(string(out), "failure tolerance")
+	})
 	if grace, config := p.Spec.TerminationGracePeriodSeconds, c.data(t, p.configMap())["hawser.yml"]; grace != 65 || !strings.Contains(config, "drain_timeout: 20s") {
 		t.Errorf("the grace period is %d s for this configuration:\n%s", grace, config)
 	}
@@ -136,16 +143,17 @@ func (c chart) podIsDown(t *testing.T) {
 	c.wantStopped(t)
 
 	// The manual's way to give the failed pod a new template first.
-	c.call(t, http.MethodPatch, setsAPI+"demo-hawser", `{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null}}}`)
-	c.upgrade(t, "--set=resources.requests.memory=2Gi")
+	replace := c.example(t, "OnDelete", "values.yaml", "values.yaml --set=resources.requests.memory=2Gi")
+	deletion, lastLine := strings.Index(replace, "kubectl delete"), strings.LastIndex(replace, "kubectl patch")
+	c.runScript(t, saveValues+replace[:deletion])
 	c.await(t, "the controller has seen the upgrade", func() bool { return c.set(t).isObserved() })
-	c.call(t, http.MethodDelete, coreAPI+"pods/"+podName(0), "")
+	c.runScript(t, replace[deletion:lastLine])
 	delete(c.broken, 0)
 	c.await(t, "the new pod is ready", func() bool {
 		return c.containers[0].revision() != c.containers[1].revision() && c.containers[0].ready
 	})
 	c.wantStopped(t)
-	c.call(t, http.MethodPatch, setsAPI+"demo-hawser", `{"spec":{"updateStrategy":{"type":"RollingUpdate","rollingUpdate":{"partition":0}}}}`)
+	c.runScript(t, replace[lastLine:])
 	c.awaitRollout(t, 3)
 	c.wantStopped(t, 2, 1)
 }
@@ -186,19 +194,29 @@ func (c chart) storage(t *testing.T) {
 		return status == http.StatusNotFound
 	})
 	c.wantRefused(t, "the claim data-demo-hawser-0 requests only 16Gi", "--set=storage.size=64Gi")
+	c.awaitPods(t)
+	c.upgrade(t) // creates the StatefulSet again
+	c.awaitRollout(t, 3)
 	c.call(t, http.MethodPost, "/apis/storage.k8s.io/v1/storageclasses", `{"metadata": {"name": "fast"}, "provisioner": "example.org/disks", "allowVolumeExpansion": true}`)
 	for i := range 3 {
 		claim := coreAPI + "persistentvolumeclaims/data-" + podName(i)
 		c.call(t, http.MethodPatch, claim+"/status", `{"status": {"phase": "Bound"}}`)
-		c.await(t, "the claim is expanded", func() bool {
-			status, _ := request(http.MethodPatch, kubernetesURL+claim, c.token, `{"spec": {"resources": {"requests": {"storage": "64Gi"}}}}`)
+		c.await(t, "the claim can be expanded", func() bool {
+			status, _ := request(http.MethodPatch, kubernetesURL+claim+"?dryRun=All", c.token, `{"spec": {"resources": {"requests": {"storage": "64Gi"}}}}`)
 			return status == http.StatusOK
 		})
 	}
-	c.await(t, "the pods are ready", func() bool { return c.containers[0].ready && c.containers[1].ready && c.containers[2].ready })
-	c.upgrade(t, "--set=storage.size=64Gi")
+	expand, upgrade, _ := strings.Cut(c.example(t, "patch pvc", "values.yaml", "values.yaml --set=storage.size=64Gi"), "helm ")
+	c.runScript(t, saveValues+expand)
+	c.awaitPods(t)
+	c.runScript(t, "helm "+upgrade)
 	c.awaitRollout(t, 3)
 	c.wantStopped(t)
+}
+
+func (c chart) awaitPods(t *testing.T) {
+	t.Helper()
+	c.await(t, "the pods are ready", func() bool { return c.containers[0].ready && c.containers[1].ready && c.containers[2].ready })
 }
 
 func (c chart) scale(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"hawser/cluster/admin/api"
+	"hawser/tests/harness"
 )
 
 const (
@@ -106,9 +107,9 @@ func (c *cluster) secret(t *testing.T, name string) string {
 // up runs "cluster-3vm.sh up" the way that an operator would.
 func (c *cluster) up(t *testing.T) string {
 	t.Helper()
-	script := exec.Command(c.deploy("cluster-3vm.sh"), "up")
+	script := exec.Command("sh", "-ec", harness.Example(t, "operate/manual-setup.md", "cluster-3vm.sh"))
+	script.Dir = harness.FromRoot(".")
 	script.Env = append(os.Environ(), "PATH="+filepath.Join(c.dir, "bin")+":"+os.Getenv("PATH"), "HAWSER="+c.hawser, "DIR="+c.keys(),
-		"SSH=1", "HOSTS=10.0.0.1 10.0.0.2 10.0.0.3",
 		"SETTINGS=HAWSER_CLUSTER_PUBLIC_URL=wss://"+balancer+"\nHAWSER_EDGE_PROXY_PROTOCOL_FROM="+balancer+"/32")
 	return finish(t, script)
 }

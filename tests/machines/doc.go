@@ -10,7 +10,7 @@
 //	HAWSER_TEST_MACHINES=1 go test -v ./tests/machines                 # the tests that CI runs
 //	HAWSER_TEST_MACHINES=all go test -v -timeout 30m ./tests/machines  # all tests
 //
-// TestPackages starts from the .deb package. TestChart also needs helm, etcd, kube-apiserver
+// TestPackages starts from the .deb package. TestChart also needs helm, kubectl, etcd, kube-apiserver
 // and kube-controller-manager, which .ci/run installs.
 //
 // HAWSER_TEST_UPGRADE_CLIENTS and HAWSER_TEST_UPGRADES set the size of TestMachines/LoneUpgrade.

@@ -1,0 +1,23 @@
+package manual
+
+// These blocks of operate/ and develop/ are not in a table of steps.
+var _ = []bool{
+	account("operate/anomalies.md", notExecutable("a sample report", "```text")),
+	account("operate/balancers.md", runBy("tests/machines.TestManual", "```ini")),
+	account("operate/capacity.md", runBy("tests/machines.TestManual", "sysctl", "MemoryMax")),
+	account("operate/cluster.md",
+		runBy("tests/operate.TestFirstCluster", "--origin", "hwj_", "sudo hawser doctor", "curl"),
+		runBy("tests/machines.TestManual", "apt install", "eval", "--dir n1")),
+	account("operate/console.md", notExecutable("an interactive SSH login on another machine", "ssh -L")),
+	account("operate/containers.md", runBy("tests/install.TestContainerExamples", "docker load", "--restart", "healthcheck"), runBy("tests/install.TestCopyImage", "skopeo")),
+	account("operate/install.md",
+		runBy("tests/machines.TestManual", "apt install", "tar xzf", "hawser serve", "useradd"),
+		runBy("tests/install.TestGoModule", "go mod edit")),
+	account("operate/kubernetes.md", runBy("tests/machines.TestChart", "```yaml", "helm install", "helm template", "OnDelete", "patch pvc")),
+	account("operate/manual-setup.md", runBy("tests/machines.TestMachines", "cluster-3vm.sh")),
+	account("operate/monitoring.md", validatedBy("tests/machines.TestManual", "CAP_BPF")),
+	account("operate/proxies.md", runBy("tests.TestProxies", "```yaml", "```caddyfile", "```nginx", "```apache")),
+	account("operate/tls.md", runBy("tests/machines.TestManual", "```ini"), runBy("tests.TestHAProxyClosesSessionsOfVanishedNode", "```haproxy")),
+	account("operate/upgrade-in-place.md", runBy("tests/machines.TestManual", "SIGUSR2")),
+	account("develop/releasing.md", runBy("tests/install.TestReproducible", "go run")),
+}
