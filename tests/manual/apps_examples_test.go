@@ -148,16 +148,21 @@ func appRunScripts(t *testing.T, environ ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// t.TempDir would fail the test if a killed node were still finishing a write during the removal.
+	dir, err := os.MkdirTemp("", "hawser-manual-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
 	command := exec.CommandContext(t.Context(), "node", append([]string{"js/run.js"}, appScripts[t.Name()]...)...)
 	command.Stdin = bytes.NewReader(input)
 	command.Env = append(append(testbed.Environ(), environ...),
-		"MANUAL_HAWSER="+harness.HawserBinary(t), "MANUAL_HOST="+testkit.Host(t), "TMPDIR="+t.TempDir(),
+		"MANUAL_HAWSER="+harness.HawserBinary(t), "MANUAL_HOST="+testkit.Host(t), "TMPDIR="+dir,
 		"npm_config_audit=false", "npm_config_update_notifier=false")
 	harness.Tie(command)
 	defer testkit.CountNodes(t, 2)()
-	out, err := command.CombinedOutput()
-	t.Logf("%s", out)
-	if err != nil {
+	command.Stdout, command.Stderr = t.Output(), t.Output()
+	if err := command.Run(); err != nil {
 		t.Fatal(err)
 	}
 }

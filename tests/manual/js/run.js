@@ -9,7 +9,7 @@ for (const file of process.argv.slice(2)) await import(`./${file}`);
 for (const { name, run } of scenarios.filter(({ name }) => name.includes(only))) {
   const p = new Page(name), began = Date.now();
   try {
-    await Promise.race([run(p), setTimeout(5 * PATIENCE_MS).then(() => Promise.reject(new Error("the scenario hangs")))]);
+    await Promise.race([run(p), setTimeout(3 * PATIENCE_MS).then(() => Promise.reject(new Error("the scenario hangs")))]);
     console.log("ok", name, Date.now() - began, "ms");
   } catch (error) {
     console.log("FAIL", name, error);
