@@ -53,6 +53,7 @@ var _ = accountSteps("TestOperateSoak", soakSteps)
 
 var soakSteps = []operatorStep{
 	{page: "simulator", marker: "disconnects", swap: []string{"30m", "5s --clients 80"}, run: runOnce, want: "Disconnect rate: "},
-	{page: "simulator", marker: "combinations", swap: []string{"2h", "1s", "combinations", "combinations --steps 1"}, run: runOnce, want: "seed 1 passed.*seed 7 passed"},
+	// PostgreSQL may run as another user, who cannot enter the site's directory.
+	{page: "simulator", marker: "combinations", swap: []string{"2h", "1s", "combinations", "combinations --steps 1"}, run: "unset TMPDIR; " + runOnce, want: "seed 1 passed.*seed 7 passed"},
 	{page: "simulator", marker: "chaos", run: "ln -s hawser-new hawser; ln -s hawser-new next; " + runOnce, want: "ok: deploy-under-load"},
 }
