@@ -114,7 +114,7 @@ func TestAppOutboxSchema(t *testing.T) {
 // appRequire skips the test if a program or a library is missing. In CI, it fails the test instead.
 func appRequire(t *testing.T, programs ...string) {
 	t.Helper()
-	if testkit.RaceEnabled {
+	if testkit.Race(t) {
 		t.Skip("the examples run without the race detector, which would multiply the cost of their many nodes")
 	}
 	stop := t.Skipf
