@@ -1,16 +1,13 @@
 package centrifugo
 
 import (
-	"encoding/json"
 	"slices"
 
 	"github.com/centrifugal/protocol"
 
 	"hawser/actors/session"
-	"hawser/edge/protocols/centrifugo/centrifugoproxy"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
-	"hawser/proto/support/status"
 )
 
 // checkNamespace returns an error if the namespace forbids a command, whatever the channel's rule allows.
@@ -75,23 +72,4 @@ func (d *Dialect) Withhold(channel string, hasUser bool) session.Withheld {
 		Recovery: !p.MayRecover(channel, hasUser),
 		Presence: !p.MayRead("presence", channel, hasUser),
 	}
-}
-
-// checkTokenOptions rejects a token whose subscriptions have restrictions that cannot be enforced.
-// Without namespaces, a token's options are ignored.
-func (d *Dialect) checkTokenOptions(token string) error {
-	if len(d.policy().Namespaces) == 0 {
-		return nil
-	}
-	claims := d.peekClaims(token)
-	var r centrifugoproxy.Result
-	for name, into := range map[string]any{"override": &r.Override, "server_tags_filter": &r.Filter, "subs": &r.Subs} {
-		if claims[name] != nil && json.Unmarshal(claims[name], into) != nil {
-			return status.Permanent(status.Forbidden, `the token's "`+name+`" claim is invalid`)
-		}
-	}
-	if err := r.CheckEnforceable(); err != nil {
-		return status.Permanent(status.Forbidden, err.Error())
-	}
-	return nil
 }

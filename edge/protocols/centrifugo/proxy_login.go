@@ -154,9 +154,14 @@ func (d *Dialect) peekClaims(token string) map[string]json.RawMessage {
 	if s := d.settings.Load(); !s.keepsMeta && len(s.policy.Namespaces) == 0 || !ports.IsJWT(token) {
 		return nil
 	}
+	return decodeClaims(token)
+}
+
+// decodeClaims returns a JWT's claims without verifying it, or nil if the token is not a JWT.
+func decodeClaims(token string) map[string]json.RawMessage {
 	_, rest, _ := strings.Cut(token, ".")
 	encoded, _, _ := strings.Cut(rest, ".")
-	payload, err := base64.RawURLEncoding.DecodeString(encoded)
+	payload, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(encoded, "="))
 	var claims map[string]json.RawMessage
 	if err != nil || json.Unmarshal(payload, &claims) != nil {
 		return nil
