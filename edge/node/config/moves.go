@@ -3,28 +3,65 @@ package config
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"hawser/cluster/fabric/history"
 	"hawser/proto/names"
 )
 
-// MoveWarnings describes the channels that had another stream in the given configuration. The rules do
-// not make this obvious, because a change of retention can decide whether two of them share a stream.
+// MoveWarnings describes the stored history and state that a change from the given configuration
+// deletes or makes unavailable. The rules do not make this obvious, because a change of retention
+// can decide whether two of them share a stream.
 func (c Config) MoveWarnings(before Config) (all []string) {
-	old, next := before.Classes(), c.Classes()
+	unmatched := history.Class{Rule: ChannelRule{Pattern: ">"}}
+	old, next := before.Classes(), append(c.Classes(), unmatched)
 	for i, from := range old {
 		for j, to := range next {
-			if !from.HasStream() || !to.HasStream() || from.StreamName("") == to.StreamName("") || !names.Overlap(from.Pattern, to.Pattern) {
+			if !from.HasStream() && from.Home == "" || !names.Overlap(from.Pattern, to.Pattern) {
 				continue
 			}
 			takesAll := func(c history.Class) bool {
 				return names.Covers(c.Pattern, from.Pattern) || names.Covers(c.Pattern, to.Pattern)
 			}
-			if !slices.ContainsFunc(old[:i], takesAll) && !slices.ContainsFunc(next[:j], takesAll) {
-				all = append(all, fmt.Sprintf("channels move from the stream of the rule %q to that of the rule %q, "+
-					"so the history or state that they have now becomes unavailable", from.Pattern, to.Pattern))
+			if slices.ContainsFunc(old[:i], takesAll) || slices.ContainsFunc(next[:j], takesAll) {
+				continue
+			}
+			if text := describeLoss(from, to); text != "" && !slices.Contains(all, text) {
+				all = append(all, text)
 			}
 		}
 	}
 	return all
+}
+
+// describeLoss returns a warning for channels that change their class, or "" if they keep their data.
+func describeLoss(from, to history.Class) string {
+	const effect = ", so the history or state that they have now becomes unavailable"
+	switch {
+	case !to.HasStream() && to.Home == "":
+		return fmt.Sprintf("channels of the rule %q are no longer stored"+effect, from.Pattern)
+	case !from.HasStream() || !to.HasStream():
+		if from.Home == to.Home && from.HomeGeneration == to.HomeGeneration {
+			return "" // only the home knows the stream
+		}
+		return fmt.Sprintf("channels of the rule %q get another home"+effect, from.Pattern)
+	case from.StreamName("") != to.StreamName(""):
+		return fmt.Sprintf("channels move from the stream of the rule %q to that of the rule %q"+effect, from.Pattern, to.Pattern)
+	}
+	var lowered []string // a lower history_channels or state_bytes deletes nothing
+	for key, isLower := range map[string]bool{
+		"history_messages": to.HistoryMessages < from.HistoryMessages,
+		"history_age":      to.HistoryAge < from.HistoryAge,
+		"history_bytes":    to.HistoryBytes < from.HistoryBytes,
+		"state_age":        to.StateAge < from.StateAge,
+	} {
+		if isLower {
+			lowered = append(lowered, key)
+		}
+	}
+	if len(lowered) == 0 {
+		return ""
+	}
+	slices.Sort(lowered)
+	return fmt.Sprintf("the rule %q lowers %s, so stored data beyond the new limits can be deleted", to.Pattern, strings.Join(lowered, ", "))
 }

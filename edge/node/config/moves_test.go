@@ -1,6 +1,7 @@
 package config
 
 import (
+	"strings"
 	"testing"
 	"time"
 )
@@ -25,6 +26,39 @@ func TestMoveWarnings(t *testing.T) {
 	} {
 		if got := withAges(tt.next).MoveWarnings(withAges(tt.before)); len(got) != tt.want {
 			t.Errorf("%s: got %q, want %d warnings", name, got, tt.want)
+		}
+	}
+}
+
+func TestLossWarnings(t *testing.T) {
+	type rules = []ChannelRule
+	with := func(all ...ChannelRule) Config {
+		c := Default()
+		c.Region.Name, c.Channels = "eu", all
+		return c.Resolve()
+	}
+	fire, stored, state := ChannelRule{Pattern: "a.>"}, ChannelRule{Pattern: "a.>", Class: History}, ChannelRule{Pattern: "a.>", Class: "state"}
+	remote := ChannelRule{Pattern: "a.>", Class: History, Home: "us"}
+	for i, tt := range []struct {
+		before ChannelRule
+		next   rules
+		want   string
+	}{
+		{stored, rules{stored, {Pattern: ">"}}, ""},
+		{fire, rules{stored}, ""},
+		{remote, rules{remote}, ""},
+		{stored, rules{fire}, "no longer stored"},
+		{state, rules{{Pattern: "b"}}, "no longer stored"},
+		{stored, rules{{Pattern: "a.b"}, stored}, "no longer stored"},
+		{stored, rules{state}, "channels move"},
+		{stored, rules{remote}, "another home"},
+		{remote, rules{stored}, "another home"},
+		{stored, rules{{Pattern: "a.>", Class: History, HistoryMessages: 1, HistoryAge: time.Hour}}, "lowers history_age, history_messages,"},
+		{state, rules{{Pattern: "a.>", Class: "state", StateAge: time.Hour}}, "lowers state_age,"},
+	} {
+		got := with(tt.next...).MoveWarnings(with(tt.before))
+		if len(got) != min(len(tt.want), 1) || !strings.Contains(strings.Join(got, ""), tt.want) {
+			t.Errorf("case %d: got %q, want %q", i, got, tt.want)
 		}
 	}
 }
