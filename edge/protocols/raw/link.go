@@ -8,10 +8,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"hawser/actors/ports"
+	"hawser/actors/session"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 	carriedv1 "hawser/proto/support/carried/v1"
-	"hawser/proto/support/status"
 )
 
 // link is the state of one connection.
@@ -75,10 +75,10 @@ func (*link) Start(out *ports.Translation) {
 	out.Run(&clientv1.ClientMessage{Id: 1, Body: &clientv1.ClientMessage_Connect{Connect: new(clientv1.Connect)}})
 }
 
-// ToClient implements ports.Translator. If a subscription ends for any reason other than a withdrawn
-// permission, closing the connection is the only way to tell the client.
+// ToClient implements ports.Translator. If a subscription ends although the backend did not ask
+// for that, closing the connection is the only way to tell the client.
 func (l *link) ToClient(r ports.Reply, out *ports.Translation) {
-	if failed := r.Message.GetUnsubscribed().GetError(); failed != nil && failed.Code != status.Forbidden {
+	if failed := r.Message.GetUnsubscribed().GetError(); failed != nil && !session.IsUnsubscribedByServer(failed.Message) {
 		out.Close = cause.MissedPublications
 	}
 	l.mu.Lock()
