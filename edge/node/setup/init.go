@@ -110,7 +110,9 @@ func (m *Machine) startFirstNode(ctx context.Context, s Service, c config.Config
 func (m *Machine) prepareFirstNode(j *journal) (c config.Config, hasData bool, err error) {
 	isNew := !exists(m.configFile())
 	if isNew {
-		err = writeNewConfig(j, m.Site)
+		if err = writeNewConfig(j, m.Site); err == nil {
+			m.reportCertificate()
+		}
 	} else if m.Site.isSet() {
 		err = fmt.Errorf("%s already exists; omit --origin, --cert and --key, and set edge.origins, edge.tls_cert_file and edge.tls_key_file in that file", m.configFile())
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 )
 
@@ -39,4 +40,12 @@ func (s Site) addTo(j *journal, template string) (string, error) {
 		entries += fmt.Sprintf("  %s: secrets/%s\n", f.key, f.to)
 	}
 	return strings.Replace(template, entry, entries, 1), nil
+}
+
+// reportCertificate tells the operator that renewing the original certificate has no effect.
+func (m *Machine) reportCertificate() {
+	if m.Site.CertFile != "" {
+		stem := filepath.Join(m.ConfigDir, "secrets", "public")
+		m.report("Copied the certificate and its key. When you renew them, replace %s.crt and %s.key on every node.", stem, stem)
+	}
 }
