@@ -190,7 +190,7 @@ func (r *rebalanceState[C]) explainShortfall(v *ring.View, mine []*clusterv1.Tra
 		return fmt.Sprintf("no progress: of %d clients that were asked to move, %d reconnected to this node and %d did not reach the target node. "+
 			"Check that the target node is not full and is in the load balancer's pool (or in the clients' URL lists), or set cluster.public_url", i.sent, i.returned, i.misrouted)
 	}
-	return "no more sessions can be moved from this node: the remaining sessions are pinned to this node, speak the Pusher or Centrifugo protocol, or have disconnected"
+	return "no more sessions can be moved from this node: the remaining sessions are pinned to this node, belong to Pusher, Centrifugo or raw clients, or have disconnected"
 }
 
 // buildReport returns the progress report for the node's transfers. A transfer remains in

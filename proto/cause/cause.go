@@ -66,7 +66,7 @@ const (
 	// AuthUnavailable appears only in records and metrics. The client receives the Overload
 	// close code instead.
 	AuthUnavailable Code = 5013
-	// MissedPublications appears only in records and metrics. It applies to Pusher and Centrifugo
+	// MissedPublications appears only in records and metrics. It applies to Pusher, Centrifugo and raw
 	// clients, which receive a code of their own protocol.
 	MissedPublications Code = 5014
 )
@@ -117,7 +117,7 @@ var newer = []Cause{
 	{TenantSuspended, "tenant_suspended", Server, Retry, true, "An operator suspended the tenant. Reconnect after the suggested delay."},
 	{TenantLimit, "tenant_limit", Server, Retry, true, "The tenant has reached a limit on connections. The error names the limit. Reconnect after the suggested delay."},
 	{AuthUnavailable, "auth_unavailable", Server, Retry, false, "The client could not be authenticated because the connect hook failed or the token keys were unavailable. The client received code 1013."},
-	{MissedPublications, "missed_publications", Server, Retry, false, "A Pusher or Centrifugo client was disconnected to tell it that publications may not have reached its node."},
+	{MissedPublications, "missed_publications", Server, Retry, false, "A Pusher, Centrifugo or raw client was disconnected to tell it that it may have missed publications."},
 }
 
 var all = slices.SortedFunc(slices.Values(slices.Concat(Table[:], newer)), func(a, b Cause) int { return int(a.Code) - int(b.Code) })

@@ -27,7 +27,7 @@ func newList() *cobra.Command {
 		Short: "List the built-in scenarios, or print one",
 		Long: "List the built-in scenarios. The list shows which guarantee each scenario tests and which\n" +
 			"simulation tiers it supports. If you specify NAME, the command prints the source of that scenario\n" +
-			"instead. The guarantee IDs P1 to P9 are defined in deploy/manual/reference/guarantees.md.",
+			"instead. The guarantee IDs are defined in deploy/manual/reference/guarantees.md.",
 		Example: "  hawser sim ls\n" +
 			"  hawser sim ls rolling-deploy > my.sim",
 		Args: cobra.MaximumNArgs(1),
