@@ -26,7 +26,7 @@ var simulatorSteps = []operatorStep{
 	{page: "simulator", marker: "run leader-dies", swap: []string{"--seeds 20", "--seeds 1"}, run: runOnce, want: "ok: leader-dies.*crash ×1"},
 	// This scenario fails, because no client can respond to a ping in time.
 	{run: `printf '%s\n' 'scenario my' 'tier S0' 'clients 2' 'set edge.pong_timeout 50ms' 'link client* latency=100ms' 'at 20s drain n1' 'length 90s' >my.sim`},
-	{page: "simulator", marker: "shrink", run: "set +e; " + runOnce, check: "test -s trace.txt -a -s fixed.sim; ! command hawser sim run small.sim --seed 7", want: "(BROKEN I14.*){3}"},
+	{page: "simulator", marker: "shrink", swap: []string{"sim shrink", "sim shrink --trials 3"}, run: "set +e; " + runOnce, check: "test -s trace.txt -a -s fixed.sim; ! command hawser sim run small.sim --seed 7", want: "(BROKEN I14.*){3}"},
 	{page: "simulator", marker: "fleet", swap: []string{"--days 7", "--days 0.1 --seeds 2"}, run: runOnce, want: "1,270,000 peak connections.*disconnect rate"},
 	suiteServerStep("centrifuge-go.yml"),
 	suiteServerStep("centrifuge-js.yml"),
