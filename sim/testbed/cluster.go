@@ -164,14 +164,17 @@ func (c *Cluster) AwaitHealthy(ctx context.Context) error {
 	return nil
 }
 
-// Balance keeps a node in the rotation of c.Front while it is ready. It returns when ctx is done.
+// Balance keeps a node in the rotation of c.Front while it is ready. Like the configuration of
+// hawser front, it removes the node after two failed checks, because a single check can fail during
+// an in-place upgrade. It returns when ctx is done.
 func (c *Cluster) Balance(ctx context.Context, n *Node) {
-	for {
-		edge := n.Edge
-		if n.CheckReady(ctx) != nil {
-			edge = ""
+	for failures := 0; ; {
+		if n.CheckReady(ctx) == nil {
+			failures = 0
+			c.Front.Route(n.ID, n.Edge)
+		} else if failures++; failures >= 2 {
+			c.Front.Route(n.ID, "")
 		}
-		c.Front.Route(n.ID, edge)
 		if !ticks.Sleep(ctx, checkInterval) {
 			return
 		}
