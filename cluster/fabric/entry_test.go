@@ -106,6 +106,7 @@ func (c *entryCluster) testListeners(t *testing.T) {
 				want = c.follow(t, channel)
 			}
 			c.send(t, 1, subject, numbers(1, 50))
+			want(numbers(1, 50)) // otherwise a copy could be stored first, and its original would be the duplicate
 			for _, text := range numbers(1, 50) {
 				m, err := sub.NextMsg(testkit.Patience)
 				if err != nil || string(m.Data) != text {
