@@ -72,11 +72,10 @@ export class Reports {
 export function unreached({ kind, code, message, temporary }: HawserError, url: string): HawserError {
   const { origin, protocol } = globalThis.location ?? {};
   const place = url.replace(/\?.*/, "");
-  const trust = origin ? "" : " For a private CA in Node.js, set NODE_EXTRA_CA_CERTS to the CA's certificate file.";
-  if (/certificate/i.test(message)) return new HawserError(kind, code, `${message}. Check that the TLS certificate of ${place} is valid and trusted.${trust}`, temporary);
   // Browsers and the built-in WebSocket of Node.js do not say that a certificate was the cause.
-  const certificate = place.startsWith("wss:") && !/server response|ECONN|ENOTFOUND/.test(message);
+  const trust = /server response|ECONN/.test(message) ? "" : " Also check that the certificate is trusted.";
+  const path = /certificate/.test(message) ? "" : " and that the path is /ws/TENANT";
   const page = origin ? ` Also check that edge.origins includes this page's origin ${origin}, and that any Content-Security-Policy allows the connection.` : "";
-  const secure = !place.startsWith("ws:") ? "" : protocol === "https:" ? " A page served over HTTPS must use wss://." : " If the port uses TLS, use wss://.";
-  return new HawserError(kind, code, `${message}. Check that hawser is running at ${place}${certificate ? ", that its TLS certificate is trusted," : ""} and that the path is /ws/TENANT.${certificate ? trust : ""}${page}${secure}`, temporary);
+  const secure = !place.startsWith("ws:") ? trust : protocol === "https:" ? " A page served over HTTPS must use wss://." : " If the port uses TLS, use wss://.";
+  return new HawserError(kind, code, `${message}. Check that hawser is running at ${place}${path}.${page}${secure}`, temporary);
 }

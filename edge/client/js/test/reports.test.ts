@@ -55,8 +55,8 @@ test("Node has no origin, and says why", async () => {
 
 test("the advice names the certificate if it can be the cause", async () => {
   for (const [cause, want, unwanted] of [
-    ["unable to verify the first certificate", /valid and trusted.*NODE_EXTRA_CA_CERTS/, /path/],
-    ["Received network error or non-101 status code.", /certificate is trusted, and that the path.*NODE_EXTRA_CA_CERTS/, /origin/],
+    ["unable to verify the first certificate", /certificate is trusted/, /path/],
+    ["Received network error or non-101 status code.", /path.*certificate is trusted/, /origin/],
     ["Unexpected server response: 404", /path/, /certificate/],
   ] as const) {
     const { client, world, socket } = bench({ url: "wss://host/ws/demo" });
