@@ -28,7 +28,7 @@ func TestOperateNodes(t *testing.T) {
 	for _, url := range []string{"https://acme.example", "https://api.acme.example", "https://id.acme.example", "http://127.0.0.1:4318"} {
 		s.swap = append(s.swap, url, backend.URL)
 	}
-	key, err := age.GenerateX25519Identity()
+	key, err := age.GenerateHybridIdentity()
 	if err != nil {
 		t.Fatal(err)
 	}
