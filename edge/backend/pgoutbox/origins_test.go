@@ -3,7 +3,6 @@ package pgoutbox_test
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"hawser/cluster/fabric/status"
 	"hawser/proto/support/channelrule"
@@ -12,20 +11,13 @@ import (
 // crashSQL adds the lease of a worker that has just crashed.
 const crashSQL = "INSERT INTO hawser.outbox_lease VALUES (true, '', '', '', 'crashed', now())"
 
-// shortestTimeout is below the timeouts of writes and queries.
-const shortestTimeout = 2 * time.Second
-
 // drain runs all rows with a new worker, and checks how many it reports as possible repeats.
 func (w world) drain(t *testing.T, f faultyFabric, want uint64, situation string) {
 	t.Helper()
-	began := time.Now()
 	worker, stop := w.startWorkerAt(t, w.db.URL(), f, func() {})
 	w.db.AwaitEmpty(t)
 	stop()
 	if got := worker.Stats().Unverified; got != want {
-		if took := time.Since(began); took > shortestTimeout {
-			t.Skipf("%s: the worker took %v, so a real timeout may have changed which rows are in doubt", situation, took)
-		}
 		t.Errorf("%s: got %d rows in doubt, want %d", situation, got, want)
 	}
 	w.db.Run(t, "DELETE FROM hawser.outbox_lease") // even if the stop has run out of time
