@@ -175,7 +175,7 @@ func refreshedReply(id uint32, expires, now time.Time) Reply {
 	return Reply{&clientv1.ServerMessage{Id: id, Body: &clientv1.ServerMessage_Refreshed{Refreshed: &clientv1.Refreshed{ExpiresMs: left}}}}
 }
 
-// IsUnsubscribedByServer reports whether a subscription's error message means that the backend has ended it.
+// IsUnsubscribedByServer reports whether an error message means that the backend ended the subscription.
 func IsUnsubscribedByServer(message string) bool {
 	return message == ErrorMessageFor(0, errUnsubscribedByServer).GetError().GetMessage()
 }
