@@ -18,7 +18,8 @@ const rememberedStamps = 4096
 // The forwarding node and the arbiter receive them through queue groups. If a message reaches a server
 // just after that server's member has left the group, nats-server passes the message on to the
 // server of the next member. That server delivers it to its ordinary subscribers again (see
-// processMsgResults in nats-server). The zero value is ready for use.
+// processMsgResults in nats-server). The two copies are identical, so the filter cannot restore the order if the
+// second one arrives first. The zero value is ready for use.
 type repeatFilter struct {
 	mu           sync.Mutex
 	newer, older map[string]struct{} // guarded by mu

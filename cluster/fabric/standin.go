@@ -63,6 +63,10 @@ func (f *Fabric) serveBacklogs(cluster Cluster) {
 
 // record starts a recording, and waits until it receives the messages of all servers.
 func (f *Fabric) record(ctx context.Context, q *pausev1.BacklogRequest) error {
+	// A message that is still on its way here may have been delivered before the paused node began to note its deliveries.
+	if err := f.peers.barrier.Pass(ctx, f.lanes[0].Link); err != nil {
+		return err
+	}
 	r, err := f.startRecording(q)
 	if err != nil {
 		return err
