@@ -176,6 +176,7 @@ func newFabric(cfg Config, receiver Receiver) *Fabric {
 	f.states = f.newStates()
 	f.historyClient = newHistoryClient(f)
 	f.strays.subjects, f.strays.kick = f.straySubjects(), make(chan struct{}, 1)
+	f.strays.unforwarded = newUnforwarded()
 	f.strays.in, f.strays.refusals = make(chan *nats.Msg, cfg.PendingMessages), rate.NewLimiter(maxRefusalRate, maxRefusalRate)
 	return f
 }
@@ -406,6 +407,9 @@ func (f *Fabric) Subscribe(tenant, channel string, ready func(p *clientv1.Positi
 		return
 	}
 	if s := f.findStream(tenant, channel); s != nil {
+		if s.Class().PubOnly {
+			f.strays.unforwarded.offer(subject)
+		}
 		f.historyClient.subscribe(s, tenant, channel, ready)
 		return
 	}

@@ -55,6 +55,8 @@ type strays struct {
 	kick     chan struct{}  // wakes strayLoop; capacity 1, never closed
 	in       chan *nats.Msg // publications to forward; separate from the lanes, so that it cannot delay delivery
 
+	unforwarded unforwarded
+
 	// Owned by strayLoop.
 	subjects            []string
 	subs                []*nats.Subscription
@@ -90,7 +92,11 @@ func (f *Fabric) strayLoop(ctx context.Context) {
 				f.forwardStray(<-f.strays.in)
 			}
 			continue
+		case m := <-f.strays.unforwarded.in:
+			f.reportUnforwarded(m)
+			continue
 		case <-ticker.C:
+			f.sampleUnforwarded()
 		case <-f.strays.kick:
 		}
 		if err := f.updateForwarding(time.Now()); err != nil {

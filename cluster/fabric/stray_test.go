@@ -372,3 +372,31 @@ func TestPubOnlyClass(t *testing.T) {
 		heardInOrder(t, h, natstest.Connect(t, f.URL()), "hw.pub.acme.cache-a")
 	}
 }
+
+func TestUnforwardedPublicationIsReported(t *testing.T) {
+	t.Parallel()
+	var log natstest.Log
+	cache, cfg := historyClass("cache-*"), storedConfig(t)
+	cache.PubOnly = true
+	cfg.Classes, cfg.Logger = history.Classes{cache}, log.Logger()
+	f := openFabric(t, cfg, newHearer())
+	eventuallyStored(t, f)
+	isWatched := func(n string) bool {
+		return f.server().NATS().GlobalAccount().SubscriptionInterest("hw.fire.acme.cache-" + n)
+	}
+	for _, batch := range [][]string{numbers(1, maxSamples), {"last"}} {
+		for _, n := range batch {
+			subscribe(t, f, "acme", "cache-"+n)
+		}
+		natstest.Eventually(t, "the channels are watched", func() bool { return isWatched(batch[len(batch)-1]) })
+	}
+	if isWatched("1") {
+		t.Error("the sample exceeds its limit")
+	}
+	if err := natstest.Connect(t, f.URL()).Publish("hw.fire.acme.cache-last", nil); err != nil {
+		t.Fatal(err)
+	}
+	natstest.Eventually(t, "the node warns and stops watching", func() bool {
+		return strings.Contains(log.String(), "use the pub subject") && strings.Contains(log.String(), "cache-last") && !isWatched("last")
+	})
+}

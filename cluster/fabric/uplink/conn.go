@@ -184,7 +184,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 }
 
 // record remembers what a new leg must repeat. The caller must hold writeMu. An UNSUB with a message
-// limit counts as immediate, because hawser does not use such limits.
+// limit counts as immediate, because hawser uses such limits only for samples, which may end early.
 func (c *Conn) record(o operation) {
 	var sid string
 	switch {

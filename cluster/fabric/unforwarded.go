@@ -1,0 +1,61 @@
+package fabric
+
+import (
+	"slices"
+
+	"github.com/nats-io/nats.go"
+
+	"hawser/proto/names"
+)
+
+// maxSamples limits the channels that a node watches for unforwarded publications.
+const maxSamples = 32
+
+// unforwarded detects backends that use hw.fire for a class with PubOnly. Such a backend usually makes the mistake
+// on all channels, so a node watches only a sample of those that its clients have subscribed to recently.
+type unforwarded struct {
+	offered chan string          // hw.fire subjects; capacity maxSamples, never closed
+	in      chan *nats.Msg       // their publications; never closed
+	subs    []*nats.Subscription // oldest first; each ends after one message; owned by strayLoop
+}
+
+func newUnforwarded() unforwarded {
+	return unforwarded{offered: make(chan string, maxSamples), in: make(chan *nats.Msg, 2*maxSamples)}
+}
+
+// offer proposes a subject for the sample. It never blocks.
+func (u *unforwarded) offer(subject string) {
+	select {
+	case u.offered <- subject:
+	default:
+	}
+}
+
+// sampleUnforwarded adds the offered subjects to the sample.
+func (f *Fabric) sampleUnforwarded() {
+	u := &f.strays.unforwarded
+	for range len(u.offered) {
+		subject := <-u.offered
+		// An earlier subscription to the subject is replaced, because a move between core nodes may have ended it.
+		if i := slices.IndexFunc(u.subs, func(s *nats.Subscription) bool { return s.Subject == subject }); i >= 0 || len(u.subs) == maxSamples {
+			i = max(i, 0)
+			f.lanes[0].Forget(u.subs[i])
+			u.subs = slices.Delete(u.subs, i, i+1)
+		}
+		if sub, err := f.lanes[0].Link.Connection.ChanSubscribe(subject, u.in); err == nil { // fails only if the link is closed
+			_ = sub.AutoUnsubscribe(1)
+			u.subs = append(u.subs, sub)
+		}
+	}
+}
+
+// reportUnforwarded warns of a sampled publication, unless the forwarding node receives it for another class.
+func (f *Fabric) reportUnforwarded(m *nats.Msg) {
+	f.lanes[0].Forget(m.Sub)
+	_, tenant, channel := f.subjects.Parse(m.Subject)
+	isForwarded := slices.ContainsFunc(f.strays.subjects, func(filter string) bool { return names.Overlap(filter, m.Subject) })
+	if f.classOf(channel).PubOnly && !isForwarded {
+		f.limitedLog.Warn("publication dropped because a backend sent it to the fire subject of a Pusher cache channel; use the pub subject instead",
+			"tenant", tenant, "channel", channel)
+	}
+}
