@@ -139,7 +139,8 @@ func TestExpiredKeyIsNotServedAfterALoad(t *testing.T) {
 }
 
 func TestAbandonedChannelsAreReclaimed(t *testing.T) {
-	a, b := openPair(t, nil)
+	var log natstest.Log
+	a, b := openPair(t, func(c *fabric.Config) { c.Logger = log.Logger() })
 	for i := range 3 {
 		a.expectCode(0, &clientv1.Update{Channel: channelNumber(i), Ops: []*op{set("a", "1")}})
 	}
@@ -153,6 +154,9 @@ func TestAbandonedChannelsAreReclaimed(t *testing.T) {
 		t.Errorf("a reclaimed channel contains %v", keys)
 	}
 	b.expectRead("new=1 old=1")
+	if got := log.String(); !strings.Contains(got, "unused for state_age") || !strings.Contains(got, channelNumber(0)) {
+		t.Errorf("the log does not name a deleted channel:\n%s", got)
+	}
 }
 
 func TestSizeLimits(t *testing.T) {

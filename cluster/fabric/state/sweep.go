@@ -3,12 +3,15 @@ package state
 import (
 	"cmp"
 	"errors"
+	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/streams"
+	"hawser/proto/names"
 	"hawser/proto/support/ticks"
 )
 
@@ -97,6 +100,10 @@ func (s *Store) reclaim(g *group, subject string, last uint64) error {
 	err := s.publishPurge(g.stream, subject, &last)
 	if err == nil {
 		s.count.reclaimed.Add(1)
+		tenant, tokens, _ := strings.Cut(subject[len(g.stored):], ".")
+		channel, _ := names.ParseSubject(tokens) // only hawser writes to the stream
+		const message = "state channel deleted because it was unused for state_age"
+		s.cfg.Log.Event(slog.LevelInfo, message, message, "tenant", tenant, "channel", channel, "state_age", g.stream.Class().MaxAge().String())
 	} else if errors.Is(err, errConflict) {
 		return nil
 	}
