@@ -188,6 +188,7 @@ func (s *shard) notifyDegraded(c *Conn, began onset) {
 		return
 	}
 	c.degradationID = currentID
+	s.warnIfUnnotified(c, d)
 	// Like a ping, the notice is queued even if it exceeds the outbox limit. The notice is
 	// small, and outboxes are often full when a node is unhealthy.
 	if first, err := c.out.Put(frames[c.wire.Index()], math.MaxInt); err == nil && first {

@@ -38,6 +38,19 @@ func (s *System) ReportInterruption() {
 // isUnstored reports whether the subscription is to a channel that has neither history nor state.
 func (h topicSlot) isUnstored() bool { return h.topic.tail.Load() == nil && h.topic.state == nil }
 
+// warnIfUnnotified tells the operator of a possible loss that the client's protocol cannot express. Closing
+// such clients would turn the failure of one node or one link into a reconnect of a whole region.
+func (s *shard) warnIfUnnotified(c *Conn, d *degradation) {
+	notices := &s.system.degradeNotices
+	isAffected := func(h topicSlot) bool {
+		return h.isUnstored() && (d == notices.link || d == notices.cutOff && notices.isCutOff(c.tenant, h.topic.key.channel))
+	}
+	if d != nil && c.wire.Protocol.IsDialect() && slices.ContainsFunc(c.slots, isAffected) {
+		s.system.log.Warn("clients may have missed publications without history, and their protocol has no notice for that",
+			"node", s.system.config.Node, "reason", d.reason)
+	}
+}
+
 // TakeGaps reports whether a client whose protocol cannot express a gap has missed publications with
 // history since the last call. The caller must then call ReportLoss for all connections.
 func (s *System) TakeGaps() bool { return s.hasGaps.Swap(false) }

@@ -1,8 +1,11 @@
 package actors
 
 import (
+	"log/slog"
 	"strings"
 	"testing"
+
+	"hawser/proto/codec"
 )
 
 const toldLink = `{"degraded":{"on":true,"reason":"link"}}`
@@ -51,5 +54,20 @@ func TestBriefConditionsAreTold(t *testing.T) {
 		for _, c := range all {
 			c.wants(told, toldOver)
 		}
+	}
+}
+
+func TestRiskForOtherProtocolsIsLogged(t *testing.T) {
+	w, _ := newRelabeledWorld(t)
+	var log strings.Builder
+	w.system.log = slog.New(slog.NewTextHandler(&log, nil))
+	own := w.dial("ann").subscribe("open")
+	w.dialAs(codec.Pusher, "") // has no subscription
+	w.dialAs(codec.Pusher, "").subscribeWith("open", "")
+	w.system.SetAtRisk(true)
+	w.hear(toldLink, own)
+	w.settle()
+	if got := log.String(); strings.Count(got, "has no notice") != 1 || !strings.Contains(got, "reason=link") {
+		t.Errorf("got the log %q, want one warning", got)
 	}
 }
