@@ -396,6 +396,7 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 		CertificateErr: certificateErr,
 		SettingsErr:    n.settings.Ready,
 		IsSettling:     n.handover.IsSettling,
+		SettlesBy:      n.handover.SettlesBy(),
 		PodRevision:    n.options.podRevision,
 	})
 	list.Add("readiness", ready)

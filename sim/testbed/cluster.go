@@ -165,8 +165,7 @@ func (c *Cluster) AwaitHealthy(ctx context.Context) error {
 }
 
 // Balance keeps a node in the rotation of c.Front while it is ready. Like the configuration of
-// hawser front, it removes the node after two failed checks, because a single check can fail during
-// an in-place upgrade. It returns when ctx is done.
+// hawser front, it removes the node after two failed checks. It returns when ctx is done.
 func (c *Cluster) Balance(ctx context.Context, n *Node) {
 	for failures := 0; ; {
 		if n.CheckReady(ctx) == nil {

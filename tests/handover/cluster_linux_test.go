@@ -19,6 +19,7 @@ import (
 	"hawser/cluster/ring"
 	"hawser/edge/backend/webhook"
 	"hawser/edge/client"
+	"hawser/proto/support/ticks"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
@@ -171,12 +172,32 @@ func (s *site) upgrade(n *harness.Node) api.Upgrade {
 	s.T.Helper()
 	p := s.programs[n.ID]
 	p.Process = n.Process
+	defer s.watchReadiness(n)()
 	u, stderr, code := p.tryUpgrade(n.ID)
 	if code != 0 || u.State != api.UpgradeDone || u.Carried == 0 || u.Closed != 0 {
 		s.T.Fatalf("upgrade of %s: exit code %d, %+v, %s; want no connection closed", n.ID, code, u, stderr)
 	}
 	s.T.Logf("%s paused for %d ms and moved %d clients: %v", n.ID, u.PauseMs, u.Moved, n.Log.Find("upgraded in place")["steps"])
 	return u
+}
+
+// watchReadiness checks a node like a load balancer until stop is called. The new process must not report that it is starting.
+func (s *site) watchReadiness(n *harness.Node) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var checking sync.WaitGroup
+	checking.Go(func() {
+		for range ticks.Each(ctx, 20*time.Millisecond) {
+			if status, body, err := harness.Get("http://" + n.Process.Admin + "/readyz"); strings.Contains(body, "node: starting") {
+				s.T.Errorf("/readyz of %s: got %d %s", n.ID, status, body)
+			} else if status != http.StatusOK { // a busy machine can cause other failures
+				s.T.Logf("/readyz of %s: got %d %s, %v", n.ID, status, body, err)
+			}
+		}
+	})
+	return func() {
+		cancel()
+		checking.Wait()
+	}
 }
 
 // delayStart makes the next process of a node run a shell command before it starts.

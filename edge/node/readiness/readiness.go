@@ -33,6 +33,8 @@ type Deps struct {
 	CertificateErr func() error
 	// IsSettling reports whether a failed health check must be ignored after an in-place upgrade.
 	IsSettling func(now time.Time, failure error) bool
+	// SettlesBy limits how long /readyz waits for the node to become ready after an in-place upgrade.
+	SettlesBy time.Time
 	// PodRevision is empty unless the node runs in a pod of a Kubernetes StatefulSet.
 	PodRevision string
 }

@@ -1,14 +1,17 @@
 package readiness
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
 	"slices"
+	"time"
 
 	"hawser/cluster/ring"
 	"hawser/cluster/rollout"
 	"hawser/edge/node/messaging"
+	"hawser/proto/support/ticks"
 )
 
 // AddRoutes implements component.RouteAdder. It adds these paths:
@@ -30,11 +33,24 @@ func (ck *Checker) AddRoutes(mux *http.ServeMux) {
 // serveReady serves /readyz. The readiness probe of a pod uses a query parameter instead of its
 // own path, so that the Helm chart also works with older releases.
 func (ck *Checker) serveReady(w http.ResponseWriter, r *http.Request) {
-	err := ck.Ready()
+	err := ck.awaitReady(r.Context())
 	if err == nil && r.URL.Query().Has("rollout") {
 		err = ck.rollout.Err()
 	}
 	writeHealth(w, err)
+}
+
+// settlePoll is how often awaitReady checks the node.
+const settlePoll = 5 * time.Millisecond
+
+// awaitReady is like Ready, but gives a process that has just taken over the time to start. The checks that
+// arrived during the pause would otherwise fail, and load balancers would remove a healthy node.
+func (ck *Checker) awaitReady(ctx context.Context) (err error) {
+	_ = ticks.Await(ctx, settlePoll, func() bool {
+		err = ck.Ready()
+		return err == nil || time.Now().After(ck.deps.SettlesBy) || ck.deps.DrainErr() != nil
+	})
+	return err
 }
 
 // serveReplicasReady serves rollout.Path.

@@ -101,6 +101,9 @@ func (h *Handover) IsSettling(now time.Time, failure error) bool {
 	return !h.settled
 }
 
+// SettlesBy returns the time from which IsSettling is always false. It is in the past unless the process has taken over.
+func (h *Handover) SettlesBy() time.Time { return h.inheritedAt.Add(settleWait) }
+
 // inheritState returns the state of the previous binary, or nil if the process was started normally.
 func (h *Handover) inheritState(cfg config.Config) (inherited *handoverv1.Process, err error) {
 	h.process.withState(func(state *handoverv1.Process) {
