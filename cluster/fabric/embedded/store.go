@@ -54,7 +54,7 @@ func openStore(e Config) (*store, error) {
 	}
 	dir := filepath.Join(e.StoreDir, own)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("fabric: cannot create the NATS store: %w", err)
+		return nil, fmt.Errorf("fabric: cannot create the NATS store; set node.data_dir to a writable directory: %w", err)
 	}
 	lock, err := lockStore(filepath.Join(dir, lockFile))
 	if err != nil {

@@ -55,6 +55,9 @@ func newDev(p command.Process, open opener) *cobra.Command {
 				return command.Usagef("--nodes %d: must be between 1 and %d", nodes, maxDevNodes)
 			}
 			if data.temporary {
+				if i := slices.IndexFunc(temporaryKeys, cmd.Flags().Changed); i >= 0 {
+					return command.Usagef("--%s cannot be combined with --temporary, which chooses the ports and the data directory", temporaryKeys[i])
+				}
 				dir, err := os.MkdirTemp("", "hawser-dev-")
 				if err != nil {
 					return err

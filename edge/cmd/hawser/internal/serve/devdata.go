@@ -17,6 +17,9 @@ const (
 	resumeFile = "dev-resume-secret" // in node.data_dir
 )
 
+// temporaryKeys lists the configuration keys that --temporary overrides.
+var temporaryKeys = []string{"node.data_dir", "edge.listen", "admin.listen", "cluster.listen", "nats.listen", "applications.listen"}
+
 // devData holds the choices of "hawser dev" that depend on its data directory.
 type devData struct {
 	nodes        int

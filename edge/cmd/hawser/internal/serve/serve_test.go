@@ -217,6 +217,15 @@ func TestHangupSetsTheLogLevel(t *testing.T) {
 	}
 }
 
+func TestTemporaryRefusesOverriddenFlags(t *testing.T) {
+	for _, key := range temporaryKeys {
+		r := serving(nil).Run("dev", "--temporary", "--"+key+"=127.0.0.1:8080")
+		if r.Code != command.ExitUsage || !strings.Contains(r.Stderr, "--"+key+" cannot be combined") {
+			t.Errorf("%s: got %+v, want a usage error", key, r)
+		}
+	}
+}
+
 func TestDevSaysWhereToGo(t *testing.T) {
 	r := start(t, nil, "dev", "--nodes", "1", "--nats.prefix", "zz")
 	close(r.node.started)
