@@ -41,6 +41,11 @@ func (v *Verifier) InspectWithCentrifugo(ctx context.Context, owner, tenant, tex
 	return in
 }
 
+// RejectClaims marks an accepted token as rejected, because a client protocol has found a fault in its claims.
+func (in *Inspection) RejectClaims(why string) {
+	in.setResult(permanentError(ReasonBadClaims, "%s", why))
+}
+
 // mentionCentrifugoKeys replaces an error about a bad signature with one that names every key with
 // which a Centrifugo client's token may be signed. It returns other errors unchanged.
 func (r *rules) mentionCentrifugoKeys(t token, err error) error {

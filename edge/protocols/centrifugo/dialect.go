@@ -86,7 +86,7 @@ func (d *Dialect) Verify(c ports.Credential, done func(ports.Identity, error)) {
 			err = errNeedsUser
 		}
 		if err == nil {
-			err = checkTokenOptions(c.Token)
+			err = CheckTokenOptions(c.Token)
 		}
 		if auth.ReasonOf(err) == auth.ReasonExpired {
 			err = status.Permanent(statusTokenExpired, err.Error())
@@ -99,7 +99,7 @@ func (d *Dialect) Verify(c ports.Credential, done func(ports.Identity, error)) {
 func (d *Dialect) VerifySubscription(c ports.Credential, done func(session.Permit, error)) {
 	d.verifier.VerifyCentrifugoSubscription(c.Tenant, c.User, c.Channel, c.Token, func(s auth.CentrifugoSubscription, err error) {
 		if err == nil {
-			err = checkTokenOptions(c.Token)
+			err = CheckTokenOptions(c.Token)
 		}
 		done(session.Permit{Data: s.Info}, err)
 	})

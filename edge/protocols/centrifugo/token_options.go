@@ -15,8 +15,8 @@ type restrictions struct {
 	Filter   json.RawMessage `json:"server_tags_filter"`
 }
 
-// checkTokenOptions rejects a token whose subscriptions have restrictions that cannot be enforced.
-func checkTokenOptions(token string) error {
+// CheckTokenOptions rejects a token whose subscriptions have restrictions that cannot be enforced.
+func CheckTokenOptions(token string) error {
 	claims := decodeClaims(token)
 	var subs map[string]json.RawMessage
 	if !decodeObject(claims["subs"], &subs) {

@@ -17,6 +17,7 @@ import (
 	"hawser/edge/auth"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/node/config"
+	"hawser/edge/protocols/centrifugo"
 	"hawser/proto/textfile"
 )
 
@@ -264,7 +265,11 @@ func inspectToken(ctx context.Context, s *command.Sources, log *slog.Logger, ten
 	verifier.Open(ctx)
 	defer verifier.Close()
 	if cfg.Centrifugo.HasKeys() {
-		return verifier.InspectWithCentrifugo(ctx, cfg.Centrifugo.Tenant, tenant, token), nil
+		in := verifier.InspectWithCentrifugo(ctx, cfg.Centrifugo.Tenant, tenant, token)
+		if err := centrifugo.CheckTokenOptions(token); in.Accepted && err != nil {
+			in.RejectClaims("Centrifugo clients cannot use the token: " + err.Error())
+		}
+		return in, nil
 	}
 	return verifier.Inspect(ctx, tenant, token), nil
 }

@@ -211,6 +211,7 @@ func TestTokenCheckWithCentrifugoSecret(t *testing.T) {
 			{"my_secret", "", jwt.MapClaims{"sub": "1", "channel": "chat:a"}, true, "chat:a (subscription token)"},
 			{"my_secret", "shop", jwt.MapClaims{"exp": 1000}, false, "token expired"},
 			{"my_secret", "other", jwt.MapClaims{"sub": "1"}, false, `only for the tenant "shop"`},
+			{"my_secret", "shop", jwt.MapClaims{"sub": "1", "server_tags_filter": map[string]string{"key": "a"}}, false, `"server_tags_filter" is not supported`},
 			{"wrong", "shop", jwt.MapClaims{"sub": "1"}, false, "centrifugo.token_secret"},
 		} {
 			token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, c.claims).SignedString([]byte(c.secret))
