@@ -71,8 +71,8 @@ type Costs struct {
 // DefaultCosts returns the costs for this version of hawser.
 func DefaultCosts() Costs {
 	return Costs{
-		Handshake:       740 * time.Microsecond,
-		Resume:          10 * time.Microsecond,
+		Handshake:       720 * time.Microsecond,
+		Resume:          90 * time.Microsecond,
 		Subscribe:       112 * time.Microsecond,
 		SubscribeOnCore: 30 * time.Microsecond,
 		CoreFailover:    11 * time.Second,
