@@ -150,7 +150,7 @@ func cancelRebalance(c *harness.Cluster, w *harness.Crowd) {
 	t.Helper()
 	plan := planRebalance(c, w)
 	before := w.CountMoves()
-	if _, err := c.Admin().StartRebalance(testkit.Context(t), api.StartRebalance{Rate: 20, Transfers: plan.Transfers}); err != nil {
+	if _, err := c.Admin().StartRebalance(testkit.Context(t), api.StartRebalance{Rate: 2, Transfers: plan.Transfers}); err != nil {
 		t.Fatal(err)
 	}
 	awaitMoves(c, w, before+1)
