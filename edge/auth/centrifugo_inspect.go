@@ -34,16 +34,21 @@ func (v *Verifier) InspectWithCentrifugo(ctx context.Context, owner, tenant, tex
 	}
 	in := Inspection{Algorithm: t.header.alg, KeyID: t.header.keyID, User: c.user, Audience: c.audience, Tenants: []string{owner},
 		IssuedAt: timeOrNil(c.issuedAt), NotBefore: timeOrNil(c.notBefore), Expires: timeOrNil(c.expires),
-		Subscribe: c.subscribe, Publish: c.publish, Channel: c.channel, Verified: true, ignored: c.ignored}
+		Subscribe: c.subscribe, Publish: c.publish, Channel: c.channel, Verified: true, ignored: c.ignored, isOnlyForCentrifugo: true}
 	if in.setResult(err); err == nil {
 		in.Message += " (only for Centrifugo clients)"
 	}
 	return in
 }
 
-// RejectClaims marks an accepted token as rejected, because a client protocol has found a fault in its claims.
-func (in *Inspection) RejectClaims(why string) {
-	in.setResult(permanentError(ReasonBadClaims, "%s", why))
+// RejectForCentrifugo records why Centrifugo clients cannot use an otherwise valid token. A token that
+// other clients can use remains accepted, and the reason is added to its message.
+func (in *Inspection) RejectForCentrifugo(why error) {
+	if in.isOnlyForCentrifugo {
+		in.setResult(permanentError(ReasonBadClaims, "%s", why.Error()))
+		return
+	}
+	in.Message += " (except for Centrifugo clients: " + why.Error() + ")"
 }
 
 // mentionCentrifugoKeys replaces an error about a bad signature with one that names every key with

@@ -45,7 +45,8 @@ type Inspection struct {
 	// failed.
 	Checks []Check `json:"checks,omitempty"`
 
-	ignored error // why one of the token's channel patterns is ignored, or nil
+	ignored             error // why one of the token's channel patterns is ignored, or nil
+	isOnlyForCentrifugo bool  // the token is signed with a key of the centrifugo section
 }
 
 // Check is one step of a verification.

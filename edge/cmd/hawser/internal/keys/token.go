@@ -264,14 +264,18 @@ func inspectToken(ctx context.Context, s *command.Sources, log *slog.Logger, ten
 	defer cancel()
 	verifier.Open(ctx)
 	defer verifier.Close()
+	var in auth.Inspection
 	if cfg.Centrifugo.HasKeys() {
-		in := verifier.InspectWithCentrifugo(ctx, cfg.Centrifugo.Tenant, tenant, token)
-		if err := centrifugo.CheckTokenOptions(token); in.Accepted && err != nil {
-			in.RejectClaims("Centrifugo clients cannot use the token: " + err.Error())
-		}
-		return in, nil
+		in = verifier.InspectWithCentrifugo(ctx, cfg.Centrifugo.Tenant, tenant, token)
+	} else {
+		in = verifier.Inspect(ctx, tenant, token)
 	}
-	return verifier.Inspect(ctx, tenant, token), nil
+	if in.Accepted && cfg.Centrifugo.Tenant != "" {
+		if err := centrifugo.CheckTokenOptions(token); err != nil {
+			in.RejectForCentrifugo(err)
+		}
+	}
+	return in, nil
 }
 
 func inspectionTable(w io.Writer, in auth.Inspection) {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/golang-jwt/jwt/v5"
 
@@ -222,6 +223,26 @@ func TestTokenCheckWithCentrifugoSecret(t *testing.T) {
 			if (r.Code == command.ExitOK) != c.valid || !strings.Contains(r.Stdout, c.want) {
 				t.Errorf("%s%+v: got %+v", config, c, r)
 			}
+		}
+	}
+}
+
+// TestTokenCheckNotesCentrifugoRestrictions uses a token that the clients of other protocols can still use.
+func TestTokenCheckNotesCentrifugoRestrictions(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const secret = "0123456789abcdef0123456789abcdef"
+	claims := jwt.MapClaims{"sub": "1", "aud": "shop", "exp": time.Now().Add(time.Minute).Unix(), "server_tags_filter": map[string]string{"key": "a"}}
+	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(secret))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, section := range []string{"", "centrifugo: {tenant: shop}", "centrifugo: {tenant: shop, token_secret: my_secret}"} {
+		if err := os.WriteFile("hawser.yml", []byte("auth: {hmac_secret: "+secret+"}\n"+section), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		r := run("token", "check", "--config", "hawser.yml", token)
+		if r.Code != command.ExitOK || strings.Contains(r.Stdout, "except for Centrifugo clients") != (section != "") {
+			t.Errorf("%q: got %+v", section, r)
 		}
 	}
 }
