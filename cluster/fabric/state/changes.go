@@ -121,8 +121,7 @@ func (c *scanCursor) advance(page []streams.Message, prefix string, selection Se
 			continue
 		}
 		seen[m.Subject] = true
-		tenant, tokens, _ := strings.Cut(strings.TrimPrefix(m.Subject, prefix), ".")
-		channel, _ := names.ParseSubject(tokens) // only hawser writes to the stream
+		tenant, channel := splitSubject(strings.TrimPrefix(m.Subject, prefix))
 		if !selection.Includes(tenant, channel) {
 			continue
 		}
@@ -133,4 +132,11 @@ func (c *scanCursor) advance(page []streams.Message, prefix string, selection Se
 		}
 	}
 	return changes
+}
+
+// splitSubject parses the subject of a record, without the stream's prefix.
+func splitSubject(subject string) (tenant, channel string) {
+	tenant, tokens, _ := strings.Cut(subject, ".")
+	channel, _ = names.ParseSubject(tokens) // only hawser writes to the stream
+	return tenant, channel
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"hawser/cluster/fabric/streams"
-	"hawser/proto/names"
 )
 
 // NATS does not report the bytes of a subject. A survey reads a whole stream instead, so that an
@@ -38,8 +37,7 @@ func (s *Store) logSurvey(g *group) {
 		return fmt.Sprintf("%s (%d KiB, channels: %d)", tenant, kib, channels[tenant])
 	})
 	largest := listLargest(bySubject, func(subject string, kib int) string {
-		tenant, tokens, _ := strings.Cut(subject, ".")
-		channel, _ := names.ParseSubject(tokens) // only hawser writes to the stream
+		tenant, channel := splitSubject(subject)
 		return fmt.Sprintf("%s/%s (%d KiB)", tenant, channel, kib)
 	})
 	s.cfg.Log.Log(slog.LevelWarn, "state storage is nearly full; purge channels or increase state_bytes",

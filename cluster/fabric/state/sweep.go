@@ -6,12 +6,10 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/streams"
-	"hawser/proto/names"
 	"hawser/proto/support/ticks"
 )
 
@@ -100,8 +98,7 @@ func (s *Store) reclaim(g *group, subject string, last uint64) error {
 	err := s.publishPurge(g.stream, subject, &last)
 	if err == nil {
 		s.count.reclaimed.Add(1)
-		tenant, tokens, _ := strings.Cut(subject[len(g.stored):], ".")
-		channel, _ := names.ParseSubject(tokens) // only hawser writes to the stream
+		tenant, channel := splitSubject(subject[len(g.stored):])
 		const message = "state channel deleted because it was unused for state_age"
 		s.cfg.Log.Event(slog.LevelInfo, message, message, "tenant", tenant, "channel", channel, "state_age", g.stream.Class().MaxAge().String())
 	} else if errors.Is(err, errConflict) {

@@ -97,7 +97,7 @@ func (h *Handover) StartTime() time.Time {
 // IsSettling reports whether a failed health check must be ignored, because this process has
 // only just taken over and has not passed a check yet.
 func (h *Handover) IsSettling(now time.Time, failure error) bool {
-	h.settled = h.settled || failure == nil || now.Sub(h.inheritedAt) >= settleWait
+	h.settled = h.settled || failure == nil || !now.Before(h.SettlesBy())
 	return !h.settled
 }
 
