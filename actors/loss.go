@@ -46,7 +46,7 @@ func (s *shard) warnIfUnnotified(c *Conn, d *degradation) {
 		return h.isUnstored() && (d == notices.link || d == notices.cutOff && notices.isCutOff(c.tenant, h.topic.key.channel))
 	}
 	if d != nil && c.wire.Protocol.IsDialect() && slices.ContainsFunc(c.slots, isAffected) {
-		s.system.log.Warn("clients may have missed publications without history, and their protocol has no notice for that",
+		s.system.log.Warn("clients may have missed publications without history, and cannot be notified in their protocol",
 			"node", s.system.config.Node, "reason", d.reason)
 	}
 }

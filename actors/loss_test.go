@@ -67,7 +67,7 @@ func TestRiskForOtherProtocolsIsLogged(t *testing.T) {
 	w.system.SetAtRisk(true)
 	w.hear(toldLink, own)
 	w.settle()
-	if got := log.String(); strings.Count(got, "has no notice") != 1 || !strings.Contains(got, "reason=link") {
+	if got := log.String(); strings.Count(got, "cannot be notified") != 1 || !strings.Contains(got, "reason=link") {
 		t.Errorf("got the log %q, want one warning", got)
 	}
 }

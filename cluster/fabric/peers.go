@@ -295,7 +295,8 @@ func (w *peerWatch) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, leaveWait)
 	defer cancel()
 	_ = w.barrier.Pass(ctx, w.f.control) // a peer that misses the heartbeat warns its subscribers
-	// The peers recognize repeated requests only from now on, so the earlier ones must still find this node. See repeatFilter.
+	// The peers filter duplicate requests only after that heartbeat. Stay subscribed until all earlier
+	// requests have arrived, so that NATS does not reroute and duplicate them. See repeatFilter.
 	_ = w.barrier.Pass(ctx, w.f.control)
 }
 

@@ -63,7 +63,8 @@ func (f *Fabric) serveBacklogs(cluster Cluster) {
 
 // record starts a recording, and waits until it receives the messages of all servers.
 func (f *Fabric) record(ctx context.Context, q *pausev1.BacklogRequest) error {
-	// A message that is still on its way here may have been delivered before the paused node began to note its deliveries.
+	// Wait for the messages in transit, so that they are not recorded. The pausing node may have delivered
+	// them before it started to track its deliveries, and the replay would then duplicate them.
 	if err := f.peers.barrier.Pass(ctx, f.lanes[0].Link); err != nil {
 		return err
 	}

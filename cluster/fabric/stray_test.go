@@ -397,6 +397,6 @@ func TestUnforwardedPublicationIsReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	natstest.Eventually(t, "the node warns and stops watching", func() bool {
-		return strings.Contains(log.String(), "use the pub subject") && strings.Contains(log.String(), "cache-last") && !isWatched("last")
+		return strings.Contains(log.String(), "wrong NATS subject for a Pusher cache channel") && strings.Contains(log.String(), "hw.pub.acme.cache-last") && !isWatched("last")
 	})
 }

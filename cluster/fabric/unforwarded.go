@@ -36,7 +36,8 @@ func (f *Fabric) sampleUnforwarded() {
 	u := &f.strays.unforwarded
 	for range len(u.offered) {
 		subject := <-u.offered
-		// An earlier subscription to the subject is replaced, because a move between core nodes may have ended it.
+		// Replace an existing subscription to this subject, which is lost if the node switches to another
+		// core node. If there is none and the sample is full, remove the oldest subscription.
 		if i := slices.IndexFunc(u.subs, func(s *nats.Subscription) bool { return s.Subject == subject }); i >= 0 || len(u.subs) == maxSamples {
 			i = max(i, 0)
 			f.lanes[0].Forget(u.subs[i])
@@ -55,7 +56,7 @@ func (f *Fabric) reportUnforwarded(m *nats.Msg) {
 	_, tenant, channel := f.subjects.Parse(m.Subject)
 	isForwarded := slices.ContainsFunc(f.strays.subjects, func(filter string) bool { return names.Overlap(filter, m.Subject) })
 	if f.classOf(channel).PubOnly && !isForwarded {
-		f.limitedLog.Warn("publication dropped because a backend sent it to the fire subject of a Pusher cache channel; use the pub subject instead",
-			"tenant", tenant, "channel", channel)
+		f.limitedLog.Warn("publication dropped because a backend sent it to the wrong NATS subject for a Pusher cache channel",
+			"subject", m.Subject, "correct_subject", f.subjects.Pub+tenant+"."+names.Subject(channel))
 	}
 }

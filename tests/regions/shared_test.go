@@ -244,7 +244,7 @@ func TestSharedWithoutHistory(t *testing.T) {
 	p.cut()
 	testkit.Eventually(t, "subscribers are told of the partition", settled(westClient, true))
 	testkit.Eventually(t, "the node warns of the clients that cannot be told", func() bool {
-		return west.Log.Find("clients may have missed publications without history, and their protocol has no notice for that")["reason"] == "region"
+		return west.Log.Find("clients may have missed publications without history, and cannot be notified in their protocol")["reason"] == "region"
 	})
 	eastClient.send(`{"id":99,"publish":{"channel":"room.1","data":"in the partition"}}`)
 	eastClient.await("in the partition")

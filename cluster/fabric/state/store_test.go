@@ -154,7 +154,7 @@ func TestAbandonedChannelsAreReclaimed(t *testing.T) {
 		t.Errorf("a reclaimed channel contains %v", keys)
 	}
 	b.expectRead("new=1 old=1")
-	if got := log.String(); !strings.Contains(got, "unused for state_age") || !strings.Contains(got, channelNumber(0)) {
+	if got := log.String(); !strings.Contains(got, "unused for longer than state_age") || !strings.Contains(got, channelNumber(0)) {
 		t.Errorf("the log does not name a deleted channel:\n%s", got)
 	}
 }

@@ -99,7 +99,7 @@ func (s *Store) reclaim(g *group, subject string, last uint64) error {
 	if err == nil {
 		s.count.reclaimed.Add(1)
 		tenant, channel := splitSubject(subject[len(g.stored):])
-		const message = "state channel deleted because it was unused for state_age"
+		const message = "state channel deleted because it was unused for longer than state_age"
 		s.cfg.Log.Event(slog.LevelInfo, message, message, "tenant", tenant, "channel", channel, "state_age", g.stream.Class().MaxAge().String())
 	} else if errors.Is(err, errConflict) {
 		return nil

@@ -184,7 +184,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 }
 
 // record remembers what a new leg must repeat. The caller must hold writeMu. An UNSUB with a message
-// limit counts as immediate, because hawser uses such limits only for samples, which may end early.
+// limit counts as immediate, because only the fabric's best-effort sampling of cache channels uses such limits.
 func (c *Conn) record(o operation) {
 	var sid string
 	switch {

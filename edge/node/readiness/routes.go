@@ -43,7 +43,7 @@ func (ck *Checker) serveReady(w http.ResponseWriter, r *http.Request) {
 // settlePoll is how often awaitReady checks the node.
 const settlePoll = 5 * time.Millisecond
 
-// awaitReady is like Ready, but gives a process that has just taken over the time to start. The checks that
+// awaitReady is like Ready, but waits for the new process to start after an in-place upgrade. The checks that
 // arrived during the pause would otherwise fail, and load balancers would remove a healthy node.
 func (ck *Checker) awaitReady(ctx context.Context) (err error) {
 	_ = ticks.Await(ctx, settlePoll, func() bool {

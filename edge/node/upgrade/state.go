@@ -101,7 +101,8 @@ func (h *Handover) IsSettling(now time.Time, failure error) bool {
 	return !h.settled
 }
 
-// SettlesBy returns the time from which IsSettling is always false. It is in the past unless the process has taken over.
+// SettlesBy returns the deadline for the first successful health check after an in-place upgrade.
+// After a normal start, the deadline is in the past.
 func (h *Handover) SettlesBy() time.Time { return h.inheritedAt.Add(settleWait) }
 
 // inheritState returns the state of the previous binary, or nil if the process was started normally.
