@@ -12,6 +12,7 @@ import (
 
 	"hawser/cluster/admin/access"
 	"hawser/cluster/admin/api"
+	"hawser/cluster/placement"
 	"hawser/cluster/ring"
 	"hawser/cluster/tenants"
 	clusterv1 "hawser/proto/cluster/v1"
@@ -85,13 +86,14 @@ var tenantOperations = []operation{
 		inputMedia: mediaSnapshot, output: api.TenantOutcome{}, dry: true, serve: (*Server).importTenants},
 }
 
-// tenantRecords returns the records for a read. The view of a stale read has only their hash.
+// tenantRecords returns the records for a read. The view of a stale read has only their hash, and
+// may be older than the node's copy: a change reaches the copy without waiting for the ring.
 func (c *call) tenantRecords() ([]*clusterv1.TenantRecord, error) {
 	state, local := c.view.State, c.s.deps.Tenants
-	if len(state.GetTenants()) > 0 || state.GetTenantsHash() == 0 || local == nil {
+	if c.source.Consistency != placement.Stale.String() || local == nil {
 		return state.GetTenants(), nil
 	}
-	if err := local.Ready(); err != nil {
+	if err := local.Ready(); err != nil && state.GetTenantsHash() != 0 {
 		return nil, api.Errorf(api.ReasonUnavailable, "%v", err)
 	}
 	return local.Records(), nil

@@ -161,3 +161,26 @@ func TestTenantAppsNeedCurrentNodes(t *testing.T) {
 		t.Errorf("got command set %d and the app %v, want 4 and no secrets", set, got)
 	}
 }
+
+// copyOfTenants is a node's copy with fixed records.
+type copyOfTenants struct {
+	admin.Tenants
+	records []*clusterv1.TenantRecord
+}
+
+func (c copyOfTenants) Records() []*clusterv1.TenantRecord { return c.records }
+func (copyOfTenants) Ready() error                         { return nil }
+func (copyOfTenants) Usage(string) tenants.Usage           { return tenants.Usage{} }
+func (copyOfTenants) Check(*tenants.Tenant) error          { return nil }
+func (copyOfTenants) Warnings(*tenants.Tenant) []string    { return nil }
+
+// TestFirstTenantPrecedesRing verifies that a node shows a tenant that it has applied, although its
+// ring still has no tenants.
+func TestFirstTenantPrecedesRing(t *testing.T) {
+	local := copyOfTenants{records: []*clusterv1.TenantRecord{{Name: "acme", Document: []byte("{}")}}}
+	g := newRig(t, func(_ *admin.Config, deps *admin.Deps) { deps.Tenants = local }, "n1")
+	if got := into[api.Tenant](t, g.ask("n1", "GET", "/v1/tenants/acme?consistency=stale", nil)); got.State != api.TenantActive {
+		t.Errorf("got %+v, want an active tenant", got)
+	}
+	wantReason(t, g.ask("n1", "GET", "/v1/tenants/acme?consistency=leader", nil), api.ReasonNotFound)
+}
