@@ -57,8 +57,7 @@ func (f *Fabric) changeLoop() {
 // A change takes this node from one version of the rules to another.
 type change struct {
 	*Fabric
-	old, next  *Rules
-	hastenedAt time.Time // see hastenElections
+	old, next *Rules
 }
 
 // run performs the steps. No node begins a step before all running nodes have finished the previous
@@ -208,20 +207,11 @@ func (c *change) wait(limit time.Duration, check func() error) {
 		err := check()
 		if err != nil {
 			c.changes.obstacle.Store(&err)
-			c.hastenElections()
 		}
 		return err
 	})
 	if err != nil && c.ctx.Err() == nil {
 		c.log.Warn("a step in changing the channel rules has timed out; continuing with the next step", "version", c.next.Version, "err", err)
-	}
-}
-
-// hastenElections keeps new streams from waiting for a server that is down. A request restarts the
-// election timer, so it must not be repeated sooner than after a second.
-func (c *change) hastenElections() {
-	if time.Since(c.hastenedAt) > time.Second && c.server().HastenFirstElections() {
-		c.hastenedAt = time.Now()
 	}
 }
 

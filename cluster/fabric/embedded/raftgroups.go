@@ -19,7 +19,7 @@ import (
 )
 
 // This file contains the code that depends on unexported parts of nats-server's Raft: the map of a
-// server's Raft groups, a group's list of removed members, and the file that lists its members.
+// server's Raft groups, two fields of a group, and the file that lists its members.
 // nats-server has no public way to request an election, to add a member or to start a cluster of
 // one. Code that only reads the state of a group uses the public Raftz.
 
@@ -57,15 +57,19 @@ func checkInternals(version string, serverType reflect.Type) error {
 // checkGroupInternals is like checkInternals for the type of a Raft group, which is known only from
 // a running group.
 func checkGroupInternals(group any) error {
-	_, locks := group.(readLocker)
+	_, locks := group.(groupLocker)
 	field, found := reflect.TypeOf(group).Elem().FieldByName("removed")
 	if !locks || !found || field.Type.Kind() != reflect.Map || field.Type.Key().Kind() != reflect.String {
 		return fmt.Errorf("%w: a Raft group has no map named removed", errInternals)
 	}
+	if field, found := reflect.TypeOf(group).Elem().FieldByName("initializing"); !found || field.Type.Kind() != reflect.Bool {
+		return fmt.Errorf("%w: a Raft group has no flag named initializing", errInternals)
+	}
 	return nil
 }
 
-type readLocker interface {
+type groupLocker interface {
+	sync.Locker
 	RLock()
 	RUnlock()
 }
@@ -79,29 +83,25 @@ func raftGroups(s *server.Server) map[string]server.RaftNode {
 	return maps.Clone(*groups)
 }
 
-// HastenFirstElections makes each new stream on this server start its first election within 800ms, and
-// reports whether there was such a stream. It does nothing unless a server is down. NATS may have chosen
-// that server as the first leader, and the others would wait 4s to 9s for it.
-func (e *Server) HastenFirstElections() (found bool) {
-	if g := e.Group(nil); g == nil || g.Up() == len(g.Servers) {
-		return false
+// setInitializing sets whether the vote of this server counts toward a quorum while its log is empty.
+// It does nothing once the group has had a leader.
+func setInitializing(group server.RaftNode, on bool) {
+	mu := group.(groupLocker)
+	mu.Lock()
+	defer mu.Unlock()
+	if !group.HadPreviousLeader() { // does not take the lock
+		*fieldOf[bool](group, "initializing") = on
 	}
-	for name, group := range raftGroups(e.server) {
-		if name != metaGroup && group.Term() == 0 && !group.IsObserver() {
-			found = group.Campaign() == nil || found
-		}
-	}
-	return found
 }
 
-// fieldOf returns a pointer to a field of s whose type checkInternals has verified.
-func fieldOf[T any](s *server.Server, name string) *T {
+// fieldOf returns a pointer to a field of a server or a group. The type of the field must have been checked.
+func fieldOf[T any](s any, name string) *T {
 	return (*T)(reflect.ValueOf(s).Elem().FieldByName(name).Addr().UnsafePointer())
 }
 
 // removedPeers returns the peers that a group remembers as removed.
 func removedPeers(group server.RaftNode) (peers []string) {
-	mu := group.(readLocker)
+	mu := group.(groupLocker)
 	mu.RLock()
 	defer mu.RUnlock()
 	for _, key := range reflect.ValueOf(group).Elem().FieldByName("removed").MapKeys() {

@@ -279,6 +279,7 @@ func (e *Server) Watch(ctx context.Context, loops *sync.WaitGroup, reader Stream
 	loops.Go(func() { e.diskLoop(ctx, reader) })
 	if e.clustered {
 		loops.Go(func() { e.companionLoop(ctx) })
+		loops.Go(func() { e.firstElectionLoop(ctx) })
 	}
 }
 
