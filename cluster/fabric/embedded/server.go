@@ -118,7 +118,7 @@ func (e *Server) start(ctx context.Context) error {
 	if err := e.found(ctx); err != nil {
 		return err
 	}
-	if err := e.ensureRoute(ctx); err != nil {
+	if err := e.ensureRoute(); err != nil {
 		return err
 	}
 	s, err := e.run(ctx)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"hawser/proto/support/freeport"
 )
 
 // A sole server is a clustered server that is the only member of its JetStream cluster. The
@@ -98,7 +100,7 @@ var errNoRoutes = errors.New("no other node has a NATS route address; set nats.c
 
 // ensureRoute adds a route to the server's own address if there is no other route, because
 // nats-server requires at least one. It detects such a route and closes it.
-func (e *Server) ensureRoute(ctx context.Context) error {
+func (e *Server) ensureRoute() error {
 	cluster := &e.cfg.Cluster
 	if !e.clustered || len(cluster.Routes) > 0 {
 		return nil
@@ -111,8 +113,7 @@ func (e *Server) ensureRoute(ctx context.Context) error {
 		return fmt.Errorf("fabric: Embedded.Cluster.Listen: %w", err)
 	}
 	if port == 0 {
-		var lc net.ListenConfig
-		l, err := lc.Listen(ctx, "tcp", cluster.Listen)
+		l, err := freeport.Hold(host) // the server's other listeners could take an ephemeral port first
 		if err != nil {
 			return startError(e.cfg.Config, "Error listening on router port: "+err.Error())
 		}
