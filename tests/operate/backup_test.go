@@ -347,7 +347,12 @@ func (s *backupStory) checkRest(t *testing.T, n *harness.Process) {
 	}
 	s.checkLaterPosition(t, n)
 	publishStored(t, app, "acme", "news.a", "for a tenant again")
-	if history := harness.Request(t, app, "hw.app.acme.history", `{"channel":"news.a"}`); strings.Count(history, "for a tenant") != 2 {
+	var history string
+	testkit.Eventually(t, "the history has the new publication", func() bool { // see "Stale reads" in PROTOCOL.md
+		history = harness.Request(t, app, "hw.app.acme.history", `{"channel":"news.a"}`)
+		return strings.Contains(history, "for a tenant again")
+	})
+	if strings.Count(history, "for a tenant") != 2 {
 		t.Errorf("the tenant's history is %s, want both publications", history)
 	}
 }
