@@ -1,10 +1,7 @@
 package tests
 
 import (
-	"flag"
 	"os"
-	"runtime"
-	"strconv"
 	"testing"
 
 	"hawser/tests/harness"
@@ -17,10 +14,7 @@ import (
 const sample = "^Test(TwoNodes|Linearizable|Degraded|Refusals|Term|Resume|Presence|ClientPublish|RPC)$"
 
 func TestMain(m *testing.M) {
-	// The tests spend most of their time waiting. On two cores, go test runs two at a time
-	// by default, which can exceed its 10-minute timeout on a busy machine. An explicit
-	// -parallel flag overrides this setting.
-	_ = flag.Set("test.parallel", strconv.Itoa(max(6, runtime.GOMAXPROCS(0)))) // the value is always valid
+	testkit.RaiseParallelism()
 	testkit.SkipPackageIfShort()
 	testkit.SampleTests(sample)
 	os.Exit(harness.RunTests(m))

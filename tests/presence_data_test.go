@@ -124,7 +124,7 @@ func TestMemberWebhooks(t *testing.T) {
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Errors: harness.EvictionErrors, Args: args, Config: harness.ClusterConfig +
 		fmt.Sprintf("webhooks: [{name: app, url: %q, secrets: [%s], channels: [fire.room], events: [member.joined, member.left]}]\n", server.URL, webhook.NewSecret())})
 	testkit.Eventually(t, "the webhook begins", func() bool {
-		return slices.ContainsFunc(c.Nodes, func(n *harness.Node) bool { return n.Log.Find(webhookBegins) != nil })
+		return slices.ContainsFunc(c.Nodes, func(n *harness.Node) bool { return n.Log.Find(harness.WebhookBegins) != nil })
 	})
 	const staying = 9
 	attend(c, staying, "fire.room")

@@ -25,7 +25,7 @@ import (
 )
 
 // rewrite makes the tests update the generated tables in the documents.
-var rewrite = flag.Bool("rewrite", false, "write the generated tables into PROTOCOL.md, and the names of a new release into testdata")
+var rewrite = flag.Bool("rewrite", false, "write the generated tables into PROTOCOL.md")
 
 const protocolFile = "proto/PROTOCOL.md"
 

@@ -188,8 +188,8 @@ func (a *SDKApp) Check() {
 // programs are omitted if Node.js is not installed.
 func AppCommands(t *testing.T, tree string) map[string][]string {
 	t.Helper()
-	const appDir = "testdata/release/app"
-	present, err := filepath.Abs(filepath.Join(appDir, "main.go"))
+	const appDir = "tests/testdata/release/app"
+	present, err := filepath.Abs(FromRoot(appDir))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -199,9 +199,9 @@ func AppCommands(t *testing.T, tree string) map[string][]string {
 		if version == "release" {
 			flags = releaseFlags
 		}
-		main := "./tests/" + appDir
+		main := "./" + appDir
 		if _, err := os.Stat(filepath.Join(root, main)); err != nil {
-			main = present // the first release does not contain the program
+			main = filepath.Join(present, "main.go") // the first release does not contain the program
 		}
 		program, err := compile(root, main, flags...)
 		if err != nil {
@@ -209,7 +209,7 @@ func AppCommands(t *testing.T, tree string) map[string][]string {
 		}
 		commands["go-"+version] = []string{program}
 		if node := nodeCommand(t); node != nil {
-			commands["js-"+version] = append(node, appDir+".mjs", filepath.Join(root, "edge/client/js/dist/hawser.js"))
+			commands["js-"+version] = append(node, present+".mjs", filepath.Join(root, "edge/client/js/dist/hawser.js"))
 		}
 	}
 	return commands

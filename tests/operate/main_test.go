@@ -13,6 +13,7 @@ import (
 const sample = "^(TestTenantNATSCredentials|TestForwardedAdminCalls|TestInitKeepsSingleNode)$"
 
 func TestMain(m *testing.M) {
+	testkit.RaiseParallelism()
 	testkit.SkipPackageIfShort()
 	testkit.SampleTests(sample)
 	os.Exit(harness.RunTests(m))

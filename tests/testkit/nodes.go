@@ -32,6 +32,13 @@ const (
 	longestWait = 2 * time.Minute
 )
 
+// RaiseParallelism is for a package whose tests mostly wait. On two cores, go test runs two at a
+// time, which can exceed its 10-minute timeout. Call it first in TestMain, so that an explicit
+// -parallel flag takes precedence.
+func RaiseParallelism() {
+	_ = flag.Set("test.parallel", strconv.Itoa(max(6, runtime.GOMAXPROCS(0)))) // the value is always valid
+}
+
 // ExpectNodes waits until the test may start n more node processes. Call it before starting a
 // cluster, so that other tests do not take the room for its later nodes.
 func ExpectNodes(t testing.TB, n int) {

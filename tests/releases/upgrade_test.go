@@ -1,4 +1,4 @@
-package tests
+package releases
 
 import (
 	"crypto/tls"

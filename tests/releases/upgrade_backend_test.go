@@ -1,4 +1,4 @@
-package tests
+package releases
 
 import (
 	"context"
@@ -26,7 +26,7 @@ type siteBackend struct {
 	site      *site
 	key       string
 	urls      []string // API URL of each node
-	events    *hook
+	events    *harness.WebhookReceiver
 	blocked   []string
 	published atomic.Uint64
 	stop      func() // waits for the publisher
@@ -35,7 +35,7 @@ type siteBackend struct {
 // addBackend enables the HTTP API and a webhook. Call it before the nodes start.
 func (s *site) addBackend(binary string) *siteBackend {
 	key := strings.Fields(s.run(binary, "token", "app", "backend", "--tenant=demo", "--scope=publish,read,users")) // output: key K applications.keys ENTRY
-	b := &siteBackend{site: s, key: key[1], events: newHook()}
+	b := &siteBackend{site: s, key: key[1], events: harness.NewWebhookReceiver()}
 	receiver := httptest.NewServer(b.events)
 	s.t.Cleanup(receiver.Close)
 	s.config += fmt.Sprintf("\napplications: {keys: [%q]}\nwebhooks: [{name: app, url: %q, secrets: [%s], batch: 20, channels: ['>']}]\n",
@@ -53,7 +53,7 @@ func (b *siteBackend) awaitWebhook() {
 	const releasedMessage = "webhook begins: it gets what happens from now on" // as logged by the previous release
 	testkit.Eventually(b.site.t, "the webhook begins", func() bool {
 		return slices.ContainsFunc(b.site.nodes, func(n *machine) bool {
-			return n.Log.Find(webhookBegins) != nil || n.Log.Find(releasedMessage) != nil
+			return n.Log.Find(harness.WebhookBegins) != nil || n.Log.Find(releasedMessage) != nil
 		})
 	})
 }
@@ -124,17 +124,9 @@ func (b *siteBackend) finish(apps []*harness.SDKApp) {
 	for _, a := range apps {
 		testkit.Within(t, harness.DrainTime, a.Name+" has the last HTTP publication", func() bool { return a.Least(httpRoom) >= last })
 	}
-	journal := openStory(t, b.site.nats())
-	var differences []string
-	if !testkit.Poll(func() bool {
-		journal.readOn(t)
-		differences = b.events.differences(journal, []string{httpRoom})
-		return len(differences) == 0
-	}) {
-		t.Errorf("the webhook receiver differs from the journal:\n%s", strings.Join(differences, "\n"))
+	b.events.CheckAgainstJournal(t, b.site.nats(), []string{httpRoom})
+	if last == 0 {
+		t.Error("the backend has made no HTTP publications")
 	}
-	if last == 0 || journal.records == 0 {
-		t.Errorf("got %d HTTP publications and %d journal records, want some of each", last, journal.records)
-	}
-	t.Logf("%d HTTP publications, %d webhook events", last, b.events.count())
+	t.Logf("%d HTTP publications, %d webhook events", last, b.events.Count())
 }

@@ -1,4 +1,4 @@
-package tests
+package releases
 
 import (
 	"fmt"
@@ -80,7 +80,7 @@ func TestStandaloneReleaseGrows(t *testing.T) {
 		t.Errorf("the history after %+v is %+v, want the same epoch and no gap", old, page)
 	}
 	for _, n := range c.Nodes {
-		if n.Log.Find(webhookBegins) != nil || n.Log.Find("the journal was recreated; sending all of its events to the webhook") != nil {
+		if n.Log.Find(harness.WebhookBegins) != nil || n.Log.Find("the journal was recreated; sending all of its events to the webhook") != nil {
 			t.Errorf("%s has lost the webhook's progress", n.ID)
 		}
 	}

@@ -1,7 +1,8 @@
-package tests
+package releases
 
 import (
 	"encoding/json"
+	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -13,6 +14,8 @@ import (
 
 	"hawser/tests/harness"
 )
+
+var rewrite = flag.Bool("rewrite", false, "write the names of a new release into testdata")
 
 // version is one of the two hawser versions that a test compares.
 type version struct {
@@ -135,7 +138,7 @@ func commandNames(t *testing.T, v version) names {
 	if v.release == "" {
 		return askCommands(t, v)
 	}
-	file := "testdata/release/commands-" + v.release + ".txt"
+	file := "testdata/commands-" + v.release + ".txt"
 	if *rewrite {
 		text := ""
 		all := askCommands(t, v)

@@ -1,0 +1,2 @@
+// Package releases tests upgrades from earlier releases, and that their names and files remain valid.
+package releases
