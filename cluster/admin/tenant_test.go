@@ -162,7 +162,7 @@ func TestTenantAppsNeedCurrentNodes(t *testing.T) {
 	}
 }
 
-// copyOfTenants is a node's copy with fixed records.
+// copyOfTenants is a fake admin.Tenants with fixed records.
 type copyOfTenants struct {
 	admin.Tenants
 	records []*clusterv1.TenantRecord

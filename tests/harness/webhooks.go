@@ -21,7 +21,7 @@ import (
 // WebhookBegins is the message that a node logs when it starts a new webhook.
 const WebhookBegins = "new webhook started; it will receive only events that occur from now on"
 
-// WebhookReceiver records batches of events, and deduplicates the events by ID.
+// WebhookReceiver is an HTTP handler that records webhook events and deduplicates them by ID.
 type WebhookReceiver struct {
 	mu       sync.Mutex
 	known    map[string]bool     // this and the following fields are guarded by mu
@@ -94,14 +94,14 @@ func (h *WebhookReceiver) Count() int {
 	return len(h.known) - h.changes
 }
 
-// RepeatedChanges lists the channels that were occupied or vacated twice in a row.
+// RepeatedChanges lists the channels for which the same event type was received twice in a row.
 func (h *WebhookReceiver) RepeatedChanges() []string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return slices.Clone(h.twice)
 }
 
-// CheckAgainstJournal waits until the receiver has the events of the journal, and shows the channels as occupied.
+// CheckAgainstJournal waits until the receiver has every journal event and each channel's last event is channel.occupied.
 func (h *WebhookReceiver) CheckAgainstJournal(t *testing.T, natsURL string, channels []string) {
 	t.Helper()
 	journal, wrong := openJournalReader(t, natsURL), []string(nil)
@@ -110,7 +110,7 @@ func (h *WebhookReceiver) CheckAgainstJournal(t *testing.T, natsURL string, chan
 		wrong = h.differences(journal, channels)
 		return len(wrong) == 0
 	}) {
-		t.Errorf("the webhook receiver has %d differences from the journal; the first:\n%s", len(wrong), strings.Join(wrong[:min(3, len(wrong))], "\n"))
+		t.Errorf("the webhook receiver differs from the journal in %d places, including:\n%s", len(wrong), strings.Join(wrong[:min(3, len(wrong))], "\n"))
 	}
 	if journal.records == 0 {
 		t.Error("the journal has no records")
@@ -176,18 +176,18 @@ func (h *WebhookReceiver) differences(s *journalReader, channels []string) (all 
 	defer h.mu.Unlock()
 	for id, want := range s.sessions {
 		if got := h.sessions[id]; !slices.Equal(got, want) || h.online[id] != (s.up[id] > 0) {
-			all = append(all, fmt.Sprintf("session %s: the application has it online %v after\n\t%s\nwant %v after\n\t%s",
+			all = append(all, fmt.Sprintf("session %s: got online=%v with the events\n\t%s\nwant online=%v with the events\n\t%s",
 				id, h.online[id], strings.Join(got, "\n\t"), s.up[id] > 0, strings.Join(want, "\n\t")))
 		}
 	}
 	for id, got := range h.sessions {
 		if s.sessions[id] == nil {
-			all = append(all, fmt.Sprintf("session %s is not in the journal, and the application has\n\t%s", id, strings.Join(got, "\n\t")))
+			all = append(all, fmt.Sprintf("session %s is not in the journal, but the receiver got these events:\n\t%s", id, strings.Join(got, "\n\t")))
 		}
 	}
 	for _, channel := range channels {
 		if last := h.channels[channel]; last != "channel.occupied" {
-			all = append(all, fmt.Sprintf("%s has subscribers, and the last event is %q", channel, last))
+			all = append(all, fmt.Sprintf("%s has subscribers, but its last event is %q", channel, last))
 		}
 	}
 	return all

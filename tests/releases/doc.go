@@ -1,2 +1,2 @@
-// Package releases tests upgrades from earlier releases, and that their names and files remain valid.
+// Package releases tests upgrades from earlier releases and compatibility with them.
 package releases

@@ -32,9 +32,9 @@ const (
 	longestWait = 2 * time.Minute
 )
 
-// RaiseParallelism is for a package whose tests mostly wait. On two cores, go test runs two at a
-// time, which can exceed its 10-minute timeout. Call it first in TestMain, so that an explicit
-// -parallel flag takes precedence.
+// RaiseParallelism raises the default of -parallel to at least 6. With only two tests at a time, a
+// package whose tests mostly wait can exceed the 10-minute timeout of go test. Call it first in
+// TestMain, so that an explicit -parallel flag takes precedence.
 func RaiseParallelism() {
 	_ = flag.Set("test.parallel", strconv.Itoa(max(6, runtime.GOMAXPROCS(0)))) // the value is always valid
 }

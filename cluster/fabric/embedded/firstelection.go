@@ -12,13 +12,13 @@ import (
 
 // While a server is down, two things delay the first election of a stream (raft.go in nats-server 2.15.3):
 //
-//   - NATS may have chosen that server as the first leader. The others wait 4s to 9s for it.
+//   - NATS may have chosen that server as the preferred leader. The others wait 4s to 9s for it.
 //   - A server with an empty log may have lost its data, so its vote counts toward a quorum only
-//     while it is "initializing". The chosen first leader is not, and neither is a server that
-//     learned of the stream while it caught up. An election may then need the server that is down.
+//     if its "initializing" flag is set. The flag is clear on the preferred leader, and on a server that
+//     received the stream during catch-up. The election can then stall until the failed server returns.
 
-// maxAssignmentDelay is how long after a stream's creation its first Raft group may start. A later
-// group may replace one that had data.
+// maxAssignmentDelay is the longest expected time from a stream's creation to the start of its
+// Raft group. A group that starts later may be the replacement for one that lost its data.
 const maxAssignmentDelay = 10 * time.Second
 
 // firstElectionLoop helps new streams to elect a leader while a server is down.
@@ -40,7 +40,7 @@ func (e *Server) startFirstElections(examined map[server.RaftNode]bool) {
 	meta := groups[metaGroup]
 	maps.DeleteFunc(examined, func(g server.RaftNode, _ bool) bool { return g.State() == server.Closed })
 	maps.DeleteFunc(groups, func(_ string, g server.RaftNode) bool {
-		// A first leader that is up needs no help if it wins within a step.
+		// Skip a group for its first tick, to give the preferred leader time to win the election.
 		return g == meta || g.HadPreviousLeader() || examined[g] || time.Since(g.Created()) < ticks.Step
 	})
 	if meta == nil || len(groups) == 0 {

@@ -17,13 +17,7 @@ func TestFirstElectionWithoutThirdServer(t *testing.T) {
 	first, js := startWithClient(t, soleOptions(t.TempDir()))
 	servers := []*Server{first}
 	for _, id := range []string{"n2", "n3"} {
-		cfg := soleOptions(t.TempDir())
-		cfg.NodeID, cfg.Alone, cfg.Held = id, false, true
-		e, err := Start(t.Context(), cfg, quietLog)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(e.Close)
+		e := startHeld(t, id)
 		if err := e.Follow("n1"); err != nil {
 			t.Fatal(err)
 		}

@@ -43,6 +43,19 @@ func startWithClient(t *testing.T, cfg Options) (*Server, jetstream.JetStream) {
 	return e, js
 }
 
+// startHeld returns a new server that waits for Admit before it joins a cluster.
+func startHeld(t *testing.T, id string) *Server {
+	t.Helper()
+	cfg := soleOptions(t.TempDir())
+	cfg.NodeID, cfg.Alone, cfg.Held = id, false, true
+	e, err := Start(t.Context(), cfg, quietLog)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(e.Close)
+	return e
+}
+
 // fillStream creates a stream with three messages, and returns its creation time.
 func fillStream(t *testing.T, js jetstream.JetStream, name string, storage jetstream.StorageType) time.Time {
 	t.Helper()
@@ -114,13 +127,7 @@ func TestJoinersDoNotElect(t *testing.T) {
 	created := fillStream(t, js, "S", jetstream.FileStorage)
 	route := "nats://" + first.cfg.Cluster.Listen
 	for _, id := range []string{"n2", "n3"} {
-		cfg := soleOptions(t.TempDir())
-		cfg.NodeID, cfg.Alone, cfg.Held = id, false, true
-		e, err := Start(t.Context(), cfg, quietLog)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(e.Close)
+		e := startHeld(t, id)
 		if err := e.Admit(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "nats.cluster_listen") {
 			t.Errorf("without a route: got %v, want advice about nats.cluster_listen", err)
 		}
