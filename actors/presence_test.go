@@ -2,7 +2,6 @@ package actors
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -11,6 +10,7 @@ import (
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
+	"hawser/tests/testkit"
 )
 
 // fakePresence records members and watchers. It checks that no session enters twice and
@@ -263,9 +263,7 @@ func TestPresenceRefused(t *testing.T) {
 // that watchers receive each presence change exactly once and that other clients receive
 // none.
 func TestWatchersAgainstModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 1))
+	r := testkit.Random(t)
 	w := newWorld(t, nil)
 	p := attended(w)
 	watching, all := map[*client]bool{}, []*client{}

@@ -2,8 +2,6 @@ package deploy
 
 import (
 	"encoding/json"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -14,7 +12,6 @@ import (
 
 	"hawser/edge/transport/admission"
 	"hawser/proto/cause"
-	"hawser/tests/testkit"
 )
 
 const rulesFile, dashboardFile = "prometheus/hawser.rules.yml", "grafana/hawser.json"
@@ -159,22 +156,6 @@ func TestAlarmsAreExplained(t *testing.T) {
 	}
 	if alarms < 10 {
 		t.Errorf("%d alarms", alarms)
-	}
-}
-
-// TestRulesByPrometheus validates the alert rules with promtool, if it is installed.
-func TestRulesByPrometheus(t *testing.T) {
-	testkit.SkipIfShort(t)
-	promtool, err := exec.LookPath("promtool")
-	if err != nil {
-		stop := t.Skipf
-		if os.Getenv("HAWSER_REQUIRE_PROMTOOL") != "" {
-			stop = t.Fatalf
-		}
-		stop("install Prometheus: %v", err)
-	}
-	if out, err := exec.CommandContext(t.Context(), promtool, "check", "rules", rulesFile).CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
 	}
 }
 

@@ -1,3 +1,5 @@
+//go:build slow
+
 package deploy
 
 import (
@@ -6,8 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"hawser/tests/testkit"
 )
 
 // programs holds stubs for the commands that cluster-3vm.sh runs with SSH=1. The ssh and scp
@@ -28,7 +28,6 @@ esac`,
 // TestVMsBySSH verifies that each VM receives its own certificate and node.env, and that the
 // CA's private key is never copied.
 func TestVMsBySSH(t *testing.T) {
-	testkit.SkipIfShort(t)
 	dir := t.TempDir()
 	log := filepath.Join(dir, "log")
 	for name, script := range programs {

@@ -3,8 +3,8 @@
 // harness provides the fixtures. In addition to its own assertions, each test fails if a
 // node logs an unexpected error, reports a data race or exits with the wrong status.
 //
-// Most tests run in parallel. Tests that need exclusive use of the CPU run alone. The
-// -short flag skips the whole package.
+// These tests need the build tag slow. Most of them run in parallel, but tests that need
+// exclusive use of the CPU run alone.
 //
 // The tests never sleep, and their timing assertions hold even on a slow machine. They use
 // no fixed ports, and they connect only to servers that they started. TestMain fails the

@@ -1,3 +1,5 @@
+//go:build slow
+
 package tests
 
 import (
@@ -15,7 +17,6 @@ const sample = "^Test(TwoNodes|Linearizable|Degraded|Refusals|Term|Resume|Presen
 
 func TestMain(m *testing.M) {
 	testkit.RaiseParallelism()
-	testkit.SkipPackageIfShort()
 	testkit.SampleTests(sample)
 	os.Exit(harness.RunTests(m))
 }

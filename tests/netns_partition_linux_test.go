@@ -1,3 +1,5 @@
+//go:build slow
+
 package tests
 
 import (
@@ -29,7 +31,7 @@ import (
 // exits, the processes that it started are killed (see harness.Tie).
 func TestPartition(t *testing.T) {
 	t.Parallel()
-	if testkit.Sampled(t) {
+	if testkit.Sampled() {
 		t.Skip("three processes for half a minute")
 	}
 	v := harness.StartMachines(t, "HAWSER_EDGE_PING_INTERVAL=2s", "HAWSER_EDGE_PONG_TIMEOUT=1s", "HAWSER_NATS_RPC_TIMEOUT=1s", "HAWSER_NODE_DRAIN_TIMEOUT=5s",

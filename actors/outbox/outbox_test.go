@@ -362,7 +362,7 @@ func TestOutboxSurge(t *testing.T) {
 }
 
 func TestOutboxAllocatesNothing(t *testing.T) {
-	if testkit.Race(t) {
+	if testkit.RaceEnabled {
 		t.Skip("sync.Pool drops items on purpose under -race")
 	}
 	var o Outbox

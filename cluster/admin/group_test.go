@@ -1,3 +1,5 @@
+//go:build slow
+
 package admin_test
 
 import (
@@ -67,7 +69,6 @@ func realVoter(t *testing.T) *rig {
 // TestRealVoter verifies that package placement behaves like the fakes in package
 // admintest.
 func TestRealVoter(t *testing.T) {
-	testkit.SkipIfShort(t)
 	g := realVoter(t)
 	joined := into[api.Joined](t, g.ask("n1", "POST", "/v1/raft/join", api.Join{Node: joinNode("n2")}))
 	created := into[api.CreatedToken](t, g.ask("n1", "POST", "/v1/tokens", nil))

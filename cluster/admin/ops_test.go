@@ -255,7 +255,7 @@ func TestSimulateBounded(t *testing.T) {
 		t.Errorf("got %q, want the bound", refused.Message)
 	}
 	count := 100
-	if testkit.Sampled(t) {
+	if testkit.Sampled() {
 		count = 10 // each request builds a ring, which is slow with the race detector
 	}
 	many := make([]api.Change, count)

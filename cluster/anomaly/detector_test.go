@@ -32,7 +32,7 @@ func TestHealthyWeekWithDeploys(t *testing.T) {
 		peak  float64
 		clump int
 	}{{10_000, 5}, {100_000, 0}, {10_000, 0}, {1000, 0}}
-	if testkit.Sampled(t) {
+	if testkit.Sampled() {
 		cases = cases[:1]
 	}
 	for seed, c := range cases {
@@ -58,7 +58,7 @@ func TestHealthyWeekWithDeploys(t *testing.T) {
 // begins anywhere within a step. It either adds lost connections or triples all causes alike.
 func TestTripledCloseRate(t *testing.T) {
 	faults := 50
-	if testkit.Sampled(t) {
+	if testkit.Sampled() {
 		faults = 2
 	}
 	for _, c := range []struct {

@@ -95,15 +95,6 @@ func inWorld(t *testing.T, n, voters int, story func(w *world)) {
 	})
 }
 
-// skipLong skips a long scenario if the test cases are being sampled for the race detector
-// (see testkit.Sampled). The short scenarios exercise the same loops.
-func skipLong(t *testing.T) {
-	t.Helper()
-	if testkit.Sampled(t) {
-		t.Skip("many minutes of a cluster")
-	}
-}
-
 func newWorld(t *testing.T, rng *rand.Rand, n, voters int) *world {
 	w := &world{t: t, rng: rng, cuts: map[[2]string]bool{}, leader: "n0", term: 1, latest: ring.NewView(&clusterv1.State{})}
 	for i := range n {
@@ -350,10 +341,10 @@ func (m *member) Connected() bool { return m.nats.Load() }
 func (m *member) Tell(subject string, data []byte) error {
 	deliver := func() { m.deliver(subject, data, func([]byte) {}) }
 	if strings.HasPrefix(subject, "echo.") {
-		m.echoes.Add(1)
+		echo := m.echoes.Add(1)
 		if most := m.ragged.Load(); most > 0 {
 			data = slices.Clone(data)
-			time.AfterFunc(time.Duration(rand.Int64N(most)), deliver)
+			time.AfterFunc(time.Duration(rand.New(rand.NewPCG(uint64(echo), 1)).Int64N(most)), deliver)
 			return nil
 		}
 	}

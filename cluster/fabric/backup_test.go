@@ -1,3 +1,5 @@
+//go:build slow
+
 package fabric
 
 import (
@@ -15,7 +17,6 @@ import (
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/snapshots"
 	"hawser/cluster/tenants"
-	"hawser/tests/testkit"
 )
 
 // A restoreCluster has three embedded servers and a backup of one tenant's stream.
@@ -32,7 +33,6 @@ type restoreCluster struct {
 const restoredMessages = 20
 
 func openRestoreCluster(t *testing.T) *restoreCluster {
-	testkit.SkipIfShort(t)
 	skipShort(t)
 	t.Parallel()
 	c, servers, acme := &restoreCluster{t: t}, &inside{t: t}, tenantOf("acme", 0)

@@ -1,3 +1,5 @@
+//go:build slow
+
 package fabric
 
 import (
@@ -9,14 +11,12 @@ import (
 
 	"hawser/cluster/fabric/natstest"
 	clientv1 "hawser/proto/client/v1"
-	"hawser/tests/testkit"
 )
 
 // TestChurn subscribes to and unsubscribes from a few channels many times while NATS
 // connections break. At the end, it verifies that each subscribed channel receives a
 // message exactly once and that the server has no subscriptions for the other channels.
 func TestChurn(t *testing.T) {
-	testkit.SkipIfShort(t)
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	s := natstest.RunServer(t, -1, nil)

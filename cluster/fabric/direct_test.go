@@ -11,7 +11,6 @@ import (
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/natstest"
 	"hawser/proto/names"
-	"hawser/tests/testkit"
 )
 
 const answerOne = `{"status":"delivered","sessions":1}`
@@ -123,23 +122,6 @@ func TestDirectToOneOfTwoNodes(t *testing.T) {
 			}
 		}
 	}
-}
-
-func TestDirectToNoneOfTwoNodes(t *testing.T) {
-	testkit.SkipIfShort(t)
-	a, b := twoAtOneServer(t, 50*time.Millisecond, newRecorder(), newRecorder())
-	nc := natstest.Connect(t, a.URL())
-	const lost = 10
-	before := a.Stats().GoneAnswers + b.Stats().GoneAnswers
-	for range lost {
-		if got := ask(t, nc, "hw.session.acme.s3"); got != responseGone {
-			t.Fatalf("got %s, want %s", got, responseGone)
-		}
-	}
-	if n := a.Stats().GoneAnswers + b.Stats().GoneAnswers; n < before+lost {
-		t.Errorf("got %d gone answers, want at least %d", n, before+lost)
-	}
-	natstest.Eventually(t, "no verdict is left", func() bool { return a.directs.Size()+b.directs.Size() == 0 })
 }
 
 // TestDirectGoneIsSaidOnce verifies that only one node, the arbiter, responds "gone".

@@ -1,4 +1,4 @@
-//go:build !race
+//go:build slow && !race
 
 // nats-server 2.15.2 has a data race when JetStream is restarted, because it replaces
 // jsAPIRoutedReqs without a lock. The race is harmless, because both the old and the new
@@ -74,7 +74,6 @@ func empty(t *testing.T, ballast string) {
 // TestFullDisk verifies that a standalone server reports a full disk, and continues with
 // the same stream after space is freed.
 func TestFullDisk(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	cfg := storedConfig(t)
 	cfg.Embedded.StoreDir = smallDisk(t)
@@ -102,7 +101,6 @@ func TestFullDisk(t *testing.T) {
 // TestFullDiskFreesItself verifies that history which expires while JetStream is stopped is
 // removed, although the disk has no free space at all.
 func TestFullDiskFreesItself(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	cfg := storedConfig(t)
 	cfg.Embedded.StoreDir = smallDisk(t)
@@ -147,7 +145,6 @@ func TestFullDiskFreesItself(t *testing.T) {
 // TestTenantCannotFillDisk verifies that a tenant whose limits exceed the disk is refused while
 // another tenant can still write, and that it can delete its data.
 func TestTenantCannotFillDisk(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	const valueBytes = 100 << 10
 	for name, write := range map[string]func(f *Fabric, channel int) error{
@@ -201,7 +198,6 @@ func TestTenantCannotFillDisk(t *testing.T) {
 // TestDeletingFreesFullDisk verifies that each way to delete a tenant's data works while the
 // streams are closed.
 func TestDeletingFreesFullDisk(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	const channels, valueBytes = 30, 500 << 10
 	for name, remedy := range map[string]func(n *tenantNode){
@@ -243,7 +239,6 @@ func TestDeletingFreesFullDisk(t *testing.T) {
 // full. When all disks are full, clients receive an error that gives the cause. After space
 // is freed, the cluster recovers without a restart.
 func TestFullDisks(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := &inside{t: t}
 	var nodes []*Fabric
@@ -295,7 +290,6 @@ func TestFullDisks(t *testing.T) {
 // its writes has failed. Only the streams are on the small disk, so neither the Raft log nor the check
 // of the free space notices the failure. That also happens if a disk is full for only a moment.
 func TestReplicaAfterFailedWrite(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	c, dir := &inside{t: t}, t.TempDir()
 	disk := smallDiskAt(t, filepath.Join(dir, "nats-cluster", "jetstream", "$G", "streams"))

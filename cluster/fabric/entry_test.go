@@ -1,3 +1,5 @@
+//go:build slow
+
 package fabric
 
 import (
@@ -61,7 +63,6 @@ func (c *entryCluster) follow(t *testing.T, channel string) (want func(texts []s
 // TestEntryNodes verifies that the publications of backends enter through the node of their server once
 // a tenant has been registered.
 func TestEntryNodes(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	shared := history.Class{Rule: channelrule.Rule{Pattern: "shared.>", Home: "eu"}}
 	classes := history.Classes{shared, {Rule: channelrule.Rule{Pattern: "h.plain"}}, retaining("h.>", 10_000)}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"net"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -13,11 +12,9 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"hawser/cluster/fabric/embedded"
-	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
-	"hawser/tests/testkit"
 )
 
 // externalConfig returns the configuration of a node that uses the external server at url.
@@ -30,67 +27,6 @@ func externalConfig(url string) Config {
 // port returns the port that s listens on, so that a server can be restarted on the same
 // port.
 func port(s *server.Server) int { return s.Addr().(*net.TCPAddr).Port }
-
-func TestExternalDownAtOpen(t *testing.T) {
-	testkit.SkipIfShort(t)
-	s := natstest.RunServer(t, -1, nil)
-	url, p := s.ClientURL(), port(s)
-	natstest.StopServer(s)
-	got := newRecorder()
-	f := openFabric(t, externalConfig(url), got)
-	if err := f.Ready(); err == nil || !strings.Contains(err.Error(), "not connected since") {
-		t.Fatalf("got %v, want not connected since when", err)
-	}
-	wantError(t, publish(f, "acme", "room", nil), status.CodeUnavailable, true)
-	wantError(t, publishToApp(f, "acme", &clientv1.Publication{Channel: "room"}, "s"), status.CodeUnavailable, true)
-	wantError(t, trySubscribe(t, f, "acme", "room"), status.CodeUnavailable, true)
-	wantError(t, request(t, f, "acme", "a.b", "", "s", nil).err, status.CodeUnavailable, true)
-
-	natstest.RunServer(t, p, nil)
-	eventuallyReady(t, f)
-	subscribe(t, f, "acme", "room")
-	if err := publish(f, "acme", "room", []byte("hi")); err != nil {
-		t.Fatal(err)
-	}
-	natstest.Take(t, "publication", got.got)
-	closeFabric(t, f) // close before the server stops
-}
-
-func TestExternalRestart(t *testing.T) {
-	testkit.SkipIfShort(t)
-	s := natstest.RunServer(t, -1, nil)
-	url, p := s.ClientURL(), port(s)
-	got := newRecorder()
-	f := openFabric(t, externalConfig(url), got)
-	eventuallyReady(t, f)
-	for _, channel := range []string{"a", "b", "c", "d"} {
-		subscribe(t, f, "acme", channel)
-	}
-	natstest.StopServer(s)
-	natstest.Eventually(t, "red", func() bool { return f.Ready() != nil })
-	natstest.Eventually(t, "all links are down", func() bool { return f.Stats().LinksUp == 0 })
-	wantError(t, publish(f, "acme", "a", nil), status.CodeUnavailable, true)
-	// While the server is down, subscribing fails even if the channel is already
-	// subscribed.
-	wantError(t, trySubscribe(t, f, "acme", "a"), status.CodeUnavailable, true)
-
-	natstest.RunServer(t, p, nil)
-	eventuallyReady(t, f)
-	nc := natstest.Connect(t, url)
-	for _, channel := range []string{"a", "b", "c", "d"} {
-		if err := nc.Publish("hw.fire.acme."+channel, []byte("back")); err != nil {
-			t.Fatal(err)
-		}
-		want := delivery{bus.KindFire, "acme", channel, 0, "back"}
-		if d := natstest.Take(t, "publication after the restart", got.got); d != want {
-			t.Errorf("got %v, want %v", d, want)
-		}
-	}
-	if n := f.Stats().Reconnects; n != 3 {
-		t.Errorf("got %d reconnects, want 3, one a link", n)
-	}
-	closeFabric(t, f) // close before the server stops
-}
 
 // TestCloseWhileDisconnected verifies that Close leaks nothing if the server is stopped and
 // the fabric is still trying to reconnect.
@@ -133,13 +69,6 @@ func (g *gate) Dial(network, address string) (net.Conn, error) {
 	return c, nil
 }
 
-// dialed returns the number of connections opened so far.
-func (g *gate) dialed() int {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.dials
-}
-
 func (g *gate) hold() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -178,112 +107,6 @@ func (c *gatedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// TestSubscribePendingAtADisconnect breaks the connection while a subscription is being
-// confirmed. It verifies that the subscription becomes ready exactly once after the
-// reconnect, and that it receives each publication once.
-func TestSubscribePendingAtADisconnect(t *testing.T) {
-	testkit.SkipIfShort(t)
-	s := natstest.RunServer(t, -1, nil)
-	cfg := externalConfig(s.ClientURL())
-	cfg.interestWait = natstest.Patience
-	g := newGate()
-	cfg.Dialer = g
-	got := newRecorder()
-	f := openFabric(t, cfg, got)
-	eventuallyReady(t, f)
-	g.hold()
-	ready := make(chan error, 10)
-	for range 3 {
-		f.Subscribe("acme", "room", func(_ *clientv1.Position, err error) { ready <- err })
-	}
-	natstest.Eventually(t, "the server has the subscription", func() bool {
-		return s.GlobalAccount().Interest("hw.fire.acme.room") == 1
-	})
-	if len(ready) > 0 {
-		t.Fatalf("ready without an answer of the server: %v", <-ready)
-	}
-	g.cut()
-	for range 3 {
-		if err := natstest.Take(t, "ready", ready); err != nil {
-			t.Errorf("got %v, want nil", err)
-		}
-	}
-	eventuallyReady(t, f)
-	natstest.Eventually(t, "the old connection's subscription is gone", func() bool {
-		return s.GlobalAccount().Interest("hw.fire.acme.room") == 1
-	})
-	nc := natstest.Connect(t, cfg.URL)
-	for _, data := range []string{"one", "two"} {
-		if err := nc.Publish("hw.fire.acme.room", []byte(data)); err != nil {
-			t.Fatal(err)
-		}
-		if d := natstest.Take(t, "publication", got.got); d.data != data {
-			t.Errorf("got %v, want %s once", d, data)
-		}
-	}
-	if len(ready) > 0 {
-		t.Error("ready was called twice")
-	}
-}
-
-// TestSubscribeWithoutAnAnswer verifies that a subscription times out if NATS does not
-// respond or does not come back.
-func TestSubscribeWithoutAnAnswer(t *testing.T) {
-	testkit.SkipIfShort(t)
-	for name, gone := range map[string]bool{"silent": false, "gone": true} {
-		t.Run(name, func(t *testing.T) {
-			s := natstest.RunServer(t, -1, nil)
-			cfg := externalConfig(s.ClientURL())
-			cfg.interestWait = time.Second
-			g := newGate()
-			cfg.Dialer = g
-			f := openFabric(t, cfg, newRecorder())
-			eventuallyReady(t, f)
-			g.hold()
-			defer g.cut()
-			ready := make(chan error, 3)
-			for _, channel := range []string{"a", "a", "b"} {
-				f.Subscribe("acme", channel, func(_ *clientv1.Position, err error) { ready <- err })
-			}
-			if gone {
-				natstest.StopServer(s)
-				g.cut()
-			}
-			for range cap(ready) {
-				wantError(t, natstest.Take(t, "ready", ready), status.CodeUnavailable, true)
-			}
-			if n := f.Stats().Interests; n != 0 {
-				t.Errorf("got %d interests, want none", n)
-			}
-			if !gone {
-				g.cut()
-				natstest.Eventually(t, "the channel is there again", func() bool { return trySubscribe(t, f, "acme", "a") == nil })
-			}
-			closeFabric(t, f) // close before the server stops
-		})
-	}
-}
-
-// TestReadyNamesAHalfOpenServer verifies that Ready reports a server that is connected but
-// not responding. The test simulates this by blocking the data from the server.
-func TestReadyNamesAHalfOpenServer(t *testing.T) {
-	testkit.SkipIfShort(t)
-	s := natstest.RunServer(t, -1, nil)
-	cfg := externalConfig(s.ClientURL())
-	cfg.CanaryTimeout = 100 * time.Millisecond
-	g := newGate()
-	cfg.Dialer = g
-	f := openFabric(t, cfg, newRecorder())
-	eventuallyReady(t, f)
-	g.hold()
-	natstest.Eventually(t, "red by the canary", func() bool {
-		err := f.Ready()
-		return err != nil && strings.Contains(err.Error(), "the last test message (canary) was received")
-	})
-	g.cut()
-	eventuallyReady(t, f)
-}
-
 // TestCloseWithAHalfOpenServer verifies that Close stops waiting for an unresponsive server
 // when its context is done.
 func TestCloseWithAHalfOpenServer(t *testing.T) {
@@ -307,33 +130,6 @@ func TestCloseWithAHalfOpenServer(t *testing.T) {
 	}
 	wantError(t, natstest.Take(t, "ready", ready), status.CodeUnavailable, true)
 	natstest.Take(t, "the end of the shutdown", f.closed)
-}
-
-func TestWrongPasswordIsRetried(t *testing.T) {
-	testkit.SkipIfShort(t)
-	password := func(p string) func(*server.Options) {
-		return func(o *server.Options) { o.Username, o.Password = "hawser", p }
-	}
-	s := natstest.RunServer(t, -1, password("old"))
-	p := port(s)
-	cfg := externalConfig(s.ClientURL())
-	cfg.User, cfg.Password = "hawser", "new"
-	g := newGate()
-	cfg.Dialer = g
-	f := openFabric(t, cfg, newRecorder())
-	natstest.Eventually(t, "the reason is told", func() bool {
-		err := f.Ready()
-		return err != nil && strings.Contains(err.Error(), "Authorization")
-	})
-	if strings.Contains(f.Ready().Error(), "new") {
-		t.Error("the password is in the error")
-	}
-	// By default, nats.go gives up after the second rejection.
-	natstest.Eventually(t, "each link was refused more than twice", func() bool { return g.dialed() > 3*3 })
-	natstest.StopServer(s)
-	natstest.RunServer(t, p, password("new"))
-	eventuallyReady(t, f)
-	closeFabric(t, f) // close before the server stops
 }
 
 // TestSubscribeThatNATSDoesNotAllow verifies that a denied subscription fails. NATS still

@@ -308,7 +308,7 @@ func TestIndexIsBounded(t *testing.T) {
 	r := newIndexRig(t, func(cfg *Config) { cfg.Classes[0].Storage = channelrule.InMemory })
 	evicted := r.store("h.evicted", "seen")
 	r.store("h.evicted", "removed")
-	channels, fills := 100_000, !testkit.Race(t)
+	channels, fills := 100_000, !testkit.RaceEnabled
 	if !fills {
 		channels = 5000
 	}

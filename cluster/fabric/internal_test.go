@@ -13,7 +13,6 @@ import (
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/nodecall"
 	clusterv1 "hawser/proto/cluster/v1"
-	"hawser/tests/testkit"
 )
 
 // heard records one call to a listener.
@@ -234,47 +233,6 @@ func TestListenEnds(t *testing.T) {
 	if len(got) > 0 {
 		t.Error("a listener that was stopped is called")
 	}
-}
-
-// TestInternalSurvivesReconnect verifies that listeners receive messages again after NATS
-// restarts.
-func TestInternalSurvivesReconnect(t *testing.T) {
-	testkit.SkipIfShort(t)
-	s := natstest.RunServer(t, server.RANDOM_PORT, nil)
-	cfg := testConfig()
-	cfg.URL = s.ClientURL()
-	f := openFabric(t, cfg, newRecorder())
-	eventuallyReady(t, f)
-	got := listen(t, f, "hb.*")
-	where := port(s)
-	natstest.StopServer(s)
-	natstest.Eventually(t, "the link is down", func() bool { return !f.Connected() })
-	wantError(t, f.Tell("hb.n1", nil), status.CodeUnavailable, true)
-	_, err := f.Ask(t.Context(), "hb.n1", nil)
-	wantError(t, err, status.CodeUnavailable, true)
-	late := listenDown(t, f, "late")
-	natstest.RunServer(t, where, nil)
-	natstest.Eventually(t, "the link is back", f.Connected)
-	settle(t, f)
-	mustTell(t, f, "hb.n1", "again")
-	mustTell(t, f, "late", "too")
-	if beat := natstest.Take(t, "beat", got); beat.data != "again" {
-		t.Errorf("got %v, want again", beat)
-	}
-	natstest.Take(t, "what was asked for while NATS was down", late)
-	closeFabric(t, f) // close before the server stops
-}
-
-// listenDown is like listen, but can be called while NATS is down.
-func listenDown(t *testing.T, f *Fabric, subject string) <-chan heard {
-	t.Helper()
-	got := make(chan heard, 10)
-	stop, err := f.Listen(subject, "", func(s string, data []byte, _ func([]byte)) { got <- heard{s, string(data)} })
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(stop)
-	return got
 }
 
 // TestInternalAnswersInboxesOnly verifies that responses are sent only to inboxes. The

@@ -1,12 +1,10 @@
 package fabric
 
 import (
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 
-	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -15,7 +13,6 @@ import (
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/channelrule"
-	"hawser/tests/testkit"
 )
 
 // publishAt publishes to a channel with history and returns the publication's position.
@@ -165,64 +162,6 @@ func TestPurge(t *testing.T) {
 		if r, err := f.Retained(t.Context(), "acme", "h.room"); err != nil || r.Messages != 2 || r.FirstSeq != end.Seq+1 {
 			t.Errorf("retained: got %+v, %v, want the 2 new publications", r, err)
 		}
-	}
-}
-
-// TestPurgeOnThreeReplicas verifies that a purge reaches every replica, and that no node
-// recovers a client from an earlier position, whether or not it subscribes to the channel.
-func TestPurgeOnThreeReplicas(t *testing.T) {
-	testkit.SkipIfShort(t)
-	skipShort(t)
-	c := &inside{t: t}
-	nodes := []*Fabric{c.open("n0", nil), c.open("n1", nil), c.open("n2", nil)}
-	for _, f := range nodes {
-		awaitCopies(t, f, 3)
-		eventuallyStored(t, f)
-	}
-	subscribe(t, nodes[1], "acme", "h.room")
-	say(t, nodes[0], "h.other", "kept")
-	first, last := publishAt(t, nodes[0], "", roomPublication("secret")), publishAt(t, nodes[0], "", roomPublication("secret"))
-	if err := nodes[0].Purge(t.Context(), "acme", "h.room"); err != nil {
-		t.Fatal(err)
-	}
-	next := publishAt(t, nodes[2], "", roomPublication("1"))
-	say(t, nodes[2], "h.room", "2")
-
-	var live []string
-	for !slices.Contains(live, "2") {
-		live = append(live, natstest.Take(t, "a delivery", nodes[1].receiver.(*recorder).got).data)
-	}
-	if got := strings.Join(slices.Compact(live), " "); got != "secret purged 1 2" {
-		t.Errorf("live: got %q, want no gap and no markers", got)
-	}
-	for i, f := range nodes {
-		natstest.Eventually(t, "the node's replica has applied the purge", func() bool {
-			info, err := f.server().NATS().Jsz(&server.JSzOptions{Accounts: true, Streams: true})
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, account := range info.AccountDetails {
-				for _, s := range account.Streams {
-					if s.Name == f.Streams()[0].Stream {
-						return s.State.LastSeq == next.Seq+1 && s.State.Msgs == uint64(f.cfg.Classes[0].HistoryMessages)+1
-					}
-				}
-			}
-			return false
-		})
-		for _, at := range []*clientv1.Position{first, last} {
-			if got := recoverFrom(t, f, at); got != "gap" {
-				t.Errorf("node %d, from a purged position: got %q, want a gap", i, got)
-			}
-		}
-	}
-	for i, f := range nodes {
-		if got := recoverFrom(t, f, next); got != "2" {
-			t.Errorf("node %d, after the purge: got %q, want 2", i, got)
-		}
-		wantPage(t, turn(t, f, &clientv1.GetHistory{Channel: "h.room", Since: first, Limit: 10}), false, true, "1", "2")
-		wantPage(t, turn(t, f, &clientv1.GetHistory{Channel: "h.other", Limit: 10}), false, false, "kept")
-		wantTruncated(t, f, "h.room", true)
 	}
 }
 

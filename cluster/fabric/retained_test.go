@@ -14,6 +14,7 @@ func TestKept(t *testing.T) {
 	if err != nil || empty.Stream == "" || empty.Messages != 0 || empty.LastSeq != 0 {
 		t.Errorf("an empty channel: got %+v, %v", empty, err)
 	}
+	began := time.Now().Truncate(time.Second)
 	say(t, f, "h.other", "x", "y")
 	say(t, f, "h.room", numbers(1, 7)...)
 	say(t, f, "h.other", "z")
@@ -21,7 +22,7 @@ func TestKept(t *testing.T) {
 	if err != nil || got.Messages != 7 || got.LastSeq != got.FirstSeq+6 {
 		t.Errorf("got %+v, %v, want 7 messages in a row", got, err)
 	}
-	if got.FirstTime.IsZero() || got.LastTime.Before(got.FirstTime) || time.Since(got.LastTime) > time.Hour {
+	if got.FirstTime.IsZero() || got.LastTime.Before(got.FirstTime) || got.FirstTime.Before(began) {
 		t.Errorf("got %v to %v, want times of now", got.FirstTime, got.LastTime)
 	}
 	for channel, code := range map[string]uint32{"fire": status.CodeNotFound, "h*x": status.CodeBadName} {

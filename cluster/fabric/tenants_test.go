@@ -134,7 +134,7 @@ func TestFloodDoesNotAffectAnotherTenant(t *testing.T) {
 
 	// The flood exceeds the size of the rule's stream, unless the race detector makes that too slow.
 	size := 100
-	if testkit.Race(t) {
+	if testkit.RaceEnabled {
 		size = 10
 	}
 	data := padded("flood", 8<<10)

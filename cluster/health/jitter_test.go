@@ -55,7 +55,7 @@ func trained(l *link) (*Jitter, time.Time) {
 // TestJitterNoFalseAlarm verifies that a simulated day without faults causes no penalty.
 func TestJitterNoFalseAlarm(t *testing.T) {
 	day := 24 * time.Hour
-	if testkit.Sampled(t) {
+	if testkit.Sampled() {
 		day = time.Hour
 	}
 	l := normal(t)

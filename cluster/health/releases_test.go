@@ -132,7 +132,7 @@ func (w *town) beat(c *crowd) *clusterv1.Heartbeat {
 // one node.
 func TestHealthyReleaseIsLeftAlone(t *testing.T) {
 	hours := 24
-	if testkit.Sampled(t) {
+	if testkit.Sampled() {
 		hours = 2
 	}
 	w := newTown(t, "v1", "v1", "v1")

@@ -1,17 +1,16 @@
+//go:build slow
+
 package placement
 
 import (
 	"testing"
 	"time"
-
-	"hawser/tests/testkit"
 )
 
 // TestFirstElectionWaitsForNobody verifies that a leader is elected as soon as the voters
 // are running, even with one-minute timeouts. It covers the first start and a restart of
 // all voters.
 func TestFirstElectionWaitsForNobody(t *testing.T) {
-	testkit.SkipIfShort(t)
 	for name, ids := range map[string][]string{"three": {"a", "b", "c"}, "one": {"a"}} {
 		t.Run(name, func(t *testing.T) {
 			var c *testCluster

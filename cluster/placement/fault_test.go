@@ -1,3 +1,5 @@
+//go:build slow
+
 package placement
 
 import (
@@ -26,7 +28,6 @@ func three(t testing.TB, change func(*Config, *Deps)) (*testCluster, *Group) {
 // unknown outcome for a pending command. Retrying with the same key on the next leader must
 // apply the command exactly once.
 func TestLeaderCutOff(t *testing.T) {
-	testkit.SkipIfShort(t)
 	c, _ := three(t, nil)
 	c.do(setWeight("n1", 150))
 	var old *Group
@@ -78,7 +79,6 @@ func TestLeaderCutOff(t *testing.T) {
 // TestAlone verifies that a restarted voter serves the last ring while the other two voters
 // are down. Once all three are running again, they must elect a leader.
 func TestAlone(t *testing.T) {
-	testkit.SkipIfShort(t)
 	c, leader := three(t, nil)
 	const commands = 30
 	for i := range uint32(commands) {
@@ -114,7 +114,6 @@ func TestAlone(t *testing.T) {
 // TestManyCommittedLogs verifies that a voter restarts with a long committed log. On its
 // own, raft 1.8.0 hangs if it has to replay more than 128 batches.
 func TestManyCommittedLogs(t *testing.T) {
-	testkit.SkipIfShort(t)
 	c := newTestCluster(t, nil)
 	g := c.bootstrap("n1")
 	c.register("n1")
@@ -145,7 +144,6 @@ func TestManyCommittedLogs(t *testing.T) {
 // TestFarBehind verifies that a member receives a snapshot if the log was truncated while
 // the member was offline.
 func TestFarBehind(t *testing.T) {
-	testkit.SkipIfShort(t)
 	c, _ := three(t, func(cfg *Config, _ *Deps) { cfg.TrailingLogs = 1 })
 	away := c.node("n1")
 	c.stop(away)
@@ -173,7 +171,6 @@ func TestFarBehind(t *testing.T) {
 // TestRestore verifies that Restore brings back the contents of a backup while versions and
 // indexes continue to increase.
 func TestRestore(t *testing.T) {
-	testkit.SkipIfShort(t)
 	c, _ := three(t, nil)
 	c.do(setWeight("n1", 42))
 	leader := c.leader()
@@ -223,7 +220,6 @@ func TestRestore(t *testing.T) {
 }
 
 func TestTransfer(t *testing.T) {
-	testkit.SkipIfShort(t)
 	c, _ := three(t, nil)
 	leader := c.leader()
 	nodes := []string{"n1", "n2", "n3"}
@@ -252,7 +248,6 @@ func TestTransfer(t *testing.T) {
 // TestMembers verifies that members can be added, promoted, demoted and removed. It also
 // verifies that a member is reachable after restarting with a new address.
 func TestMembers(t *testing.T) {
-	testkit.SkipIfShort(t)
 	var peers []Voter
 	c := newTestCluster(t, func(cfg *Config, _ *Deps) { cfg.Peers = peers })
 	leader := c.bootstrap("n1")
@@ -318,7 +313,6 @@ func TestMembers(t *testing.T) {
 // TestWipedVoter verifies that a voter that lost its disk does not bootstrap a new cluster.
 // The existing cluster must replicate the log to the voter instead.
 func TestWipedVoter(t *testing.T) {
-	testkit.SkipIfShort(t)
 	c, leader := three(t, nil)
 	const wiped = "n1"
 	c.stop(c.node(wiped))

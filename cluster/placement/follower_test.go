@@ -5,7 +5,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -190,23 +189,5 @@ func TestFollowerWait(t *testing.T) {
 	cancel()
 	if _, err := f.Wait(ctx, 4); !errors.Is(err, context.Canceled) {
 		t.Fatalf("got %v, want context.Canceled", err)
-	}
-}
-
-// TestFollowerOfGroup verifies that a Follower accepts the views that a Group applies.
-func TestFollowerOfGroup(t *testing.T) {
-	testkit.SkipIfShort(t)
-	f := openTestFollower(t, "", "")
-	c := newTestCluster(t, func(_ *Config, deps *Deps) {
-		deps.OnView = func(v *ring.View) { f.Offer(UpdateOf(v, "n1")) }
-	})
-	c.bootstrap("n1")
-	c.register("n1")
-	c.do(setWeight("n1", 222))
-	if f.View().Node("n1").GetWeight() != 222 || f.Rejected() != 0 {
-		t.Fatalf("got %v, %d rejected", f.View().State, f.Rejected())
-	}
-	if strings.Contains(f.View().State.String(), "answered") {
-		t.Fatal("answers are in the feed")
 	}
 }

@@ -1,3 +1,5 @@
+//go:build slow
+
 package placement
 
 import (
@@ -11,7 +13,6 @@ import (
 // TestHandOver verifies that the only voter can hand over leadership to a non-voter, even
 // though autopilot's target is one voter. A stopped node must never be promoted.
 func TestHandOver(t *testing.T) {
-	testkit.SkipIfShort(t)
 	c := newTestCluster(t, func(cfg *Config, _ *Deps) {
 		cfg.Autopilot.Off, cfg.Autopilot.Interval, cfg.Autopilot.MaxSilence = false, time.Millisecond, 5*time.Second
 	})
@@ -43,7 +44,6 @@ func TestHandOver(t *testing.T) {
 // TestToleranceAfterRemoval verifies that the reported failure tolerance drops as soon as a
 // voter is removed, without waiting for autopilot's next report.
 func TestToleranceAfterRemoval(t *testing.T) {
-	testkit.SkipIfShort(t)
 	c := newTestCluster(t, func(cfg *Config, _ *Deps) { cfg.Autopilot.MaxSilence = 5 * time.Second })
 	leader := c.bootstrap("n1", "n2", "n3")
 	testkit.Eventually(t, "one voter may fail", func() bool { leader = c.leader(); return leader.Autopilot().Tolerance == 1 })

@@ -1,3 +1,5 @@
+//go:build slow
+
 package placement
 
 import (
@@ -67,7 +69,6 @@ type workload struct {
 // with an unknown outcome is retried with the same idempotency key until a voter returns a
 // result.
 func TestLinearizable(t *testing.T) {
-	testkit.SkipIfShort(t)
 	seed := testkit.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	w := &workload{nodes: []string{"n1", "n2", "n3"}, start: time.Now()}

@@ -2,22 +2,18 @@ package placement
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"os"
-	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
-	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/tests/testkit"
 )
@@ -297,13 +293,16 @@ func setWeight(node string, weight uint32) *clusterv1.Command {
 	return &clusterv1.Command{Body: &clusterv1.Command_SetWeight{SetWeight: &clusterv1.SetWeight{Id: node, Weight: weight}}}
 }
 
+// commandKeys makes the idempotency keys of do unique.
+var commandKeys atomic.Uint64
+
 // do proposes a command on the current leader. It retries on the next leader if leadership
 // is lost, which occasionally happens on a busy machine.
 func (c *testCluster) do(command *clusterv1.Command) (result *clusterv1.Result) {
 	c.t.Helper()
 	command = proto.CloneOf(command)
 	if len(command.GetIdempotencyKey()) == 0 {
-		command.IdempotencyKey = fmt.Appendf(nil, "command %x", rand.Uint64())
+		command.IdempotencyKey = fmt.Appendf(nil, "command %d", commandKeys.Add(1))
 	}
 	testkit.Eventually(c.t, "carried out "+command.String(), func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), attempt)
@@ -320,14 +319,6 @@ func (c *testCluster) do(command *clusterv1.Command) (result *clusterv1.Result) 
 
 // attempt is the timeout for one request, after which a client tries another voter.
 const attempt = 2 * time.Second
-
-// weightAt waits until g reports the expected weight for the given node.
-func weightAt(t testing.TB, g *Group, node string, want uint32) {
-	t.Helper()
-	testkit.Eventually(t, fmt.Sprintf("weight %d of %s at %s", want, node, g.cfg.NodeID), func() bool {
-		return g.View().Node(node).GetWeight() == want
-	})
-}
 
 func testContext(t testing.TB) context.Context {
 	t.Helper()
@@ -357,41 +348,6 @@ func (w *testWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// sameState fails the test unless both views have the same state.
-func sameState(t testing.TB, got, want *ring.View) {
-	t.Helper()
-	if got.State.GetModifyIndex() != want.State.GetModifyIndex() || got.Ring.Hash() != want.Ring.Hash() || got.State.GetVersion() != want.State.GetVersion() {
-		t.Fatalf("got version %d, index %d, hash %x; want %d, %d, %x", got.State.GetVersion(), got.State.GetModifyIndex(), got.Ring.Hash(),
-			want.State.GetVersion(), want.State.GetModifyIndex(), want.Ring.Hash())
-	}
-}
-
-func mustMarshal(t testing.TB, m proto.Message) []byte {
-	t.Helper()
-	b, err := proto.Marshal(m)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b
-}
-
-func readAll(t testing.TB, from io.ReadCloser) []byte {
-	t.Helper()
-	b, err := io.ReadAll(from)
-	if err = errors.Join(err, from.Close()); err != nil {
-		t.Fatal(err)
-	}
-	return b
-}
-
-func wantServers(t testing.TB, g *Group, want ...Server) {
-	t.Helper()
-	got, _, err := g.Servers()
-	if err != nil || !slices.Equal(got, want) {
-		t.Fatalf("servers: got %v, %v, want %v", got, err, want)
-	}
-}
-
 // shortContext returns a context with a short timeout, for requests that are expected to
 // fail.
 func shortContext(t testing.TB) context.Context {
@@ -399,23 +355,4 @@ func shortContext(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
 	t.Cleanup(cancel)
 	return ctx
-}
-
-// mustCode proposes a command and returns its result code. It fails the test if Propose
-// returns an error.
-func mustCode(t testing.TB, g *Group, command *clusterv1.Command) clusterv1.Code {
-	t.Helper()
-	result, err := g.Propose(testContext(t), command)
-	if err != nil {
-		t.Fatalf("propose: %v", err)
-	}
-	return result.GetCode()
-}
-
-// discardAddress discards a node's address, so that the node listens on a new port after
-// its next start.
-func (n *testNet) discardAddress(node string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	delete(n.addrs, node)
 }

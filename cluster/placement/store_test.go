@@ -11,8 +11,6 @@ import (
 
 	"github.com/hashicorp/raft"
 	raftbench "github.com/hashicorp/raft/bench"
-
-	"hawser/tests/testkit"
 )
 
 func openTestStore(t testing.TB, path string) *store {
@@ -201,18 +199,6 @@ func TestStoreDamage(t *testing.T) {
 				t.Fatalf("got %v, want a *CorruptError with path and reason", err)
 			}
 		})
-	}
-}
-
-func TestStoreLocked(t *testing.T) {
-	testkit.SkipIfShort(t)
-	path := filepath.Join(t.TempDir(), "raft.db")
-	openTestStore(t, path)
-	if _, err := openStore(path); !errors.Is(err, ErrLocked) {
-		t.Fatalf("got %v, want ErrLocked", err)
-	}
-	if _, err := readStore(path); !errors.Is(err, ErrLocked) {
-		t.Fatalf("reading: got %v, want ErrLocked", err)
 	}
 }
 

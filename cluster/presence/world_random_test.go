@@ -1,3 +1,5 @@
+//go:build slow
+
 package presence
 
 import (
@@ -15,7 +17,6 @@ import (
 // nodes fail and restart, and the ring changes. It verifies that every client receives each
 // join and leave once and ends up with the correct member list.
 func TestRandom(t *testing.T) {
-	testkit.SkipIfShort(t)
 	for _, loss := range []float64{0, 0.2} {
 		t.Run(fmt.Sprintf("loss %v", loss), func(t *testing.T) {
 			for range 10 {

@@ -13,8 +13,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"hawser/tests/testkit"
 )
 
 // readTar returns the headers and contents of an archive by name.
@@ -125,20 +123,5 @@ func TestImageFiles(t *testing.T) {
 	}
 	if n := bytes.Count(files["etc/ssl/certs/ca-certificates.crt"], []byte("BEGIN CERTIFICATE")); n < 50 {
 		t.Errorf("got %d public authorities, want those of the web", n)
-	}
-}
-
-func TestFlags(t *testing.T) {
-	testkit.SkipIfShort(t)
-	for line, want := range map[string]string{
-		"-platforms linux":                       "must have the form OS/ARCH",
-		"-binary x":                              "requires exactly one platform",
-		"dist":                                   "accepts only flags",
-		"-binary main.go -platforms linux/amd64": "main.go: ",
-		"-platforms linux/amd64,linux/amd64 extra": "accepts only flags",
-	} {
-		if err := run(t.Context(), strings.Fields(line), io.Discard); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: got %v, want an error that says %q", line, err, want)
-		}
 	}
 }

@@ -3,7 +3,6 @@ package balancer
 import (
 	"context"
 	"errors"
-	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -75,27 +74,6 @@ var states = []struct {
 	{"weight 0", Status{Percent: 0}, "up 0%\n", 200, 200, nil},
 	{"saturated", Status{Saturated: true, Percent: 100}, "up 0%\n", 503, 200, map[string]string{headerState: "saturated"}},
 	{"after an older release", Status{Undrain: true, Percent: 100}, "ready up 100%\n", 200, 200, nil},
-}
-
-func TestAgentLine(t *testing.T) {
-	testkit.SkipIfShort(t)
-	status, address := open(t)
-	for _, tt := range states {
-		status.Store(&tt.status)
-		for _, asked := range []string{"state\n", ""} {
-			c, err := net.Dial("tcp", address)
-			if err != nil {
-				t.Fatal(err)
-			}
-			io.WriteString(c, asked)
-			c.SetReadDeadline(time.Now().Add(testkit.Patience))
-			got := make([]byte, len(tt.line))
-			if _, err := io.ReadFull(c, got); err != nil || string(got) != tt.line {
-				t.Errorf("%s, asked %q: got %q, %v, want %q", tt.name, asked, got, err, tt.line)
-			}
-			c.Close()
-		}
-	}
 }
 
 // client returns a client for HTTP/1.1 or unencrypted HTTP/2.

@@ -12,8 +12,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
-	"os"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -25,46 +23,13 @@ import (
 	"github.com/lxzan/gws"
 
 	clientv1 "hawser/proto/client/v1"
-
 	"hawser/proto/codec"
-	"hawser/tests/testkit"
 )
 
 // object is a JSON object in a test vector.
 type object map[string]any
 
 func (o object) text(key string) string { s, _ := o[key].(string); return s }
-
-// TestVectors runs the client conformance vectors in proto/vectors with both subprotocols.
-// The README in that directory describes the steps.
-func TestVectors(t *testing.T) {
-	testkit.SkipIfShort(t)
-	files, err := filepath.Glob("../../proto/vectors/*.json")
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no vectors: %v", err)
-	}
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		var parsed struct {
-			Vectors []struct {
-				Name  string
-				URLs  []string
-				Steps []object
-			}
-		}
-		if err := json.Unmarshal(text, &parsed); err != nil {
-			t.Fatalf("%s: %v", file, err)
-		}
-		for _, v := range parsed.Vectors {
-			t.Run(strings.TrimSuffix(filepath.Base(file), ".json")+"/"+v.Name, func(t *testing.T) {
-				bubble(t, func(t *testing.T, p Protocol) { newStage(t, p, v.URLs).play(v.Steps) })
-			})
-		}
-	}
-}
 
 // stage holds the state of one running vector: a client, the servers that it dials, and the
 // events that its application has received.

@@ -72,7 +72,7 @@ func FuzzGuard(f *testing.F) {
 func TestGuardAgainstReference(t *testing.T) {
 	rng := testkit.Random(t)
 	rounds := 5000
-	if testkit.Sampled(t) {
+	if testkit.Sampled() {
 		rounds = 500
 	}
 	for range rounds {

@@ -1,3 +1,5 @@
+//go:build slow
+
 package node
 
 import (
@@ -20,7 +22,6 @@ import (
 // TestBlockHolds verifies that every node rejects a blocked user until the block is lifted.
 // This includes a restarted node and a node that joins later.
 func TestBlockHolds(t *testing.T) {
-	testkit.SkipIfShort(t)
 	cfg := config.Dev()
 	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.Applications.Listen, cfg.Auth.HMACSecret = "", devSecret
@@ -74,7 +75,6 @@ func TestBlockHolds(t *testing.T) {
 // backend ended it while the client was offline, even after a node restart. The client's
 // other subscriptions are restored.
 func TestEndedWhileAway(t *testing.T) {
-	testkit.SkipIfShort(t)
 	cfg := config.Dev()
 	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.Applications.Listen, cfg.Auth.HMACSecret, cfg.Auth.ResumeSecret = "", devSecret, "a secret that outlives this one node"

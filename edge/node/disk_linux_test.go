@@ -1,4 +1,4 @@
-//go:build !race
+//go:build slow && !race
 
 // This file is excluded from race builds because nats-server 2.15.2 has a data race when
 // JetStream restarts: jsAPIRoutedReqs is replaced without a lock. The race is harmless,
@@ -19,13 +19,11 @@ import (
 
 	"hawser/edge/client"
 	"hawser/edge/node/config"
-	"hawser/tests/testkit"
 )
 
 // TestFullDisk verifies that a node reports a full disk to load balancers and clients, and
 // that it recovers without a restart once space is available.
 func TestFullDisk(t *testing.T) {
-	testkit.SkipIfShort(t)
 	dir := t.TempDir()
 	if err := syscall.Mount("none", dir, "tmpfs", 0, "size=48m"); err != nil {
 		t.Skipf("a small disk takes root and CAP_SYS_ADMIN: mount: %v", err)

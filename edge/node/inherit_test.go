@@ -1,3 +1,5 @@
+//go:build slow
+
 package node
 
 import (
@@ -18,7 +20,6 @@ import (
 // While inherited sockets are being restored, their pongs are not read. The node must therefore
 // neither ping nor time out its clients, however long the restore takes.
 func TestNoTimeoutsWhileAdopting(t *testing.T) {
-	testkit.SkipIfShort(t)
 	const ping, pong = 200 * time.Millisecond, 100 * time.Millisecond
 	n := startNode(t, func(c *config.Config) {
 		c.Edge.PingInterval, c.Edge.PongTimeout, c.NATS.RPCTimeout = ping, pong, ping

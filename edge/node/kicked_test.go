@@ -1,3 +1,5 @@
+//go:build slow
+
 package node
 
 import (
@@ -54,7 +56,6 @@ func connected(t *testing.T, n *Node, resumeToken string) (answer struct {
 // TestKickHolds verifies that a kicked session cannot be resumed after the node restarts,
 // or on a node that joins the cluster later.
 func TestKickHolds(t *testing.T) {
-	testkit.SkipIfShort(t)
 	cfg := config.Dev()
 	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.Node.ID, cfg.Node.DataDir, cfg.Auth.ResumeSecret = "first", t.TempDir(), "a secret that both nodes of this know"

@@ -1,3 +1,5 @@
+//go:build slow
+
 package node
 
 import (
@@ -88,7 +90,6 @@ func (r liveRig) serve(h http.HandlerFunc) (url string) {
 }
 
 func TestLiveSettings(t *testing.T) {
-	testkit.SkipIfShort(t)
 	r := liveRig{T: t}
 	r.node = startDev(t, func(c *config.Config) {
 		c.Auth.ResumeWindow, c.Applications.Keys = 0, nil

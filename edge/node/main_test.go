@@ -8,14 +8,10 @@ import (
 	"hawser/cluster/acme/acmetest"
 	"hawser/cluster/fabric"
 	"hawser/cluster/fabric/natstest"
-	"hawser/cluster/membership"
-	"hawser/cluster/tenants"
-	"hawser/edge/node/clustering"
 	"hawser/edge/node/component"
 	"hawser/edge/node/directory"
 	"hawser/edge/node/messaging"
 	"hawser/edge/node/sessions"
-	"hawser/edge/node/tenancy"
 	"hawser/edge/sessions/registry"
 )
 
@@ -27,6 +23,4 @@ func find[T any](n *Node) T { return component.All[T](&n.components)[0] }
 
 func (n *Node) system() *actors.System       { return find[*sessions.Actors](n).System() }
 func (n *Node) fabric() *fabric.Fabric       { return find[*messaging.Broker](n).Fabric() }
-func (n *Node) member() *membership.Member   { return find[*clustering.Member](n).Membership() }
 func (n *Node) registry() *registry.Registry { return find[*directory.Directory](n).Registry() }
-func (n *Node) tenants() *tenants.Set        { return find[*tenancy.Copy](n).Current() }

@@ -1,3 +1,5 @@
+//go:build slow
+
 package node
 
 import (
@@ -9,7 +11,6 @@ import (
 	"hawser/edge/auth"
 	"hawser/edge/client"
 	"hawser/edge/node/config"
-	"hawser/tests/testkit"
 )
 
 // connectAs connects a client with a token that grants the given patterns. The client is
@@ -29,7 +30,6 @@ func connectAs(t *testing.T, n *Node, user string, grants ...string) *client.Cli
 // that match a prefix. The last rule is open, so a channel that fell through would be
 // accessible.
 func TestChannelAccessByName(t *testing.T) {
-	testkit.SkipIfShort(t)
 	n := startNode(t, func(c *config.Config) {
 		c.Auth.HMACSecret = config.Secret(devSecret)
 		c.Channels = []config.ChannelRule{
@@ -68,7 +68,6 @@ func TestChannelAccessByName(t *testing.T) {
 // TestAdminChannelNames verifies that the admin API can address channels whose names have a
 // meaning in URLs.
 func TestAdminChannelNames(t *testing.T) {
-	testkit.SkipIfShort(t)
 	n := startNode(t, func(*config.Config) {})
 	admin, err := adminclient.New(adminclient.Config{URLs: []string{"http://" + n.Addrs().Admin}})
 	if err != nil {

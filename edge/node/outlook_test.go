@@ -1,3 +1,5 @@
+//go:build slow
+
 package node
 
 import (
@@ -7,13 +9,11 @@ import (
 	"testing"
 
 	"hawser/edge/node/config"
-	"hawser/tests/testkit"
 )
 
 // TestOutlook verifies that a node serves the forecast and the anomaly metrics only if they
 // are enabled.
 func TestOutlook(t *testing.T) {
-	testkit.SkipIfShort(t)
 	for enabled, state := range map[bool]string{false: `"off"`, true: `"insufficient"`} {
 		n := startNode(t, func(c *config.Config) { c.Anomaly.Enabled, c.Forecast.Enabled = enabled, enabled })
 		read := func(path string) string {

@@ -1,3 +1,5 @@
+//go:build slow
+
 package node
 
 import (
@@ -14,13 +16,11 @@ import (
 	"hawser/edge/node/dialects"
 	"hawser/edge/protocols"
 	"hawser/edge/protocols/pusher/pushernode"
-	"hawser/tests/testkit"
 )
 
 // TestFailedReloadKeepsImpliedRules verifies that a reload that cannot replace the Pusher apps does
 // not remove the rules that protect their private channels.
 func TestFailedReloadKeepsImpliedRules(t *testing.T) {
-	testkit.SkipIfShort(t)
 	n := startDev(t, nil)
 	empty := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(empty, nil, 0o600); err != nil {

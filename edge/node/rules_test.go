@@ -1,3 +1,5 @@
+//go:build slow
+
 package node
 
 import (
@@ -15,7 +17,6 @@ import (
 
 // TestRulesChangeWithVersion takes a subscribed channel through every class, on a node that starts without streams.
 func TestRulesChangeWithVersion(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	rule := func(pattern string) config.ChannelRule {
 		return config.ChannelRule{Pattern: pattern, Subscribe: "allow", Publish: "allow", PublishTo: "channel"}

@@ -1,3 +1,5 @@
+//go:build slow
+
 package node
 
 import (
@@ -6,13 +8,11 @@ import (
 
 	"hawser/edge/node/config"
 	"hawser/edge/protocols/pusher/pushernode"
-	"hawser/tests/testkit"
 )
 
 // TestSettingsAreCompared verifies that the leader reports a reload that reached only one node, and
 // a change that waits for a restart.
 func TestSettingsAreCompared(t *testing.T) {
-	testkit.SkipIfShort(t)
 	firstConfig := memberConfig(t, "first")
 	first, stopFirst := start(t, firstConfig)
 	defer stopFirst()
@@ -54,7 +54,6 @@ func TestSettingsAreCompared(t *testing.T) {
 // TestImpliedClassesAreCompared verifies that the API refuses the cache channels of a Pusher app that
 // only one node has, and accepts other channels.
 func TestImpliedClassesAreCompared(t *testing.T) {
-	testkit.SkipIfShort(t)
 	firstConfig := memberConfig(t, "first")
 	firstConfig.Applications.Listen = "127.0.0.1:0"
 	firstConfig.Channels = []config.ChannelRule{{Pattern: ">", Subscribe: config.Allow}}

@@ -1,3 +1,5 @@
+//go:build slow
+
 package node
 
 import (
@@ -10,7 +12,6 @@ import (
 
 // TestStateSurvivesARestart also verifies what the admin API reports about a state channel.
 func TestStateSurvivesARestart(t *testing.T) {
-	testkit.SkipIfShort(t)
 	cfg := config.Dev()
 	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen, cfg.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.Applications.Listen, cfg.Node.ID, cfg.Node.DataDir = "", "one", t.TempDir()

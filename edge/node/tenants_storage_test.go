@@ -1,3 +1,5 @@
+//go:build slow
+
 package node
 
 import (
@@ -8,11 +10,9 @@ import (
 	"hawser/edge/node/config"
 	"hawser/edge/node/messaging"
 	clientv1 "hawser/proto/client/v1"
-	"hawser/tests/testkit"
 )
 
 func TestPurgeKeepsEarlierHistoryHidden(t *testing.T) {
-	testkit.SkipIfShort(t)
 	n := startNode(t, func(*config.Config) {})
 	stored := make(chan error, 1)
 	n.fabric().Publish("used", "", &clientv1.Publication{Channel: "room", Data: []byte("1")}, func(_ *clientv1.Position, err error) { stored <- err })
@@ -42,7 +42,6 @@ func TestPurgeKeepsEarlierHistoryHidden(t *testing.T) {
 }
 
 func TestFirstNodeNoticesGrowth(t *testing.T) {
-	testkit.SkipIfShort(t)
 	const secret = "a secret that both nodes of this test know"
 	first := startNode(t, func(c *config.Config) { c.Node.ID, c.Auth.ResumeSecret = "first", secret })
 	if find[*messaging.Broker](first).HasGrown() {

@@ -1,3 +1,5 @@
+//go:build slow
+
 package node
 
 import (
@@ -19,7 +21,6 @@ import (
 // TestACMECluster runs three nodes against Pebble. The challenges go to a node that cannot be
 // the leader, and therefore does not order the certificate.
 func TestACMECluster(t *testing.T) {
-	testkit.SkipIfShort(t)
 	ca := acmetest.Start(t, false)
 	base := config.Dev()
 	base.Edge.Listen, base.Admin.Listen, base.Cluster.Listen, base.NATS.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"

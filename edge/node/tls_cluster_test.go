@@ -1,3 +1,5 @@
+//go:build slow
+
 package node
 
 import (
@@ -13,14 +15,12 @@ import (
 	"hawser/edge/node/config"
 	"hawser/edge/node/offline"
 	"hawser/proto/textfile"
-	"hawser/tests/testkit"
 )
 
 // TestClientCertificates verifies that a client certificate grants its role on every node,
 // including when the request is forwarded to the leader. It also verifies that a node
 // certificate is trusted only if the cluster's own CA signed it.
 func TestClientCertificates(t *testing.T) {
-	testkit.SkipIfShort(t)
 	dir, other := t.TempDir(), t.TempDir()
 	makePKI(t, dir, "first", "second")
 	makePKI(t, other, "second")

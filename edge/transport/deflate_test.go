@@ -67,7 +67,7 @@ func TestDeflate_Conformance(t *testing.T) {
 			if c.Skip != "" || !strings.HasPrefix(c.ID, "12.") && !strings.HasPrefix(c.ID, "13.") {
 				continue
 			}
-			if played++; !testkit.Sampled(t) || played%5 == 0 {
+			if played++; !testkit.Sampled() || played%5 == 0 {
 				cases = append(cases, c)
 			}
 		}

@@ -1,3 +1,5 @@
+//go:build slow
+
 package transport
 
 import (
@@ -8,14 +10,12 @@ import (
 	"time"
 
 	"hawser/edge/transport/admission"
-	"hawser/tests/testkit"
 	"hawser/tests/wsconform"
 )
 
 // TestEarlyData verifies that a handshake sent as TLS early data has no effect until a
 // message arrives. The handshake may be a replay, and a replay cannot send a message.
 func TestEarlyData(t *testing.T) {
-	testkit.SkipIfShort(t)
 	eachWay(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{edge: func(c *Config) { c.PeekTimeout = 300 * time.Millisecond }})
 		early := func() *testClient {

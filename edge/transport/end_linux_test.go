@@ -1,3 +1,5 @@
+//go:build slow
+
 package transport
 
 import (
@@ -12,7 +14,6 @@ import (
 // TestEndedBy ends a connection in every way that a client can cause or observe, and
 // verifies the recorded cause.
 func TestEndedBy(t *testing.T) {
-	testkit.SkipIfShort(t)
 	ways := []struct {
 		name string
 		code cause.Code

@@ -11,12 +11,10 @@ import (
 	"strings"
 	"testing"
 
-	"hawser/actors"
 	"hawser/edge/transport/admission"
 	"hawser/edge/transport/sse"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
-	"hawser/tests/testkit"
 )
 
 // listener reads an event stream.
@@ -175,25 +173,6 @@ func TestEventStreamEnds(t *testing.T) {
 		l.want(`"disconnect":{"code":1012`)
 		l.want(`close {"code":1012,"reason":"shutdown"}`)
 		l.wantEnd()
-	})
-}
-
-// TestEventStreamPings verifies that an idle event stream stays open and sends heartbeats
-// for load balancers.
-func TestEventStreamPings(t *testing.T) {
-	testkit.SkipIfShort(t)
-	eachEngine(t, func(t *testing.T, engine string) {
-		r := newRig(t, engine, rigOptions{actors: func(c *actors.Config) { c.PingInterval, c.PongTimeout = 50e6, 20e6 }})
-		l := r.listen(t, "POST", "/ws/demo", admission.TypeEvents, `{"id":1,"connect":{}}`)
-		l.want("connected")
-		for signs := 0; signs < 5 && l.lines.Scan(); {
-			if l.lines.Text() == ":" {
-				signs++
-			}
-		}
-		if n := r.system.Conns(); n != 1 {
-			t.Errorf("got %d connections, want 1", n)
-		}
 	})
 }
 

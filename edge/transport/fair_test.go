@@ -1,3 +1,5 @@
+//go:build slow
+
 package transport
 
 import (
@@ -10,14 +12,12 @@ import (
 	"hawser/actors"
 	"hawser/edge/frame"
 	"hawser/proto/codec"
-	"hawser/tests/testkit"
 )
 
 // TestFlood_OthersGoOn verifies that clients that send frames continuously, without
 // exceeding any rate limit, do not delay other clients. Their own deadlines must also
 // expire on time.
 func TestFlood_OthersGoOn(t *testing.T) {
-	testkit.SkipIfShort(t)
 	eachEngine(t, func(t *testing.T, engine string) {
 		r := newRig(t, engine, rigOptions{
 			edge:   func(c *Config) { c.CloseTimeout = 100 * time.Millisecond },

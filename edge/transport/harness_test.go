@@ -109,7 +109,6 @@ func (c *counts) Wrote(frames, _ int, blocked bool) {
 func (c *counts) placedAs(how Decision) (n int)    { c.with(func() { n = c.placed[how] }); return n }
 func (c *counts) relays(side RelaySide) (n int)    { c.with(func() { n = c.relayed[side] }); return n }
 func (c *counts) closedAs(code cause.Code) (n int) { c.with(func() { n = c.closed[code] }); return n }
-func (c *counts) endedBy(end cause.End) (n int)    { c.with(func() { n = c.ended[end] }); return n }
 
 // settled reports whether every opened connection has been counted as closed. A connection
 // frees its admission slot shortly before it is counted as closed.
@@ -127,9 +126,7 @@ func (c *counts) refusedAs(r *admission.Refusal) (n int) {
 	c.with(func() { n = c.refused[r.Reason] })
 	return n
 }
-func (c *counts) shaken(resumed bool) (n int)      { c.with(func() { n = c.secured[resumed] }); return n }
-func (c *counts) hurried() (n int)                 { c.with(func() { n = c.early }); return n }
-func (c *counts) drops(r ports.DropReason) (n int) { c.with(func() { n = c.dropped[r] }); return n }
+func (c *counts) shaken(resumed bool) (n int) { c.with(func() { n = c.secured[resumed] }); return n }
 
 // memoryBroker delivers publications to an actors.System in the same process.
 type memoryBroker struct{ system *actors.System }

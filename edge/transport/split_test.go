@@ -2,7 +2,6 @@ package transport
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -11,19 +10,14 @@ import (
 
 	"hawser/edge/frame"
 	"hawser/proto/codec"
+	"hawser/tests/testkit"
 )
-
-var splitSeed = flag.Uint64("split-seed", 0, "replay TestRandomSplits with this seed; 0 takes a new one")
 
 // TestRandomSplits verifies that random messages are echoed intact. The messages are
 // fragmented at random, interleaved with control frames, and split into arbitrary TCP
 // segments.
 func TestRandomSplits(t *testing.T) {
-	seed := *splitSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
-	t.Logf("replay with: go test ./edge -run TestRandomSplits -split-seed %d", seed)
+	seed := testkit.Seed(t)
 	eachSocket(t, func(t *testing.T, engine string) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		r := newRig(t, engine, rigOptions{echo: true})

@@ -1,3 +1,5 @@
+//go:build slow
+
 package transport
 
 import (
@@ -14,7 +16,6 @@ import (
 
 	"hawser/cluster/peer/peertest"
 	"hawser/edge/frame"
-	"hawser/tests/testkit"
 	"hawser/tests/wsconform"
 )
 
@@ -36,7 +37,6 @@ process.stdin.pipe(s).pipe(process.stdout); s.on("close", () => process.stdin.de
 // cipher suite and updates its keys on command. Java updates its keys after every 64 KiB. Each
 // program must exit successfully, which for OpenSSL requires close_notify.
 func TestTLS_OtherImplementations(t *testing.T) {
-	testkit.SkipIfShort(t)
 	files := peertest.NewCA(t).Files(t, "edge")
 	pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
 	if err != nil {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"hawser/tests/testkit"
 )
 
 func TestBucketsTile(t *testing.T) {
@@ -24,7 +26,7 @@ func TestBucketsTile(t *testing.T) {
 }
 
 func TestHistogramAgainstSorting(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testkit.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	var a, b Histogram
 	var all []time.Duration

@@ -6,12 +6,14 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"hawser/tests/testkit"
 )
 
 // TestSharedAgainstSorting verifies that several Shared histograms, read incrementally and
 // summed, give the same quantiles as the sorted durations.
 func TestSharedAgainstSorting(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testkit.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	var a, b Shared
 	var ofA, ofB Mark

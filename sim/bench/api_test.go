@@ -1,15 +1,14 @@
+//go:build slow
+
 package bench
 
 import (
 	"slices"
 	"strings"
 	"testing"
-
-	"hawser/tests/testkit"
 )
 
 func TestAPI(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	r, err := runBench(t, "api", "--tls", "--conns", "4", "--duration", "50ms")
 	if err != nil {
@@ -30,7 +29,6 @@ func TestAPI(t *testing.T) {
 // TestAPIRefused verifies that a rejected publication ends the measurement and that the
 // error includes the reason.
 func TestAPIRefused(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	target, err := openHawserAPI(t.Context(), testProgram, apiOptions{})
 	if err != nil {

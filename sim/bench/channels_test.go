@@ -1,14 +1,13 @@
+//go:build slow
+
 package bench
 
 import (
 	"strings"
 	"testing"
-
-	"hawser/tests/testkit"
 )
 
 func TestHistoryAndPrivateChannels(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	r, err := runBench(t, "echo", "--spawn", "--history", "memory", "--channels", "3", "--conns", "5", "--duration", "1s", "--rate", "10")
 	if err != nil {

@@ -1,3 +1,5 @@
+//go:build slow
+
 package bench
 
 import (
@@ -65,7 +67,7 @@ func above(v float64) bool { return v > 0 }
 // detector, so does each of those processes.
 func startsMany(t *testing.T) {
 	t.Helper()
-	if testkit.Sampled(t) {
+	if testkit.Sampled() {
 		t.Skip("starts many processes")
 	}
 }
@@ -93,7 +95,6 @@ func TestSpawnedAgainstBareServer(t *testing.T) {
 }
 
 func TestBareServersInAllScenarios(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	t.Run("bare-gws", func(t *testing.T) { allScenarios(t, "bare-gws") })
 	if pollOffered {
@@ -127,7 +128,6 @@ func allScenarios(t *testing.T, name string) {
 }
 
 func TestStorm(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	r, err := runBench(t, append([]string{"storm", "--conns", "20", "--duration", "50ms"}, urls(spawned(t))...)...)
 	if err != nil || len(r.Runs) != 2 {
@@ -141,7 +141,6 @@ func TestStorm(t *testing.T) {
 }
 
 func TestAgainstARunningServer(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := spawned(t)
 	for name, args := range map[string][]string{
@@ -178,7 +177,6 @@ func TestAgainstARunningServer(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := spawned(t)
 	refusing := testkit.RefusingAddress(t)
@@ -210,7 +208,6 @@ func TestRefusals(t *testing.T) {
 }
 
 func TestInterrupted(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := spawned(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
@@ -227,7 +224,6 @@ func TestInterrupted(t *testing.T) {
 // TestServerGoesAway verifies that the benchmark reports an error instead of hanging if the
 // server exits under load.
 func TestServerGoesAway(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := spawned(t)
 	target, err := childTarget(t.Context(), c)

@@ -1,3 +1,5 @@
+//go:build slow
+
 package bench
 
 import (
@@ -13,7 +15,6 @@ import (
 	"time"
 
 	"hawser/sim/bench/server"
-	"hawser/tests/testkit"
 )
 
 func TestCrowd(t *testing.T) {
@@ -98,7 +99,6 @@ func (w when) Write(b []byte) (int, error) {
 // TestCrowdClientCountsTheSilent verifies that a client process reports the failure of its
 // server and the number of connections that did not respond.
 func TestCrowdClientCountsTheSilent(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := spawned(t)
 	target, err := childTarget(t.Context(), c)
@@ -140,7 +140,6 @@ func TestCrowdClientCountsTheSilent(t *testing.T) {
 }
 
 func TestCrowdFailures(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	o := goodOptions()
 	o.conns, o.servers = 5, 1

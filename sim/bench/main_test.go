@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"os/exec"
 	"os/signal"
 	"strings"
 	"syscall"
@@ -64,11 +63,4 @@ func serveNode(args []string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	return n.Run(ctx)
-}
-
-// testProgram launches the test binary. The binary may be built with -race, so its memory
-// measurements are meaningless.
-func testProgram(args ...string) (*exec.Cmd, error) {
-	path, err := os.Executable()
-	return exec.Command(path, args...), err
 }

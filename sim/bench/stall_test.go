@@ -1,4 +1,4 @@
-//go:build linux
+//go:build slow && linux
 
 package bench
 
@@ -7,11 +7,9 @@ import (
 	"testing"
 
 	"hawser/sim/bench/server"
-	"hawser/tests/testkit"
 )
 
 func TestFanoutWithStalledReaders(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	c := spawned(t)
 	r, err := runBench(t, append([]string{"fanout", "--conns", "20", "--duration", "100ms", "--bursts", "1,8", "--stall", "10%"}, urls(c)...)...)
@@ -41,7 +39,6 @@ func TestFanoutWithStalledReaders(t *testing.T) {
 }
 
 func TestBareEpollSpeaksJSON(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	c, err := server.StartBare(t.Context(), testProgram, "bare-epoll")
 	if err != nil {
@@ -59,7 +56,6 @@ func TestBareEpollSpeaksJSON(t *testing.T) {
 // TestStalledReadersAreCut verifies that a run continues without an error when the bare
 // epoll server disconnects clients that have stopped reading.
 func TestStalledReadersAreCut(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	c, err := server.StartBare(t.Context(), testProgram, "bare-epoll")
 	if err != nil {

@@ -1,3 +1,5 @@
+//go:build slow
+
 package bench
 
 import (
@@ -7,11 +9,9 @@ import (
 	"testing"
 
 	"hawser/sim/bench/server"
-	"hawser/tests/testkit"
 )
 
 func TestTLS(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	o := tlsOptions{enabled: true}
 	remove, err := o.createCertificate()
@@ -45,7 +45,6 @@ func TestTLS(t *testing.T) {
 }
 
 func TestCrowdWithTLS(t *testing.T) {
-	testkit.SkipIfShort(t)
 	startsMany(t)
 	t.Parallel()
 	r, err := runBench(t, "crowd", "--tls", "--servers", "1", "--conns", "20", "--duration", "10ms")

@@ -1,3 +1,5 @@
+//go:build slow
+
 package chaos
 
 import (
@@ -18,7 +20,7 @@ import (
 // then to the given sinks.
 func (p Programs) play(t *testing.T, text string, sinks ...func(*event.Event)) *report.Result {
 	t.Helper()
-	if testkit.Sampled(t) || testkit.Race(t) {
+	if testkit.Sampled() || testkit.RaceEnabled {
 		t.Skip("real processes for a minute, which must be fast enough to be told from frozen ones")
 	}
 	s := parse(t, text)

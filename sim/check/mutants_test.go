@@ -1,3 +1,5 @@
+//go:build slow
+
 package check_test
 
 import (
@@ -12,7 +14,6 @@ import (
 	"hawser/sim/event"
 	"hawser/sim/model"
 	"hawser/sim/scenario"
-	"hawser/tests/testkit"
 )
 
 // lively is a scenario that produces a wide variety of events.
@@ -60,7 +61,6 @@ func broken(s *scenario.Scenario, log []event.Event) (ids []string) {
 // TestMutants verifies that a single change anywhere in an event log violates the expected
 // invariant.
 func TestMutants(t *testing.T) {
-	testkit.SkipIfShort(t)
 	s, log := record(t)
 	if ids := broken(s, log); len(ids) > 0 {
 		t.Fatalf("the run as it was breaks %s", ids)

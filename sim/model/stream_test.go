@@ -1,3 +1,5 @@
+//go:build slow
+
 package model
 
 import (
@@ -109,7 +111,6 @@ func textOf(a streams.Response) string {
 // real JetStream stream, and compares the results. Simulated runs are valid only to the
 // extent that the two agree.
 func TestStreamIsLikeJetStream(t *testing.T) {
-	testkit.SkipIfShort(t)
 	const keeps = 3
 	r := testkit.Random(t)
 	real := newJetStream(t, keeps)

@@ -1,14 +1,13 @@
+//go:build slow
+
 package stack
 
 import (
 	"testing"
 	"time"
-
-	"hawser/tests/testkit"
 )
 
 func TestInBubble(t *testing.T) {
-	testkit.SkipIfShort(t)
 	var passed time.Duration
 	real := time.Now()
 	if err := inBubble(func() {

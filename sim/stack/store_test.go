@@ -1,3 +1,5 @@
+//go:build slow
+
 package stack
 
 import (
@@ -27,7 +29,6 @@ const storeSeedVariable = "HAWSER_TEST_STORE_SEED"
 // TestStateStore runs the store of state channels on a faulty network, and then for longer
 // than its retention. It starts a new process, because NATS can run in only one bubble.
 func TestStateStore(t *testing.T) {
-	testkit.SkipIfShort(t)
 	seed, err := strconv.ParseUint(os.Getenv(storeSeedVariable), 10, 64)
 	if err != nil {
 		cmd := exec.Command(os.Args[0], "-test.run=^TestStateStore$")

@@ -1,3 +1,5 @@
+//go:build slow
+
 package testbed
 
 import (
@@ -10,14 +12,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-
-	"hawser/tests/testkit"
 )
 
 // TestPause verifies that a continuously writing process produces no output while it is
 // suspended and continues after it is resumed.
 func TestPause(t *testing.T) {
-	testkit.SkipIfShort(t)
 	c := exec.Command("sh", "-c", "while :; do echo $((n += 1)); done")
 	out, err := c.StdoutPipe()
 	if err != nil {

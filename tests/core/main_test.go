@@ -1,3 +1,5 @@
+//go:build slow
+
 package core
 
 import (
@@ -12,7 +14,6 @@ import (
 const sample = "^TestChangingRoles$"
 
 func TestMain(m *testing.M) {
-	testkit.SkipPackageIfShort()
 	testkit.SampleTests(sample)
 	os.Exit(harness.RunTests(m))
 }

@@ -1,3 +1,5 @@
+//go:build slow
+
 package guards
 
 import (
@@ -217,7 +219,7 @@ func TestMatrix(t *testing.T) {
 	for _, r := range rounds {
 		t.Run(r.name, func(t *testing.T) {
 			upgrades := r.entrances[0].upgraded
-			if upgrades && (runtime.GOOS != "linux" || testkit.Race(t)) {
+			if upgrades && (runtime.GOOS != "linux" || testkit.RaceEnabled) {
 				t.Skip("an in-place upgrade requires Linux, and has time limits that a node with the race detector can miss")
 			}
 			cells := prepareCells(t, w, r.entrances)

@@ -1,3 +1,5 @@
+//go:build slow
+
 package handover
 
 import (
@@ -13,11 +15,9 @@ import (
 	"hawser/cluster/peer/peertest"
 	"hawser/proto/support/freeport"
 	"hawser/tests/harness"
-	"hawser/tests/testkit"
 )
 
 func TestMain(m *testing.M) {
-	testkit.SkipPackageIfShort()
 	os.Exit(harness.RunTests(m))
 }
 

@@ -82,7 +82,7 @@ func (r *Release) checkOut() (string, error) {
 // test if the release is not in the Git history.
 func (r *Release) Build(t *testing.T) (tree, binary string) {
 	t.Helper()
-	if testkit.Sampled(t) {
+	if testkit.Sampled() {
 		t.Skip("skipped because the test builds an earlier release")
 	}
 	git := exec.Command("git", "cat-file", "-e", r.Commit+"^{commit}")

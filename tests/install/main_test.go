@@ -1,18 +1,17 @@
+//go:build slow
+
 package install
 
 import (
 	"fmt"
 	"os"
 	"testing"
-
-	"hawser/tests/testkit"
 )
 
 // scratch is the directory for files that the tests share.
 var scratch string
 
 func TestMain(m *testing.M) {
-	testkit.SkipPackageIfShort()
 	var err error
 	if scratch, err = os.MkdirTemp("", "hawser-install-"); err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -1,3 +1,5 @@
+//go:build slow
+
 package machines
 
 import (
@@ -13,8 +15,6 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
-
-	"hawser/tests/testkit"
 )
 
 const (
@@ -34,7 +34,6 @@ var unable string
 // TestMain runs the tests as the first process in new namespaces. All processes, mounts and
 // network interfaces that the tests create therefore disappear when the tests end.
 func TestMain(m *testing.M) {
-	testkit.SkipPackageIfShort()
 	cgroup := os.Getenv(insideEnv)
 	if cgroup == "" {
 		if unable = missing(); unable == "" {

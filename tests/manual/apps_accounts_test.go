@@ -1,3 +1,5 @@
+//go:build slow
+
 package manual
 
 // These entries cover the blocks in start and apps that the scenarios in js do not run.

@@ -1,3 +1,5 @@
+//go:build slow
+
 package manual
 
 import (
@@ -114,7 +116,7 @@ func TestAppOutboxSchema(t *testing.T) {
 // appRequire skips the test if a program or a library is missing. In CI, it fails the test instead.
 func appRequire(t *testing.T, programs ...string) {
 	t.Helper()
-	if testkit.Race(t) {
+	if testkit.RaceEnabled {
 		t.Skip("the examples run without the race detector, which would multiply the cost of their many nodes")
 	}
 	stop := t.Skipf

@@ -1,3 +1,5 @@
+//go:build slow
+
 package manual
 
 import (
@@ -6,10 +8,8 @@ import (
 
 	"hawser/cluster/acme/acmetest"
 	"hawser/tests/harness"
-	"hawser/tests/testkit"
 )
 
 func TestMain(m *testing.M) {
-	testkit.SkipPackageIfShort()
 	os.Exit(harness.RunTests(m, acmetest.Endless))
 }

@@ -1,3 +1,5 @@
+//go:build slow
+
 package manual
 
 // These blocks of operate/ and develop/ are not in a table of steps.

@@ -1,3 +1,5 @@
+//go:build slow
+
 package manual
 
 import (
@@ -69,7 +71,7 @@ func newOperatorSite(t *testing.T, nodes int) *operatorSite {
 	if runtime.GOOS != "linux" {
 		t.Skip("the examples need several loopback addresses")
 	}
-	if testkit.Race(t) {
+	if testkit.RaceEnabled {
 		t.Skip("other packages run these commands with the race detector")
 	}
 	skipWithoutPrograms(t, "bash curl")

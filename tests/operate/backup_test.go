@@ -1,3 +1,5 @@
+//go:build slow
+
 package operate
 
 import (
@@ -61,7 +63,6 @@ var backupChannels = []string{"news.a", "news.b", "quick.a"}
 
 // TestBackup backs up three nodes, destroys them, and restores the backup into other clusters.
 func TestBackup(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	s := &backupStory{events: new(sessionEvents), file: filepath.Join(t.TempDir(), "first.backup")}
 	receiver := httptest.NewServer(s.events)

@@ -1,3 +1,5 @@
+//go:build slow
+
 package operate
 
 import (
@@ -14,7 +16,6 @@ const sample = "^(TestTenantNATSCredentials|TestForwardedAdminCalls|TestInitKeep
 
 func TestMain(m *testing.M) {
 	testkit.RaiseParallelism()
-	testkit.SkipPackageIfShort()
 	testkit.SampleTests(sample)
 	os.Exit(harness.RunTests(m))
 }

@@ -1,4 +1,4 @@
-//go:build unix
+//go:build slow && unix
 
 package outbox
 
@@ -177,7 +177,7 @@ func TestPgBouncer(t *testing.T) {
 
 // TestUpgradeInPlace checks that even a channel without history has neither a loss nor a duplicate.
 func TestUpgradeInPlace(t *testing.T) {
-	if runtime.GOOS != "linux" || testkit.Race(t) {
+	if runtime.GOOS != "linux" || testkit.RaceEnabled {
 		t.Skip("an in-place upgrade requires Linux, and has time limits that a node with the race detector can miss")
 	}
 	db := startDatabase(t)

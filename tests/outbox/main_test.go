@@ -1,3 +1,5 @@
+//go:build slow
+
 package outbox
 
 import (
@@ -5,10 +7,8 @@ import (
 	"testing"
 
 	"hawser/tests/harness"
-	"hawser/tests/testkit"
 )
 
 func TestMain(m *testing.M) {
-	testkit.SkipPackageIfShort()
 	os.Exit(harness.RunTests(m))
 }

@@ -1,3 +1,5 @@
+//go:build slow
+
 package protocols
 
 import (
@@ -159,7 +161,7 @@ func (a serverAPI) checkLimits() {
 	a.want(exceeded, "broadcast", `{"data":1,"channels":[`+strings.Repeat(`"live:a",`, 10_000)+`"live:a"]}`)
 	a.want(exceeded, "publish", `{"channel":"live:a","data":"`+strings.Repeat("x", 3<<19)+`"}`)
 
-	if testkit.Race(a.t) {
+	if testkit.RaceEnabled {
 		return // encoding 8 MiB of JSON would exceed the timeouts
 	}
 	a.call("publish", `{"channel":"kept:large","data":"%s"}`, strings.Repeat("x", 900<<10))

@@ -1,3 +1,5 @@
+//go:build slow
+
 package protocols
 
 import (
@@ -5,13 +7,11 @@ import (
 	"testing"
 
 	"hawser/tests/harness"
-	"hawser/tests/testkit"
 )
 
 // TestCentrifugoProxiesInCluster stores the proxies in a running cluster, and sends disconnect codes
 // from one node to another.
 func TestCentrifugoProxiesInCluster(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	b, c := startCFBackend(t), harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Errors: []string{"nats server", "nats error"}})
 	nodes := c.Live()

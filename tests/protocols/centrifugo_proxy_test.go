@@ -1,3 +1,5 @@
+//go:build slow
+
 package protocols
 
 import (
@@ -249,7 +251,7 @@ func (p cfProxied) wantDisconnectCodes(t *testing.T, apiAddress string) {
 
 // testUpgrade checks that the next process has a connection's headers and meta, and renews its login.
 func (p cfProxied) testUpgrade(t *testing.T, node *harness.Process) {
-	if runtime.GOOS != "linux" || testkit.Race(t) {
+	if runtime.GOOS != "linux" || testkit.RaceEnabled {
 		t.Skip("an in-place upgrade requires Linux, and has time limits that a node with the race detector can miss")
 	}
 	s := p.logIn(t, cfIn(20*time.Second))

@@ -1,3 +1,5 @@
+//go:build slow
+
 package protocols
 
 import (
@@ -60,9 +62,6 @@ func TestCentrifugoTokenRestrictions(t *testing.T) {
 }
 
 func TestCentrifugoRefreshOutlastsOutage(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the request is repeated after 15 seconds")
-	}
 	t.Parallel()
 	b := startCFBackend(t)
 	p := cfProxied{b, startTranslated(t, b.config(t), t.TempDir()).Edge}

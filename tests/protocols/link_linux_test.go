@@ -1,3 +1,5 @@
+//go:build slow
+
 package protocols
 
 import (
@@ -78,7 +80,7 @@ func isReady(node *harness.Process) bool {
 // and presence must work between the other two nodes.
 func TestBrokenLink(t *testing.T) {
 	t.Parallel()
-	if testkit.Sampled(t) {
+	if testkit.Sampled() {
 		t.Skip("three processes for half a minute")
 	}
 	v := harness.StartMachines(t, "HAWSER_AUTH_ALLOW_ANONYMOUS=true", "HAWSER_CLUSTER_PLACEMENT=accept",

@@ -1,3 +1,5 @@
+//go:build slow
+
 package protocols
 
 import (
@@ -11,7 +13,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testkit.SkipPackageIfShort()
 	os.Exit(harness.RunTests(m))
 }
 

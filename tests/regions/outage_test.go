@@ -1,3 +1,5 @@
+//go:build slow
+
 package regions
 
 import (
@@ -114,7 +116,7 @@ type outages struct {
 // is longer than the retention, and then through the loss of a region.
 func TestPartitionAndRegionLoss(t *testing.T) {
 	t.Parallel()
-	if testkit.Sampled(t) && testkit.Race(t) {
+	if testkit.Sampled() && testkit.RaceEnabled {
 		t.Skip("six nodes under traffic cost minutes of CPU time with the race detector")
 	}
 	p := startPair(t, setup{Nodes: 3, RoundTrip: 80 * time.Millisecond, Config: outageConfig,

@@ -1,3 +1,5 @@
+//go:build slow
+
 package regions
 
 import (
@@ -159,7 +161,7 @@ func followWithScript(t *testing.T, program string, args ...string) *follower {
 // publish, with and without WebSockets.
 func TestSDKsFailOver(t *testing.T) {
 	t.Parallel()
-	if testkit.Sampled(t) && testkit.Race(t) {
+	if testkit.Sampled() && testkit.RaceEnabled {
 		t.Skip("the tests of edge/client run the failover with the race detector")
 	}
 	p := startPair(t, setup{RoundTrip: 80 * time.Millisecond, Config: failoverConfig})

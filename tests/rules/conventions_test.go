@@ -16,11 +16,6 @@ func TestNoSleep(t *testing.T) { forbidInTests(t, "time", "Sleep", "testkit.Even
 // synctest.Test occasionally crashes the race detector if there are several processors.
 func TestBubbles(t *testing.T) { forbidInTests(t, "testing/synctest", "Test", "testkit.Bubble") }
 
-// CI must learn that a test does less with the race detector, so that it also runs it in full.
-func TestRaceIsReported(t *testing.T) {
-	forbidInTests(t, module+"/tests/testkit", "RaceEnabled", "testkit.Race")
-}
-
 func forbidInTests(t *testing.T, from, function, instead string) {
 	t.Helper()
 	for _, f := range sourceFiles(t) {

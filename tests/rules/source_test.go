@@ -64,11 +64,12 @@ func readFile(t *testing.T, name string) string {
 
 // sourceFile is a parsed Go file.
 type sourceFile struct {
-	path    string
-	dir     string // the package's import path without the module
-	test    bool
-	syntax  *ast.File
-	imports map[string]string // import paths by local name
+	path      string
+	dir       string // the package's import path without the module
+	test      bool
+	syntax    *ast.File
+	imports   map[string]string        // import paths by local name
+	functions map[string]*ast.FuncDecl // by name, without methods
 }
 
 var parseAll = sync.OnceValues(func() ([]*sourceFile, error) {
@@ -90,15 +91,32 @@ var parseAll = sync.OnceValues(func() ([]*sourceFile, error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, &sourceFile{path: name, dir: path.Dir(name), test: strings.HasSuffix(name, "_test.go"), syntax: syntax, imports: importsOf(syntax)})
+		all = append(all, newSourceFile(name, syntax))
 	}
 	return all, nil
 })
 
+func newSourceFile(name string, syntax *ast.File) *sourceFile {
+	f := &sourceFile{
+		path:      name,
+		dir:       path.Dir(name),
+		test:      strings.HasSuffix(name, "_test.go"),
+		syntax:    syntax,
+		imports:   importsOf(syntax),
+		functions: map[string]*ast.FuncDecl{},
+	}
+	for _, declaration := range syntax.Decls {
+		if function, ok := declaration.(*ast.FuncDecl); ok && function.Recv == nil {
+			f.functions[function.Name.Name] = function
+		}
+	}
+	return f
+}
+
 // sourceFiles returns all Go files outside testdata directories.
 func sourceFiles(t *testing.T) []*sourceFile {
 	t.Helper()
-	if testkit.Race(t) {
+	if testkit.RaceEnabled {
 		t.Skip("parsing the repository is slow with the race detector, and uses only one goroutine")
 	}
 	all, err := parseAll()
@@ -136,8 +154,11 @@ func within(p string, roots ...string) bool {
 
 // visitUses calls visit for each qualified name in f, such as time.Now. It reports a go
 // statement as the name "go" in the package "".
-func (f *sourceFile) visitUses(visit func(pkg, name string)) {
-	ast.Inspect(f.syntax, func(n ast.Node) bool {
+func (f *sourceFile) visitUses(visit func(pkg, name string)) { f.visitUsesIn(f.syntax, visit) }
+
+// visitUsesIn is like visitUses for one part of f.
+func (f *sourceFile) visitUsesIn(part ast.Node, visit func(pkg, name string)) {
+	ast.Inspect(part, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.GoStmt:
 			visit("", "go")

@@ -1,3 +1,5 @@
+//go:build slow
+
 package simulator
 
 import (
@@ -14,7 +16,6 @@ import (
 // TestBenchScale runs "hawser bench scale" with three core nodes, two other nodes and two workers. It leaves
 // out the upgrade, because "hawser cluster restart" monitors the replicas for 35 seconds after each core node.
 func TestBenchScale(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	command := exec.CommandContext(t.Context(), harness.HawserBinary(t), "bench", "scale",
 		"--nodes=5",

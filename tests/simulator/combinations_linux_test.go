@@ -1,3 +1,5 @@
+//go:build slow
+
 package simulator
 
 import (
@@ -12,7 +14,6 @@ import (
 // TestCombinations runs the first steps of a few seeds, whose checks do not depend on the speed of the machine.
 // "hawser sim combinations --for 2h" runs many more.
 func TestCombinations(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	for _, c := range []struct {
 		seed  uint64

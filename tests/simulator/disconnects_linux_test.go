@@ -1,3 +1,5 @@
+//go:build slow
+
 package simulator
 
 import (
@@ -14,7 +16,6 @@ import (
 // TestDisconnectSoak runs a short soak test on one node. An upgrade must neither close nor lose
 // anything, a crash must close every connection, and no client may lose a publication silently.
 func TestDisconnectSoak(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	const each = 8
 	cfg := soak.DefaultConfig()

@@ -1,3 +1,5 @@
+//go:build slow
+
 package simulator
 
 import (
@@ -13,7 +15,6 @@ const sample = "^$"
 
 func TestMain(m *testing.M) {
 	testkit.RaiseParallelism()
-	testkit.SkipPackageIfShort()
 	testkit.SampleTests(sample)
 	os.Exit(harness.RunTests(m))
 }

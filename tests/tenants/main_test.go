@@ -1,3 +1,5 @@
+//go:build slow
+
 package tenants
 
 import (
@@ -13,7 +15,6 @@ import (
 const sample = "^(TestCredentials)$"
 
 func TestMain(m *testing.M) {
-	testkit.SkipPackageIfShort()
 	testkit.SampleTests(sample)
 	os.Exit(harness.RunTests(m))
 }

@@ -1,3 +1,5 @@
+//go:build slow
+
 package testkit
 
 import (
@@ -8,7 +10,6 @@ import (
 )
 
 func TestBuildIsNeverStale(t *testing.T) {
-	SkipIfShort(t)
 	dir := t.TempDir()
 	for _, want := range []string{"first", "other", "first"} {
 		source := `package main; func main() { print("` + want + `") }`

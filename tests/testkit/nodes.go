@@ -64,7 +64,7 @@ func CountNodes(t testing.TB, n int) (exited func()) {
 }
 
 // nodes returns the limiter of this test run. The test binaries of a run are children of the
-// same go command.
+// same process, which is the go command or hawser/tests/runner.
 var nodes = sync.OnceValues(func() (*limiter, error) {
 	dir, err := SharedDir("nodes")
 	if err != nil {

@@ -1,6 +1,6 @@
 // Package testkit provides helpers for tests in all packages: waiting for a condition,
-// virtual time, repeatable randomness, skipping slow tests, and a check for leaked
-// goroutines. It imports no other hawser package, so every package can use it.
+// virtual time, repeatable randomness, and a check for leaked goroutines. It imports no other
+// hawser package, so every package can use it.
 package testkit
 
 import (
@@ -112,19 +112,23 @@ func Context(t testing.TB) context.Context {
 	return ctx
 }
 
-var seed = flag.Uint64("seed", 0, "random seed for tests; 0 picks a new seed for each test")
+var seed = flag.Uint64("seed", 0, "random seed for tests; the default is 1, or a new seed for each test with -tags slow")
 
-// Seed returns the test's random seed. If the test fails, the seed is printed so that it
-// can be passed to the -seed flag.
+// Seed returns the test's random seed. It is fixed in the plain tier, and new in each run of
+// the slow tier. If the test fails, the seed is printed so that it can be passed to the -seed flag.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
-	n := *seed
-	for n == 0 {
-		n = rand.Uint64()
+	n, command := *seed, "go test"
+	if slowTier {
+		command += " -tags slow"
+		for n == 0 {
+			n = rand.Uint64()
+		}
 	}
+	n = max(n, 1)
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("repeat with: go test -run '^%s$' -seed %d, in the directory of this package", t.Name(), n)
+			t.Logf("repeat with: %s -run '^%s$' -seed %d, in the directory of this package", command, t.Name(), n)
 		}
 	})
 	return n

@@ -67,6 +67,10 @@ func TestLeak(t *testing.T) {
 
 func TestSeed(t *testing.T) {
 	defer func(old uint64) { *seed = old }(*seed)
+	*seed = 0
+	if a, b := Seed(t), Seed(t); (a == b) == slowTier {
+		t.Error("the default seed must be fixed in the plain tier, and only there")
+	}
 	*seed = 7
 	if a, b := Random(t).Uint64(), Random(t).Uint64(); a != b {
 		t.Errorf("got %d and %d of the same seed, want them equal", a, b)

@@ -76,15 +76,6 @@ func (s *echoServer) dial() (net.Conn, error) {
 	return wsconform.Handshake(conn, "/")
 }
 
-// offer implements wsconform.Offer.
-func (s *echoServer) offer(extensions string) (net.Conn, string, error) {
-	conn, err := net.Dial("tcp", s.listener.Addr().String())
-	if err != nil {
-		return nil, "", err
-	}
-	return wsconform.HandshakeOffer(conn, "/", extensions)
-}
-
 // stop stops the server and waits for its goroutines. It is safe to call more than once.
 func (s *echoServer) stop() {
 	s.listener.Close()

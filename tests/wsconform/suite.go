@@ -67,7 +67,7 @@ func (s Suite) Run(t *testing.T) Report {
 	t.Helper()
 	var cases []Case
 	for i, c := range Cases() {
-		if !testkit.Sampled(t) || i%5 == 0 {
+		if !testkit.Sampled() || i%5 == 0 {
 			cases = append(cases, c)
 		}
 	}

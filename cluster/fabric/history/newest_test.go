@@ -3,13 +3,15 @@ package history
 import (
 	"math/rand/v2"
 	"testing"
+
+	"hawser/tests/testkit"
 )
 
 // TestNarrowFindsTheBeginning runs the search on many message distributions. It verifies
 // that the result always covers the page, and includes little extra unless the search runs
 // out of probes.
 func TestNarrowFindsTheBeginning(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testkit.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	for range 500 {
 		var seqs []uint64

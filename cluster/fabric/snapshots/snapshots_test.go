@@ -18,6 +18,7 @@ import (
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/streams"
 	"hawser/proto/support/conditions"
+	"hawser/tests/testkit"
 )
 
 func TestMain(m *testing.M) { os.Exit(natstest.RunTests(m)) }
@@ -109,7 +110,7 @@ func TestChangesDuringSave(t *testing.T) {
 	for name, stall := range map[string]bool{"running snapshot": false, "snapshot canceled by NATS": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if stall && testing.Short() {
+			if stall && testkit.Sampled() {
 				t.Skip("NATS cancels a snapshot after 5s")
 			}
 			s := openStore(t)

@@ -1,3 +1,5 @@
+//go:build slow
+
 package state_test
 
 import (
@@ -94,7 +96,6 @@ func (w *steadyWriter) check(t *testing.T, keys map[string]string) {
 // TestCompactionOnThreeReplicas writes to one channel from every node, and stops the node that
 // has the stream's leader in between.
 func TestCompactionOnThreeReplicas(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	const writersPerNode = 4
 	nodes, writers := openCluster(t), make([][writersPerNode]steadyWriter, 3)
@@ -123,7 +124,7 @@ func TestCompactionOnThreeReplicas(t *testing.T) {
 	}
 	// Each compaction has its own timeout, so that the test does not depend on the machine's speed.
 	awaitCompactions := func(n int) {
-		if testkit.Sampled(t) {
+		if testkit.Sampled() {
 			n /= 2
 		}
 		for range n {
@@ -155,7 +156,7 @@ func TestCompactionOnThreeReplicas(t *testing.T) {
 	nodes[a].expect(format(keys))
 	nodes[b].expect(format(keys))
 
-	if testkit.Race(t) {
+	if testkit.RaceEnabled {
 		return // see skipIfRace
 	}
 	// The leader's response for this record exceeds max_payload, and crosses a route for one node.

@@ -254,7 +254,7 @@ func channelNumber(i int) string { return fmt.Sprint("s.", i) }
 // writes exceed the store's timeouts.
 func skipIfRace(t *testing.T) {
 	t.Helper()
-	if testkit.Race(t) {
+	if testkit.RaceEnabled {
 		t.Skip("large records are too slow with the race detector")
 	}
 }

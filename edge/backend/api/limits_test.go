@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
-	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	appv1 "hawser/proto/app/v1"
 	clientv1 "hawser/proto/client/v1"
@@ -106,33 +105,6 @@ func TestLongestIdleConnectionIsEvicted(t *testing.T) {
 	}
 	if !slices.Contains(c.noted(&c.events), "evicted idle") {
 		t.Errorf("counted %q, want an eviction", c.noted(&c.events))
-	}
-}
-
-func TestStreamsWithoutAKeyAreLimited(t *testing.T) {
-	testkit.SkipIfShort(t)
-	c := &cluster{}
-	s, url := serveKeys(t, Config{}, c)
-	s.conns.mu.Lock()
-	s.conns.streams = sharedStreams // pretend that other connections hold all shared streams
-	s.conns.mu.Unlock()
-	watch := func(web *http.Client) bool {
-		stream, err := connect.NewClient[wrapperspb.StringValue, wrapperspb.UInt32Value](web, url+"/grpc.health.v1.Health/Watch", connect.WithGRPC()).
-			CallServerStream(t.Context(), connect.NewRequest(wrapperspb.String("")))
-		if err != nil {
-			return false
-		}
-		t.Cleanup(func() { _ = stream.Close() })
-		return stream.Receive()
-	}
-	greedy := newHTTP2Client(t)
-	for i := range streamsPerConnection + 1 {
-		if got, want := watch(greedy), i < streamsPerConnection; got != want {
-			t.Errorf("stream %d served: got %v, want %v", i, got, want)
-		}
-	}
-	if !watch(newHTTP2Client(t)) || !slices.Contains(c.noted(&c.events), "rejected stream_limit") {
-		t.Errorf("want another connection served and the rejection counted; counted %q", c.noted(&c.events))
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -60,27 +59,6 @@ func TestTimeoutAndCloseSpareOtherStreams(t *testing.T) {
 			testkit.Eventually(t, "all connections are closed", func() bool { return s.open.Load() == 0 })
 		})
 	}
-}
-
-func TestChecksEndStreamsOnADeadConnection(t *testing.T) {
-	testkit.SkipIfShort(t)
-	s := startServer(t, "grpc", "127.0.0.1:0")
-	transport := newTransport(t, "grpc", s, "127.0.0.1")
-	transport.deadAfter = short
-	stream := mustOpen(t, transport, "/stream")
-	s.mute()
-	var ended atomic.Bool
-	go func() {
-		_, err := stream.Body.Read(make([]byte, 1))
-		ended.Store(err != nil && !errors.Is(err, context.DeadlineExceeded))
-	}()
-	testkit.Eventually(t, "the stream fails and the endpoint is healthy", func() bool {
-		healthy, _ := transport.Check(t.Context(), func(ctx context.Context) error {
-			_, err := post(ctx, transport, "/", "", short)
-			return err
-		})
-		return healthy == 1 && ended.Load()
-	})
 }
 
 func TestStalledStreamHoldsOneSmallWindow(t *testing.T) {

@@ -1,3 +1,5 @@
+//go:build slow
+
 package pgoutbox_test
 
 import (

@@ -1,3 +1,5 @@
+//go:build slow
+
 package route
 
 import (
@@ -30,7 +32,6 @@ import (
 var built struct{ server, descriptors string }
 
 func TestMain(m *testing.M) {
-	testkit.SkipPackageIfShort()
 	dir, err := os.MkdirTemp("", "route")
 	if err == nil {
 		err = build(dir)
@@ -355,7 +356,6 @@ func TestStream(t *testing.T) {
 // TestReload verifies that a backend's health depends only on the current routes, so that
 // correcting a route clears the error.
 func TestReload(t *testing.T) {
-	testkit.SkipIfShort(t)
 	s := startShop(t, "127.0.0.1:0", "reflection")
 	var right Route
 	routes, counted := table(t, s, func(r *Route) { right, r.Service = *r, strings.Replace(r.Service, "Shop", "Shpo", 1) })
@@ -373,7 +373,6 @@ func TestReload(t *testing.T) {
 // TestRestart verifies that calls succeed again after a backend restarts, and that a
 // backend receives no calls while it reports NOT_SERVING.
 func TestRestart(t *testing.T) {
-	testkit.SkipIfShort(t)
 	s := startShop(t, testkit.Host(t)+":0", "reflection", "health")
 	routes, counted := table(t, s, nil)
 	works := func() bool { return ask(t, routes, "shop.order", `{"item": "tea"}`).Err == nil }

@@ -1,3 +1,5 @@
+//go:build slow
+
 package route_test
 
 import (
@@ -135,7 +137,6 @@ func TestTutorial(t *testing.T) {
 // the stream cancels it on the server. It also covers a route to NATS and a service that
 // closes the client's connection.
 func TestClients(t *testing.T) {
-	testkit.SkipIfShort(t)
 	address := route.StartShop(t, "reflection")
 	n := startNode(t, `auth:
   hmac_secret: 0123456789abcdef0123456789abcdef

@@ -1,3 +1,5 @@
+//go:build slow
+
 package webhook
 
 import (
@@ -7,8 +9,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"hawser/tests/testkit"
 )
 
 // silenceable is a listener whose existing connections can be made to drop all data, as
@@ -43,7 +43,6 @@ func (c *silenceableConn) Read(b []byte) (int, error) {
 // TestSilentConnection verifies that an HTTP/2 connection that has gone silent is replaced
 // after a timeout.
 func TestSilentConnection(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	w, x := newWorld(), newTarget(t)
 	server := httptest.NewUnstartedServer(x)

@@ -1,3 +1,5 @@
+//go:build slow
+
 package xds_test
 
 import (
@@ -164,7 +166,6 @@ func (w *world) ring() (points *ring.Ring, told xds.Ring) {
 }
 
 func TestGRPC(t *testing.T) {
-	testkit.SkipIfShort(t)
 	program := build(t)
 	t.Run("ring", func(t *testing.T) { testRing(t, program) })
 	t.Run("schema", func(t *testing.T) { testSchema(t, program) })

@@ -1,15 +1,12 @@
 package xds
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
 	"os"
 	"slices"
-	"strings"
-	"sync/atomic"
 	"testing"
 
 	"connectrpc.com/connect"
@@ -211,32 +208,6 @@ func TestCircuitBreakers(t *testing.T) {
 		l := c.GetCircuitBreakers().GetThresholds()[0]
 		if min(l.GetMaxConnections().GetValue(), l.GetMaxPendingRequests().GetValue(), l.GetMaxRequests().GetValue()) < 10_000_000 {
 			t.Errorf("%s: got %v", name, l)
-		}
-	}
-}
-
-// TestUnready verifies that a node ends its xDS streams while it is not ready, because its
-// ring may be stale.
-func TestUnready(t *testing.T) {
-	testkit.SkipIfShort(t)
-	var unready atomic.Bool
-	s := NewServer(func() error {
-		if unready.Load() {
-			return errors.New("alone")
-		}
-		return nil
-	}, none)
-	s.Set(ofNodes(1))
-	dial := open(t, s)
-	old := dial()
-	say(t, old, &request{ResourceNames: []string{"clients"}})
-	hear(t, old, 1)
-	unready.Store(true)
-	late := dial()
-	_ = late.Send(new(request)) // Receive returns the error
-	for name, c := range map[string]*conn{"old": old, "late": late} {
-		if _, err := c.Receive(); connect.CodeOf(err) != connect.CodeUnavailable || !strings.Contains(err.Error(), "alone") {
-			t.Errorf("%s: got %v", name, err)
 		}
 	}
 }

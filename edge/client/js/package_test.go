@@ -1,3 +1,5 @@
+//go:build slow
+
 package js
 
 import (
@@ -10,8 +12,6 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
-
-	"hawser/tests/testkit"
 )
 
 // unpack returns the files of an npm package by name.
@@ -43,7 +43,6 @@ func unpack(t *testing.T, archive []byte) map[string][]byte {
 // TestPackage compares the embedded package with the package that npm builds from this
 // directory.
 func TestPackage(t *testing.T) {
-	testkit.SkipIfShort(t)
 	files := unpack(t, Package())
 	if !strings.Contains(string(files["package.json"]), `"version": "`+Version()+`"`) || !bytes.Equal(files["dist/hawser.min.js"], Module) {
 		t.Errorf("version %q: want that of package.json, and the module in dist", Version())

@@ -1,3 +1,5 @@
+//go:build slow
+
 package python
 
 import (
@@ -25,7 +27,6 @@ cluster: {move_within: 30s}
 // SDK's clients receive each publication exactly once and in order, and that their copies of a
 // state channel end up equal to what was written.
 func TestCluster(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	const clients, channels = 60, 3
 	python := find(t)

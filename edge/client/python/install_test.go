@@ -1,3 +1,5 @@
+//go:build slow
+
 package python
 
 import (
@@ -8,12 +10,10 @@ import (
 	"testing"
 
 	"hawser/tests/harness"
-	"hawser/tests/testkit"
 )
 
 // TestInstall installs the SDK's directory with pip, without using a package index.
 func TestInstall(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	if harness.MustRead(t, filepath.Join(room, "LICENSE")) != harness.MustRead(t, harness.FromRoot("LICENSE")) {
 		t.Error("LICENSE: want a copy of the one of the repository")
@@ -53,7 +53,6 @@ func TestInstall(t *testing.T) {
 // TestTypes runs the type checker. It runs only in CI, because other machines may have a
 // version that reports additional errors.
 func TestTypes(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	find(t)
 	if os.Getenv("CI") != "true" {

@@ -1,3 +1,5 @@
+//go:build slow
+
 package server
 
 import (
@@ -7,12 +9,9 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"hawser/tests/testkit"
 )
 
 func TestSpawnFailures(t *testing.T) {
-	testkit.SkipIfShort(t)
 	t.Parallel()
 	fails := func(program string, args ...string) Launcher {
 		return func(...string) (*exec.Cmd, error) { return exec.Command(program, args...), nil }

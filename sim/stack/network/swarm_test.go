@@ -1,3 +1,5 @@
+//go:build slow
+
 package network
 
 import (
@@ -13,7 +15,6 @@ import (
 // TestSwarm applies random faults to links and to machines that keep running. It verifies
 // that every byte arrives once and in order after the faults end.
 func TestSwarm(t *testing.T) {
-	testkit.SkipIfShort(t)
 	for seed := range uint64(50) {
 		testkit.Bubble(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 0))

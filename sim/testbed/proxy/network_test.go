@@ -109,16 +109,6 @@ func TestLatency(t *testing.T) {
 	})
 }
 
-func TestBandwidth(t *testing.T) {
-	testkit.SkipIfShort(t)
-	bothWays(t, func(t *testing.T, n *Network, c net.Conn) {
-		n.Break("f1", clientEnds, nodeEnds, Toxic{Bandwidth: 100_000})
-		if got := trip(t, c, make([]byte, 30_000)); got < 290*time.Millisecond {
-			t.Errorf("30 kB at 100 kB/s took %v, want some 300ms", got)
-		}
-	})
-}
-
 func TestSlicer(t *testing.T) {
 	bothWays(t, func(t *testing.T, n *Network, c net.Conn) {
 		n.Break("f1", nodeEnds, clientEnds, Toxic{Slicer: 3, SlicerDelay: time.Millisecond})

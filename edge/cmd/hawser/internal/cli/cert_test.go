@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"io"
 	"log"
-	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -16,7 +15,6 @@ import (
 	"hawser/cluster/admin"
 	"hawser/cluster/admin/admintest"
 	"hawser/edge/cmd/hawser/internal/command"
-	"hawser/tests/testkit"
 )
 
 // TestCertificates verifies that the admin endpoint can serve a certificate from hawser
@@ -115,18 +113,6 @@ func serveTLS(t *testing.T, dir string) string {
 	server.StartTLS()
 	t.Cleanup(func() { _ = s.Close(); server.Close() })
 	return server.URL
-}
-
-// TestNobodyThere verifies that a connection error names the address and suggests a fix.
-func TestNobodyThere(t *testing.T) {
-	testkit.SkipIfShort(t)
-	server := httptest.NewServer(http.NotFoundHandler())
-	url := server.URL
-	server.Close()
-	r := run("HAWSER_ADMIN= "+url+",", "node", "ls")
-	if r.Code != command.ExitFailed || r.Stderr != "hawser: cannot connect to a node at "+url+"; start a node with hawser dev, or specify a different address with --admin or HAWSER_ADMIN\n" {
-		t.Errorf("got %+v", r)
-	}
 }
 
 // TestAdminEnvIsNoSetting verifies that the variables for admin commands do not make a

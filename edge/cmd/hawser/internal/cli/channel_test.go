@@ -1,3 +1,5 @@
+//go:build slow
+
 package cli
 
 import (
@@ -8,13 +10,11 @@ import (
 	"testing"
 
 	"hawser/edge/cmd/hawser/internal/command"
-	"hawser/tests/testkit"
 )
 
 // TestChannelCommands publishes to a channel whose name must be escaped in URLs and NATS
 // subjects, and then reads, explains and purges it.
 func TestChannelCommands(t *testing.T) {
-	testkit.SkipIfShort(t)
 	node := hawser.Start(t, nil, freePorts(t))
 	urls := banner(t, node, "WebSocket", "admin")
 	get(t, urls[1], http.StatusOK)

@@ -3,7 +3,6 @@ package command
 import (
 	"encoding/json"
 	"io"
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -44,7 +43,6 @@ func TestStrangersText(t *testing.T) {
 			if err := yaml.Unmarshal([]byte(text), &got); err != nil {
 				t.Error(err)
 			}
-			checkPyYAML(t, text)
 		case "table":
 			if lines := strings.Count(text, "\n"); lines != len(hostile)-1 { // the empty string produces no row
 				t.Errorf("table: %d lines for %d values:\n%s", lines, len(hostile)-1, text)
@@ -55,45 +53,6 @@ func TestStrangersText(t *testing.T) {
 			if i >= len(got) || got[i] != hostile[i] {
 				t.Fatalf("%s: %q came back as %q in\n%s", format, hostile, got, text)
 			}
-		}
-	}
-}
-
-// pyYAML is a script that converts YAML to JSON. It prints nothing if PyYAML is not
-// installed.
-const pyYAML = `
-import json, sys
-try:
-    import yaml
-except ImportError:
-    sys.exit()
-json.dump(yaml.safe_load(sys.stdin.buffer.read()), sys.stdout)
-`
-
-// checkPyYAML parses text as YAML 1.1 if PyYAML is available. It does nothing under -short.
-func checkPyYAML(t *testing.T, text string) {
-	t.Helper()
-	python, err := exec.LookPath("python3")
-	if err != nil || testing.Short() {
-		return
-	}
-	command := exec.Command(python, "-c", pyYAML)
-	command.Stdin = strings.NewReader(text)
-	out, err := command.Output()
-	if err != nil {
-		t.Fatalf("PyYAML: %v", err)
-	}
-	if len(out) == 0 {
-		t.Log("no PyYAML")
-		return
-	}
-	var got []any
-	if err := json.Unmarshal(out, &got); err != nil {
-		t.Fatal(err)
-	}
-	for i, want := range hostile {
-		if i >= len(got) || got[i] != want {
-			t.Errorf("PyYAML reads %q as %v", want, got[i])
 		}
 	}
 }

@@ -7,8 +7,6 @@ import (
 
 	"hawser/cluster/admin/api"
 	"hawser/cluster/admin/checkup"
-	"hawser/edge/cmd/hawser/internal/command"
-	"hawser/tests/testkit"
 )
 
 // newCoreClusterReport describes the nodes 1, 2 and so on. The first three are core nodes and voters, and
@@ -98,34 +96,4 @@ func TestBatches(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}
 	}
-}
-
-func TestRestartInBatches(t *testing.T) {
-	testkit.SkipIfShort(t)
-	f := hawser.Mesh(t, 6)
-	keepTicking(t, f)
-	wantOutput(t, f, "cluster core 3 --yes", command.ExitOK, "client nodes 3")
-	wantOutput(t, f, "cluster restart --batch=-1", command.ExitUsage, "must not be negative")
-
-	f.FailUpgrade("n5", "cannot listen")
-	wantOutput(t, f, "cluster restart --upgrade --batch=2", command.ExitFailed, "restart order: n2, n3, n4 + n5, n6, n1", "n3 upgraded",
-		"stopped at n4, n5: n5: the upgrade failed", "to continue: hawser cluster restart --upgrade --batch 2 n4 n5 n6 n1")
-	f.RefuseUpgrade("n5", nil)
-	wantOutput(t, f, "cluster restart --upgrade --batch=2 n4 n5 n6 n1", command.ExitOK, "n4 upgraded", "n5 upgraded", "n1 upgraded", "done")
-
-	// A restart that was interrupted during the drain can be resumed.
-	wantOutput(t, f, "node drain n4", command.ExitOK, "ok")
-	wantOutput(t, f, "node drain n5", command.ExitOK, "ok")
-	out := wantOutput(t, f, "cluster restart --batch=2 n4 n5", command.ExitOK, "n4 is empty", "n5 is empty", "n4 restarted", "n5 restarted", "done")
-	if strings.Index(out, "n4 restarted") < strings.Index(out, "n5 is empty") {
-		t.Errorf("got %q, want both nodes to drain before either restarts", out)
-	}
-	for id, want := range map[string]uint64{"n4": 2, "n5": 2, "n6": 1} {
-		if got := f.View().Node(id).GetIncarnation(); got != want {
-			t.Errorf("%s: got incarnation %d, want %d", id, got, want)
-		}
-	}
-
-	f.URLs = f.URLs[3:4]
-	wantOutput(t, f, "cluster restart --batch=2 --dry-run", command.ExitOK, "restart order: n2, n3, n4, n5 + n6, n1")
 }

@@ -1,0 +1,221 @@
+//go:build slow
+
+package fabric
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"hawser/cluster/fabric/embedded"
+	"hawser/cluster/fabric/natstest"
+	"hawser/cluster/fabric/streams"
+	"hawser/tests/testkit"
+)
+
+// skipShort skips a test when cases are sampled for the race detector. Membership changes
+// mostly exercise nats-server's code, and TestHalfOfTheServersGoOn covers hawser's part.
+func skipShort(t *testing.T) {
+	t.Helper()
+	if testkit.Sampled() {
+		t.Skip("starts and stops several NATS servers, which is slow with the race detector")
+	}
+}
+
+// pollFor is like natstest.Poll, but takes a time limit for slow conditions.
+func pollFor(limit time.Duration, condition func() bool) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	ticker := time.NewTicker(50 * time.Millisecond)
+	defer ticker.Stop()
+	for !condition() {
+		select {
+		case <-ctx.Done():
+			return condition()
+		case <-ticker.C:
+		}
+	}
+	return true
+}
+
+// awaitCopies waits until a node reports exactly n replicas of its stream, all of them
+// current.
+func awaitCopies(t *testing.T, f *Fabric, n int) {
+	t.Helper()
+	whole := func() bool {
+		c := f.Streams()[0].Replicas
+		return len(c.Replicas) == n && c.Missing() == 0
+	}
+	if !pollFor(time.Minute, whole) {
+		t.Fatalf("got copies %+v, want %d whole ones", f.Streams()[0].Replicas, n)
+	}
+}
+
+// expel removes a node's server from the cluster in the same way as the leader node,
+// retrying until it succeeds.
+func expel(t *testing.T, f *Fabric, node string, how embedded.RemovalOptions) {
+	t.Helper()
+	var err error
+	if !pollFor(time.Minute, func() bool { err = f.RemoveServer(t.Context(), node, how); return err == nil }) {
+		t.Fatalf("%s stays: %v", node, err)
+	}
+}
+
+// TestReplacedServersDoNotCount replaces each of three nodes with a node that has a
+// different ID. It verifies that the old servers no longer count toward the quorum.
+// Otherwise the third replacement would make all streams unavailable.
+func TestReplacedServersDoNotCount(t *testing.T) {
+	skipShort(t)
+	t.Parallel()
+	c := &inside{t: t}
+	var nodes []*Fabric
+	for i := range 3 {
+		nodes = append(nodes, c.open(fmt.Sprintf("n%d", i+1), nil))
+	}
+	for _, f := range nodes {
+		eventuallyReady(t, f)
+	}
+	awaitCopies(t, nodes[0], 3)
+	for i := range 3 {
+		gone := nodes[0].cfg.NodeID
+		closeFabric(t, nodes[0])
+		nodes = append(nodes[1:], c.open(fmt.Sprintf("n%d", i+4), nil))
+		expel(t, nodes[0], gone, embedded.RemovalOptions{})
+		for _, f := range nodes {
+			eventuallyReady(t, f)
+			awaitCopies(t, f, 3)
+		}
+		if !natstest.Poll(func() bool {
+			g := nodes[0].Group(nil)
+			return len(g.Servers) == 3 && g.Quorum == 2 && g.Spare() == 1
+		}) {
+			t.Fatalf("replaced %s: got %+v, want a majority of one in three", gone, nodes[0].Group(nil))
+		}
+	}
+	closeFabric(t, nodes[2])
+	natstest.Eventually(t, "the loss is seen", func() bool { return nodes[0].Group(nil).Spare() == 0 })
+	for _, f := range nodes[:2] {
+		if err := f.Ready(); err != nil {
+			t.Errorf("%s after one of three died: %v", f.cfg.NodeID, err)
+		}
+	}
+	if !natstest.Poll(func() bool { return publish(nodes[0], "acme", "h.room", []byte("1")) == nil }) {
+		t.Errorf("publish after one of three died: %v", publish(nodes[0], "acme", "h.room", []byte("1")))
+	}
+}
+
+// TestHalfOfTheServersGoOn verifies that a cluster of four servers recovers after two of
+// them fail permanently, one after the other. The remaining two are not a majority, but
+// they have all the data.
+func TestHalfOfTheServersGoOn(t *testing.T) {
+	t.Parallel()
+	c := &inside{t: t}
+	a, b := c.open("n1", nil), c.open("n2", nil)
+	eventuallyReady(t, a)
+	awaitCopies(t, a, 2)
+	say(t, a, "h.room", "1") // the stream may have a new leader that some servers have not discovered yet
+	closeFabric(t, b)
+	natstest.Eventually(t, "JetStream has lost its leader", func() bool { return a.Group(nil).Leader == "" })
+	expel(t, a, "n2", embedded.RemovalOptions{})
+	natstest.Eventually(t, "publications go on", func() bool { return publishOnce(t, a, "acme", "h.room", "2", "2", nil) == nil })
+	if n := natstest.StreamOf(t, natstest.Connect(t, a.URL()), "HW_hw_h_all").CachedInfo().State.Msgs; n != 2 {
+		t.Errorf("got %d publications, want both", n)
+	}
+}
+
+// TestOnlyCopyStays verifies that removing a server does not silently discard data that
+// exists only on that server.
+func TestOnlyCopyStays(t *testing.T) {
+	skipShort(t)
+	t.Parallel()
+	c := &inside{t: t}
+	nodes := []*Fabric{c.open("n1", nil), c.open("n2", nil), c.open("n3", nil)}
+	for _, f := range nodes {
+		eventuallyReady(t, f)
+	}
+	nc := natstest.Connect(t, nodes[0].URL())
+	js, err := nc.JetStream()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var made *nats.StreamInfo
+	natstest.Eventually(t, "an application has a stream with one copy", func() bool {
+		made, err = js.AddStream(&nats.StreamConfig{Name: "OWN", Subjects: []string{"own"}})
+		return err == nil
+	})
+	holder, others := made.Cluster.Leader, []*Fabric{}
+	for _, f := range nodes {
+		if f.cfg.NodeID != holder {
+			others = append(others, f)
+		}
+	}
+	for _, f := range nodes {
+		if f.cfg.NodeID == holder {
+			closeFabric(t, f)
+		}
+	}
+	var stays *embedded.RemovalBlockedError
+	natstest.Eventually(t, "it stays", func() bool {
+		return errors.As(others[0].RemoveServer(t.Context(), holder, embedded.RemovalOptions{}), &stays) && stays.LosesData
+	})
+	if !strings.Contains(stays.Error(), "OWN") {
+		t.Errorf("got %q, want the stream's name", stays)
+	}
+	expel(t, others[0], holder, embedded.RemovalOptions{Abandon: true})
+}
+
+// TestLivingServerGivesItsStreamsAway verifies that a running server moves its replicas to
+// other servers before it is removed.
+func TestLivingServerGivesItsStreamsAway(t *testing.T) {
+	skipShort(t)
+	t.Parallel()
+	c := &inside{t: t}
+	nodes := []*Fabric{c.open("n1", nil), c.open("n2", nil), c.open("n3", nil), c.open("n4", nil)}
+	for _, f := range nodes {
+		eventuallyReady(t, f)
+	}
+	awaitCopies(t, nodes[0], 3)
+	expel(t, nodes[0], "n2", embedded.RemovalOptions{})
+	expel(t, nodes[0], "n2", embedded.RemovalOptions{}) // does nothing, because the server is already removed
+	natstest.Eventually(t, "three others have the copies", func() bool {
+		c := nodes[0].Streams()[0].Replicas
+		return len(c.Replicas) == 3 && c.Missing() == 0 && !slices.ContainsFunc(c.Replicas, func(r streams.Replica) bool { return r.Server == "n2" })
+	})
+	off := func() bool { return !nodes[1].server().NATS().JetStreamEnabled() }
+	natstest.Eventually(t, "its JetStream is off", off)
+	testkit.Stays(t, 3*time.Second, "its JetStream is off", off) // diskLoop must not restart JetStream
+}
+
+// TestHeldServerDoesNotCount verifies that a server does not count toward the quorum while
+// its node is waiting to be admitted.
+func TestHeldServerDoesNotCount(t *testing.T) {
+	t.Parallel()
+	c := &inside{t: t}
+	a, b := c.open("n1", nil), c.open("n2", nil)
+	eventuallyReady(t, a)
+	held := c.open("n3", func(cfg *Config) { cfg.Embedded.Held = true })
+	if err := held.Ready(); !errors.Is(err, embedded.ErrHeld) {
+		t.Errorf("held: got %v", err)
+	}
+	if _, err := nats.Connect(held.URL(), nats.Timeout(50*time.Millisecond)); err == nil {
+		t.Error("a held server takes clients")
+	}
+	if n := len(a.Group(nil).Servers); n != 2 || b.server().NATS().NumRoutes() == 0 {
+		t.Errorf("got %d servers, want 2", n)
+	}
+	url := held.URL()
+	if err := held.Admit(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	eventuallyReady(t, held)
+	natstest.Eventually(t, "it counts", func() bool { return len(a.Group(nil).Servers) == 3 })
+	if held.URL() != url {
+		t.Errorf("its URL was %s and is %s", url, held.URL())
+	}
+}

@@ -1,0 +1,42 @@
+// Command runner is go test in two phases: it builds all test binaries first, and then runs them.
+// Nodes keep their real timeouts in tests, and can miss them if a compiler or linker runs beside
+// them.
+//
+//	go run ./tests/runner [flags and packages of go test]
+//
+// The runner prints the result of each package and the output of failed tests. It ends with the
+// skipped tests and the slowest tests. The exit status is 0 if all packages passed and at least
+// one test ran.
+package main
+
+import (
+	"fmt"
+	"io"
+	"os"
+)
+
+func main() {
+	var err error
+	if len(os.Args) > 3 && os.Args[1] == keepArgument {
+		err = keepBinary(os.Args[2], os.Args[3], os.Args[4:])
+	} else {
+		err = buildAndRun(os.Args[1:], os.Stdout)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "runner:", err)
+		os.Exit(1)
+	}
+}
+
+func buildAndRun(args []string, out io.Writer) error {
+	dir, err := os.MkdirTemp("", "hawser-runner-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	binaries, err := build(dir, args)
+	if err != nil {
+		return err
+	}
+	return runAll(binaries, out)
+}
