@@ -13,23 +13,23 @@ tasks:
     cmds: ["go run ./edge/cmd/hawser dev {{.CLI_ARGS}}"]
 
   check:
-    desc: Run all CI checks
+    desc: Run the CI checks and one part of the slow tests
     cmds: [bash .ci/run]
 
   quick:
-    desc: Check formatting, run go vet and run the short tests
+    desc: Check formatting, run go vet and run the quick tests
     cmds: [bash .ci/run quick]
 
-  long:
-    desc: Run the long checks, which need an idle machine
-    cmds: [bash .ci/run long]
+  all:
+    desc: Run the CI checks and all slow tests, continuing an interrupted run; needs an idle machine
+    cmds: [bash .ci/run all]
 
   test:
-    desc: Run all Go tests
+    desc: Run the quick tests
     cmds: ["go test ./... {{.CLI_ARGS}}"]
 
   race:
-    desc: Run the Go tests with the race detector
+    desc: Run the quick tests with the race detector
     cmds: [bash .ci/run race]
 
   fuzz:
@@ -38,11 +38,11 @@ tasks:
 
   bench:
     desc: Run the Go benchmarks; set PKG=./actors to select one package
-    cmds: ["go test -run '^$' -bench . -benchmem {{.PKG | default \"./...\"}} {{.CLI_ARGS}}"]
+    cmds: ["go test -tags slow -run '^$' -bench . -benchmem {{.PKG | default \"./...\"}} {{.CLI_ARGS}}"]
 
   sim:
-    desc: Run CI's simulations and a one-minute chaos test with real processes
-    cmds: [bash .ci/run chaos sim]
+    desc: Run CI's simulator scenarios, in virtual time and with real processes
+    cmds: [bash .ci/run scenarios]
 
   soak:
     desc: Run all scenarios with thousands of seeds for up to eight hours
@@ -52,7 +52,7 @@ tasks:
     desc: Regenerate the manual's screenshots, benchmarks and chart; needs Chromium, Bun, Centrifugo and an idle machine
     cmds:
       - npm ci --prefix tests/browser/js
-      - HAWSER_REQUIRE_BROWSER=1 HAWSER_SCREENSHOTS="$PWD/deploy/manual/images" go test -count=1 -run TestManualScreenshots ./tests/browser
+      - HAWSER_REQUIRE_BROWSER=1 HAWSER_SCREENSHOTS="$PWD/deploy/manual/images" go test -tags slow -count=1 -run TestManualScreenshots ./tests/browser
       - go run ./sim/bench/page {{.CLI_ARGS}}
 
   release:
@@ -65,7 +65,7 @@ tasks:
 
   mutants:
     desc: Check that the simulator detects deliberately introduced bugs (takes several minutes)
-    cmds: ["go test ./sim/mutant -run TestHunt -mutants {{.CLI_ARGS | default \"all\"}} -v -timeout 0"]
+    cmds: ["go test -tags slow ./sim/mutant -run TestHunt -mutants {{.CLI_ARGS | default \"all\"}} -v -timeout 0"]
 
   lint:
     desc: Run gofmt, go vet and staticcheck, and check go.mod
@@ -91,4 +91,6 @@ tasks:
 
   browser:
     desc: Run the browser tests in headless Chromium
-    cmds: [bash .ci/run browser]
+    cmds:
+      - npm ci --prefix tests/browser/js
+      - HAWSER_REQUIRE_BROWSER=1 go test -tags slow ./tests/browser

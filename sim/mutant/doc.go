@@ -10,7 +10,7 @@
 // scenarios with successive seeds until an expected invariant fails, and verifies that the
 // same seeds pass without the mutant. It takes several minutes and runs only on request:
 //
-//	go test ./sim/mutant -run TestHunt -mutants all -rewrite -v -timeout 0
+//	go test -tags slow ./sim/mutant -run TestHunt -mutants all -rewrite -v -timeout 0
 //
 // The -rewrite flag updates the table of results in ../DESIGN.md. To investigate a run,
 // keep the binary with -program FILE and run:

@@ -7,8 +7,8 @@
 // all run in the namespaces of one process (main_linux_test.go), so their subnet
 // 10.0.0.0/24 is isolated from the host, and the kernel stops them when that process exits.
 //
-//	HAWSER_TEST_MACHINES=1 go test -v ./tests/machines                 # the tests that CI runs
-//	HAWSER_TEST_MACHINES=all go test -v -timeout 30m ./tests/machines  # all tests
+//	HAWSER_TEST_MACHINES=1 go test -tags slow -v ./tests/machines                 # the main tests
+//	HAWSER_TEST_MACHINES=all go test -tags slow -v -timeout 30m ./tests/machines  # all tests, as in CI
 //
 // TestPackages starts from the .deb package. TestChart also needs helm, kubectl, etcd, kube-apiserver
 // and kube-controller-manager, which .ci/run installs.

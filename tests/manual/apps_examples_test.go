@@ -92,7 +92,7 @@ func TestAppExamples(t *testing.T) {
 
 func TestAppExamplesWithTools(t *testing.T) {
 	if os.Getenv("HAWSER_TEST_INSTALL") == "" {
-		t.Skip("downloads and compiles other programs; run .ci/run extras")
+		t.Skip("downloads and compiles other programs; run .ci/run peers")
 	}
 	appRequire(t, "git", "grpcurl", "grpc_health_probe", "nats", "pip", "protoc")
 	appRunScripts(t, "MANUAL_PORT=24000", "npm_config_yes=true")
@@ -130,7 +130,7 @@ func appRequire(t *testing.T, programs ...string) {
 	}
 	for _, dir := range []string{"edge/client/js", "tests/manual/js", "tests/protocols/js"} {
 		if _, err := os.Stat(harness.FromRoot(dir + "/node_modules")); err != nil {
-			stop("run .ci/run js clients: %v", err)
+			stop("run .ci/run js: %v", err)
 		}
 	}
 }

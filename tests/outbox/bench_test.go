@@ -45,7 +45,7 @@ func startBench(b *testing.B) (harness.Postgres, *testbed.Node) {
 // BenchmarkThroughput measures from the first insertion until the last row is stored and deleted. In each
 // iteration, eight writers insert 100,000 rows with 100 bytes of data, 50 in each transaction.
 //
-//	go test ./tests/outbox -run '^$' -bench . -benchtime 1x
+//	go test -tags slow ./tests/outbox -run '^$' -bench . -benchtime 1x
 func BenchmarkThroughput(b *testing.B) {
 	const rows, perTransaction = 100_000, 50
 	const publish = "hawser.publish('demo', channel, data)"

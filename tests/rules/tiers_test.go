@@ -2,7 +2,6 @@ package rules
 
 import (
 	"go/ast"
-	"go/build/constraint"
 	"go/parser"
 	"go/token"
 	"slices"
@@ -15,16 +14,29 @@ const mainJob = "tests/cluster"
 
 const testkitPath = module + "/tests/testkit"
 
-// slow reports whether f is compiled only with the build tag slow.
-func (f *sourceFile) slow() bool {
+// buildConstraint returns the expression in the //go:build line of f, or "" if there is none.
+func (f *sourceFile) buildConstraint() string {
 	for _, group := range f.syntax.Comments {
 		for _, c := range group.List {
-			if c.Pos() < f.syntax.Package && constraint.IsGoBuild(c.Text) {
-				return c.Text == "//go:build slow" || strings.HasPrefix(c.Text, "//go:build slow && ")
+			if expression, ok := strings.CutPrefix(c.Text, "//go:build "); ok && c.Pos() < f.syntax.Package {
+				return expression
 			}
 		}
 	}
-	return false
+	return ""
+}
+
+// slow reports whether f is compiled only with the build tag slow.
+func (f *sourceFile) slow() bool { return strings.HasPrefix(f.buildConstraint()+" && ", "slow && ") }
+
+func testFilesByPackage(files []*sourceFile) map[string][]*sourceFile {
+	packages := map[string][]*sourceFile{}
+	for _, f := range files {
+		if f.test {
+			packages[f.dir] = append(packages[f.dir], f)
+		}
+	}
+	return packages
 }
 
 // plainTestFiles returns the test files that go test ./... compiles.
@@ -53,10 +65,7 @@ func TestPlainTierUsesFixedSeeds(t *testing.T) {
 // TestPlainTierIsIndependent rejects what makes a test depend on the machine.
 // Benchmarks are exempt, because go test does not run them by default.
 func TestPlainTierIsIndependent(t *testing.T) {
-	packages := map[string][]*sourceFile{}
-	for _, f := range plainTestFiles(t) {
-		packages[f.dir] = append(packages[f.dir], f)
-	}
+	packages := testFilesByPackage(plainTestFiles(t))
 	for _, f := range plainTestFiles(t) {
 		for name, function := range f.functions {
 			if !isTest(name) {

@@ -43,7 +43,7 @@ var replay = flag.Bool("replay", false, "build a program for exact replay, which
 
 func TestReplay(t *testing.T) {
 	if !*replay {
-		t.Skip("go test ./sim/stack/det -replay does it")
+		t.Skip("go test -tags slow ./sim/stack/det -replay does it")
 	}
 	out := filepath.Join(t.TempDir(), "soup")
 	if err := Build(t.Context(), "", "./testdata/soup", out); err != nil {

@@ -11,7 +11,7 @@ import { isListening, PATIENCE_MS, Script, until } from "./processes.js";
 /** @typedef {import("../../../edge/client/js/dist/app.js").App} App */
 
 export const SECRET = "0123456789abcdef0123456789abcdef";
-export const HOST = process.env.MANUAL_HOST ?? assert.fail("run these scripts with go test ./tests/manual");
+export const HOST = process.env.MANUAL_HOST ?? assert.fail("run these scripts with go test -tags slow ./tests/manual");
 
 /** The code blocks by page and marker, as apps_examples_test.go has extracted them. @type {Record<string, Record<string, string>>} */
 export const BLOCKS = JSON.parse(fs.readFileSync(0, "utf8"));
