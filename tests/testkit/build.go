@@ -1,11 +1,15 @@
 package testkit
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
+	"syscall"
 )
 
 // Program describes how to build a Go program that a test runs.
@@ -37,11 +41,34 @@ func (p Program) Build(path string) error {
 		return err
 	}
 	defer held.Close()
-	command := exec.Command("go", slices.Concat([]string{"run", "-exec=cp"}, p.Flags, []string{p.Main, path})...)
-	command.Dir = dir
-	command.Env = append(command.Environ(), p.Environ...)
-	if output, err := command.CombinedOutput(); err != nil {
-		return fmt.Errorf("%v: %w\n%s", command.Args, err, output)
+	work, err := os.MkdirTemp("", "hawser-build-")
+	if err != nil {
+		return err
 	}
-	return nil
+	defer os.RemoveAll(work)
+	// "go version FILE" prints "FILE: VERSION", which reveals the executable without another tool. A new
+	// executable is in the go command's temporary directory, which -work keeps.
+	command := exec.Command("go", slices.Concat([]string{"run", "-work", "-exec=go version"}, p.Flags, []string{p.Main})...)
+	command.Dir = dir
+	command.Env = append(append(command.Environ(), p.Environ...), "GOTMPDIR="+work)
+	var messages bytes.Buffer
+	command.Stderr = &messages
+	output, err := command.Output()
+	if err != nil {
+		return fmt.Errorf("%v: %w\n%s", command.Args, err, &messages)
+	}
+	executable, _, _ := strings.Cut(string(output), ": ")
+	return copyExecutable(executable, path)
+}
+
+func copyExecutable(from, to string) error {
+	content, err := os.ReadFile(from)
+	if err != nil {
+		return err
+	}
+	// A process that was forked now would keep the file open for writing, and Linux would refuse to
+	// run the file (go.dev/issue/22315).
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	return os.WriteFile(to, content, 0o755)
 }
