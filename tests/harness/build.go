@@ -22,35 +22,36 @@ var builds struct {
 // binary, so that -race covers both the test and the server. Load tests always use a build
 // without the race detector, as in production.
 var (
+	testBuild  = sync.OnceValues(func() (string, error) { return build(compilerFlags()...) })
 	plainBuild = sync.OnceValues(func() (string, error) { return build() })
-	raceBuild  = sync.OnceValues(func() (string, error) { return build(append(compilerFlags(), "-race")...) })
 )
 
-// compilerFlags returns the -gcflags of the test binary. Using the same flags avoids
-// recompiling every package.
-func compilerFlags() []string {
+// compilerFlags returns the flags of the test binary that affect how packages are compiled. Using
+// the same flags avoids recompiling every package.
+func compilerFlags() (flags []string) {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, setting := range info.Settings {
-			if setting.Key == "-gcflags" {
-				return []string{"-gcflags=" + setting.Value}
+			switch setting.Key {
+			case "-asmflags", "-gcflags", "-race", "-trimpath":
+				flags = append(flags, setting.Key+"="+setting.Value)
 			}
 		}
 	}
-	return nil
+	return flags
 }
 
 // HawserBinary returns the path of the hawser binary under test, building it on first use.
 func HawserBinary(t testing.TB) string {
 	t.Helper()
-	if testkit.RaceEnabled {
-		return compiled(t, raceBuild)
-	}
-	return compiled(t, plainBuild)
+	return compiled(t, testBuild)
 }
 
 func loadBinary(t testing.TB) string {
 	t.Helper()
-	return compiled(t, plainBuild)
+	if testkit.RaceEnabled {
+		return compiled(t, plainBuild)
+	}
+	return HawserBinary(t)
 }
 
 func compiled(t testing.TB, make func() (string, error)) string {
