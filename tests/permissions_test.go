@@ -129,6 +129,7 @@ func startPermitted(t *testing.T, config string) *server.Server {
 func startPermittedNode(t *testing.T, url string) *node.Node {
 	t.Helper()
 	cfg := config.Dev()
+	cfg.Node.DataDir = t.TempDir()
 	cfg.Edge.Listen, cfg.Admin.Listen, cfg.Cluster.Listen = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.NATS.URL, cfg.NATS.User, cfg.NATS.Password = url, "hawser", "node-secret"
 	cfg.Channels = []config.ChannelRule{

@@ -340,6 +340,7 @@ func TestRawOverGRPC(t *testing.T) {
 func TestRawIdleMemory(t *testing.T) {
 	t.Parallel()
 	const conns = 1500
+	harness.NeedFiles(t, 4*conns+1000) // the connections of both nodes stay open until the end
 	measure := func(path string, open func(*rawNode, string)) float64 {
 		n, _ := startRaw(t, "--edge.ping_interval=10m", "--admin.pprof", "--journal.mode=off") // the journal would add the caches of NATS
 		var heap [2]float64
