@@ -16,7 +16,7 @@ func init() {
 		},
 		"apps/centrifugo-proxies.md":      {runBy("tests/protocols.TestCentrifugoProxyExample", "```yaml", "```js")},
 		"apps/event-streams.md":           {runBy("tests/browser.TestEventSource", "function follow")},
-		"apps/grpc-services.md":           {runBy("edge/backend/route.TestTutorial", "shop.v1.Shop", "```json client", "```json server")},
+		"apps/grpc-services.md":           {runBy("tests/routes.TestTutorial", "shop.v1.Shop", "```json client", "```json server")},
 		"apps/laravel.md":                 {notExecutable("needs a Laravel application and packages from Packagist", "composer require", "Broadcast::channel", "toOthers")},
 		"apps/migrate/from-centrifugo.md": {runBy("tests/protocols.TestCentrifugoMigrationExample", "```yaml")},
 		"apps/mobile.md":                  {notExecutable("needs the Dart toolchain and a package from pub.dev", "```dart")},

@@ -20,6 +20,7 @@ import (
 
 	"hawser/actors/ports"
 	"hawser/actors/session"
+	"hawser/edge/backend/route/shoptest"
 	"hawser/proto/cause"
 	"hawser/proto/support/status"
 	"hawser/tests/testkit"
@@ -27,7 +28,7 @@ import (
 
 // startRaw starts a gRPC server. The given handler serves the methods whose names end with
 // the given suffix.
-func startRaw(t *testing.T, suffix string, handler http.HandlerFunc) *shop {
+func startRaw(t *testing.T, suffix string, handler http.HandlerFunc) (address string) {
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/grpc")
 		if !strings.HasSuffix(r.URL.Path, suffix) {
@@ -40,7 +41,7 @@ func startRaw(t *testing.T, suffix string, handler http.HandlerFunc) *shop {
 	s.Config.Protocols.SetUnencryptedHTTP2(true)
 	s.Start()
 	t.Cleanup(s.Close)
-	return &shop{address: s.Listener.Addr().String()}
+	return s.Listener.Addr().String()
 }
 
 func bytesField(number protowire.Number, value []byte) []byte {
@@ -115,7 +116,7 @@ func TestStalledStreamHoldsNoWholeMessage(t *testing.T) {
 			written.Add(1)
 		}
 		w.Header().Set(http.TrailerPrefix+"Grpc-Status", "0")
-	}), func(r *Route) { r.Descriptors = built.descriptors })
+	}), func(r *Route) { r.Descriptors = shoptest.Descriptors(t) })
 	answers := begin(t, routes, "shop.prices", `{}`, 1)
 	<-answers
 	testkit.Stays(t, 100*time.Millisecond, "the second message waits at the service", func() bool { return written.Load() <= 1 })
@@ -127,7 +128,7 @@ func TestStalledStreamHoldsNoWholeMessage(t *testing.T) {
 
 func TestStreamsOfOneUserLeaveRoomAcrossReloads(t *testing.T) {
 	var route Route
-	routes, _ := table(t, startShop(t, "127.0.0.1:0"), func(r *Route) { r.Descriptors = built.descriptors; route = *r })
+	routes, _ := table(t, shoptest.Start(t, "127.0.0.1:0").Address, func(r *Route) { r.Descriptors = shoptest.Descriptors(t); route = *r })
 	endless := ports.Call{User: "eve", Method: "shop.prices", Data: []byte(`{"item": "endless", "messages": 1}`), Stream: 1}
 	var streams []<-chan ports.Response
 	for conn := range route.MaxInFlight {
@@ -157,7 +158,7 @@ func TestStreamsOfOneUserLeaveRoomAcrossReloads(t *testing.T) {
 }
 
 func TestEndStreamsSparesUnaryCalls(t *testing.T) {
-	routes, _ := table(t, startShop(t, "127.0.0.1:0", "reflection"), nil)
+	routes, _ := table(t, shoptest.Start(t, "127.0.0.1:0", "reflection").Address, nil)
 	unary := callAs(routes, ports.Call{Conn: t, ID: 1, Method: "shop.order", Data: []byte(`{"item": "slow"}`), Stream: 1})
 	stream := begin(t, routes, "shop.prices", `{"item": "endless", "messages": 2}`, 1)
 	<-stream
@@ -207,7 +208,7 @@ func TestNATSRouteIsLimitedAndAuthenticates(t *testing.T) {
 }
 
 func TestServiceNamesTheUser(t *testing.T) {
-	routes, _ := table(t, startShop(t, "127.0.0.1:0", "reflection"), func(r *Route) { r.Authenticates = true })
+	routes, _ := table(t, shoptest.Start(t, "127.0.0.1:0", "reflection").Address, func(r *Route) { r.Authenticates = true })
 	for item, want := range map[string]string{"user:ann": "ann", "trailer:j%C3%BCrgen": "jürgen", "user:": "", "tea": ""} {
 		if a := ask(t, routes, "shop.order", `{"item": "`+item+`"}`); !a.Authenticated || a.User != want {
 			t.Errorf("%s: got %+v, want the user %q", item, a, want)
@@ -224,7 +225,7 @@ func TestServiceNamesTheUser(t *testing.T) {
 }
 
 func TestTraceReachesTheServiceUnchanged(t *testing.T) {
-	routes, _ := table(t, startShop(t, "127.0.0.1:0", "reflection"), nil)
+	routes, _ := table(t, shoptest.Start(t, "127.0.0.1:0", "reflection").Address, nil)
 	const id = "0af7651916cd43dd8448eb211c80319c"
 	for _, flags := range []string{"00", "01", "03"} {
 		parent := "00-" + id + "-b7ad6b7169203331-" + flags

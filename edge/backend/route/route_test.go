@@ -3,122 +3,23 @@
 package route
 
 import (
-	"bufio"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/bufbuild/protocompile"
-	"github.com/bufbuild/protocompile/protoutil"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"hawser/actors/ports"
+	"hawser/edge/backend/route/shoptest"
 	"hawser/proto/cause"
 	"hawser/tests/testkit"
 )
-
-// built holds the paths of the server binary and the descriptor set that all tests share.
-var built struct{ server, descriptors string }
-
-func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "route")
-	if err == nil {
-		err = build(dir)
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	code := testkit.Run(m)
-	_ = os.RemoveAll(dir) // best-effort cleanup of a temporary directory
-	os.Exit(code)
-}
-
-func build(dir string) error {
-	built.server, built.descriptors = filepath.Join(dir, "grpcserver"), filepath.Join(dir, "shop.binpb")
-	server := testkit.Program{
-		Main:    "grpcserver.go",
-		Flags:   []string{"-modfile=testdata/grpcserver.mod"},
-		Environ: []string{"CGO_ENABLED=0"}, // same setting with and without -race, so the server is compiled only once
-	}
-	if err := server.Build(built.server); err != nil {
-		return err
-	}
-	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{ImportPaths: []string{"testdata"}})}
-	files, err := compiler.Compile(context.Background(), "google/protobuf/timestamp.proto", "shop.proto")
-	if err != nil {
-		return err
-	}
-	set := new(descriptorpb.FileDescriptorSet)
-	for _, f := range files {
-		set.File = append(set.File, protoutil.ProtoFromFileDescriptor(f))
-	}
-	text, err := proto.Marshal(set)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(built.descriptors, text, 0o600)
-}
-
-// shop is a running grpcserver.
-type shop struct {
-	t       *testing.T
-	command *exec.Cmd
-	input   io.WriteCloser
-	pipe    *os.File
-	output  *bufio.Reader
-	address string
-}
-
-func startShop(t *testing.T, address string, with ...string) *shop {
-	t.Helper()
-	s := &shop{t: t, command: exec.Command(built.server, append([]string{built.descriptors, address}, with...)...)}
-	s.command.Stderr = os.Stderr
-	var err error
-	if s.input, err = s.command.StdinPipe(); err != nil {
-		t.Fatal(err)
-	}
-	output, err := s.command.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := s.command.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(s.kill)
-	s.pipe, s.output = output.(*os.File), bufio.NewReader(output)
-	s.address = s.line()
-	return s
-}
-
-func (s *shop) line() string {
-	s.t.Helper()
-	if err := s.pipe.SetReadDeadline(time.Now().Add(testkit.Patience)); err != nil {
-		s.t.Fatal(err)
-	}
-	line, err := s.output.ReadString('\n')
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	return strings.TrimSpace(line)
-}
-
-// kill stops the server. It is safe to call more than once.
-func (s *shop) kill() {
-	_ = s.command.Process.Kill()
-	_ = s.command.Wait() // the error only reports the kill
-}
 
 // counted is a Recorder that also stores the backend's latest health status.
 type counted struct {
@@ -147,9 +48,9 @@ func (c *counted) well() bool {
 }
 
 // table returns a Table with a single route, which forwards shop.* to the given server.
-func table(t *testing.T, s *shop, change func(*Route)) (*Table, *counted) {
+func table(t *testing.T, address string, change func(*Route)) (*Table, *counted) {
 	t.Helper()
-	r := Route{RPC: "shop.*", Service: "grpc://" + s.address + "/shop.v1.Shop", Token: "hush", Timeout: testkit.Patience, MaxInFlight: 10}
+	r := Route{RPC: "shop.*", Service: "grpc://" + address + "/shop.v1.Shop", Token: "hush", Timeout: testkit.Patience, MaxInFlight: 10}
 	if change != nil {
 		change(&r)
 	}
@@ -195,10 +96,10 @@ func TestOrder(t *testing.T) {
 		change func(*Route)
 	}{
 		"reflection":     {[]string{"reflection", "health"}, nil},
-		"descriptor set": {nil, func(r *Route) { r.Descriptors = built.descriptors }},
+		"descriptor set": {nil, func(r *Route) { r.Descriptors = shoptest.Descriptors(t) }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			routes, _ := table(t, startShop(t, "127.0.0.1:0", test.with...), test.change)
+			routes, _ := table(t, shoptest.Start(t, "127.0.0.1:0", test.with...).Address, test.change)
 			if a := ask(t, routes, "shop.order", `{"item": "tea", "count": 2}`); a.Err != nil || string(a.Data) != `{"text":"2 × tea","metadata":{}}` {
 				t.Fatalf("got %s, %v, want 2 × tea", a.Data, a.Err)
 			}
@@ -224,7 +125,7 @@ func TestOrder(t *testing.T) {
 // TestAny verifies that a client can send the request as an Any, but only if the Any
 // contains the method's request type.
 func TestAny(t *testing.T) {
-	routes, _ := table(t, startShop(t, "127.0.0.1:0", "reflection"), nil)
+	routes, _ := table(t, shoptest.Start(t, "127.0.0.1:0", "reflection").Address, nil)
 	packed := func(name string) string {
 		text, err := proto.Marshal(&anypb.Any{TypeUrl: "type.googleapis.com/" + name, Value: []byte("\x0a\x03tea\x10\x02")})
 		if err != nil {
@@ -250,7 +151,7 @@ func TestAny(t *testing.T) {
 // TestRefusals verifies that a service's errors are mapped to error codes of the client
 // protocol.
 func TestRefusals(t *testing.T) {
-	routes, counted := table(t, startShop(t, "127.0.0.1:0", "reflection"), func(r *Route) { r.Authenticates = true })
+	routes, counted := table(t, shoptest.Start(t, "127.0.0.1:0", "reflection").Address, func(r *Route) { r.Authenticates = true })
 	for _, test := range []struct {
 		method, data string
 		code         uint32
@@ -282,8 +183,8 @@ func TestRefusals(t *testing.T) {
 
 // TestLimits verifies the timeout and the limit on concurrent calls.
 func TestLimits(t *testing.T) {
-	s := startShop(t, "127.0.0.1:0", "reflection")
-	routes, counted := table(t, s, func(r *Route) { r.Timeout, r.MaxInFlight = 100*time.Millisecond, 2 })
+	s := shoptest.Start(t, "127.0.0.1:0", "reflection")
+	routes, counted := table(t, s.Address, func(r *Route) { r.Timeout, r.MaxInFlight = 100*time.Millisecond, 2 })
 	testkit.Eventually(t, "the shop is well", counted.well)
 	if a := ask(t, routes, "shop.order", `{"item": "slow"}`); codeOf(a.Err) != 504 {
 		t.Errorf("slow: got %v, want code 504", a.Err)
@@ -298,8 +199,8 @@ func TestLimits(t *testing.T) {
 		}
 	}
 	routes.Leave(t)
-	s.line()
-	s.line() // both streams have ended on the server
+	s.ReadLine()
+	s.ReadLine() // both streams have ended on the server
 	for _, answers := range streams {
 		<-answers
 	}
@@ -312,8 +213,8 @@ func TestLimits(t *testing.T) {
 // TestStream verifies that streamed responses arrive in order and never exceed the client's
 // credit, and that the client can end the stream.
 func TestStream(t *testing.T) {
-	s := startShop(t, "127.0.0.1:0", "reflection")
-	routes, _ := table(t, s, nil)
+	s := shoptest.Start(t, "127.0.0.1:0", "reflection")
+	routes, _ := table(t, s.Address, nil)
 	answers := begin(t, routes, "shop.prices", `{"item": "tea", "messages": 5}`, 2)
 	for i := 1; i <= 5; i++ {
 		if i%2 == 1 && i > 1 {
@@ -341,13 +242,13 @@ func TestStream(t *testing.T) {
 	if end := <-answers; end.More || end.Err != nil {
 		t.Errorf("ended by the client: got %+v", end)
 	}
-	if got := s.line(); got != "ended" {
+	if got := s.ReadLine(); got != "ended" {
 		t.Errorf("the shop says %q", got)
 	}
 
 	answers = begin(t, routes, "shop.prices", `{"item": "endless", "messages": 1}`, 9)
 	<-answers
-	s.kill()
+	s.Kill()
 	if end := <-answers; codeOf(end.Err) != 503 || !strings.Contains(end.Err.Error(), "lost while the response was being streamed") {
 		t.Errorf("a shop that dies: got %v, want code 503", end.Err)
 	}
@@ -356,9 +257,9 @@ func TestStream(t *testing.T) {
 // TestReload verifies that a backend's health depends only on the current routes, so that
 // correcting a route clears the error.
 func TestReload(t *testing.T) {
-	s := startShop(t, "127.0.0.1:0", "reflection")
+	s := shoptest.Start(t, "127.0.0.1:0", "reflection")
 	var right Route
-	routes, counted := table(t, s, func(r *Route) { right, r.Service = *r, strings.Replace(r.Service, "Shop", "Shpo", 1) })
+	routes, counted := table(t, s.Address, func(r *Route) { right, r.Service = *r, strings.Replace(r.Service, "Shop", "Shpo", 1) })
 	testkit.Eventually(t, "the mistake is told", func() bool {
 		counted.mu.Lock()
 		defer counted.mu.Unlock()
@@ -373,18 +274,18 @@ func TestReload(t *testing.T) {
 // TestRestart verifies that calls succeed again after a backend restarts, and that a
 // backend receives no calls while it reports NOT_SERVING.
 func TestRestart(t *testing.T) {
-	s := startShop(t, testkit.Host(t)+":0", "reflection", "health")
-	routes, counted := table(t, s, nil)
+	s := shoptest.Start(t, testkit.Host(t)+":0", "reflection", "health")
+	routes, counted := table(t, s.Address, nil)
 	works := func() bool { return ask(t, routes, "shop.order", `{"item": "tea"}`).Err == nil }
 	if !works() {
 		t.Fatal("the shop does not answer")
 	}
-	s.kill()
+	s.Kill()
 	testkit.Eventually(t, "the fault is told", func() bool { return !works() && !counted.well() })
-	again := startShop(t, s.address, "reflection", "health")
+	again := shoptest.Start(t, s.Address, "reflection", "health")
 	testkit.Eventually(t, "the shop is there again", works)
 	testkit.Eventually(t, "that is told", counted.well)
-	if _, err := io.WriteString(again.input, "\n"); err != nil {
+	if _, err := io.WriteString(again.Input, "\n"); err != nil {
 		t.Fatal(err)
 	}
 	testkit.Eventually(t, "a shop that does not serve gets no calls", func() bool { return !works() })

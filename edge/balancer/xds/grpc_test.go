@@ -25,7 +25,6 @@ import (
 	"hawser/edge/balancer"
 	"hawser/edge/balancer/xds"
 	clusterv1 "hawser/proto/cluster/v1"
-	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
 
@@ -283,8 +282,12 @@ func testPools(t *testing.T, program string) {
 func testFiles(t *testing.T, program string) {
 	const shipped = "../../../deploy/front/"
 	for _, name := range []string{shipped + "envoy.yaml", shipped + "envoy-xds.yaml", "testdata/envoy-pools.yaml", "testdata/envoy-xds-pools.yaml"} {
+		source, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
 		var file any
-		if err := yaml.Unmarshal([]byte(harness.MustRead(t, name)), &file); err != nil {
+		if err := yaml.Unmarshal(source, &file); err != nil {
 			t.Fatal(err)
 		}
 		text, err := json.Marshal(file)

@@ -13,7 +13,7 @@ import (
 )
 
 // helpFile has a line with the name and the help text of each metric that is declared on a field.
-// TestDocument generates it from the comments of those fields.
+// TestHelp generates it from the comments of those fields.
 //
 //go:embed help.txt
 var helpFile string

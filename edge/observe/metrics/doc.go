@@ -23,7 +23,8 @@
 // values. The package does not run any background goroutines.
 //
 // The metrics are listed in deploy/manual/reference/metrics.md. After changing a metric,
-// update that page and help.txt with:
+// update help.txt and then that page with:
 //
 //	go test ./edge/observe/metrics -rewrite
+//	go test ./edge/node -run TestMetricsReference -rewrite
 package metrics

@@ -2,6 +2,7 @@ package metrics_test
 
 import (
 	"bytes"
+	"flag"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -14,14 +15,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"hawser/edge/observe/metrics"
 )
 
-// checkHelp verifies that help.txt has the comments of all fields that declare a metric, and
-// returns the names of those metrics.
-func checkHelp(t *testing.T) []string {
-	t.Helper()
+var rewrite = flag.Bool("rewrite", false, "write help.txt")
+
+// TestHelp verifies that help.txt has the comments of all fields that declare a metric.
+func TestHelp(t *testing.T) {
 	texts := map[string]string{}
 	for _, root := range []string{"actors", "cluster", "edge"} {
 		err := filepath.WalkDir("../../../"+root, func(path string, entry fs.DirEntry, err error) error {
@@ -38,13 +37,10 @@ func checkHelp(t *testing.T) []string {
 		}
 	}
 	var want strings.Builder
-	names := slices.Sorted(maps.Keys(texts))
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(texts)) {
 		fmt.Fprintln(&want, name, texts[name])
 	}
 	update(t, "help.txt", want.String())
-	metrics.UseHelp(texts)
-	return names
 }
 
 func readHelp(path string, texts map[string]string) error {

@@ -1,4 +1,4 @@
-package metrics_test
+package node
 
 import (
 	"os"
@@ -19,7 +19,7 @@ var (
 // startup. If a series first appears with the value 1, increase() returns 0 and the alert
 // misses the event.
 func TestAlarmsSeeTheFirstEvent(t *testing.T) {
-	rules, err := os.ReadFile("../../../deploy/prometheus/hawser.rules.yml")
+	rules, err := os.ReadFile("../../deploy/prometheus/hawser.rules.yml")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,6 @@
 //go:build slow
 
-package route_test
+package routes
 
 import (
 	"bytes"
@@ -22,7 +22,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"hawser/cluster/fabric/natstest"
-	"hawser/edge/backend/route"
+	"hawser/edge/backend/route/shoptest"
 	"hawser/edge/client"
 	"hawser/edge/node"
 	"hawser/edge/node/config"
@@ -35,7 +35,7 @@ import (
 // section returns the manual page about gRPC services.
 func section(t *testing.T) string {
 	t.Helper()
-	return harness.MustRead(t, "../../../deploy/manual/apps/grpc-services.md")
+	return harness.MustRead(t, "../../deploy/manual/apps/grpc-services.md")
 }
 
 // block returns the first code block of the given kind.
@@ -116,8 +116,8 @@ func dial(t *testing.T, n *node.Node, p client.Protocol) *client.Client {
 // written.
 func TestTutorial(t *testing.T) {
 	text := section(t)
-	address := route.StartShop(t, "reflection")
-	n := startNode(t, "auth: {hmac_secret: 0123456789abcdef0123456789abcdef}\n"+strings.Replace(block(t, text, "yaml"), "127.0.0.1:9000", address, 1))
+	shop := shoptest.Start(t, "127.0.0.1:0", "reflection")
+	n := startNode(t, "auth: {hmac_secret: 0123456789abcdef0123456789abcdef}\n"+strings.Replace(block(t, text, "yaml"), "127.0.0.1:9000", shop.Address, 1))
 	asked, err := codec.DecodeClient(codec.JSON, []byte(block(t, text, "json client")))
 	if err != nil {
 		t.Fatal(err)
@@ -137,13 +137,13 @@ func TestTutorial(t *testing.T) {
 // the stream cancels it on the server. It also covers a route to NATS and a service that
 // closes the client's connection.
 func TestClients(t *testing.T) {
-	address := route.StartShop(t, "reflection")
+	shop := shoptest.Start(t, "127.0.0.1:0", "reflection")
 	n := startNode(t, `auth:
   hmac_secret: 0123456789abcdef0123456789abcdef
   app_claims: [role]
 routes:
-  - {rpc: login.*, grpc: "grpc://`+address+`/shop.v1.Shop/Order", authenticates: true}
-  - {rpc: shop.*, grpc: "grpc://`+address+`/shop.v1.Shop"}
+  - {rpc: login.*, grpc: "grpc://`+shop.Address+`/shop.v1.Shop/Order", authenticates: true}
+  - {rpc: shop.*, grpc: "grpc://`+shop.Address+`/shop.v1.Shop"}
   - {rpc: billing.*, nats: costs.*}
 `)
 	nc := natstest.Connect(t, n.Addrs().NATS)
@@ -181,7 +181,7 @@ routes:
 			}
 			break
 		}
-		if got := route.ShopSays(t); got != "ended" {
+		if got := shop.ReadLine(); got != "ended" {
 			t.Errorf("%s: the shop says %q", p, got)
 		}
 		for _, err := range c.Stream(testkit.Context(t), "shop.prices", []byte(`{"item": "failing"}`)) {
@@ -226,10 +226,10 @@ func (c *typed) OnClose(_ *gws.Conn, err error) {
 // service. If a route authenticates, the connection can do nothing else before calling that
 // route, and is closed if the call fails.
 func TestTypedFrames(t *testing.T) {
-	address := route.StartShop(t, "reflection")
+	shop := shoptest.Start(t, "127.0.0.1:0", "reflection")
 	n := startNode(t, `routes:
-  - {rpc: frame.0x01, grpc: "grpc://`+address+`/shop.v1.Shop/Order", authenticates: true}
-  - {rpc: frame.0x02, grpc: "grpc://`+address+`/shop.v1.Shop/Prices"}
+  - {rpc: frame.0x01, grpc: "grpc://`+shop.Address+`/shop.v1.Shop/Order", authenticates: true}
+  - {rpc: frame.0x02, grpc: "grpc://`+shop.Address+`/shop.v1.Shop/Prices"}
 `)
 	frame := func(kind byte, name, value string) []byte {
 		text, err := proto.Marshal(&anypb.Any{TypeUrl: "type.googleapis.com/shop.v1." + name, Value: []byte(value)})
@@ -298,12 +298,12 @@ func TestTypedFrames(t *testing.T) {
 // TestLoginWithTheSDK uses a real node to verify that the session belongs to the user that
 // the service named.
 func TestLoginWithTheSDK(t *testing.T) {
-	address := route.StartShop(t, "reflection")
+	shop := shoptest.Start(t, "127.0.0.1:0", "reflection")
 	n := startNode(t, `channels:
   - {pattern: ">", subscribe: allow, publish: allow, sender: true}
 routes:
-  - {rpc: login.*, grpc: "grpc://`+address+`/shop.v1.Shop/Order", authenticates: true}
-  - {rpc: shop.*, grpc: "grpc://`+address+`/shop.v1.Shop"}
+  - {rpc: login.*, grpc: "grpc://`+shop.Address+`/shop.v1.Shop/Order", authenticates: true}
+  - {rpc: shop.*, grpc: "grpc://`+shop.Address+`/shop.v1.Shop"}
 `)
 	ctx, direct := testkit.Context(t), make(chan string, 1)
 	c, err := client.New(client.Config{URL: n.Addrs().WebSocket("demo"), OnDirect: func(_ context.Context, data []byte) { direct <- string(data) }})
