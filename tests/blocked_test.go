@@ -7,11 +7,9 @@ import (
 	"context"
 	"io"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"hawser/edge/client"
 	"hawser/edge/client/httpstream"
@@ -112,34 +110,5 @@ channels:
 	got.Want(t, []byte("2"), []byte("4"))
 	if s := c.Session(); s.ID != session || !s.Resumed {
 		t.Errorf("got %+v, want session %s again", s, session)
-	}
-}
-
-// TestRollingRestartByHTTP repeats TestRollingRestart with clients whose network blocks
-// WebSockets. These clients must also use HTTP when they move to another node.
-func TestRollingRestartByHTTP(t *testing.T) {
-	t.Parallel()
-	named := "--edge.origins=http://balancer" // with anonymous access, plain HTTP otherwise accepts only local host names
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Args: append(slices.Clone(gently), named)})
-	harness.NeedFiles(t, 20_000)
-	f := new(firewall)
-	c.Guard = f.guard
-	channels := harness.ChannelNames(30)
-	w := c.Gather(harness.Scaled(t, 3000), channels)
-	p := harness.StartPublisher(t, c.NATS.URL(), channels, 2*time.Second)
-	w.AwaitNews(p)
-	for _, n := range c.Nodes {
-		began := time.Now()
-		c.Restart(n)
-		c.AwaitRing()
-		w.AwaitNews(p)
-		t.Logf("%s was restarted in %v; sessions are on %v", n.ID, time.Since(began).Round(time.Millisecond), w.SessionsByNode())
-	}
-	p.Stop()
-	w.AwaitLast(p)
-	w.CheckUndisturbed()
-	w.CheckHistory(p)
-	if refused := f.refused.Load(); refused < int64(len(w.Listeners)) {
-		t.Errorf("%d WebSockets were refused to %d clients, want each client to have tried", refused, len(w.Listeners))
 	}
 }

@@ -130,30 +130,29 @@ func (c *insiders) loses(n *harness.Node) {
 	})
 }
 
-// TestReplaceEachNode replaces each of three nodes with a node that has a different ID. It
-// verifies that the cluster still survives a failure afterward.
+// TestReplaceEachNode removes one of four nodes, rejects a stranger, and replaces each of the
+// other three nodes with a node that has a different ID. It verifies that the cluster still
+// survives a failure afterward.
 func TestReplaceEachNode(t *testing.T) {
 	t.Parallel()
-	c := startInsiders(t, 3)
-	c.awaitSpare(1)
-	for _, old := range slices.Clone(c.Nodes) {
+	c := startInsiders(t, 4)
+	c.checkRemovedNodeStaysOut(c.Nodes[3])
+	c.checkWrongTokenDoesNotCount()
+	for _, old := range c.Live() {
 		c.Crash(old)
 		c.join()
 		c.remove(old, api.RemoveNode{Force: true})
 		c.awaitSpare(1)
 	}
-	c.Restart(c.Nodes[3]) // all of the nodes in its nats.routes are gone
+	c.Restart(c.Live()[0]) // all of the nodes in its nats.routes are gone
 	c.awaitSpare(1)
 	c.loses(c.Leader())
 }
 
-// TestRemovedNodeStaysOut removes one of four nodes and verifies that the rest survive a
-// failure. If the removed node is started again, it must not rejoin until it has a new join
-// token.
-func TestRemovedNodeStaysOut(t *testing.T) {
-	t.Parallel()
-	c := startInsiders(t, 4)
-	gone := c.Nodes[3]
+// checkRemovedNodeStaysOut removes one of four nodes. If the node is started again, it must not
+// rejoin until it has a new join token. It is then removed for good.
+func (c *insiders) checkRemovedNodeStaysOut(gone *harness.Node) {
+	t := c.T
 	if _, err := c.Admin().StartDrain(testkit.Context(t), gone.ID, api.StartDrain{}); err != nil {
 		t.Fatal(err)
 	}
@@ -190,16 +189,13 @@ func TestRemovedNodeStaysOut(t *testing.T) {
 	testkit.Eventually(t, "and goes again", gone.Gone)
 	gone.ExitChecked = true
 	c.awaitSpare(1)
-	c.loses(c.Leader())
 }
 
-// TestWrongTokenDoesNotCount verifies that the cluster does not wait for the embedded NATS
-// server of a node whose join was rejected.
-func TestWrongTokenDoesNotCount(t *testing.T) {
-	t.Parallel()
-	c := startInsiders(t, 3)
-	c.awaitSpare(1)
-	stranger := &harness.Node{ID: "n4", Host: harness.Loopback(), Dir: t.TempDir(),
+// checkWrongTokenDoesNotCount verifies that a cluster of three nodes does not wait for the embedded
+// NATS server of a node whose join was rejected.
+func (c *insiders) checkWrongTokenDoesNotCount() {
+	t := c.T
+	stranger := &harness.Node{ID: "n8", Host: harness.Loopback(), Dir: t.TempDir(),
 		Join: []string{"--cluster.join=http://" + c.Nodes[0].Process.Admin, "--cluster.join_token=hwj_j0_wrong"}}
 	c.Launch(stranger, stranger.Host+":0", stranger.Host+":0", stranger.Host+":0")
 	stranger.AwaitServing()
@@ -209,6 +205,7 @@ func TestWrongTokenDoesNotCount(t *testing.T) {
 		t.Errorf("/readyz: got %d %s, %v", status, body, err)
 	}
 	c.awaitSpare(1)
+	stranger.Kill()
 }
 
 // TestLostForGood permanently loses two of three nodes. It follows the runbook to recover

@@ -3,6 +3,7 @@
 package tests
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -15,38 +16,49 @@ import (
 var gently = []string{"--node.drain_rate=150", "--node.drain_timeout=2m", "--cluster.move_within=1m", "--auth.resume_window=5s"}
 
 // TestRollingRestart restarts three nodes one at a time under steady traffic and verifies
-// that no client application notices.
+// that no client application notices. Half of the clients are on a network that blocks
+// WebSockets. These clients must also use HTTP when they move to another node.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Args: gently})
+	named := "--edge.origins=http://balancer" // with anonymous access, plain HTTP otherwise accepts only local host names
+	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Args: append(slices.Clone(gently), named)})
 	harness.NeedFiles(t, 20_000)
 	channels := harness.ChannelNames(30)
 	for _, n := range c.Nodes[1:] {
 		c.Front.Route(n.ID, "") // overloads n1, so that many clients are relayed
 	}
-	w := c.Gather(harness.Scaled(t, 3000), channels)
+	sockets := c.Gather(harness.Scaled(t, 3000), channels)
 	for _, n := range c.Nodes[1:] {
 		c.Front.Route(n.ID, n.Edge)
 	}
+	f := new(firewall)
+	c.Guard = f.guard
+	blocked := c.Gather(harness.Scaled(t, 3000), channels)
+	everyone := &harness.Crowd{T: t, Listeners: slices.Concat(sockets.Listeners, blocked.Listeners)}
 	p := harness.StartPublisher(t, c.NATS.URL(), channels, 2*time.Second)
-	w.AwaitNews(p)
-	t.Logf("%d clients on %v, all through n1", len(w.Listeners), w.SessionsByNode())
+	everyone.AwaitNews(p)
+	t.Logf("%d WebSocket clients on %v, all through n1", len(sockets.Listeners), sockets.SessionsByNode())
 
 	for _, n := range c.Nodes {
 		began := time.Now()
 		c.Restart(n)
 		c.AwaitRing()
-		w.AwaitNews(p)
-		t.Logf("%s was restarted in %v; sessions are on %v", n.ID, time.Since(began).Round(time.Millisecond), w.SessionsByNode())
+		everyone.AwaitNews(p)
+		t.Logf("%s was restarted in %v; sessions are on %v", n.ID, time.Since(began).Round(time.Millisecond), everyone.SessionsByNode())
 	}
 	p.Stop()
-	w.AwaitLast(p)
-	w.CheckUndisturbed()
-	w.CheckHistory(p)
+	for _, w := range []*harness.Crowd{sockets, blocked} {
+		w.AwaitLast(p)
+		w.CheckUndisturbed()
+		w.CheckHistory(p)
+		if moves := w.CountMoves(); moves < uint64(len(w.Listeners)) {
+			t.Errorf("%d moves of %d clients: want at least one of each", moves, len(w.Listeners))
+		}
+	}
 	for _, n := range c.Nodes {
 		n.CheckAccounts()
 	}
-	if moves := w.CountMoves(); moves < uint64(len(w.Listeners)) {
-		t.Errorf("%d moves of %d clients: want at least one of each", moves, len(w.Listeners))
+	if refused := f.refused.Load(); refused < int64(len(blocked.Listeners)) {
+		t.Errorf("%d WebSockets were refused to %d clients, want each client to have tried", refused, len(blocked.Listeners))
 	}
 }

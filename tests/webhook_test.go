@@ -65,26 +65,15 @@ func TestWebhookReceiver(t *testing.T) {
 // TestWebhooksAreExact repeatedly kills the node that sends webhooks while sessions connect
 // and disconnect. It verifies that the receiver gets every journal event, in order within
 // each session, and ends up with the correct set of connected sessions.
+//
+// NATS is embedded, so each kill also takes down a replica of the journal.
 func TestWebhooksAreExact(t *testing.T) {
 	t.Parallel()
-	checkWebhooks(t, harness.Repeated(t, 20), func(config string) *harness.Cluster {
-		return harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Errors: harness.EvictionErrors, Config: config})
-	})
-}
-
-// TestWebhooksWithNATSInside repeats TestWebhooksAreExact with embedded NATS, so each kill
-// also takes down a replica of the journal.
-func TestWebhooksWithNATSInside(t *testing.T) {
-	t.Parallel()
-	checkWebhooks(t, 4, func(config string) *harness.Cluster { return startInsidersWith(t, 3, config).Cluster })
-}
-
-func checkWebhooks(t *testing.T, kills int, start func(config string) *harness.Cluster) {
-	t.Helper()
 	h := harness.NewWebhookReceiver()
 	server := httptest.NewServer(h)
 	defer server.Close()
-	c := start(harness.ClusterConfig + fmt.Sprintf("webhooks: [{name: app, url: %q, secrets: [%s], batch: 20, channels: ['>']}]\n", server.URL, webhook.NewSecret()))
+	config := harness.ClusterConfig + fmt.Sprintf("webhooks: [{name: app, url: %q, secrets: [%s], batch: 20, channels: ['>']}]\n", server.URL, webhook.NewSecret())
+	c := startInsidersWith(t, 3, config).Cluster
 	testkit.Eventually(t, "the webhook begins", func() bool {
 		return slices.ContainsFunc(c.Nodes, func(n *harness.Node) bool {
 			return n.Log.Find(harness.WebhookBegins) != nil
@@ -104,7 +93,7 @@ func checkWebhooks(t *testing.T, kills int, start func(config string) *harness.C
 			}
 		})
 	}
-	for range kills {
+	for range harness.Repeated(t, 20) {
 		victim, before := c.Leader(), h.Count()
 		testkit.Eventually(t, victim.ID+" sends", func() bool { return h.Count() > before })
 		c.Crash(victim)

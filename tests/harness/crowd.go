@@ -45,15 +45,15 @@ type Listener struct {
 // it before the first publication.
 func (c *Cluster) Gather(n int, channels []string) *Crowd {
 	c.T.Helper()
-	w, front := &Crowd{T: c.T, channels: channels}, c.Front
+	w, front, guard := &Crowd{T: c.T, channels: channels}, c.Front, c.Guard
 	for i := range n {
 		l := &Listener{Number: i, channel: channels[i%len(channels)]}
 		l.Client = NewSDK(c.T, nil, client.Config{URL: "ws://" + FrontAddress + "/ws/demo", Protocol: Protocols[i/len(channels)%2], QueueLen: 64,
 			OnState: l.changed, OnResubscribed: l.back, OnGap: l.missed,
 			Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 				conn, err := front.Dial(ctx, network, address)
-				if err == nil && c.Guard != nil {
-					conn = c.Guard(conn)
+				if err == nil && guard != nil {
+					conn = guard(conn)
 				}
 				if err == nil {
 					l.dialed(conn)
