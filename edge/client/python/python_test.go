@@ -5,7 +5,6 @@ package python
 
 import (
 	"bytes"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -14,10 +13,12 @@ import (
 	"testing"
 
 	"hawser/proto/cause"
-	"hawser/tests/harness"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the close table")
+
+// causesFile is absolute, because the TestMain of the slow tier changes the working directory.
+var causesFile, _ = filepath.Abs("hawser/_causes.py")
 
 const causesHead = `"""The close table. Written from proto/cause by go test ./edge/client/python -run TestCauses -rewrite; do not edit."""
 
@@ -41,8 +42,6 @@ CAUSES: Final[dict[int, Cause]] = {
 
 // TestCauses verifies that the SDK's table of close causes is up to date with proto/cause.
 func TestCauses(t *testing.T) {
-	watch(t)
-	file := filepath.Join(room, "hawser", "_causes.py")
 	var want bytes.Buffer
 	want.WriteString(causesHead)
 	for _, row := range cause.All() {
@@ -52,20 +51,11 @@ func TestCauses(t *testing.T) {
 	}
 	want.WriteString("}\n")
 	if *rewrite {
-		if err := os.WriteFile(file, want.Bytes(), 0o644); err != nil {
+		if err := os.WriteFile(causesFile, want.Bytes(), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if got, err := os.ReadFile(file); err != nil || !bytes.Equal(got, want.Bytes()) {
-		t.Errorf("%s is stale (%v): run go test ./edge/client/python -run TestCauses -rewrite", file, err)
-	}
-}
-
-// watch makes the go test cache depend on the files that Python reads.
-func watch(t *testing.T) {
-	t.Helper()
-	// The test cache has not recorded the directory change in TestMain.
-	if err := errors.Join(os.Chdir("."), harness.TouchSources()); err != nil {
-		t.Fatal(err)
+	if got, err := os.ReadFile(causesFile); err != nil || !bytes.Equal(got, want.Bytes()) {
+		t.Errorf("%s is stale (%v): run go test ./edge/client/python -run TestCauses -rewrite", causesFile, err)
 	}
 }

@@ -4,8 +4,8 @@ import (
 	"os"
 	"testing"
 
-	"hawser/cluster/fabric/natstest"
+	"hawser/tests/testkit"
 )
 
 // TestMain fails the test run if any goroutines are still running after the tests.
-func TestMain(m *testing.M) { os.Exit(natstest.RunTests(m)) }
+func TestMain(m *testing.M) { os.Exit(testkit.Run(m)) }

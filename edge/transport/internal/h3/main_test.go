@@ -1,3 +1,5 @@
+//go:build slow
+
 package h3
 
 import (
