@@ -8,5 +8,5 @@ func (f *Fabric) Backends() natsgate.Stats {
 	if front := f.role.front.Load(); front != nil {
 		return front.Stats()
 	}
-	return f.server().GateStats()
+	return serverOf(f).GateStats()
 }

@@ -114,7 +114,7 @@ func (c *restoreCluster) stopStreamLeader() string {
 func (c *restoreCluster) wantStoredEverywhere() {
 	c.t.Helper()
 	for _, f := range c.nodes {
-		if through, err := f.server().StoredThrough(c.t.Context(), f.cfg.NodeID); err != nil || through[c.name] < restoredMessages {
+		if through, err := serverOf(f).StoredThrough(c.t.Context(), f.cfg.NodeID); err != nil || through[c.name] < restoredMessages {
 			c.t.Errorf("%s: got %d messages and error %v, want %d", f.cfg.NodeID, through[c.name], err, restoredMessages)
 		}
 	}

@@ -88,7 +88,7 @@ func (f *Fabric) Ready() error {
 		return status.ErrStopping
 	}
 	now := time.Now()
-	if err := f.server().Ready(now); err != nil && !f.role.isChanging.Load() { // the server is then joining or leaving
+	if err := serverOf(f).Ready(now); err != nil && !f.role.isChanging.Load() { // the server is then joining or leaving
 		return err
 	}
 	for _, l := range f.allLinks() {
@@ -131,7 +131,7 @@ func (f *Fabric) canaryError(n *bus.Lane, now time.Time) error {
 // the streams work despite the full disk, which is possible when they are replicated on
 // other servers.
 func (f *Fabric) Halted() error {
-	if !f.server().IsHalted() || f.history.Verified() {
+	if !serverOf(f).IsHalted() || f.history.Verified() {
 		return nil
 	}
 	return embedded.ErrDiskFull
@@ -140,7 +140,7 @@ func (f *Fabric) Halted() error {
 // explainPublishError replaces err with embedded.ErrDiskFull if a full disk is the cause. It does not
 // use Halted, because the streams still count as verified while JetStream is stopping.
 func (f *Fabric) explainPublishError(err error) error {
-	if errors.Is(err, status.ErrNoStream) && f.server().IsHalted() {
+	if errors.Is(err, status.ErrNoStream) && serverOf(f).IsHalted() {
 		return embedded.ErrDiskFull
 	}
 	return err

@@ -59,6 +59,6 @@ func wantCheckAfterSilence(t *testing.T, f *Fabric, other string) {
 		<-idle
 	}
 	before := f.Stats().HistoryChecks
-	f.server().Servers().RecordHeartbeat(other, "", time.Now().Add(-time.Hour))
+	serverOf(f).Servers().RecordHeartbeat(other, "", time.Now().Add(-time.Hour))
 	natstest.Eventually(t, "the channels are checked", func() bool { return f.Stats().HistoryChecks > before })
 }

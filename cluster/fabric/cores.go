@@ -64,7 +64,7 @@ func (f *Fabric) newUplink() *uplink.Uplink {
 	return uplink.New(uplink.Config{
 		Cores: f.usableCores,
 		Dial: func(ctx context.Context, core string) (net.Conn, error) {
-			if server := f.server(); core == f.cfg.NodeID && server != nil {
+			if server := serverOf(f); core == f.cfg.NodeID && server != nil {
 				return server.InProcessConn()
 			}
 			return f.dialCore(ctx, core, uplink.ForNode)
@@ -84,7 +84,7 @@ func (f *Fabric) usableCores() []string {
 	if f.HasRole(false) {
 		return []string{f.cfg.NodeID}
 	}
-	if f.server() != nil && f.cores.uplink.Core() == f.cfg.NodeID {
+	if serverOf(f) != nil && f.cores.uplink.Core() == f.cfg.NodeID {
 		return append([]string{f.cfg.NodeID}, f.otherCores()...)
 	}
 	return f.otherCores()
@@ -177,7 +177,7 @@ func (f *Fabric) turnsAway() bool {
 // they have moved, when no other core node can take them, or after 30s. Call it before the server stops.
 func (f *Fabric) HandOffClients(ctx context.Context) {
 	host := f.cores.host.Load()
-	if f.server() == nil || host == nil {
+	if serverOf(f) == nil || host == nil {
 		return
 	}
 	f.cores.turnsAwayUntil.Store(int64(time.Since(f.start) + handOffTimeout + turnAwayTime))

@@ -52,7 +52,7 @@ func (f *Fabric) handleDirect(m *nats.Msg, k bus.Kind, tenant, name string) {
 	switch {
 	case sessions > 0:
 		f.respond(m.Reply, responseDelivered(sessions))
-	case f.relayFor(m) == nil && f.server().IsAlone(m.Subject):
+	case f.relayFor(m) == nil && serverOf(f).IsAlone(m.Subject):
 		f.directs.Gone.Add(1)
 		f.respond(m.Reply, responseGone)
 	default:

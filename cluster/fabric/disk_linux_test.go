@@ -267,7 +267,7 @@ func TestFullDisks(t *testing.T) {
 	awaitCopies(t, nodes[0], 3)
 
 	ballast := []string{fill(t, nodes[0].cfg.Embedded.StoreDir)}
-	natstest.Eventually(t, "the first closes its streams", func() bool { return !nodes[0].server().NATS().JetStreamEnabled() })
+	natstest.Eventually(t, "the first closes its streams", func() bool { return !serverOf(nodes[0]).NATS().JetStreamEnabled() })
 	all("take publications with one full disk", stores)
 
 	for _, f := range nodes[1:] {
@@ -303,7 +303,7 @@ func TestReplicaAfterFailedWrite(t *testing.T) {
 	const stream = "HW_hw_STATE_s_all"
 	write := func() bool { return setKey(nodes[1], "t", "s.x", 4<<10) == nil }
 	recordsOf := func(f *Fabric) string {
-		all, err := f.server().NATS().JszAccount(&server.JSzOptions{Account: "$G", Streams: true})
+		all, err := serverOf(f).NATS().JszAccount(&server.JSzOptions{Account: "$G", Streams: true})
 		for i := 0; err == nil && i < len(all.Streams); i++ {
 			if s := all.Streams[i]; s.Name == stream {
 				return fmt.Sprintf("%d records up to %d", s.State.Msgs, s.State.LastSeq)
@@ -327,7 +327,7 @@ func TestReplicaAfterFailedWrite(t *testing.T) {
 	ballast := fill(t, disk)
 	testkit.Within(t, time.Minute, "JetStream stops", func() bool {
 		write()
-		return nodes[0].server().IsHalted()
+		return serverOf(nodes[0]).IsHalted()
 	})
 	empty(t, ballast)
 	for range 20 { // some of these updates replace the earlier records

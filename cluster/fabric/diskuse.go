@@ -121,7 +121,7 @@ func (f *Fabric) listenForDisks() error {
 		}
 	})
 	if err == nil {
-		_, err = f.Listen(reclaimSubject, "", func(string, []byte, func([]byte)) { f.server().Reclaim() })
+		_, err = f.Listen(reclaimSubject, "", func(string, []byte, func([]byte)) { serverOf(f).Reclaim() })
 	}
 	return err
 }
@@ -131,7 +131,7 @@ func (f *Fabric) reclaimForPurge() {
 	if f.isExternal() || f.history.Verified() {
 		return
 	}
-	f.server().Reclaim()
+	serverOf(f).Reclaim()
 	_ = f.Tell(reclaimSubject, nil) // the purge fails if too few nodes open their streams
 }
 

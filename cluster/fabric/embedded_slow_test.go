@@ -60,16 +60,16 @@ func TestSmallPartOfAClusterIsRed(t *testing.T) {
 		cfg.NodeID = fmt.Sprintf("n%d", i+1)
 		cfg.Embedded.Cluster = embedded.Cluster{Name: name, Listen: "127.0.0.1:0"}
 		for _, f := range nodes {
-			cfg.Embedded.Cluster.Routes = append(cfg.Embedded.Cluster.Routes, "nats://"+f.server().NATS().ClusterAddr().String())
+			cfg.Embedded.Cluster.Routes = append(cfg.Embedded.Cluster.Routes, "nats://"+serverOf(f).NATS().ClusterAddr().String())
 		}
 		nodes = append(nodes, openFabric(t, cfg, newRecorder()))
 	}
 	for _, f := range nodes {
 		eventuallyReady(t, f)
-		natstest.Eventually(t, f.cfg.NodeID+" hears the others", func() bool { there, _ := f.server().Servers().Count(time.Now()); return there == 3 })
+		natstest.Eventually(t, f.cfg.NodeID+" hears the others", func() bool { there, _ := serverOf(f).Servers().Count(time.Now()); return there == 3 })
 	}
 	closeFabric(t, nodes[0])
-	natstest.Eventually(t, "one is missed", func() bool { there, _ := nodes[2].server().Servers().Count(time.Now()); return there == 2 })
+	natstest.Eventually(t, "one is missed", func() bool { there, _ := serverOf(nodes[2]).Servers().Count(time.Now()); return there == 2 })
 	if err := nodes[2].Ready(); err != nil {
 		t.Errorf("two of three: got %v", err)
 	}

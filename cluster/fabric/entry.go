@@ -82,7 +82,7 @@ func (f *Fabric) restoreSubject(m *nats.Msg) (hasEntered bool) {
 
 // hasListeners reports whether anything but the forwarding node subscribes to a hw.pub subject.
 func (f *Fabric) hasListeners(subject string) bool {
-	return f.server().HasSubscribers(subject, strayQueue)
+	return serverOf(f).HasSubscribers(subject, strayQueue)
 }
 
 // passOn publishes a message on hw.pub as if it had not been mapped to the entry.
@@ -131,19 +131,19 @@ func (f *Fabric) isCopy(m *nats.Msg) bool {
 // dismissBackends disconnects the backends and completes their publications. It must be called before the
 // fabric's loops stop, because the server would otherwise accept publications that nothing reads.
 func (f *Fabric) dismissBackends(ctx context.Context) {
-	if f.server() == nil || !f.cfg.isClustered() && !f.exportOnClose.Load() {
+	if serverOf(f) == nil || !f.cfg.isClustered() && !f.exportOnClose.Load() {
 		return // no subscriber outlasts a standalone server, except in an upgrade
 	}
 	f.entry.isClosed.Store(true)
-	f.server().RefuseConnections()
+	serverOf(f).RefuseConnections()
 	f.peers.observe() // delays the logins that have already begun
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-2*leaveWait)) // for the rest of the shutdown
 		defer cancel()
 	}
-	f.flushPublisher(ctx)              // the backends must first receive what this node has queued for them
-	_, _ = f.server().ReleaseClients() // otherwise they are disconnected when the server stops
+	f.flushPublisher(ctx)               // the backends must first receive what this node has queued for them
+	_, _ = serverOf(f).ReleaseClients() // otherwise they are disconnected when the server stops
 	f.drainEntry(ctx)
 }
 

@@ -85,7 +85,7 @@ func TestEntryNodes(t *testing.T) {
 	c.hasNoForwarder.Store(true)
 	natstest.Eventually(t, "no node forwards", func() bool {
 		c.nodes[2].strays.replaced.Store(true)
-		return !c.nodes[0].server().HasSubscribers("hw.pub.acme.h.room", "")
+		return !serverOf(c.nodes[0].Fabric).HasSubscribers("hw.pub.acme.h.room", "")
 	})
 	t.Run("order", c.testOrder)
 	t.Run("headers", c.testHeaders)

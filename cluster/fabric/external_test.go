@@ -187,13 +187,13 @@ func TestClusterOfEmbeddedServers(t *testing.T) {
 	got := newRecorder()
 	a := openFabric(t, cfg, newRecorder())
 	cfg.NodeID = "n2"
-	cfg.Embedded.Cluster.Routes = []string{"nats://" + a.server().NATS().ClusterAddr().String()}
+	cfg.Embedded.Cluster.Routes = []string{"nats://" + serverOf(a).NATS().ClusterAddr().String()}
 	b := openFabric(t, cfg, got)
 	eventuallyReady(t, a)
 	eventuallyReady(t, b)
 	subscribe(t, b, "acme", "room")
 	natstest.Eventually(t, "the route carries the interest", func() bool {
-		return a.server().NATS().GlobalAccount().Interest("hw.fire.acme.room") == 1
+		return serverOf(a).NATS().GlobalAccount().Interest("hw.fire.acme.room") == 1
 	})
 	if err := publish(a, "acme", "room", []byte("hi")); err != nil {
 		t.Fatal(err)

@@ -365,7 +365,7 @@ func (f *Fabric) allLinks() []*bus.Link {
 // contains the port that is actually in use. Otherwise it is Config.URL, which may contain
 // a password.
 func (f *Fabric) URL() string {
-	if server := f.server(); server != nil {
+	if server := serverOf(f); server != nil {
 		return server.URL()
 	}
 	if front := f.role.front.Load(); front != nil {
@@ -381,7 +381,7 @@ func (f *Fabric) ServerGoroutines() int {
 	if front := f.role.front.Load(); front != nil {
 		passed += front.Conns()
 	}
-	return f.server().Goroutines() + 2*passed
+	return serverOf(f).Goroutines() + 2*passed
 }
 
 // Subscribe subscribes to the live messages of a channel. The ready callback is called
@@ -628,7 +628,7 @@ func (f *Fabric) wakeExpiry() {
 func (f *Fabric) replicaPolicy(l *bus.Link) streams.ReplicaPolicy {
 	few := f.cfg.URL == "" && len(f.cfg.Embedded.Cluster.Routes) < 2
 	return streams.ReplicaPolicy{Servers: f.CountServers, Number: func() int {
-		if few && f.role.isDirect.Load() || f.server().IsSole() {
+		if few && f.role.isDirect.Load() || serverOf(f).IsSole() {
 			return 1
 		}
 		return streams.AutoReplicas(l.Connection)

@@ -91,7 +91,7 @@ func TestInterestIsCountedAndLingers(t *testing.T) {
 	f.Unsubscribe("acme", "room")
 	natstest.Eventually(t, "the interest is gone after its linger", func() bool { return f.Stats().Interests == 0 })
 	natstest.Eventually(t, "the server dropped the subscription", func() bool {
-		return f.server().NATS().GlobalAccount().Interest("hw.fire.acme.room") == 0
+		return serverOf(f).NATS().GlobalAccount().Interest("hw.fire.acme.room") == 0
 	})
 	f.Unsubscribe("acme", "room") // ignored, because there are no subscribers
 	subscribe(t, f, "acme", "room")

@@ -20,7 +20,7 @@ var holdCall = nodecall.JSON[bool, struct{}]("/writes/hold")
 // HandOverLeaders is like StepDown, but this node and the others hold their writes to streams meanwhile. They would
 // otherwise fail, and retrying them would change their order. The limit applies to the change of leaders itself.
 func (f *Fabric) HandOverLeaders(ctx context.Context, others []string, limit time.Duration) error {
-	subjects := f.server().LedSubjects()
+	subjects := serverOf(f).LedSubjects()
 	if len(subjects) > 0 {
 		f.holdEverywhere(others, true)
 		defer f.holdEverywhere(others, false)

@@ -157,7 +157,7 @@ func mappingDestination(subject string) string {
 func (f *Fabric) mapStrays() error {
 	f.strays.mapping.Lock()
 	defer f.strays.mapping.Unlock()
-	server := f.server()
+	server := serverOf(f)
 	if server == nil || server.IsHeld() { // mapStrays is called again when a server starts
 		return nil
 	}

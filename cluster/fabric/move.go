@@ -9,7 +9,7 @@ import (
 // Placement queries the leader of a stream for the location of the stream's replicas. It
 // works only with embedded servers.
 func (f *Fabric) Placement(ctx context.Context, stream string) (embedded.Placement, error) {
-	return f.server().Placement(ctx, f.control.Connection, stream)
+	return serverOf(f).Placement(ctx, f.control.Connection, stream)
 }
 
 // MoveReplica starts moving one replica of a stream between the embedded servers of two
@@ -31,4 +31,4 @@ func (f *Fabric) CancelMove(ctx context.Context, stream string) error {
 func (f *Fabric) RefreshStreams() { f.history.Wake() }
 
 // ReplicasCurrent returns an error if a stream replica on this node is behind its leader or is broken.
-func (f *Fabric) ReplicasCurrent() error { return f.server().ReplicasCurrent() }
+func (f *Fabric) ReplicasCurrent() error { return serverOf(f).ReplicasCurrent() }

@@ -25,7 +25,7 @@ func (f *Fabric) Group(nodes []string) *embedded.Group {
 	if f.asksCore() {
 		return f.cores.group.Load().WithNames(nodes)
 	}
-	return f.server().Group(nodes)
+	return serverOf(f).Group(nodes)
 }
 
 // CountServers returns the number of embedded servers in the JetStream cluster. It returns 0
@@ -34,12 +34,12 @@ func (f *Fabric) CountServers() int { return f.Group(nil).Count() }
 
 // Follow names a member of the JetStream cluster that the embedded server is about to join. It
 // must be called before Admit. See embedded.Server.Follow.
-func (f *Fabric) Follow(member string) error { return f.server().Follow(member) }
+func (f *Fabric) Follow(member string) error { return serverOf(f).Follow(member) }
 
 // Readmit adds the servers of nodes that were removed and have joined again. See
 // embedded.Readmitter.
 func (f *Fabric) Readmit(r *embedded.Readmitter, nodes []string, now time.Time) {
-	r.Check(f.server(), nodes, now)
+	serverOf(f).Readmit(r, nodes, now)
 }
 
 // RemoveServer removes a former node's server from the JetStream cluster and from every

@@ -44,7 +44,7 @@ func TestStepDown(t *testing.T) {
 		}) {
 			t.Fatalf("%s did not step down", id)
 		}
-		leader := n.server().Group(nil).Leader
+		leader := serverOf(n).Group(nil).Leader
 		// The followers can know the new leader before that leader is ready to respond to requests.
 		var p embedded.Placement
 		var err error

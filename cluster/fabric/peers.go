@@ -141,7 +141,7 @@ func (w *peerWatch) observe() {
 	defer w.observeMu.Unlock()
 	s := peers.Surroundings{
 		Members:   map[string]bool{},
-		Routes:    f.server().Routes(),
+		Routes:    serverOf(f).Routes(),
 		Connected: f.control.IsConnected(),
 		Breaks:    f.control.Breaks.Load(),
 		Core:      f.coreInUse(),
@@ -178,7 +178,7 @@ func (w *peerWatch) update(change func(*peers.Table)) {
 		w.f.checkChannels() // their live messages took the same path
 	}
 	// While the node is catching up, the subject mappings may be outdated.
-	w.f.server().SetAccepting(s.Err == nil && !w.f.isCatchingUp() && !w.f.role.isChanging.Load() && w.f.isEntryReady() && !w.f.replay.holdsBackends.Load())
+	serverOf(w.f).SetAccepting(s.Err == nil && !w.f.isCatchingUp() && !w.f.role.isChanging.Load() && w.f.isEntryReady() && !w.f.replay.holdsBackends.Load())
 	if w.table.HasNews() {
 		w.wake()
 	}
@@ -241,7 +241,7 @@ func (w *peerWatch) encode(h peers.Heartbeat) *nats.Msg {
 	h.Announcement = *w.f.conflicts.announcement.Load()
 	text, _ := json.Marshal(h) // the type contains nothing that can fail
 	m := &nats.Msg{Subject: w.subject(subjectPeer, h.Node), Header: nats.Header{headerHeartbeat: {string(text)}}}
-	if servers := w.f.server().Servers(); servers != nil && !h.IsClient {
+	if servers := serverOf(w.f).Servers(); servers != nil && !h.IsClient {
 		m.Subject, m.Data = w.subject(subjectServer, h.Node), []byte(servers.Cluster())
 	}
 	return m
@@ -252,11 +252,11 @@ func (w *peerWatch) encode(h peers.Heartbeat) *nats.Msg {
 func (w *peerWatch) releaseBackends() {
 	s := w.state.Load()
 	isLasting := len(s.Broken) > 0 || time.Since(s.Since) >= w.f.cfg.CanaryTimeout/3
-	if s.Err == nil || !s.Started || !isLasting || w.f.server().Servers() == nil || s.Since.Equal(w.releasedAt) {
+	if s.Err == nil || !s.Started || !isLasting || serverOf(w.f).Servers() == nil || s.Since.Equal(w.releasedAt) {
 		return
 	}
 	w.releasedAt = s.Since
-	if released, err := w.f.server().ReleaseClients(); released > 0 || err != nil {
+	if released, err := serverOf(w.f).ReleaseClients(); released > 0 || err != nil {
 		w.f.log.Warn("closing backend NATS connections because this node cannot deliver their publications", "connections", released, "err", errors.Join(s.Err, err))
 	}
 }
@@ -284,7 +284,7 @@ func (w *peerWatch) announce(ctx context.Context) {
 // leave sends the last heartbeat and waits until the peers have received it. It must be called
 // after the last publication has been written to the control link.
 func (w *peerWatch) leave(ctx context.Context) {
-	w.f.server().SetAccepting(false)
+	serverOf(w.f).SetAccepting(false)
 	w.mu.Lock()
 	h := w.table.NextHeartbeat(time.Now())
 	w.mu.Unlock()

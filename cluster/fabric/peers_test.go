@@ -190,7 +190,7 @@ func TestOnlyACrashIsARisk(t *testing.T) {
 		t.Error("a node that closed was reported as a risk")
 	}
 
-	natstest.StopServer(crashing.server().NATS())
+	natstest.StopServer(serverOf(crashing).NATS())
 	subscribe(t, a, "demo", "after the crash")
 	natstest.Eventually(t, "the crash is reported as a risk", a.AtRisk)
 	if a.TakeLosses() != nil {
@@ -215,8 +215,8 @@ func TestMinorityRefusesPublications(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer backend.Close()
-	natstest.StopServer(nodes[1].server().NATS())
-	natstest.StopServer(nodes[2].server().NATS())
+	natstest.StopServer(serverOf(nodes[1]).NATS())
+	natstest.StopServer(serverOf(nodes[2]).NATS())
 	natstest.Eventually(t, "publications are refused", func() bool { return publish(nodes[0], "demo", "c", nil) == error(status.ErrOutOfTouch) })
 	natstest.Eventually(t, "the backend is disconnected", backend.IsClosed)
 	if again, err := nats.Connect(nodes[0].URL(), nats.Timeout(200*time.Millisecond)); err == nil {

@@ -41,7 +41,7 @@ func TestPurgeOnThreeReplicas(t *testing.T) {
 	}
 	for i, f := range nodes {
 		natstest.Eventually(t, "the node's replica has applied the purge", func() bool {
-			info, err := f.server().NATS().Jsz(&server.JSzOptions{Accounts: true, Streams: true})
+			info, err := serverOf(f).NATS().Jsz(&server.JSzOptions{Accounts: true, Streams: true})
 			if err != nil {
 				t.Fatal(err)
 			}

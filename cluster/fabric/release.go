@@ -7,5 +7,5 @@ func (f *Fabric) ReleaseApplications() (int, error) {
 	if front := f.role.front.Load(); front != nil {
 		return front.Release(), nil
 	}
-	return f.server().ReleaseClients()
+	return serverOf(f).ReleaseClients()
 }

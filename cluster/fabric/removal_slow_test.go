@@ -187,7 +187,7 @@ func TestLivingServerGivesItsStreamsAway(t *testing.T) {
 		c := nodes[0].Streams()[0].Replicas
 		return len(c.Replicas) == 3 && c.Missing() == 0 && !slices.ContainsFunc(c.Replicas, func(r streams.Replica) bool { return r.Server == "n2" })
 	})
-	off := func() bool { return !nodes[1].server().NATS().JetStreamEnabled() }
+	off := func() bool { return !serverOf(nodes[1]).NATS().JetStreamEnabled() }
 	natstest.Eventually(t, "its JetStream is off", off)
 	testkit.Stays(t, 3*time.Second, "its JetStream is off", off) // diskLoop must not restart JetStream
 }
@@ -206,7 +206,7 @@ func TestHeldServerDoesNotCount(t *testing.T) {
 	if _, err := nats.Connect(held.URL(), nats.Timeout(50*time.Millisecond)); err == nil {
 		t.Error("a held server takes clients")
 	}
-	if n := len(a.Group(nil).Servers); n != 2 || b.server().NATS().NumRoutes() == 0 {
+	if n := len(a.Group(nil).Servers); n != 2 || serverOf(b).NATS().NumRoutes() == 0 {
 		t.Errorf("got %d servers, want 2", n)
 	}
 	url := held.URL()

@@ -108,7 +108,7 @@ func (f *Fabric) StartBacklog(ctx context.Context, list func() []Direct) (err er
 
 // isAlone reports whether nothing can be published while this node is not running.
 func (f *Fabric) isAlone() bool {
-	return f.server() != nil && len(f.server().Routes()) == 0 && (f.cfg.Members == nil || len(f.cfg.Members()) == 0)
+	return serverOf(f) != nil && len(serverOf(f).Routes()) == 0 && (f.cfg.Members == nil || len(f.cfg.Members()) == 0)
 }
 
 // backlogSubjects returns the hashes of the subjects that a stand-in must record.

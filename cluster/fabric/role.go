@@ -37,7 +37,7 @@ const (
 // A role holds what differs between a core node, which runs an embedded server, and a client, which uses
 // the server of a core node. It is unused if NATS is external.
 type role struct {
-	server  atomic.Pointer[embedded.Server]  // nil on a client
+	server  atomic.Value                     // holds a *embedded.Server, which is nil on a client; see serverOf
 	tracker atomic.Pointer[embedded.Servers] // nil unless the servers are embedded and clustered
 	front   atomic.Pointer[natsgate.Clients] // the NATS port of a client; nil on a core node
 	// isClient is what the heartbeats announce. While the role changes, a client can still have a server.
@@ -57,8 +57,14 @@ type role struct {
 	waiting []*nats.Conn // connections that were opened before a server was available; guarded by mu
 }
 
-// server returns the embedded server, or nil if NATS is external or this node is a client.
-func (f *Fabric) server() *embedded.Server { return f.role.server.Load() }
+// serverOf returns the embedded server, or nil if NATS is external or this node is a client.
+//
+// No field or method of Fabric may mention embedded.Server. Otherwise, every package that uses a
+// Fabric compiles the generic code of nats-server again (go.dev/issue/56718).
+func serverOf(f *Fabric) *embedded.Server {
+	server, _ := f.role.server.Load().(*embedded.Server)
+	return server
+}
 
 func (f *Fabric) isExternal() bool { return f.cfg.URL != "" }
 
@@ -114,7 +120,7 @@ func (f *Fabric) openFront(ctx context.Context) error {
 // watchServer starts the loops of the embedded server, if there is one. The caller must hold changeMu,
 // unless the fabric is still opening.
 func (f *Fabric) watchServer() {
-	server := f.server()
+	server := serverOf(f)
 	ctx, cancel := context.WithCancel(f.ctx)
 	var loops sync.WaitGroup
 	server.Watch(ctx, &loops, f.history)
@@ -146,7 +152,7 @@ func (f *Fabric) stopRole() {
 
 // closeRole closes the server or the NATS port.
 func (f *Fabric) closeRole() {
-	f.server().Close()
+	serverOf(f).Close()
 	f.cores.host.Load().Close()
 	if front := f.role.front.Load(); front != nil {
 		front.Close()
@@ -158,7 +164,7 @@ func (f *Fabric) exportRole(ctx context.Context) *pausev1.Server {
 	if front := f.role.front.Load(); front != nil {
 		return &pausev1.Server{Port: uint32(front.Addr().Port)}
 	}
-	return f.server().Export(ctx)
+	return serverOf(f).Export(ctx)
 }
 
 // lockRole begins a change of the role. The returned context ends when the fabric closes.
@@ -185,7 +191,7 @@ func (f *Fabric) BecomeCore(ctx context.Context, member string, routes []string)
 	}
 	defer unlock()
 	f.role.isChanging.Store(true)
-	if f.server() == nil {
+	if serverOf(f) == nil {
 		if err := f.startServer(ctx, member, routes); err != nil {
 			return err
 		}
@@ -197,7 +203,7 @@ func (f *Fabric) BecomeCore(ctx context.Context, member string, routes []string)
 	f.peers.wake()
 	// All other nodes must wait for this server to know their subscriptions before anything is published through it.
 	announced := time.Now().Add(f.cfg.CanaryTimeout)
-	if ticks.Await(ctx, rolePoll, func() bool { err = f.server().Ready(time.Now()); return err == nil && time.Now().After(announced) }) != nil {
+	if ticks.Await(ctx, rolePoll, func() bool { err = serverOf(f).Ready(time.Now()); return err == nil && time.Now().After(announced) }) != nil {
 		return errors.Join(err, context.Cause(ctx))
 	}
 	if !f.role.isDirect.Load() {
@@ -248,13 +254,13 @@ func (f *Fabric) BecomeClient(ctx context.Context) error {
 		return err
 	}
 	defer unlock()
-	if server := f.server(); server != nil {
-		if err := f.vacateServer(ctx, server); err != nil {
+	if server := serverOf(f); server != nil {
+		if err := f.vacateServer(ctx); err != nil {
 			return err
 		}
 		f.role.listen = server.Listen()
 		f.role.isDirect.Store(false)
-		f.role.server.Store(nil)
+		f.role.server.Store((*embedded.Server)(nil))
 		f.role.stopServer()
 		server.Close()
 		f.disk.local.Store(nil)
@@ -275,7 +281,8 @@ func (f *Fabric) BecomeClient(ctx context.Context) error {
 }
 
 // vacateServer takes all users away from the embedded server, and tells the other nodes that it will stop.
-func (f *Fabric) vacateServer(ctx context.Context, server *embedded.Server) error {
+func (f *Fabric) vacateServer(ctx context.Context) error {
+	server := serverOf(f)
 	if server.IsHeld() {
 		f.role.isChanging.Store(true)
 		f.role.isClient.Store(true)
@@ -310,7 +317,7 @@ func (f *Fabric) vacateServer(ctx context.Context, server *embedded.Server) erro
 
 // Held reports whether the start of the embedded server is being delayed until Admit is
 // called.
-func (f *Fabric) Held() bool { return f.server().IsHeld() }
+func (f *Fabric) Held() bool { return serverOf(f).IsHeld() }
 
 // Admit starts the embedded server if its start was delayed by Config.Embedded.Held.
 // Otherwise it does nothing. The given routes are added to the routes in
@@ -319,7 +326,7 @@ func (f *Fabric) Admit(ctx context.Context, routes ...string) error {
 	if !f.Held() {
 		return nil
 	}
-	if err := f.server().Admit(ctx, routes); err != nil {
+	if err := serverOf(f).Admit(ctx, routes); err != nil {
 		return err
 	}
 	f.retryLinks()
@@ -331,7 +338,7 @@ type linkSource struct{ *Fabric }
 
 // InProcessConn implements bus.Embedded.
 func (s linkSource) InProcessConn() (net.Conn, error) {
-	if server := s.server(); server != nil && s.role.isDirect.Load() {
+	if server := serverOf(s.Fabric); server != nil && s.role.isDirect.Load() {
 		return server.InProcessConn()
 	}
 	return s.cores.uplink.Connect(s.ctx)
@@ -363,7 +370,7 @@ func (f *Fabric) retryLinks() {
 // subscription to reach this server only while this node is accepting, so nothing may be published
 // through it at other times.
 func (f *Fabric) connectTunnel(purpose uplink.Purpose) (net.Conn, error) {
-	server := f.server()
+	server := serverOf(f)
 	if server == nil || f.role.isChanging.Load() || f.peers.err() != nil || f.ctx.Err() != nil {
 		return nil, uplink.ErrRefused
 	}

@@ -44,22 +44,22 @@ type none = struct{}
 
 var (
 	groupCall = serverCall[none, *embedded.Group]{"/nats/group", func(_ context.Context, f *Fabric, _ none) (*embedded.Group, error) {
-		return f.server().Group(f.otherCores()), nil
+		return serverOf(f).Group(f.otherCores()), nil
 	}}
 	removeCall = serverCall[serverRemoval, none]{"/nats/remove", func(ctx context.Context, f *Fabric, r serverRemoval) (none, error) {
-		return none{}, f.server().RemoveServer(ctx, f.control.Connection, r.Node, r.How)
+		return none{}, serverOf(f).RemoveServer(ctx, f.control.Connection, r.Node, r.How)
 	}}
 	moveCall = serverCall[replicaMove, none]{"/nats/move", func(ctx context.Context, f *Fabric, m replicaMove) (none, error) {
-		return none{}, f.server().MoveReplica(ctx, m.Stream, m.From, m.To)
+		return none{}, serverOf(f).MoveReplica(ctx, m.Stream, m.From, m.To)
 	}}
 	cancelMoveCall = serverCall[string, none]{"/nats/cancel-move", func(ctx context.Context, f *Fabric, stream string) (none, error) {
-		return none{}, f.server().CancelMove(ctx, stream)
+		return none{}, serverOf(f).CancelMove(ctx, stream)
 	}}
 	storedCall = serverCall[string, map[string]uint64]{"/nats/stored", func(ctx context.Context, f *Fabric, node string) (map[string]uint64, error) {
-		return f.server().StoredThrough(ctx, node)
+		return serverOf(f).StoredThrough(ctx, node)
 	}}
 	reservationsCall = serverCall[none, embedded.Reservations]{"/nats/reservations", func(_ context.Context, f *Fabric, _ none) (embedded.Reservations, error) {
-		return f.server().Reservations(), nil
+		return serverOf(f).Reservations(), nil
 	}}
 )
 

@@ -70,7 +70,7 @@ func TestIsolatedLeaderIsNotTrusted(t *testing.T) {
 	})
 	for _, f := range nodes {
 		if f != leader {
-			natstest.StopServer(f.server().NATS())
+			natstest.StopServer(serverOf(f).NATS())
 		}
 	}
 	natstest.Eventually(t, "the followers could have held an election", func() bool {

@@ -382,7 +382,7 @@ func TestUnforwardedPublicationIsReported(t *testing.T) {
 	f := openFabric(t, cfg, newHearer())
 	eventuallyStored(t, f)
 	isWatched := func(n string) bool {
-		return f.server().NATS().GlobalAccount().SubscriptionInterest("hw.fire.acme.cache-" + n)
+		return serverOf(f).NATS().GlobalAccount().SubscriptionInterest("hw.fire.acme.cache-" + n)
 	}
 	for _, batch := range [][]string{numbers(1, maxSamples), {"last"}} {
 		for _, n := range batch {

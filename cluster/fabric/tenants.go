@@ -60,7 +60,7 @@ func (f *Fabric) handleTenants(old, next *tenants.Set) {
 	for before, after := range tenants.Changes(old, next) {
 		moved = moved || before == nil || after == nil
 		if freesSpace(before, after) {
-			f.server().Reclaim()
+			serverOf(f).Reclaim()
 		}
 	}
 	for t := range old.Tombstones() {

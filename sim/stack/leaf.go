@@ -21,13 +21,14 @@ type leafSockets struct{ process *network.Process }
 var _ leaf.Sockets = leafSockets{}
 
 // Attach implements leaf.Sockets.
-func (l leafSockets) Attach(s *server.Server, o *server.Options) {
+func (l leafSockets) Attach(leafServer any) {
+	s := leafServer.(*server.Server)
 	fields := reflect.ValueOf(s).Elem()
 	setPrivate(fields.FieldByName("leafNodeOpts").FieldByName("dialer"), l.dial)
 	// nats-server normally builds this INFO message when it opens its leaf port, but no real port
 	// is opened here.
 	setPrivate(fields.FieldByName("leafNodeInfo"), server.Info{ID: s.ID(), Name: s.Name(), Version: server.VERSION, AuthRequired: true,
-		MaxPayload: o.MaxPayload, Headers: true, Proto: server.MsgTraceProto, InfoOnConnect: true})
+		MaxPayload: leaf.MaxPayloadBytes, Headers: true, Proto: server.MsgTraceProto, InfoOnConnect: true})
 }
 
 func setPrivate(field reflect.Value, value any) {
@@ -41,7 +42,7 @@ func (l leafSockets) dial(via, address string, timeout time.Duration) (net.Conn,
 }
 
 // Connect implements leaf.Sockets.
-func (l leafSockets) Connect(s *server.Server, timeout time.Duration) (net.Conn, error) {
+func (l leafSockets) Connect(s any, timeout time.Duration) (net.Conn, error) {
 	listener, err := l.process.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
@@ -56,7 +57,7 @@ func (l leafSockets) Connect(s *server.Server, timeout time.Duration) (net.Conn,
 		_ = near.Close()
 		return nil, err
 	}
-	createLeafNode(s, far, nil, nil, nil)
+	createLeafNode(s.(*server.Server), far, nil, nil, nil)
 	return near, nil
 }
 

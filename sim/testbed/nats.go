@@ -110,7 +110,7 @@ func ServeNATS(spec string, stdin io.Reader) error {
 	if err := json.Unmarshal([]byte(spec), &s); err != nil {
 		return fmt.Errorf("testbed: nats-server: %w", err)
 	}
-	options, err := s.options()
+	options, err := natsOptions(s)
 	if err != nil {
 		return fmt.Errorf("testbed: nats-server: %w", err)
 	}
@@ -128,7 +128,9 @@ func ServeNATS(spec string, stdin io.Reader) error {
 	return nil
 }
 
-func (s natsSpec) options() (*server.Options, error) {
+// natsOptions is not a method, because every package that uses a Cluster would then compile the
+// generic code of nats-server again (go.dev/issue/56718).
+func natsOptions(s natsSpec) (*server.Options, error) {
 	o := &server.Options{ServerName: s.Name, NoSigs: true, NoLog: true, JetStream: true, StoreDir: s.Store}
 	var err error
 	if o.Host, o.Port, err = hostPort(s.Listen); err != nil || len(s.Routes) == 0 {

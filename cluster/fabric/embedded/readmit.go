@@ -25,9 +25,12 @@ type formerPeer struct {
 // removalMemory is how long nats-server remembers a removed server (peerRemoveTimeout).
 const removalMemory = 5 * time.Minute
 
-// Check must be called regularly with the IDs of the hawser cluster's members. It acts only on
-// the server that leads JetStream.
-func (r *Readmitter) Check(e *Server, nodes []string, now time.Time) {
+// Readmit must be called regularly with the same Readmitter and the IDs of the hawser cluster's
+// members. It acts only on the server that leads JetStream.
+//
+// It is not a method of Readmitter, because the holders of one would then compile the generic code
+// of nats-server again (go.dev/issue/56718).
+func (e *Server) Readmit(r *Readmitter, nodes []string, now time.Time) {
 	if e == nil || !e.clustered || !e.running.Load() {
 		return
 	}

@@ -55,11 +55,14 @@ type Config struct {
 }
 
 // Sockets replaces the operating system's sockets for leaf connections.
+//
+// The argument s is a *server.Server. Its type is not stated, because every package that passes a
+// Sockets on would compile the generic code of nats-server again (go.dev/issue/56718).
 type Sockets interface {
 	// Attach makes a server dial through the replacement. It is called before the server starts.
-	Attach(s *server.Server, o *server.Options)
+	Attach(s any)
 	// Connect replaces a connection to the server's loopback port.
-	Connect(s *server.Server, timeout time.Duration) (net.Conn, error)
+	Connect(s any, timeout time.Duration) (net.Conn, error)
 }
 
 // Server is one end of a link.
@@ -75,12 +78,11 @@ type Server struct {
 // Start starts a server without any leaf connections.
 func Start(cfg Config) (_ *Server, err error) {
 	s := &Server{cfg: cfg, password: rand.Text()}
-	options := s.options(nil)
-	if s.server, err = server.NewServer(options); err != nil {
+	if s.server, err = server.NewServer(s.options(nil)); err != nil {
 		return nil, fmt.Errorf("leaf: %w", err)
 	}
 	if cfg.Sockets != nil {
-		cfg.Sockets.Attach(s.server, options)
+		cfg.Sockets.Attach(s.server)
 	}
 	defer func() {
 		if err != nil {

@@ -43,9 +43,19 @@ type Call struct {
 	Key  *Key
 	Body []byte // at most MaxRequestBytes long
 
-	server *Server
-	ctx    context.Context
-	status *int // the code with which the call is counted
+	server        callServer
+	admitMessages func(tenant string, n int) error // may be nil
+	ctx           context.Context
+	status        *int // the code with which the call is counted
+}
+
+// callServer is the part of Server that a Call uses. With a *Server in its place, every package that
+// mentions a Gateway would compile the Server's generic code again (go.dev/issue/56718).
+type callServer interface {
+	startRequest(ctx context.Context, q proto.Message) future
+	recordItem(ctx context.Context, err error) *clientv1.Error
+	recordFailure(c *caller, err error)
+	findRule(tenant, channel string) (*channelrule.Rule, error)
 }
 
 // Context returns the context of the call, which carries its timeout and trace.
@@ -64,10 +74,10 @@ func (c *Call) Do(q proto.Message) (proto.Message, error) { return c.Start(q)() 
 // AdmitMessages applies the tenant's rate limit to all n messages of the call at once. It is for a
 // protocol that cannot report which messages were refused.
 func (c *Call) AdmitMessages(n int) error {
-	if c.server.admitMessages == nil || n == 0 {
+	if c.admitMessages == nil || n == 0 {
 		return nil
 	}
-	err := c.server.admitMessages(c.Key.Tenant, n)
+	err := c.admitMessages(c.Key.Tenant, n)
 	c.caller().admitted = err == nil
 	return err
 }
@@ -101,7 +111,11 @@ func (c *Call) RecordFailure(err error) {
 
 // Rule returns the rule of a channel in the tenant of the call's key.
 func (c *Call) Rule(channel string) (*channelrule.Rule, error) {
-	return c.server.access.Load().rule(c.Key.Tenant, channel)
+	return c.server.findRule(c.Key.Tenant, channel)
+}
+
+func (s *Server) findRule(tenant, channel string) (*channelrule.Rule, error) {
+	return s.access.Load().rule(tenant, channel)
 }
 
 // NewError returns an error that the caller of a Gateway receives with the given code and message.
@@ -240,7 +254,7 @@ func (s *Server) runGatewayCall(ctx context.Context, w http.ResponseWriter, r *h
 		defer s.outsideCalls.running.Done()
 		defer context.AfterFunc(s.callCtx, cancel)()
 	}
-	return g.Serve(w, r, &Call{Key: k, Body: body, server: s, ctx: ctx, status: status})
+	return g.Serve(w, r, &Call{Key: k, Body: body, server: s, admitMessages: s.admitMessages, ctx: ctx, status: status})
 }
 
 func readGatewayBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {

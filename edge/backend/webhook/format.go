@@ -38,7 +38,10 @@ func (c memberChange) describe(at time.Time) Change {
 
 // applyFormat makes a candidate use the receiver's Format, if there is one. It returns false if
 // the Format does not accept the event.
-func (r Receiver) applyFormat(c *candidate, change Change) bool {
+//
+// It is not a method of Receiver, because every package that uses the configuration would then
+// compile the generic code of the queue again (go.dev/issue/56718).
+func (c *candidate) applyFormat(r Receiver, change Change) bool {
 	if c.change = change; r.Format == nil {
 		return true
 	}

@@ -68,7 +68,7 @@ func (r *eventReader) read(batch uint64, b *clusterv1.JournalBatch) iter.Seq[can
 			at := position{batch, c.index}
 			next := candidate{origin: originOfChannel(c), at: at, build: func() *event { return newChannelEvent(c, nil, b, at) },
 				kind: c.kind, channel: c.channel, timeMs: b.GetTimeMs()}
-			if r.receiver.isEventAccepted(c.kind, c.tenant) && r.receiver.applyFormat(&next, c.describe(written)) && !yield(next) {
+			if r.receiver.isEventAccepted(c.kind, c.tenant) && next.applyFormat(r.receiver, c.describe(written)) && !yield(next) {
 				return
 			}
 		}
@@ -76,7 +76,7 @@ func (r *eventReader) read(batch uint64, b *clusterv1.JournalBatch) iter.Seq[can
 			at := position{batch, c.index}
 			next := candidate{origin: originOfMember(c.entry), at: at, build: func() *event { return newMemberEvent(c, b, at) },
 				kind: c.kind, channel: c.entry.GetChannel(), timeMs: b.GetTimeMs()}
-			if r.receiver.isEventAccepted(c.kind, c.entry.GetTenant()) && r.receiver.applyFormat(&next, c.describe(written)) && !yield(next) {
+			if r.receiver.isEventAccepted(c.kind, c.entry.GetTenant()) && next.applyFormat(r.receiver, c.describe(written)) && !yield(next) {
 				return
 			}
 		}

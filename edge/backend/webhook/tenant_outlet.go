@@ -72,7 +72,7 @@ func (t *tenantTerm) hasRoom(o *outlet, factor int) bool {
 
 // push adds an event to an outlet. The caller must hold mu.
 func (t *tenantTerm) push(o *outlet, r *tenantReceiver, c candidate) {
-	r.applyFormat(&c, c.change)
+	c.applyFormat(r.Receiver, c.change)
 	o.used = time.Now()
 	o.queue.push(c.build(), o.used)
 	t.queued++

@@ -46,7 +46,10 @@ func (p *Pool) Use(proxies []*Proxy) {
 		if p.clients[key] == nil {
 			p.open(key)
 		}
-		proxy.client, used[key] = p.clients[key], true
+		proxy.send, used[key] = nil, true
+		if client := p.clients[key]; client != nil {
+			proxy.send = client.Send
+		}
 	}
 	for key, client := range p.clients {
 		if !used[key] {

@@ -37,7 +37,9 @@ type Proxy struct {
 	Concurrent             bool
 	Statuses               map[int]Response // the refusals that HTTP statuses stand for
 
-	client *hooks.Client
+	// send is the Send method of the proxy's client, or nil. With a *hooks.Client in its place, every package
+	// that uses the configuration would compile the client's generic code again (go.dev/issue/56718).
+	send func(hooks.Post, func(error))
 }
 
 // Caller holds what a connection keeps for its requests. It contains credentials, and is passed
@@ -76,12 +78,12 @@ func (p *Proxy) Send(r Request, done func(*Response, error)) {
 	case !ok:
 		done(nil, errNotJSON)
 		return
-	case p.client == nil:
+	case p.send == nil:
 		done(nil, errUnusable)
 		return
 	}
 	response := new(Response)
-	p.client.Send(hooks.Post{
+	p.send(hooks.Post{
 		Hook:    string(p.Kind),
 		Tenant:  r.Tenant,
 		User:    r.User,
