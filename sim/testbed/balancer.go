@@ -22,6 +22,7 @@ type Balancer struct {
 
 	mu    sync.Mutex
 	edges map[string]string // maps node ID to host:port
+	ids   map[string]string // maps host:port to node ID, also for nodes that are out of service
 	next  int
 }
 
@@ -31,22 +32,32 @@ func (b *Balancer) Route(id, edge string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.edges == nil {
-		b.edges = make(map[string]string)
+		b.edges, b.ids = make(map[string]string), make(map[string]string)
 	}
 	if edge == "" {
 		delete(b.edges, id)
 		return
 	}
-	b.edges[id] = edge
+	b.edges[id], b.ids[edge] = edge, id
 }
 
-// inService returns the nodes' addresses, starting with the next node in the rotation.
-func (b *Balancer) inService() []string {
+// NodeOf returns the ID of the node that has accepted a connection, or "" if it is unknown.
+func (b *Balancer) NodeOf(conn net.Conn) string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.ids[conn.RemoteAddr().String()]
+}
+
+// inService returns the nodes' addresses, starting with the preferred node or else with the next node in the rotation.
+func (b *Balancer) inService(preferred string) []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	all := slices.Sorted(maps.Values(b.edges))
 	if len(all) == 0 {
 		return nil
+	}
+	if i := slices.Index(all, b.edges[preferred]); i >= 0 {
+		return slices.Concat(all[i:], all[:i])
 	}
 	b.next = (b.next + 1) % len(all)
 	return slices.Concat(all[b.next:], all[:b.next])
@@ -54,6 +65,11 @@ func (b *Balancer) inService() []string {
 
 // Dial connects to the next reachable node. It can be used as client.Config.Dial.
 func (b *Balancer) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	return b.DialPreferring(ctx, network, address, "")
+}
+
+// DialPreferring is like Dial, but first tries the node with the given ID if that node is in service.
+func (b *Balancer) DialPreferring(ctx context.Context, network, address, id string) (net.Conn, error) {
 	var dialer net.Dialer
 	if address != BalancerAddress {
 		return dialer.DialContext(ctx, network, address)
@@ -62,7 +78,7 @@ func (b *Balancer) Dial(ctx context.Context, network, address string) (net.Conn,
 		return b.Through(ctx)
 	}
 	err := errors.New("no nodes are in service behind the load balancer")
-	for _, edge := range b.inService() {
+	for _, edge := range b.inService(id) {
 		var conn net.Conn
 		if conn, err = dialer.DialContext(ctx, network, edge); err == nil {
 			return conn, nil

@@ -18,7 +18,7 @@ func TestCombinations(t *testing.T) {
 	for _, c := range []struct {
 		seed  uint64
 		steps int
-	}{{7, 2}, {37, 1}, {29, 3}, {176, 2}} { // seed 176 kills a core node that has client nodes
+	}{{7, 2}, {37, 1}, {29, 3}, {176, 2}, {51, 1}} { // with non-core nodes, seed 176 kills a core node and seed 51 upgrades
 		t.Run(fmt.Sprint("seed ", c.seed), func(t *testing.T) {
 			cfg, log := soak.Combine(c.seed, c.steps), new(harness.Log)
 			cfg.Program, cfg.Log = harness.HawserBinary(t), log

@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 )
 
@@ -55,7 +56,8 @@ func (d *Deliveries) Add(other Deliveries) {
 
 // Account records what one client receives from one feed. Call its methods in the order of the client's events.
 type Account struct {
-	feed *Feed // immutable
+	feed *Feed                 // immutable
+	node atomic.Pointer[place] // the client's latest node; nil while it is unknown
 
 	// Guarded by ledger.mu.
 	client     Client
@@ -71,6 +73,13 @@ type Account struct {
 	repeats    []time.Time // when publications without history arrived twice, since the last checkpoint
 	judged     int         // how many of the feed's publications a checkpoint has settled
 	state      string      // the client's current map
+}
+
+// place is a node that has served a client.
+type place struct {
+	node     string
+	since    time.Time
+	previous *place // only for Fire, whose losses are reported later
 }
 
 // Open returns the account of a client that is about to subscribe.
@@ -107,6 +116,30 @@ func (a *Account) Subscribed() {
 		a.mayLack, a.advanced = a.feed.started, time.Now()
 	}
 	a.setStatus(true, a.degraded)
+}
+
+// ServedBy records the node that serves the client from now on. Violations name that node.
+func (a *Account) ServedBy(node string) {
+	previous := a.node.Load()
+	if previous != nil && previous.node == node {
+		return
+	}
+	if a.feed.Class != Fire {
+		previous = nil
+	}
+	a.node.Store(&place{node, time.Now(), previous})
+}
+
+// describeAt names the client, the node that served it at the given time, and the feed.
+func (a *Account) describeAt(t time.Time) string {
+	p := a.node.Load()
+	for p != nil && p.previous != nil && p.since.After(t) {
+		p = p.previous
+	}
+	if p == nil || p.node == "" {
+		return a.client.Name + " on " + a.feed.Name
+	}
+	return a.client.Name + " at " + p.node + " on " + a.feed.Name
 }
 
 // Interrupted records that the client knows that its connection or its subscription has ended.
@@ -201,6 +234,7 @@ func (a *Account) Received(data []byte) {
 		return
 	}
 	a.counts.Received++
+	a.feed.delivered = max(a.feed.delivered, n)
 	last := a.sequence.Last
 	switch arrival := a.sequence.Record(n); {
 	case a.client.Forbidden != "":
@@ -264,6 +298,9 @@ func (a *Account) ReceivedState(position string, entries map[string]string) {
 		a.report("P14", "has the keys %s at position %s, where another client had %s", a.state, position, other)
 	}
 	a.feed.states[position] = a.state
+	if a.feed.NeverRetried && len(entries) > StateKeys {
+		a.report("P14", "has the keys %s, so an update was applied twice or out of order", a.state)
+	}
 	for n := newest; n > 0 && n+StateKeys > newest; n-- {
 		if entries[strconv.FormatUint(n, 10)] != string(a.feed.Payload(n)) {
 			a.report("P14", "has the keys %s, which lack the confirmed update %d", a.state, n)
@@ -279,5 +316,5 @@ func (a *Account) HasState(keys []string) bool {
 	return a.state == fmt.Sprint(slices.Sorted(slices.Values(keys)))
 }
 
-// String names the client and the feed.
-func (a *Account) String() string { return a.client.Name + " on " + a.feed.Name }
+// String names the client, its latest node and the feed.
+func (a *Account) String() string { return a.describeAt(time.Now()) }

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"fmt"
 	"slices"
 	"time"
 )
@@ -51,12 +52,13 @@ func (c *Checkpoint) Close() {
 		lost := a.unexplainedLosses(confirmed)
 		if len(lost) > 0 {
 			a.counts.Lost += uint64(len(lost))
-			a.report("P15", "missed %d confirmed publications without a notice, first number %d through %q at %s",
-				len(lost), lost[0].n, lost[0].node, lost[0].from.Format(timeFormat))
+			c.ledger.report("P15", fmt.Sprintf("%s: missed %d confirmed publications without a notice, first number %d through %q at %s",
+				a.describeAt(lost[0].to), len(lost), lost[0].n, lost[0].node, lost[0].from.Format(timeFormat)))
 		}
 		if repeats := a.unexplainedRepeats(); len(repeats) > 0 {
 			a.counts.Repeated += uint64(len(repeats))
-			a.report("P15", "received %d publications twice without a move, first at %s", len(repeats), repeats[0].Format(timeFormat))
+			c.ledger.report("P15", fmt.Sprintf("%s: received %d publications twice without a move, first at %s",
+				a.describeAt(repeats[0]), len(repeats), repeats[0].Format(timeFormat)))
 		}
 		missing := 0
 		for a.repeats = nil; a.judged < len(a.feed.publications) && a.feed.publications[a.judged].n <= confirmed; a.judged++ {

@@ -32,10 +32,13 @@ type Feed struct {
 	Shared     bool   // the channel is the same in all regions
 	FromClient bool   // a client publishes, and not a backend
 	Ends       bool   // the server may end all subscriptions permanently
-	ledger     *Ledger
+	// NeverRetried means that the publisher sends each update once, so that no late copy can restore a deleted key.
+	NeverRetried bool
+	ledger       *Ledger
 
 	// Guarded by ledger.mu.
 	started, confirmed uint64
+	delivered          uint64            // the highest publication that any client has received
 	began              time.Time         // when the publisher started to publish the current number
 	publications       []publication     // the confirmed publications; only for Fire
 	states             map[string]string // the map at each position; only for State
@@ -72,6 +75,22 @@ func (f *Feed) Begin() uint64 {
 		f.started, f.began = f.started+1, time.Now()
 	}
 	return f.started
+}
+
+// BeginMany is like Begin for several consecutive numbers, and returns the first. One call of Confirm confirms
+// them all. The feed's class must not be Fire, and all earlier numbers must be confirmed.
+func (f *Feed) BeginMany(count uint64) (first uint64) {
+	f.ledger.mu.Lock()
+	defer f.ledger.mu.Unlock()
+	f.started += count
+	return f.started - count + 1
+}
+
+// Delivered returns the highest publication that any client has received.
+func (f *Feed) Delivered() uint64 {
+	f.ledger.mu.Lock()
+	defer f.ledger.mu.Unlock()
+	return f.delivered
 }
 
 // Confirm records that a node has confirmed the number that Begin returned last. The node is empty if it is unknown.

@@ -163,3 +163,25 @@ func TestExcusedDeliveries(t *testing.T) {
 		t.Errorf("%s: got %+v, want %+v", script, got, want)
 	}
 }
+
+// TestViolationsNameTheNode checks that a loss, which is reported later, names the node of the time of the loss.
+func TestViolationsNameTheNode(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		var l Ledger
+		f := l.AddFeed(Feed{Name: "acme/news", Class: Fire})
+		a := f.Open(Client{Name: "ann"})
+		a.ServedBy("n4")
+		a.Subscribed()
+		<-time.After(time.Second)
+		f.Begin()
+		f.Confirm("n1")
+		<-time.After(time.Second)
+		a.ServedBy("n5")
+		a.Received([]byte("garbage"))
+		l.Checkpoint(func(*Feed) bool { return true }).Close()
+		got, _ := l.Violations()
+		if len(got) != 2 || !strings.HasPrefix(got[0].Text, "ann at n5 on acme/news:") || !strings.HasPrefix(got[1].Text, "ann at n4 on acme/news:") {
+			t.Errorf("got %q, want a violation at n5 and a loss at n4", got)
+		}
+	})
+}

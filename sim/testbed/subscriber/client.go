@@ -1,6 +1,7 @@
 package subscriber
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"math/rand/v2"
@@ -65,6 +66,11 @@ type Config struct {
 	Front   *testbed.Balancer
 	TLS     *tls.Config   // nil for plain TCP
 	Token   func() string // called for each connection; nil for an anonymous client. Pusher clients have no token.
+	// Node, if set, is the ID of the node to which the client connects whenever that node is in service.
+	Node string
+	// PusherSecret, if set, returns the secret with which a Pusher client signs in as User and signs its subscription.
+	PusherSecret func() string
+	User         string
 	// LoginHeaders, if not nil, replaces the token in the connect command of a Centrifugo client.
 	LoginHeaders map[string]string
 	// Joins makes a Plain or Centrifugo client treat the join of the user N as the publication N.
@@ -93,6 +99,7 @@ type Client struct {
 	since       time.Time // when the online field last changed; zero before the first subscription
 	disconnects int
 	socket      net.Conn // the newest connection
+	entry       string   // see Entry
 	dropping    bool     // Drop has cut the connection, and the client has not noticed yet
 	away        bool
 	resumeToken string
@@ -144,7 +151,7 @@ func (c *Client) attempter() func(context.Context) error {
 	case Raw:
 		p = &rawProtocol{client: c}
 	case Pusher:
-		p = pusherProtocol{c}
+		p = &pusherProtocol{client: c}
 	case CentrifugoJSON:
 		p = &centrifugoProtocol{client: c, encoding: codec.CentrifugoJSON}
 	case CentrifugoProto:
@@ -162,6 +169,7 @@ func (c *Client) serveConnection(ctx context.Context, serve func(net.Conn)) {
 		return
 	}
 	defer raw.Close()
+	c.connected("")
 	defer context.AfterFunc(ctx, func() { raw.Close() })()
 	defer time.AfterFunc(connectTimeout, func() {
 		if !c.IsOnline() {
@@ -185,7 +193,7 @@ func (c *Client) dial(ctx context.Context, network, address string) (net.Conn, e
 		if err := ticks.Await(ctx, 50*time.Millisecond, func() bool { return !c.isAway() }); err != nil {
 			return nil, err
 		}
-		conn, err := c.Front.Dial(ctx, network, address)
+		conn, err := c.Front.DialPreferring(ctx, network, address, c.Node)
 		if err != nil || c.adopt(conn) {
 			return conn, err
 		}
@@ -199,6 +207,25 @@ func (c *Client) adopt(conn net.Conn) bool {
 	defer c.mu.Unlock()
 	c.socket = conn
 	return !c.away
+}
+
+// connected records the node that serves the newest connection. The argument is the node that holds the
+// session, or empty if the protocol does not name it.
+func (c *Client) connected(home string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.entry = c.Front.NodeOf(c.socket)
+	if home != "" && c.entry != "" && home != c.entry {
+		home += " (relayed by " + c.entry + ")"
+	}
+	c.Account.ServedBy(cmp.Or(home, c.entry))
+}
+
+// Entry returns the ID of the node that has accepted the client's latest connection, or "" if it is unknown.
+func (c *Client) Entry() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.entry
 }
 
 // subscribed records that the client receives publications, either for the first time or again.

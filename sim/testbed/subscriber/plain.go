@@ -29,6 +29,7 @@ func (p *plainProtocol) handle(message []byte, _ func([]byte)) bool {
 		switch body := m.Body.(type) {
 		case *clientv1.ServerMessage_Connected:
 			p.resumeToken = ""
+			p.client.connected(body.Connected.Node)
 			p.client.mu.Lock()
 			p.client.resumeToken = body.Connected.ResumeToken
 			p.client.mu.Unlock()

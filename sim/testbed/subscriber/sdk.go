@@ -15,7 +15,8 @@ import (
 func (c *Client) runSDK(ctx context.Context) error {
 	attempt, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	sdk, err := client.New(c.sdkConfig(fail))
+	var sdk *client.Client // set before the SDK calls back
+	sdk, err := client.New(c.sdkConfig(fail, func() { c.connected(sdk.Session().Node) }))
 	if err != nil {
 		return err
 	}
@@ -37,7 +38,7 @@ func (c *Client) runSDK(ctx context.Context) error {
 	return nil
 }
 
-func (c *Client) sdkConfig(fail context.CancelCauseFunc) client.Config {
+func (c *Client) sdkConfig(fail context.CancelCauseFunc, connected func()) client.Config {
 	cfg := client.Config{
 		URL:         "ws://" + testbed.BalancerAddress + "/ws/" + c.Tenant,
 		TLS:         c.TLS,
@@ -49,14 +50,20 @@ func (c *Client) sdkConfig(fail context.CancelCauseFunc) client.Config {
 			if change.From == client.Connected && change.Err != nil {
 				c.ended()
 			}
+			if change.To == client.Connected {
+				connected()
+			}
 			if change.To == client.Failed {
 				fail(fmt.Errorf("the SDK has failed: %v", change.Err))
 			}
 		},
 		OnResubscribed: func(context.Context, client.Resubscribed) { c.subscribed() },
 		OnDirect:       func(_ context.Context, data []byte) { c.Account.Received(data) },
-		OnMove:         func(context.Context, client.Session) { c.Account.Moved() },
 		OnDegraded:     func(_ context.Context, d client.Degraded) { c.Account.Degraded(d.On) },
+		OnMove: func(context.Context, client.Session) {
+			connected()
+			c.Account.Moved()
+		},
 		OnGap: func(context.Context, client.Gap) error {
 			c.Account.Gap()
 			return nil

@@ -59,6 +59,8 @@ func (c *streamClient) handle(fields map[string]string) {
 		all, _ := codec.DecodeServer(codec.JSON, []byte(fields["data"])) // a comment has no data
 		for _, m := range all {
 			switch {
+			case m.GetConnected() != nil:
+				c.client.connected(m.GetConnected().Node)
 			case m.GetSubscribed() != nil:
 				c.client.subscribed()
 			case m.GetUnsubscribed() != nil:
