@@ -1,10 +1,13 @@
 package subscriber
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"sync"
 	"sync/atomic"
 
 	"hawser/edge/client/httpstream"
@@ -39,6 +42,34 @@ func (c *Client) serveHTTP(conn net.Conn, p socketProtocol) {
 		return c.secure(raw), nil
 	}
 	stream := httpstream.Dial(httpstream.Config{Transport: &http.Transport{DialContext: dial}, MaxMessageBytes: frame.DefaultMaxMessageBytes})
-	defer stream.Close()
-	serveSocket(stream, p)
+	queued := &queuedConn{Conn: stream, queue: make(chan []byte, 64)}
+	var writing sync.WaitGroup
+	writing.Go(queued.writeLoop)
+	serveSocket(queued, p)
+	close(queued.queue)
+	stream.Close()
+	writing.Wait()
+}
+
+// queuedConn lets a client write from its read loop. The HTTP fallback has no buffer, so both directions
+// would otherwise block when the client writes while a message is waiting.
+type queuedConn struct {
+	net.Conn
+	queue chan []byte // closed by serveHTTP
+}
+
+// Write implements net.Conn. It fails if the queue is full.
+func (c *queuedConn) Write(p []byte) (int, error) {
+	select {
+	case c.queue <- bytes.Clone(p):
+		return len(p), nil
+	default:
+		return 0, errors.New("too many commands are waiting")
+	}
+}
+
+func (c *queuedConn) writeLoop() {
+	for p := range c.queue {
+		_, _ = c.Conn.Write(p) // a failure also ends the read loop
+	}
 }
