@@ -104,7 +104,7 @@ func (f *Fabric) openRole(ctx context.Context) error {
 
 // openFront opens the NATS port of a client, which passes backends on to the core node.
 func (f *Fabric) openFront(ctx context.Context) error {
-	socket, err := new(net.ListenConfig).Listen(ctx, "tcp", f.role.listen)
+	socket, err := f.cfg.Embedded.Network.Bind(ctx, f.role.listen)
 	if err != nil {
 		return fmt.Errorf("fabric: cannot listen on %s for NATS clients; change nats.listen: %w", f.role.listen, err)
 	}
@@ -112,7 +112,7 @@ func (f *Fabric) openFront(ctx context.Context) error {
 	cfg := f.cfg.Embedded.TLS.Clients
 	cfg.User, cfg.Password, cfg.Token = f.cfg.User, f.cfg.Password, f.cfg.Token
 	front := natsgate.NewClients(socket, cfg, f.limitedLog)
-	front.ServeThrough(f.dialForBackend)
+	front.Serve(f.dialForBackend)
 	f.role.front.Store(front)
 	return nil
 }

@@ -5,6 +5,8 @@ import (
 	"net"
 	"strconv"
 	"time"
+
+	"hawser/cluster/fabric/gate"
 )
 
 // Config configures the embedded NATS server.
@@ -49,6 +51,9 @@ type Config struct {
 	Cluster Cluster
 	// TLS encrypts the routes and the connections of backends. The default is clear text.
 	TLS TLS
+	// Network opens the sockets that do not belong to nats-server itself, such as those of the gates.
+	// The default is the operating system. The simulator sets this field.
+	Network gate.Network
 }
 
 // Cluster configures the routes between embedded servers.

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-
-	"hawser/cluster/fabric/gate"
 )
 
 // Once a server has connected over a route, JetStream counts it toward the
@@ -23,8 +21,7 @@ var ErrHeld = errors.New("embedded NATS: waiting for the cluster to admit this n
 func (e *Server) reservePort(ctx context.Context) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	var lc net.ListenConfig
-	l, err := lc.Listen(ctx, "tcp", e.cfg.Listen)
+	l, err := e.cfg.Network.Bind(ctx, e.cfg.Listen)
 	if err != nil {
 		return startError(e.cfg.Config, "Error listening on port: "+err.Error())
 	}
@@ -96,5 +93,5 @@ func (e *Server) DialAsBackend(ctx context.Context) (net.Conn, error) {
 	if !ok {
 		return nil, net.ErrClosed
 	}
-	return gate.DialAddress(reachableAddress(address, ""))(ctx)
+	return e.cfg.Network.Dialer(reachableAddress(address, ""))(ctx)
 }

@@ -127,7 +127,7 @@ func (e *Server) start(ctx context.Context) error {
 		e.gates.close()
 		return err
 	}
-	e.gates.serve(s)
+	e.gates.serve(s, e.cfg.Network)
 	e.server, e.addr = s, s.Addr()
 	e.running.Store(true)
 	e.startSole(ctx)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"hawser/cluster/fabric/gate"
 	"hawser/proto/support/freeport"
 )
 
@@ -39,7 +40,7 @@ func (e *Server) found(ctx context.Context) error {
 	if e.store == nil || !e.clustered || !e.cfg.Alone || len(e.cfg.Cluster.Routes) > 0 || !e.store.isNew() {
 		return nil
 	}
-	if from := awaitRouteAttempt(ctx, e.cfg.Cluster.Listen); from != "" {
+	if from := awaitRouteAttempt(ctx, e.cfg.Network, e.cfg.Cluster.Listen); from != "" {
 		return fmt.Errorf("fabric: this node is about to create a new cluster, but a NATS server on %s is connecting to it, so a cluster already exists. "+
 			"If this node has lost its data, remove it with \"hawser node remove\" and add it again with a join token. Otherwise, stop the node on %[1]s first", from)
 	}
@@ -52,18 +53,17 @@ const routeAttemptWait = 1300 * time.Millisecond
 // awaitRouteAttempt listens on the route port briefly, and returns the host of a server that
 // tries to connect, or "". Such a server belongs to a cluster that this node was a member of.
 // A second JetStream cluster with the same name could overwrite that cluster's streams.
-func awaitRouteAttempt(ctx context.Context, address string) (host string) {
+func awaitRouteAttempt(ctx context.Context, network gate.Network, address string) (host string) {
 	if _, port, _ := SplitListen(address); port == 0 {
 		return ""
 	}
-	var lc net.ListenConfig
-	l, err := lc.Listen(ctx, "tcp", address)
+	l, err := network.Bind(ctx, address)
 	if err != nil {
 		return "" // the server reports the error when it starts
 	}
 	defer l.Close()
 	end := time.Now().Add(routeAttemptWait)
-	_ = l.(*net.TCPListener).SetDeadline(end)
+	defer time.AfterFunc(routeAttemptWait, func() { _ = l.Close() }).Stop()
 	for {
 		c, err := l.Accept()
 		if err != nil {

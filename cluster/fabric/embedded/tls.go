@@ -37,10 +37,9 @@ type gates struct {
 // openGates binds the ports that need a gate, and moves the server's listeners for these ports
 // to loopback. The caller must hold e.mu, and must close e.gates after an error.
 func (e *Server) openGates(ctx context.Context, options *server.Options) error {
-	var lc net.ListenConfig
 	cfg := e.cfg
 	if clients := cfg.TLS.Clients; clients.TLS != nil {
-		socket, err := lc.Listen(ctx, "tcp", cfg.Listen)
+		socket, err := cfg.Network.Bind(ctx, cfg.Listen)
 		if err != nil {
 			return startError(cfg.Config, "Error listening on port: "+err.Error())
 		}
@@ -51,7 +50,7 @@ func (e *Server) openGates(ctx context.Context, options *server.Options) error {
 		options.AuthTimeout = gate.HandshakeTimeout.Seconds() // the TLS handshake counts toward it
 	}
 	if e.clustered && cfg.TLS.Routes != nil && !cfg.TLS.RequireRoutes {
-		socket, err := lc.Listen(ctx, "tcp", cfg.Cluster.Listen)
+		socket, err := cfg.Network.Bind(ctx, cfg.Cluster.Listen)
 		if err != nil {
 			return startError(cfg.Config, "Error listening on router port: "+err.Error())
 		}
@@ -79,12 +78,12 @@ func (g gates) refuseClients() {
 }
 
 // serve connects the gates to a server that has started.
-func (g gates) serve(s *server.Server) {
+func (g gates) serve(s *server.Server, network gate.Network) {
 	if g.clients != nil {
-		g.clients.Serve(s.Addr().String())
+		g.clients.Serve(network.Dialer(s.Addr().String()))
 	}
 	if g.routes != nil {
-		g.routes.Serve(s.ClusterAddr().String())
+		g.routes.Serve(network.Dialer(s.ClusterAddr().String()))
 	}
 }
 

@@ -82,11 +82,8 @@ func NewClients(socket net.Listener, cfg ClientConfig, log *conditions.Log) *Cli
 	return &Clients{listener: newListener(socket), cfg: cfg, log: log, byTenant: make(map[string]map[*tenantConn]struct{})}
 }
 
-// Serve starts to pass connections on to the server's client listener at the given address.
-func (g *Clients) Serve(backend string) { g.ServeThrough(DialAddress(backend)) }
-
-// ServeThrough is like Serve, but forwards the connections to a server on another node.
-func (g *Clients) ServeThrough(dial Dialer) {
+// Serve starts to pass connections on to the server's client listener. The server may be on another node.
+func (g *Clients) Serve(dial Dialer) {
 	g.cfg.Tenants.Watch(func(_, next *tenants.Set) { g.disconnectRevoked(next) })
 	g.serve(dial, g.handle)
 }

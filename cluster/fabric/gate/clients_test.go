@@ -66,7 +66,7 @@ func newFixture(t *testing.T, requireTLS bool) *fixture {
 			}
 			return nil
 		}}, conditions.NewLog(nil))
-	f.gate.Serve(s.Addr().String())
+	f.gate.Serve(Network{}.Dialer(s.Addr().String()))
 	t.Cleanup(f.gate.Close)
 	f.operator = f.connect("operator").Conn
 	must(must(f.operator.JetStream(nats.MaxWait(testkit.Patience))).AddStream(&nats.StreamConfig{Name: "S", Subjects: []string{"hw.pub.>"}, AllowRollup: true}))

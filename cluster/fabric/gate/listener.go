@@ -36,17 +36,6 @@ type ServerConn interface {
 // A Dialer connects to the NATS server behind a gate.
 type Dialer func(context.Context) (ServerConn, error)
 
-// DialAddress returns a Dialer for a TCP address.
-func DialAddress(address string) Dialer {
-	return func(ctx context.Context) (ServerConn, error) {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-		if err != nil {
-			return nil, err
-		}
-		return conn.(*net.TCPConn), nil
-	}
-}
-
 // listener accepts connections and owns their goroutines.
 type listener struct {
 	// Immutable after newListener.

@@ -24,8 +24,8 @@ func NewRoutes(socket net.Listener, config *tls.Config, log *conditions.Log) *Ro
 	return &Routes{listener: newListener(socket), tls: config, log: log}
 }
 
-// Serve starts to pass connections on to the server's route listener at the given address.
-func (g *Routes) Serve(backend string) { g.serve(DialAddress(backend), g.handle) }
+// Serve starts to pass connections on to the server's route listener.
+func (g *Routes) Serve(dial Dialer) { g.serve(dial, g.handle) }
 
 // IsVerified reports whether the route that the server sees at the given remote address has
 // presented a valid certificate.

@@ -97,6 +97,7 @@ func (br *Broker) configure(cfg config.Config) (f fabric.Config, err error) {
 	f.Role = d.Standing.Role()
 	f.Embedded.Cluster.Routes = clustering.NATSRoutes(cfg, d.Standing.LastRing())
 	f.Embedded.Cluster.Listen = cmp.Or(d.Host.RouteListen, f.Embedded.Cluster.Listen)
+	f.Embedded.Network.Listen, f.Embedded.Network.Dial = d.Host.Listen, d.Host.Dial
 	f.Conditions, f.Inherited, f.Replay = br.env.Conditions, d.Inherited.GetServer(), d.Inherited.GetReplay()
 	if d.Host.Dial != nil {
 		f.Dialer = machine.Dialer(d.Host.Dial)
