@@ -138,14 +138,14 @@ func isLive(line []byte) bool {
 // beginLoss starts dropping publications to the affected nodes.
 func (w *world) beginLoss(_ context.Context, f *fault.Fault) error {
 	return w.driver.Each(f, func(n *driver.Node) error {
-		n.Machine.(*machine).loss.share.Store(uint64(f.Value("loss") * 1_000_000))
+		n.Machine.(*nodeMachine).loss.share.Store(uint64(f.Value("loss") * 1_000_000))
 		return nil
 	})
 }
 
 func (w *world) endLoss(_ context.Context, f *fault.Fault) error {
 	return w.driver.Each(f, func(n *driver.Node) error {
-		n.Machine.(*machine).loss.share.Store(0)
+		n.Machine.(*nodeMachine).loss.share.Store(0)
 		return nil
 	})
 }

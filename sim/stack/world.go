@@ -20,6 +20,7 @@ import (
 	"hawser/sim/driver"
 	"hawser/sim/event"
 	"hawser/sim/scenario"
+	"hawser/sim/stack/machine"
 	"hawser/sim/stack/network"
 )
 
@@ -47,7 +48,7 @@ var _ driver.Tier = (*world)(nil)
 // An error indicates that the simulation is invalid, not that the cluster violated a
 // guarantee.
 func Run(ctx context.Context, s *scenario.Scenario, seed uint64, cfg config.Config, log *event.Log) error {
-	dir, err := os.MkdirTemp(memoryDir(), "hawser-sim-")
+	dir, err := machine.TempDir()
 	if err != nil {
 		return err
 	}
@@ -80,17 +81,6 @@ func haltLoop(ctx context.Context, cancel func(), halt *atomic.Bool) {
 			}
 		}
 	}
-}
-
-// memoryDir returns a directory on an in-memory file system, where the nodes' fsync calls
-// are cheap. If no such file system is available, it returns "", which selects the default
-// temporary directory.
-func memoryDir() string {
-	const shm = "/dev/shm"
-	if info, err := os.Stat(shm); err == nil && info.IsDir() {
-		return shm
-	}
-	return ""
 }
 
 func (w *world) run(ctx context.Context, cfg config.Config, log *event.Log) (err error) {
@@ -181,11 +171,11 @@ func (w *world) newNode(number int) *driver.Node {
 	n.Config.NATS.URL = w.brokers[n.Region].url()
 	m := w.newMachine(n.ID, number, &n.Config)
 	if n.Region != "" {
-		n.Config.Region = regionConfig(n.Region, m.host)
+		n.Config.Region = regionConfig(n.Region, m.Host)
 	}
-	n.Edge, n.Admin, n.Machine = m.host.IP()+edgePort, m.host.IP()+adminPort, m
+	n.Edge, n.Admin, n.Machine = m.Host.IP()+edgePort, m.Host.IP()+adminPort, m
 	if n.Config.Applications.Listen != "" {
-		n.API = m.host.IP() + apiPort
+		n.API = m.Host.IP() + apiPort
 	}
 	return n
 }
