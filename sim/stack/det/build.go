@@ -1,15 +1,12 @@
 package det
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
-	"strings"
+
+	"hawser/sim/stack/patch"
 )
 
 // ErrUnavailable indicates that a prerequisite of Build is missing. Build wraps it in an
@@ -25,54 +22,23 @@ var ErrUnavailable = errors.New("exact replay is not available here")
 // time. Later builds use the build cache. Use the binary only for simulations, because its
 // random numbers are predictable.
 func Build(ctx context.Context, dir, pkg, out string) error {
-	tool, err := exec.LookPath("go")
-	if err != nil {
-		return fmt.Errorf("%w: rebuilding hawser requires the go command; install Go from https://go.dev/dl", ErrUnavailable)
-	}
-	environ := append(os.Environ(), "CGO_ENABLED=0") // disable cgo, because C threads would bypass the deterministic scheduler
-	run := func(args ...string) ([]byte, error) {
-		cmd := exec.CommandContext(ctx, tool, args...)
-		var stderr bytes.Buffer
-		cmd.Dir, cmd.Env, cmd.Stderr = dir, environ, &stderr
-		stdout, err := cmd.Output()
-		if err != nil {
-			err = fmt.Errorf("det: go %s: %w: %s", args[0], err, strings.TrimSpace(stderr.String()))
-		}
-		return stdout, err
-	}
-	answer, err := run("env", "-json", "GOROOT", "GOVERSION", "GOMODCACHE")
+	out, err := filepath.Abs(out)
 	if err != nil {
 		return err
 	}
-	var env struct{ GOROOT, GOVERSION, GOMODCACHE string }
-	if err := json.Unmarshal(answer, &env); err != nil {
-		return fmt.Errorf("det: go env: %w", err)
+	tool, err := patch.FindToolchain(ctx, dir, out+".goroot")
+	if errors.Is(err, patch.ErrNoToolchain) {
+		return fmt.Errorf("%w: cannot rebuild hawser: %w", ErrUnavailable, err)
+	} else if err != nil {
+		return err
 	}
-	if _, err := run("list", "-find", pkg); err != nil {
+	if _, err := tool.Run(ctx, "list", "-find", pkg); err != nil {
 		return fmt.Errorf("%w: rebuilding hawser requires its source code; run the command in a checkout: %w", ErrUnavailable, err)
 	}
-	if _, err := os.Stat(filepath.Join(env.GOROOT, "src", "runtime")); err != nil {
-		return fmt.Errorf("%w: the standard library sources of %s are missing; install Go from https://go.dev/dl", ErrUnavailable, env.GOVERSION)
-	}
-	if out, err = filepath.Abs(out); err != nil {
-		return err
-	}
-	if strings.HasPrefix(env.GOROOT, env.GOMODCACHE+string(filepath.Separator)) {
-		// This toolchain is in the module cache, where the go command does not allow
-		// overlays. A symbolic link provides another path to the toolchain without
-		// modifying the cache.
-		link := out + ".goroot"
-		_ = os.Remove(link) // Symlink would fail if a link from an earlier build remained
-		if err := os.Symlink(env.GOROOT, link); err != nil {
-			return fmt.Errorf("det: %w", err)
-		}
-		env.GOROOT, tool = link, filepath.Join(link, "bin", "go")
-		environ = append(environ, "GOROOT="+link, "GOTOOLCHAIN=local")
-	}
-	overlay, err := Overlay(env.GOROOT, env.GOVERSION, out+".overlay")
+	overlay, err := Overlay(tool.Root, tool.Version, out+".overlay")
 	if err != nil {
 		return err
 	}
-	_, err = run("build", "-overlay", overlay, "-tags", "hawser_det", "-o", out, pkg)
+	_, err = tool.Run(ctx, "build", "-overlay", overlay, "-tags", "hawser_det", "-o", out, pkg)
 	return err
 }

@@ -1,0 +1,143 @@
+package patch
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+const natsModule = "github.com/nats-io/nats-server/v2"
+
+// natsEdits pass the listeners for clients and routes, and the dial of a route, to the functions
+// that natsHooks declares.
+var natsEdits = []Edit{
+	{"server/server.go", `natsListen("tcp", hp)`, `hawserListen(s.getOpts().ServerName, hp)`},
+	{"server/route.go", `natsListen("tcp", hp)`, `hawserListen(opts.ServerName, hp)`},
+	{"server/route.go", `natsDialTimeout("tcp", address, DEFAULT_ROUTE_DIAL)`, `hawserDial(opts.ServerName, address, DEFAULT_ROUTE_DIAL)`},
+	{"server/util.go", "// natsListen() is the same", natsHooks + "$"},
+}
+
+// natsHooks adds the method RedirectSockets. Unlike a function, a method can be found with an interface
+// assertion, so its caller also compiles with the original module.
+const natsHooks = `var (
+	hawserListen func(server, address string) (net.Listener, error)
+	hawserDial   func(server, address string, timeout time.Duration) (net.Conn, error)
+)
+
+func (*Server) RedirectSockets(listen func(string, string) (net.Listener, error), dial func(string, string, time.Duration) (net.Conn, error)) {
+	hawserListen, hawserDial = listen, dial
+}
+
+`
+
+// mutexEdits let virtual time advance while a goroutine waits for a mutex. nats.go holds a mutex while it
+// connects, which takes time on a node that uses the server of a core node. The edit adds no line, so that
+// most packages need not be compiled again.
+var mutexEdits = []Edit{
+	{"src/runtime/runtime2.go", "return isIdleInSynctest[w]", "$ || w.isMutexWait()"},
+}
+
+// BuildClustered compiles the tests of package clustered to the absolute path out, and leaves other files
+// beside it. The program has a nats-server whose sockets can be redirected, and a runtime whose virtual clock does
+// not wait for mutexes. The given files, if any, replace further sources, by their absolute paths.
+//
+// It must be called from a directory of the hawser module. The first build compiles nats-server and all
+// packages that depend on it. Later builds use the build cache.
+func BuildClustered(ctx context.Context, out string, files map[string]string) error {
+	t, err := FindToolchain(ctx, "", out+".goroot")
+	if err != nil {
+		return err
+	}
+	patched, err := Apply(mutexEdits, t.Root, t.Version)
+	if err != nil {
+		return err
+	}
+	maps.Copy(patched, files)
+	overlay, err := WriteOverlay(out+".overlay", patched)
+	if err != nil {
+		return err
+	}
+	nats, err := t.copyNATS(ctx)
+	if err != nil {
+		return err
+	}
+	if err := t.writeModFile(ctx, out, nats); err != nil {
+		return err
+	}
+	_, err = t.Run(ctx, "test", "-c", "-vet=off", "-tags", "slow", "-ldflags=-w", "-modfile", out+".mod", "-overlay", overlay, "-o", out, "hawser/sim/stack/clustered")
+	return err
+}
+
+// module is a part of the output of "go list -m" and "go mod download".
+type module struct{ Version, Dir, GoMod string }
+
+// copyNATS returns the directory of the patched nats-server, and creates it if necessary. The path depends only
+// on the version and the edits, because it is a part of the build cache's keys.
+func (t *Toolchain) copyNATS(ctx context.Context) (string, error) {
+	var nats module
+	if err := t.query(ctx, &nats, "mod", "download", "-json", natsModule); err != nil {
+		return "", err
+	}
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", natsEdits))
+	dir := filepath.Join(cache, "hawser", fmt.Sprintf("nats-server-%s-%x", nats.Version, sum[:6]))
+	return dir, copyPatched(dir, nats.Dir, "nats-server "+nats.Version, natsEdits)
+}
+
+// copyPatched creates dir as a patched copy of source, unless it exists. The directory appears atomically, so
+// concurrent builds can share it.
+func copyPatched(dir, source, version string, edits []Edit) error {
+	if _, err := os.Stat(dir); err == nil {
+		return nil
+	}
+	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
+		return err
+	}
+	staging, err := os.MkdirTemp(filepath.Dir(dir), "staging-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(staging)
+	if err := os.CopyFS(staging, os.DirFS(source)); err != nil {
+		return err
+	}
+	files, err := Apply(edits, staging, version)
+	if err != nil {
+		return err
+	}
+	for path, text := range files {
+		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+			return err
+		}
+	}
+	if err := os.Rename(staging, dir); err != nil && !errors.Is(err, os.ErrExist) {
+		return err
+	}
+	return nil
+}
+
+// writeModFile writes base.mod and base.sum, which are hawser's module files with nats-server replaced.
+func (t *Toolchain) writeModFile(ctx context.Context, base, nats string) error {
+	var own module
+	if err := t.query(ctx, &own, "list", "-m", "-json"); err != nil {
+		return err
+	}
+	mod, err := os.ReadFile(own.GoMod)
+	if err != nil {
+		return err
+	}
+	sum, err := os.ReadFile(strings.TrimSuffix(own.GoMod, ".mod") + ".sum")
+	if err != nil {
+		return err
+	}
+	mod = fmt.Appendf(mod, "\nreplace %s => %q\n", natsModule, nats)
+	return errors.Join(os.WriteFile(base+".mod", mod, 0o644), os.WriteFile(base+".sum", sum, 0o644))
+}
