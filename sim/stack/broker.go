@@ -13,8 +13,8 @@ import (
 )
 
 // broker is a standalone NATS server with JetStream that runs on its own simulated host.
-// NATS clusters are tested only in simulator tier S3, because connections between NATS
-// servers cannot use the simulated network.
+// Routes between servers need a patched nats-server, so only package clustered and tier S3
+// test NATS clusters.
 type broker struct {
 	host *network.Host
 	dir  string // JetStream storage directory, preserved across restarts

@@ -14,8 +14,8 @@
 // # Differences from production
 //
 //   - Nodes use the goroutine engine, because the poll engine needs file descriptors.
-//   - A cluster has only one NATS server, because cluster routes would bypass the simulated
-//     network.
+//   - A cluster has only one NATS server, because the routes of an unpatched nats-server
+//     would bypass the simulated network. Package clustered tests clustered NATS.
 //   - Disks are directories, on a memory file system if one is available. A crash copies
 //     the directory while no goroutine is writing.
 //   - Goroutines cannot be killed. A crash therefore closes the node's connections and then

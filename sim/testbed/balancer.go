@@ -19,6 +19,8 @@ type Balancer struct {
 	// If Through is set, Dial calls it to connect to an external load balancer instead of
 	// dialing the nodes.
 	Through func(context.Context) (net.Conn, error)
+	// DialNode opens the connections to the nodes. If it is nil, a net.Dialer is used.
+	DialNode func(ctx context.Context, network, address string) (net.Conn, error)
 
 	mu    sync.Mutex
 	edges map[string]string // maps node ID to host:port
@@ -70,9 +72,12 @@ func (b *Balancer) Dial(ctx context.Context, network, address string) (net.Conn,
 
 // DialPreferring is like Dial, but first tries the node with the given ID if that node is in service.
 func (b *Balancer) DialPreferring(ctx context.Context, network, address, id string) (net.Conn, error) {
-	var dialer net.Dialer
+	dial := b.DialNode
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
 	if address != BalancerAddress {
-		return dialer.DialContext(ctx, network, address)
+		return dial(ctx, network, address)
 	}
 	if b.Through != nil {
 		return b.Through(ctx)
@@ -80,7 +85,7 @@ func (b *Balancer) DialPreferring(ctx context.Context, network, address, id stri
 	err := errors.New("no nodes are in service behind the load balancer")
 	for _, edge := range b.inService(id) {
 		var conn net.Conn
-		if conn, err = dialer.DialContext(ctx, network, edge); err == nil {
+		if conn, err = dial(ctx, network, edge); err == nil {
 			return conn, nil
 		}
 	}

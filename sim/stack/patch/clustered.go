@@ -36,8 +36,7 @@ func (*Server) RedirectSockets(listen func(string, string) (net.Listener, error)
 `
 
 // mutexEdits let virtual time advance while a goroutine waits for a mutex. nats.go holds a mutex while it
-// connects, which takes time on a node that uses the server of a core node. The edit adds no line, so that
-// most packages need not be compiled again.
+// connects, which takes time on a node that uses the server of a core node.
 var mutexEdits = []Edit{
 	{"src/runtime/runtime2.go", "return isIdleInSynctest[w]", "$ || w.isMutexWait()"},
 }
@@ -46,8 +45,8 @@ var mutexEdits = []Edit{
 // beside it. The program has a nats-server whose sockets can be redirected, and a runtime whose virtual clock does
 // not wait for mutexes. The given files, if any, replace further sources, by their absolute paths.
 //
-// It must be called from a directory of the hawser module. The first build compiles nats-server and all
-// packages that depend on it. Later builds use the build cache.
+// It must be called from a directory of the hawser module. The first build compiles nats-server and
+// most other packages. Later builds use the build cache.
 func BuildClustered(ctx context.Context, out string, files map[string]string) error {
 	t, err := FindToolchain(ctx, "", out+".goroot")
 	if err != nil {

@@ -98,7 +98,10 @@ func (a *Account) unexplainedLosses(confirmed uint64) (lost []publication) {
 	return lost
 }
 
-// unexplainedRepeats returns when publications without history arrived twice outside of all moves.
+// unexplainedRepeats returns when publications without history arrived twice outside of all moves and exceptions.
 func (a *Account) unexplainedRepeats() []time.Time {
-	return slices.DeleteFunc(slices.Clone(a.repeats), func(at time.Time) bool { return slices.ContainsFunc(a.moves, period{at, at}.overlaps) })
+	return slices.DeleteFunc(slices.Clone(a.repeats), func(at time.Time) bool {
+		excepts := func(e *exception) bool { return e.Repeat != nil && e.overlaps(period{at, at}) && e.Repeat(a.feed) }
+		return slices.ContainsFunc(a.moves, period{at, at}.overlaps) || slices.ContainsFunc(a.feed.ledger.exceptions, excepts)
+	})
 }

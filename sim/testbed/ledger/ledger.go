@@ -66,6 +66,8 @@ type Exception struct {
 	// Loss, if set, reports whether a client may silently miss a publication without history that the
 	// given node has confirmed. The node is empty if it is unknown.
 	Loss func(c Client, f *Feed, node string) bool
+	// Repeat, if set, reports whether a client may receive a publication without history twice.
+	Repeat func(f *Feed) bool
 	// Gap, if set, reports whether a feed's history may become impossible to recover.
 	Gap func(f *Feed) bool
 	// Lead is how long before the fault a publication may have been confirmed.

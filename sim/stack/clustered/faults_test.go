@@ -1,0 +1,109 @@
+//go:build slow
+
+package clustered
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"hawser/cluster/admin/api"
+	"hawser/proto/support/ticks"
+	"hawser/sim/testbed/ledger"
+)
+
+// justBefore is how long before a fault a confirmed publication may still be in transit.
+const justBefore = 100 * time.Millisecond
+
+// perform carries out one step. A fault has ended when it returns.
+func (r *run) perform(ctx context.Context, s step) error {
+	if s.action == changeCore {
+		return eventually(ctx, func(ctx context.Context) error {
+			_, err := r.admin(r.nodes...).SetCore(ctx, api.Core{Size: coreSize, Preferred: nodeIDs(s.cores)})
+			return err
+		})
+	}
+	r.exceptCoreFailure(s)
+	end, err := r.inject(s)
+	if err != nil {
+		return err
+	}
+	ticks.Sleep(ctx, s.length)
+	if s.length >= longFault {
+		err = r.checkDuringFault(ctx, s)
+	}
+	r.log.Info("the fault ends")
+	return errors.Join(err, end())
+}
+
+// inject starts a fault, and returns the function that ends it.
+func (r *run) inject(s step) (end func() error, err error) {
+	m := r.nodes[s.node]
+	switch s.action {
+	case crash, powerOff:
+		m.process.Store(nil)
+		if err := m.Crash(s.action == powerOff, ""); err != nil {
+			return nil, err
+		}
+		for _, c := range r.clients {
+			if s.action == powerOff && c.node.Load() == m {
+				c.Drop() // most kinds of test client have no ping timeout
+			}
+		}
+		return func() error { return r.start(m) }, nil
+	case freeze:
+		m.frozen.Store(true)
+		return func() error {
+			m.frozen.Store(false)
+			return m.Resume()
+		}, m.Pause()
+	case cutLink:
+		return r.cut(m, r.nodes[s.other]), nil
+	}
+	return r.cut(m, r.others(m)...), nil
+}
+
+func (r *run) others(m *member) []*member {
+	return slices.DeleteFunc(slices.Clone(r.nodes), func(other *member) bool { return other == m })
+}
+
+// cut blocks the traffic between one node and some others until the returned function is called.
+func (r *run) cut(m *member, others ...*member) (mend func() error) {
+	change := func(apply func(from, to string)) {
+		for _, other := range others {
+			apply(m.id, other.id)
+			apply(other.id, m.id)
+		}
+	}
+	change(r.net.Cut)
+	return func() error {
+		change(r.net.Join)
+		return nil
+	}
+}
+
+// exceptCoreFailure applies the only exception to P15 that these faults can cause. Pusher and Centrifugo clients are
+// not notified of "publications that passed through another core node just before it crashed, or in the three seconds
+// after it was cut off from all other nodes".
+func (r *run) exceptCoreFailure(s step) {
+	const afterCut = 3 * time.Second
+	if !s.isCore(s.node) || s.action == cutLink {
+		return
+	}
+	end := r.ledger.Except(ledger.Exception{Loss: s.lossThroughCore(), Lead: justBefore})
+	if s.action == isolate {
+		time.AfterFunc(min(s.length, afterCut), end)
+	} else {
+		end()
+	}
+}
+
+// lossThroughCore selects the publications that may have passed through the step's core node, for the clients
+// whose protocol has no notice. A non-core node may use any core node.
+func (s step) lossThroughCore() func(ledger.Client, *ledger.Feed, string) bool {
+	cores := nodeIDs(s.cores)
+	return func(c ledger.Client, _ *ledger.Feed, node string) bool {
+		return !c.Warned && (node == nodeID(s.node) || !slices.Contains(cores, node))
+	}
+}

@@ -1,0 +1,150 @@
+//go:build slow
+
+package clustered
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// coreSize is the number of core nodes with which a cluster starts.
+const coreSize = 3
+
+// action is what a step does.
+type action string
+
+const (
+	crash      action = "crash"       // the process is killed, and its peers receive resets
+	powerOff   action = "power-off"   // the machine stops without a word
+	freeze     action = "freeze"      // the process neither reads nor sends
+	cutLink    action = "cut-link"    // two nodes cannot reach each other
+	isolate    action = "isolate"     // a node cannot reach any other node
+	changeCore action = "change-core" // another node takes the place of a core node
+)
+
+var actions = []action{crash, powerOff, freeze, cutLink, isolate, changeCore}
+
+// lengths are the durations of faults. They lie on both sides of the timeouts for heartbeats, elections and notices.
+var lengths = []time.Duration{500 * time.Millisecond, 2 * time.Second, 4 * time.Second, 8 * time.Second, longFault}
+
+// longFault is the length from which the cluster must work again before the fault ends.
+const longFault = 20 * time.Second
+
+// step is one entry of a schedule. Nodes are identified by their index.
+type step struct {
+	action action
+	delay  time.Duration // before the step, so that it falls between the ticks of the nodes' timers
+	length time.Duration // 0 for changeCore
+	node   int           // for changeCore, the node that loses the role
+	other  int           // the other end of the link, or the node that gains the role
+	cores  []int         // the core nodes after the step
+}
+
+// schedule describes one run.
+type schedule struct {
+	seed    uint64
+	nodes   int
+	latency time.Duration // one-way delay between any two hosts
+	steps   []step
+}
+
+// newSchedule returns the schedule of a seed.
+func newSchedule(seed uint64) schedule {
+	const steps = 3
+	rng := rand.New(rand.NewPCG(seed, 0))
+	s := schedule{
+		seed:    seed,
+		nodes:   coreSize + 1 + rng.IntN(2),
+		latency: pick(rng, []time.Duration{100 * time.Microsecond, 2 * time.Millisecond, 10 * time.Millisecond}),
+	}
+	cores := []int{0, 1, 2}
+	for range steps {
+		order := rng.Perm(s.nodes)
+		next := step{
+			action: pick(rng, actions),
+			delay:  time.Duration(rng.IntN(1000)) * time.Millisecond,
+			length: pick(rng, lengths),
+			node:   order[0],
+			other:  order[1],
+		}
+		if next.action == changeCore {
+			next.length, next.node = 0, pick(rng, cores)
+			next.other = order[slices.IndexFunc(order, func(n int) bool { return !slices.Contains(cores, n) })]
+			cores = slices.Clone(cores)
+			cores[slices.Index(cores, next.node)] = next.other
+		}
+		next.cores = cores
+		s.steps = append(s.steps, next)
+	}
+	return s
+}
+
+func (s schedule) longestFreeze() (longest time.Duration) {
+	for _, next := range s.steps {
+		if next.action == freeze {
+			longest = max(longest, next.length)
+		}
+	}
+	return longest
+}
+
+func pick[T any](rng *rand.Rand, from []T) T { return from[rng.IntN(len(from))] }
+
+func nodeID(index int) string { return fmt.Sprint("n", index+1) }
+
+func (s step) isCore(node int) bool { return slices.Contains(s.cores, node) }
+
+func (s step) role(node int) string {
+	if s.isCore(node) {
+		return "core"
+	}
+	return "non-core"
+}
+
+func (s step) String() string {
+	switch s.action {
+	case changeCore:
+		return fmt.Sprintf("%s from %s to %s", s.action, nodeID(s.node), nodeID(s.other))
+	case cutLink:
+		return fmt.Sprintf("%s %s (%s) and %s (%s) for %v", s.action, nodeID(s.node), s.role(s.node), nodeID(s.other), s.role(s.other), s.length)
+	}
+	return fmt.Sprintf("%s %s (%s) for %v", s.action, nodeID(s.node), s.role(s.node), s.length)
+}
+
+func (s schedule) String() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "seed %d: %d nodes, of which n1 to n%d are core nodes, with a link delay of %v", s.seed, s.nodes, coreSize, s.latency)
+	for i, next := range s.steps {
+		fmt.Fprintf(&b, "\n  %d. %v", i+1, next)
+	}
+	return b.String()
+}
+
+// The default seeds must apply each fault to a core node and to another node, both briefly and for long.
+func TestDefaultSeedsCoverAllFaults(t *testing.T) {
+	type kind struct {
+		action         action
+		isCore, isLong bool
+	}
+	covered := map[kind]bool{}
+	for seed := range uint64(defaultSchedules) {
+		for _, s := range newSchedule(defaultSeed + seed).steps {
+			covered[kind{s.action, s.isCore(s.node), s.length >= 8*time.Second}] = true
+		}
+	}
+	for _, a := range actions {
+		wanted := []kind{{a, false, false}, {a, false, true}, {a, true, false}, {a, true, true}}
+		if a == changeCore {
+			wanted = wanted[:1]
+		}
+		for _, k := range wanted {
+			if !covered[k] {
+				t.Errorf("no default seed has the step %+v", k)
+			}
+		}
+	}
+}

@@ -1,0 +1,186 @@
+//go:build slow
+
+package clustered
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"hawser/edge/auth"
+	"hawser/edge/client/app"
+	appv1 "hawser/proto/app/v1"
+	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/ticks"
+	"hawser/sim/testbed"
+	"hawser/sim/testbed/ledger"
+	"hawser/sim/testbed/subscriber"
+)
+
+const (
+	// noticeWithin is the time that P15 allows for a notice.
+	noticeWithin = 15 * time.Second
+	// attemptTimeout limits one attempt to publish. A publisher then avoids the node for avoidFor, so that
+	// a silent node does not stop the traffic through the others.
+	attemptTimeout, avoidFor = time.Second, 4 * time.Second
+)
+
+// directChannel has no publications. Its subscribers are sessions of directUser, who receives direct messages.
+const directChannel, directUser = "direct", "recipient"
+
+// Each node is the home of one client from each of these groups, if the feed supports the group's protocol.
+var (
+	sdkKinds        = []subscriber.Kind{subscriber.SDKProto, subscriber.SDKJSON}
+	nativeKinds     = []subscriber.Kind{subscriber.SDKProto, subscriber.SDKJSON, subscriber.Plain, subscriber.EventStream}
+	pusherKinds     = []subscriber.Kind{subscriber.Pusher}
+	centrifugoKinds = []subscriber.Kind{subscriber.CentrifugoJSON, subscriber.CentrifugoProto}
+)
+
+// workload lists the feeds of every run. The name of a feed is also its channel.
+var workload = []struct {
+	feed     ledger.Feed
+	interval time.Duration // mean time between two publications
+	groups   [][]subscriber.Kind
+}{
+	{ledger.Feed{Name: "history", Class: ledger.History, Retained: retention}, 400 * time.Millisecond, [][]subscriber.Kind{nativeKinds, pusherKinds, centrifugoKinds}},
+	{ledger.Feed{Name: "fire", Class: ledger.Fire}, 200 * time.Millisecond, [][]subscriber.Kind{nativeKinds, pusherKinds, centrifugoKinds}},
+	{ledger.Feed{Name: directChannel, Class: ledger.Fire}, 400 * time.Millisecond, [][]subscriber.Kind{nativeKinds, centrifugoKinds}},
+	{ledger.Feed{Name: "state", Class: ledger.State}, 800 * time.Millisecond, [][]subscriber.Kind{sdkKinds}},
+}
+
+// feed is a channel with a publisher.
+type feed struct {
+	*ledger.Feed
+	confirmedBy []atomic.Uint64 // the last number that each node has confirmed
+}
+
+// client is a subscriber that prefers one node.
+type client struct {
+	*subscriber.Client
+	home *member
+	node atomic.Pointer[member] // the node of the newest connection
+}
+
+// startTraffic starts the clients and publishers of all feeds. They run until ctx is done.
+func (r *run) startTraffic(ctx context.Context) {
+	for i, w := range workload {
+		f := &feed{Feed: r.ledger.AddFeed(w.feed), confirmedBy: make([]atomic.Uint64, len(r.nodes))}
+		r.feeds = append(r.feeds, f)
+		rng := rand.New(rand.NewPCG(r.schedule.seed, uint64(i+1)))
+		for _, home := range r.nodes {
+			for _, group := range w.groups {
+				r.startClient(ctx, f, pick(rng, group), home)
+			}
+		}
+		r.traffic.Go(func() { r.publishLoop(ctx, f, w.interval, rng) })
+	}
+}
+
+func (r *run) startClient(ctx context.Context, f *feed, kind subscriber.Kind, home *member) {
+	c := &client{home: home}
+	owner := kind.Describe(fmt.Sprintf("%s of %s", kind, home.id))
+	owner.NoticeWithin = noticeWithin + r.schedule.longestFreeze() // a frozen node cannot notify its clients
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := r.net.Host("clients").DialContext(ctx, network, address)
+		if err == nil {
+			c.node.Store(r.nodes[slices.IndexFunc(r.nodes, func(m *member) bool { return m.Host.IP()+edgePort == address })])
+		}
+		return conn, err
+	}
+	balance := func(ctx context.Context) (net.Conn, error) {
+		for _, m := range []*member{home, r.nodes[rand.N(len(r.nodes))]} {
+			if m.isServing() {
+				return dial(ctx, "tcp", m.Host.IP()+edgePort)
+			}
+		}
+		return nil, errors.New("the node is not in service")
+	}
+	user := fmt.Sprint("user-", len(r.clients))
+	if f.Name == directChannel {
+		user = directUser
+	}
+	token, err := auth.Mint(auth.MintOptions{Tenant: tenant, User: user, Secret: secret, TTL: 24 * time.Hour, Now: time.Now()})
+	if err != nil {
+		r.t.Error(err)
+	}
+	c.Client = subscriber.New(subscriber.Config{
+		Kind:    kind,
+		Tenant:  tenant,
+		Channel: f.Name,
+		Account: f.Open(owner),
+		Front:   &testbed.Balancer{Through: balance, DialNode: dial},
+		Token:   func() string { return token },
+		OnOnline: func() {
+			r.log.Info("client subscribed", "client", owner.Name, "feed", f.Name, "node", c.node.Load().id)
+		},
+		OnOffline: func(dropped bool) {
+			r.log.Info("client disconnected", "client", owner.Name, "feed", f.Name, "dropped", dropped)
+		},
+	})
+	r.clients = append(r.clients, c)
+	r.traffic.Go(func() {
+		if err := c.Run(ctx); err != nil {
+			r.t.Error(err)
+		}
+	})
+}
+
+// publishLoop publishes through one node after another, whether or not it is ready, until ctx is done.
+func (r *run) publishLoop(ctx context.Context, f *feed, interval time.Duration, rng *rand.Rand) {
+	avoidUntil := make([]time.Time, len(r.nodes))
+	for turn := 0; ; turn++ {
+		i := turn % len(r.nodes)
+		if !ticks.Sleep(ctx, time.Duration(rng.Int64N(int64(2*interval)))) {
+			return
+		}
+		if time.Now().Before(avoidUntil[i]) {
+			continue
+		}
+		n := f.Begin()
+		err := r.publish(ctx, r.nodes[i], f, n)
+		if err == nil {
+			f.Confirm(r.nodes[i].id)
+			f.confirmedBy[i].Store(n)
+			continue
+		}
+		r.log.Info("publication failed", "feed", f.Name, "number", n, "node", r.nodes[i].id, "err", err)
+		if errors.Is(err, context.DeadlineExceeded) {
+			avoidUntil[i] = time.Now().Add(avoidFor)
+		}
+	}
+}
+
+func (r *run) publish(ctx context.Context, m *member, f *feed, n uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
+	api, err := app.New(app.Config{URLs: []string{"http://" + m.Host.IP() + apiPort}, Key: secret, Tenant: tenant, Transport: r.ops})
+	if err != nil {
+		return err
+	}
+	method, request := f.request(n)
+	return api.Call(ctx, method, request, nil)
+}
+
+// request returns the API call that publishes a number. Repeating the call is harmless unless the feed's class is Fire.
+func (f *feed) request(n uint64) (method string, request proto.Message) {
+	number := strconv.FormatUint(n, 10)
+	switch {
+	case f.Name == directChannel:
+		return "send", &appv1.SendRequest{Tenant: tenant, User: directUser, Data: f.Payload(n)}
+	case f.Class != ledger.State:
+		return "publish", &appv1.PublishRequest{Tenant: tenant, Channel: f.Name, Event: subscriber.Event, Data: f.Payload(n), IdempotencyKey: number}
+	}
+	ops := []*clientv1.Operation{{Op: "set", Key: number, Data: f.Payload(n)}}
+	if n > ledger.StateKeys {
+		ops = append(ops, &clientv1.Operation{Op: "delete", Key: strconv.FormatUint(n-ledger.StateKeys, 10)})
+	}
+	return "update", &appv1.UpdateRequest{Tenant: tenant, Channel: f.Name, Ops: ops}
+}
