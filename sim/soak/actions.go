@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -56,6 +57,11 @@ func (r *run) perform(ctx context.Context, s Step) error {
 	}
 	if disruptive {
 		defer r.ledger.Except(r.disruption())()
+		defer r.exceptDirectMessages(s)()
+	}
+	s, err := r.aimAtTarget(ctx, s)
+	if err != nil {
+		return err
 	}
 	if err := action(ctx, s); err != nil {
 		return err
@@ -96,6 +102,17 @@ func (r *run) disruption() ledger.Exception {
 		Gap:  func(*ledger.Feed) bool { return r.config.has(ShortRetention) },
 		Lead: cutOffLead,
 	}
+}
+
+// exceptDirectMessages allows the loss of direct messages in every step but an upgrade, because a direct message
+// is confirmed as soon as one session has it.
+func (r *run) exceptDirectMessages(s Step) (end func()) {
+	return r.ledger.Except(ledger.Exception{
+		Loss: func(_ ledger.Client, f *ledger.Feed, _ string) bool {
+			return s.Action != Upgrade && strings.HasSuffix(f.Name, directChannel)
+		},
+		Lead: cutOffLead,
+	})
 }
 
 // exceptFailure applies the exception for publications that the given nodes confirm just before they fail.
@@ -156,7 +173,11 @@ func (r *run) upgradeAndWatch(ctx context.Context, n *testbed.Node) error {
 func (r *run) upgrade(ctx context.Context, n *testbed.Node) (*api.Upgrade, error) {
 	metrics, _ := n.Metrics(ctx) // the upgrade reports a node that is down
 	r.relayed += int(metrics[`hawser_edge_carriable_connections{kind="relayed"}`])
-	u, err := n.Upgrade(ctx)
+	var u *api.Upgrade
+	err := r.underSurge(ctx, n, func() (err error) {
+		u, err = n.Upgrade(ctx)
+		return err
+	})
 	if err == nil {
 		r.longestPause = max(r.longestPause, time.Duration(u.PauseMs)*time.Millisecond)
 	}
@@ -164,11 +185,11 @@ func (r *run) upgrade(ctx context.Context, n *testbed.Node) (*api.Upgrade, error
 }
 
 func (r *run) restartAll(ctx context.Context, _ Step) error {
-	return r.keepSDKs(Restart, func() error { return r.roll(ctx, restart) })
+	return r.keepSDKs(Restart, func() error { return r.roll(ctx, r.restart) })
 }
 
-func restart(ctx context.Context, n *testbed.Node) error {
-	if err := n.Drain(ctx); err != nil {
+func (r *run) restart(ctx context.Context, n *testbed.Node) error {
+	if err := r.underSurge(ctx, n, func() error { return n.Drain(ctx) }); err != nil {
 		return err
 	}
 	return n.Start()
@@ -183,9 +204,10 @@ func (r *run) join(ctx context.Context, _ Step) error {
 	if n.Settings["channels"] = r.rules(); r.config.has(StoredSettings) {
 		omitStoredKeys(n)
 	}
+	defer r.addResidents(n)
 	defer r.balance(g, n)
 	return r.keepSDKs(Join, func() error {
-		if err := r.startNode(g, n); err != nil {
+		if err := r.startNode(ctx, g, n); err != nil {
 			return err
 		}
 		return r.awaitHealthy(ctx)
@@ -194,11 +216,13 @@ func (r *run) join(ctx context.Context, _ Step) error {
 
 func (r *run) pause(ctx context.Context, s Step) error {
 	n := r.nodesFrom(s)[0]
-	defer r.exceptFailure(n)()
-	if err := n.Process().Pause(); err != nil {
-		return err
-	}
-	return errors.Join(r.hold(ctx, s), n.Process().Signal(syscall.SIGCONT))
+	return r.underSurge(ctx, n, func() error {
+		defer r.exceptFailure(n)()
+		if err := n.Process().Pause(); err != nil {
+			return err
+		}
+		return errors.Join(r.hold(ctx, s), n.Process().Signal(syscall.SIGCONT))
+	})
 }
 
 func (r *run) crash(ctx context.Context, s Step) error {
@@ -206,12 +230,12 @@ func (r *run) crash(ctx context.Context, s Step) error {
 	if len(nodes) == 1 {
 		s.During = "" // no node is left to perform it
 	}
-	return r.kill(nodes[:1], func() error { return r.hold(ctx, s) })
+	return r.kill(ctx, nodes[:1], func() error { return r.hold(ctx, s) })
 }
 
 // loseQuorum checks that the remaining node serves all clients (P9).
 func (r *run) loseQuorum(ctx context.Context, s Step) error {
-	return r.kill(r.nodesFrom(s)[1:], func() error {
+	return r.kill(ctx, r.nodesFrom(s)[1:], func() error {
 		if err := r.hold(ctx, s); err != nil {
 			return err
 		}
@@ -224,12 +248,13 @@ func (r *run) loseQuorum(ctx context.Context, s Step) error {
 }
 
 // kill kills nodes, calls during, and starts the nodes again.
-func (r *run) kill(nodes []*testbed.Node, during func() error) error {
-	end := r.exceptFailure(nodes...)
-	for _, n := range nodes {
-		n.Kill()
-	}
-	end()
+func (r *run) kill(ctx context.Context, nodes []*testbed.Node, during func() error) error {
+	r.strike(ctx, nodes[0], func() {
+		defer r.exceptFailure(nodes...)()
+		for _, n := range nodes {
+			n.Kill()
+		}
+	})
 	err := during()
 	for _, n := range nodes {
 		err = errors.Join(err, n.Start())
@@ -239,15 +264,17 @@ func (r *run) kill(nodes []*testbed.Node, during func() error) error {
 
 func (r *run) crashNATS(ctx context.Context, s Step) error {
 	server := r.regions[0].NATS[0]
-	server.Kill()
+	r.strike(ctx, nil, server.Kill)
 	return errors.Join(r.hold(ctx, s), server.Start())
 }
 
 // cut blocks the traffic between two groups of endpoints until the returned function is called.
-func (r *run) cut(some, others []string) (mend func()) {
+func (r *run) cut(ctx context.Context, affected *testbed.Node, some, others []string) (mend func()) {
 	const id = "cut"
-	r.network.Break(id, some, others, proxy.Toxic{Cut: true})
-	r.network.Break(id, others, some, proxy.Toxic{Cut: true})
+	r.strike(ctx, affected, func() {
+		r.network.Break(id, some, others, proxy.Toxic{Cut: true})
+		r.network.Break(id, others, some, proxy.Toxic{Cut: true})
+	})
 	return func() { r.network.Mend(id) }
 }
 
@@ -258,7 +285,7 @@ func (r *run) cutLinks(ctx context.Context, s Step) error {
 		others = everyEnd
 		defer r.exceptFailure(nodes[0])()
 	}
-	defer r.cut([]string{nodes[0].ID}, others)()
+	defer r.cut(ctx, nodes[0], []string{nodes[0].ID}, others)()
 	if err := r.hold(ctx, s); err != nil {
 		return err
 	}
@@ -267,7 +294,7 @@ func (r *run) cutLinks(ctx context.Context, s Step) error {
 
 // cutRegion checks that the nodes stay ready and that local channels keep working (P17).
 func (r *run) cutRegion(ctx context.Context, s Step) error {
-	mend := r.cut([]string{"east"}, []string{"west"})
+	mend := r.cut(ctx, nil, []string{"east"}, []string{"west"})
 	err := r.holdPartition(ctx, s)
 	if mend(); err != nil {
 		return err

@@ -18,6 +18,9 @@ const CentrifugoLogin Feature = "centrifugo-login"
 // proxyLoginTime is short, so that logins are renewed during most runs.
 const proxyLoginTime = 20 * time.Second
 
+// refusedUser is the user whom the login proxy does not admit.
+const refusedUser = "refused"
+
 // drawCentrifugoLogin has its own random numbers, so that it does not affect the other choices of a seed.
 func (c Config) drawCentrifugoLogin() {
 	if rand.New(rand.NewPCG(c.Combination.Seed, 53)).IntN(2) == 0 {
@@ -31,7 +34,7 @@ func startLoginProxy() *httptest.Server {
 	return httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var request struct{ Meta string }
 		user := r.Header.Get("X-User")
-		if json.NewDecoder(r.Body).Decode(&request) != nil || user == "" || r.URL.Path == "/refresh" && request.Meta != user {
+		if json.NewDecoder(r.Body).Decode(&request) != nil || user == "" || user == refusedUser || r.URL.Path == "/refresh" && request.Meta != user {
 			fmt.Fprint(w, `{"disconnect":{"code":4500,"reason":"unknown user"}}`)
 			return
 		}

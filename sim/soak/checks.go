@@ -10,6 +10,7 @@ import (
 	"hawser/proto/support/ticks"
 	"hawser/sim/testbed"
 	"hawser/sim/testbed/ledger"
+	"hawser/sim/testbed/subscriber"
 )
 
 // errViolation ends a run whose ledger has recorded a violation.
@@ -42,6 +43,8 @@ func (r *run) followSteps(ctx context.Context) error {
 func (r *run) performAndCheck(ctx context.Context, s Step) error {
 	r.probing = newGroup(ctx)
 	defer r.probing.stop()
+	r.recallResidents(ctx)
+	r.watchInvalid(r.invalid...)
 	if err := r.performStep(ctx, s); err != nil {
 		return err
 	}
@@ -51,7 +54,8 @@ func (r *run) performAndCheck(ctx context.Context, s Step) error {
 	return nil
 }
 
-// checkService checks that all clients are online, and that every feed accepts and delivers publications.
+// checkService checks that all clients are online, that every feed accepts and delivers publications, and that
+// the nodes accept only valid credentials.
 func (r *run) checkService(ctx context.Context) error {
 	if err := awaitOnline(ctx, r.permitted()); err != nil {
 		return err
@@ -59,6 +63,7 @@ func (r *run) checkService(ctx context.Context) error {
 	if err := r.awaitTraffic(ctx, everyFeed); err != nil {
 		return err
 	}
+	r.checkAccess(ctx)
 	return r.check(ctx, everyFeed, settleTimeout)
 }
 
@@ -73,7 +78,7 @@ func (r *run) awaitTraffic(ctx context.Context, selects func(*ledger.Feed) bool)
 	return retry(ctx, func() error {
 		for f, goal := range goals {
 			if _, confirmed := f.Progress(); confirmed < goal {
-				return fmt.Errorf("no node confirms publications on %s", f.Name)
+				return f.stalled()
 			}
 		}
 		return nil
@@ -124,7 +129,7 @@ func (r *run) checkStates(ctx context.Context) {
 			}
 			var state appv1.StateResponse
 			request := &appv1.StateRequest{Tenant: f.tenant, Channel: f.channel}
-			if err := r.call(ctx, f.region.Nodes()[0], f.region.keys.of(f.tenant).api, "state", request, &state); err != nil {
+			if err := r.call(ctx, f.region, f.region.Nodes()[0], f.tenant, "state", request, &state); err != nil {
 				return fmt.Errorf("read %s: %w", f.Name, err)
 			}
 			var keys []string
@@ -164,10 +169,11 @@ func (r *run) checkConnectionCounts(ctx context.Context) {
 
 // watchConnections returns a function that lists the selected clients that have lost a connection since the
 // call to watchConnections. A run without a Combination only counts disconnects, so it selects no client.
+// An HTTP client is never selected, because its connection ends whenever a command reaches a node that is away.
 func (r *run) watchConnections(selects func(*member) bool) (disconnected func() []string) {
 	before := map[*member]int{}
 	for _, m := range r.permitted() {
-		if r.config.Combination != nil && selects(m) && m.IsStable() {
+		if r.config.Combination != nil && m.Kind != subscriber.HTTP && selects(m) && m.IsStable() {
 			before[m] = m.Disconnects()
 		}
 	}

@@ -34,6 +34,8 @@ type region struct {
 	*testbed.Cluster
 	name     string
 	keys     keyring
+	spare    keys             // valid until the first change of the shared keys, but used only by the probes
+	natsTLS  *tls.Config      // for backends; nil without the feature NATSTLS
 	settings testbed.Settings // the configuration that all nodes share
 }
 
@@ -60,7 +62,7 @@ func (r *run) open(ctx context.Context) (err error) {
 		return err
 	}
 	for _, name := range names {
-		if err := r.startRegion(name); err != nil {
+		if err := r.startRegion(ctx, name); err != nil {
 			return err
 		}
 	}
@@ -84,9 +86,9 @@ func (r *run) open(ctx context.Context) (err error) {
 }
 
 // startRegion starts the nodes of a region. Only the first region has several nodes, external NATS and faults.
-func (r *run) startRegion(name string) (err error) {
+func (r *run) startRegion(ctx context.Context, name string) (err error) {
 	g := &region{name: name}
-	g.keys.shared = newKeys()
+	g.keys.shared, g.spare = newKeys(), newKeys().only(signingSecret, apiKey)
 	cfg := testbed.Config{Name: name, Launch: testbed.Program(r.config.Program)}
 	if r.config.Log != nil {
 		cfg.OnLog = func(node string, line []byte) { r.log("%s %s", node, line) }
@@ -103,6 +105,11 @@ func (r *run) startRegion(name string) (err error) {
 		nodes, cfg.SmallDisks = r.config.Nodes, r.needsDisks()
 		cfg.CoreNodes = r.config.has(CoreNodes)
 	}
+	if len(r.regions) == 0 && r.config.has(NATSTLS) {
+		if g.natsTLS, err = r.createCA(ctx); err != nil {
+			return err
+		}
+	}
 	if g.Cluster, err = testbed.NewCluster(cfg); err != nil {
 		return err
 	}
@@ -116,7 +123,7 @@ func (r *run) startRegion(name string) (err error) {
 		return err
 	}
 	for _, n := range g.Nodes() {
-		if err := r.startNode(g, n); err != nil {
+		if err := r.startNode(ctx, g, n); err != nil {
 			return err
 		}
 	}
@@ -131,7 +138,7 @@ func (r *run) addClientNodes(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := r.startNode(g, n); err != nil {
+		if err := r.startNode(ctx, g, n); err != nil {
 			return err
 		}
 		if err := g.AwaitHealthy(ctx); err != nil {
@@ -149,7 +156,12 @@ func (r *run) addClientNodes(ctx context.Context) error {
 }
 
 // startNode starts a new node. Nodes in the "east" region accept links through a proxy.
-func (r *run) startNode(g *region, n *testbed.Node) error {
+func (r *run) startNode(ctx context.Context, g *region, n *testbed.Node) error {
+	if g.natsTLS != nil {
+		if err := r.certify(ctx, n); err != nil {
+			return err
+		}
+	}
 	if g.name == "east" {
 		free, err := testbed.FreeAddresses(1)
 		if err != nil {
@@ -185,9 +197,8 @@ func (r *run) settings(g *region) (testbed.Settings, error) {
 		"edge.max_connections": 0,
 		"channels":             r.rules(),
 		"centrifugo.tenant":    mainTenant,
-		"pusher.apps":          []testbed.Settings{{"id": mainTenant, "key": mainTenant, "secret": rand.Text()}},
 	}
-	acceptKeys(s, g.keys.shared)
+	r.acceptKeys(s, g.keys.shared, g.spare)
 	r.addRawSettings(s)
 	if r.database != nil && g.name != "west" {
 		s["outbox.url"], s["outbox.tenants"] = r.database.URL(), []string{mainTenant, otherTenant}
@@ -210,7 +221,7 @@ func (r *run) settings(g *region) (testbed.Settings, error) {
 	allow, refuse := filepath.Join(r.dir, "allow.wasm"), filepath.Join(r.dir, "refuse.wasm")
 	s["filters"] = []testbed.Settings{
 		{"name": "allow", "file": allow, "subscribe": []string{">"}, "publish": []string{">"}},
-		{"name": "refuse", "file": refuse, "subscribe": []string{screenedChannel}},
+		{"name": "refuse", "file": refuse, "subscribe": []string{screenedChannel}, "publish": []string{screenedChat}},
 	}
 	if err := os.WriteFile(allow, wasmtest.Module{Handler: wasmtest.Allow}.Bytes(), 0o600); err != nil {
 		return nil, err
@@ -248,6 +259,7 @@ func (r *run) rules() (all []testbed.Settings) {
 		return all
 	}
 	classes := []string{"history", "fire"}
+	add(screenedChat, "fire", testbed.Settings{"publish": "allow", "publish_to": "channel"})
 	add(privateChannel, "history", testbed.Settings{"subscribe": "token"})
 	add(switchChannels[0], classes[r.classChanges%2], nil)
 	add(switchChannels[1], classes[1-r.classChanges%2], nil)
@@ -297,6 +309,8 @@ func (r *run) close() {
 		r.database.Close()
 	}
 	r.network.Close()
-	r.transport.CloseIdleConnections()
+	for _, l := range r.links {
+		l.disconnect()
+	}
 	_ = os.RemoveAll(r.dir) // a leftover temporary directory does not affect the result
 }

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"hawser/sim/testbed/subscriber"
 )
 
 // Feature is an optional part of a Combination.
@@ -70,23 +68,28 @@ type Combination struct {
 type Step struct {
 	Action Cause
 	Node   int           // selects the affected node, modulo the number of nodes
+	Target Target        // if set, the first node from Node on that has this role is affected
 	Length time.Duration // the minimum duration of a fault
 	During Cause         // an operation that runs during the fault; may be empty
 }
 
 func (s Step) String() string {
-	if s.During != "" {
-		return fmt.Sprintf("%s during %s", s.During, s.Action)
+	text := string(s.Action)
+	if s.Target != "" {
+		text += " of " + string(s.Target)
 	}
-	return string(s.Action)
+	if s.During != "" {
+		return string(s.During) + " during " + text
+	}
+	return text
 }
 
 // Combine returns the configuration that a seed selects, without a Program. A run with fewer steps
-// performs the first steps of a longer run. Changes of stored settings are not counted as steps.
+// performs the first steps of a longer run. The step that first stores the settings is not counted.
 func Combine(seed uint64, steps int) Config {
 	random := rand.New(rand.NewPCG(seed, 0))
 	cfg := DefaultConfig()
-	cfg.Combination, cfg.Rate, cfg.Kinds, cfg.StableAfter = &Combination{Seed: seed}, 4, nil, time.Second
+	cfg.Combination, cfg.Rate, cfg.StableAfter = &Combination{Seed: seed}, 4, time.Second
 	if random.IntN(6) == 0 {
 		cfg.Nodes = 1
 	}
@@ -100,33 +103,51 @@ func Combine(seed uint64, steps int) Config {
 			c.Features = append(c.Features, f)
 		}
 	}
-	for len(cfg.Kinds) == 0 { // the kind HTTP needs several nodes at once, so the checks of single faults do not apply to it
-		cfg.Kinds = slices.DeleteFunc(slices.Clone(subscriber.Kinds), func(k subscriber.Kind) bool { return k == subscriber.HTTP || random.IntN(3) == 0 })
-	}
-	pick := func(among []Cause) Cause {
-		among = slices.DeleteFunc(slices.Clone(among), func(a Cause) bool { return !cfg.allows(a) })
-		if len(among) == 0 {
-			return ""
-		}
-		return among[random.IntN(len(among))]
-	}
-	for range steps {
-		s := Step{Action: pick(drawnActions), Node: random.IntN(60), Length: time.Duration(2+random.IntN(7)) * time.Second}
-		if random.IntN(3) > 0 {
-			s.During = pick(operationsDuring[s.Action])
-		}
-		c.Steps = append(c.Steps, s)
-	}
-	cfg.drawSettingsChanges()
+	cfg.drawStoredSettings()
 	cfg.drawCoreNodes()
 	cfg.drawOutbox()
 	cfg.drawRawPaths()
 	cfg.drawCentrifugoLogin()
+	cfg.drawNATSTLS()
+	cfg.drawSteps(steps)
 	return cfg
 }
 
-// drawCoreNodes decides whether the cluster has non-core nodes. Like drawSettingsChanges, it has its own
-// random numbers.
+// drawSteps deals the steps from shuffled decks, so that a run repeats few actions before it has performed them all.
+func (c Config) drawSteps(count int) {
+	random := rand.New(rand.NewPCG(c.Combination.Seed, 2))
+	var deck []Cause
+	for range count {
+		if len(deck) == 0 {
+			deck = slices.DeleteFunc(slices.Clone(drawnActions), func(a Cause) bool { return !c.allows(a) })
+			random.Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
+		}
+		s := Step{Action: deck[0], Node: random.IntN(60), Length: time.Duration(2+random.IntN(7)) * time.Second}
+		if among := c.overlaps(s.Action); len(among) > 0 && random.IntN(3) > 0 {
+			s.During = among[random.IntN(len(among))]
+		}
+		if among := c.targets(); len(among) > 0 && slices.Contains(targetedFaults, s.Action) {
+			s.Target = among[random.IntN(len(among))]
+		}
+		if s.Target == Worker {
+			s.Length = max(s.Length, workerFaultTime)
+		}
+		deck, c.Combination.Steps = deck[1:], append(c.Combination.Steps, s)
+	}
+}
+
+// overlaps returns the operations that can run during a fault with the run's features.
+func (c Config) overlaps(fault Cause) []Cause {
+	if fault == Crash && c.Nodes == 1 {
+		return nil // no node is left to perform them
+	}
+	return slices.DeleteFunc(slices.Clone(operationsDuring[fault]), func(a Cause) bool {
+		return !c.allows(a) || a == RotateKeys && !c.has(StoredSettings) // a node that is down cannot reload
+	})
+}
+
+// drawCoreNodes decides whether the cluster has non-core nodes. It has its own random numbers, so that it does
+// not affect the other choices of a seed.
 func (c Config) drawCoreNodes() {
 	random := rand.New(rand.NewPCG(c.Combination.Seed, 3))
 	if c.Nodes > 1 && !c.has(ExternalNATS) && random.IntN(3) == 0 {
@@ -142,41 +163,27 @@ func (c Config) InitialNodes() int {
 	return c.Nodes
 }
 
-// settingsChanges lists the operations that need stored settings.
-var settingsChanges = []Cause{AddHistory, AddState, RotateKeys, RollBack}
-
-// drawSettingsChanges decides whether the settings are stored, and inserts their changes between the steps.
-// It has its own random numbers, so that it does not affect the other choices of a seed.
-func (c Config) drawSettingsChanges() {
-	random := rand.New(rand.NewPCG(c.Combination.Seed, 1))
-	if random.IntN(2) == 0 {
-		return
+// drawStoredSettings decides whether the settings are stored, and adds the step that stores them.
+func (c Config) drawStoredSettings() {
+	if rand.New(rand.NewPCG(c.Combination.Seed, 1)).IntN(2) == 1 {
+		c.Combination.Features = append(c.Combination.Features, StoredSettings)
+		c.Combination.Steps = append(c.Combination.Steps, Step{Action: StoreSettings})
 	}
-	steps := []Step{{Action: StoreSettings}}
-	for _, s := range c.Combination.Steps {
-		change := settingsChanges[random.IntN(len(settingsChanges))]
-		switch n := random.IntN(3); {
-		case n == 0 && c.Nodes > 1:
-			steps = append(steps, Step{Action: Crash, Node: random.IntN(60), During: change})
-		case n < 2:
-			steps = append(steps, Step{Action: change})
-		}
-		steps = append(steps, s)
-	}
-	c.Combination.Features, c.Combination.Steps = append(c.Combination.Features, StoredSettings), steps
 }
 
-// drawnActions lists the actions from which a seed draws. Those that need rare features appear twice.
+// drawnActions is the deck from which a seed draws. A crash and a pause appear twice, because their effects
+// depend most on their targets.
 var drawnActions = []Cause{
 	Upgrade, Restart, Join, ChangeClass, ChangePermission, RotateSecret, RevokeKey, Block, Subscribe, Meet, Takeover,
-	Absence, Pause, Crash, FullDisk, CutLink, CutLink, Isolate, CutRegion, CutRegion, CrashNATS, CrashNATS, LoseQuorum,
+	AddHistory, AddState, RotateKeys, RollBack,
+	Absence, Pause, Pause, Crash, Crash, FullDisk, CutLink, Isolate, CutRegion, CrashNATS, LoseQuorum,
 }
 
 // operationsDuring lists the operations that can run during each fault.
 var operationsDuring = map[Cause][]Cause{
 	Absence:    {Restart, Upgrade, Crash},
 	Pause:      {Subscribe},
-	Crash:      {Subscribe, Block, RotateSecret},
+	Crash:      {Subscribe, Block, RotateSecret, RevokeKey, AddHistory, AddState, RotateKeys, RollBack},
 	FullDisk:   {Upgrade, Upgrade, Block, Subscribe},
 	CutLink:    {Subscribe},
 	Isolate:    {Subscribe},
@@ -198,6 +205,10 @@ func (c Config) allows(action Cause) bool {
 	switch action {
 	case Upgrade, ChangePermission:
 		return !c.has(Proxies) || c.has(ExternalNATS)
+	case RotateKeys: // with a reload, unless the settings are stored
+		return c.has(StoredSettings) || c.allows(ChangePermission)
+	case AddHistory, AddState, RollBack:
+		return c.has(StoredSettings)
 	case Join:
 		return c.Nodes > 1
 	case RotateSecret, RevokeKey:
@@ -214,12 +225,12 @@ func (c Config) allows(action Cause) bool {
 	return true
 }
 
-// Describe returns the nodes, the features, the clients and the steps of a configuration that Combine has returned.
+// Describe returns the nodes, the features and the steps of a configuration that Combine has returned.
 func (c Config) Describe() string {
 	var steps []string
 	for _, s := range c.Combination.Steps {
 		steps = append(steps, s.String())
 	}
-	return fmt.Sprintf("seed %d: nodes %d, features %v, clients %v, steps [%s]",
-		c.Combination.Seed, c.InitialNodes(), c.Combination.Features, c.Kinds, strings.Join(steps, ", "))
+	return fmt.Sprintf("seed %d: nodes %d, features %v, steps [%s]",
+		c.Combination.Seed, c.InitialNodes(), c.Combination.Features, strings.Join(steps, ", "))
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,7 +11,6 @@ import (
 	"time"
 
 	"hawser/cluster/admin/api"
-	"hawser/edge/client/app"
 	appv1 "hawser/proto/app/v1"
 	"hawser/proto/support/ticks"
 	"hawser/sim/testbed"
@@ -33,9 +31,9 @@ func (r *run) operation(action Cause) func(context.Context, Step) error {
 	switch action {
 	case ChangePermission: // a channel is closed to new subscribers
 		return r.changePermission
-	case RotateSecret: // a tenant's signing secret is revoked
+	case RotateSecret: // a tenant's signing secret and Pusher secret are revoked
 		return r.rotateSecret
-	case RevokeKey: // a tenant's API key is revoked
+	case RevokeKey: // a tenant's API key and NATS password are revoked
 		return r.revokeKey
 	case Block: // a user is blocked
 		return r.block
@@ -48,7 +46,7 @@ func (r *run) operation(action Cause) func(context.Context, Step) error {
 	case Absence: // clients are offline while their quiet channels get one publication
 		return r.absence
 	case StoreSettings: // the cluster stops using the shared settings in its files
-		return func(ctx context.Context, _ Step) error { return r.applySettings(ctx) }
+		return r.storeSettings
 	case AddHistory:
 		return r.addHistory
 	case AddState:
@@ -70,7 +68,7 @@ func (r *run) newName(prefix string) string {
 // changeClass checks that nodes with different rules are reported and lose nothing (P16).
 func (r *run) changeClass(ctx context.Context, s Step) error {
 	r.classChanges++
-	apply, nodes := restart, r.regions[0].Nodes()
+	apply, nodes := r.restart, r.regions[0].Nodes()
 	if r.config.allows(Upgrade) && s.Node%3 > 0 {
 		apply = func(ctx context.Context, n *testbed.Node) error {
 			_, err := r.upgrade(ctx, n)
@@ -123,11 +121,16 @@ func (r *run) changePermission(ctx context.Context, _ Step) error {
 	return nil
 }
 
+// reload makes a node read its current settings, without waiting for the result.
+func reload(n *testbed.Node) error {
+	return errors.Join(n.Configure(), n.Process().Signal(syscall.SIGHUP))
+}
+
 // reloadRules closes a channel on one node after another, and checks that its subscriptions continue.
 func (r *run) reloadRules(ctx context.Context, f *feed) error {
 	for _, n := range f.region.Nodes() {
 		n.Settings["channels"] = r.rules()
-		if err := errors.Join(n.Configure(), n.Process().Signal(syscall.SIGHUP)); err != nil {
+		if err := reload(n); err != nil {
 			return err
 		}
 		err := retry(ctx, func() error {
@@ -182,33 +185,18 @@ func (r *run) block(ctx context.Context, s Step) error {
 	request := &appv1.BlockRequest{Tenant: mainTenant, User: r.newName("blocked-"), ForMs: uint64((24 * time.Hour).Milliseconds())}
 	return r.revoke(ctx, visitor{user: request.User}, func() error {
 		return retry(ctx, func() error {
-			return r.call(ctx, r.running(s), r.regions[0].keys.of(mainTenant).api, "block", request, nil)
+			return r.call(ctx, r.regions[0], r.running(s), mainTenant, "block", request, nil)
 		})
 	})
 }
 
 func (r *run) rotateSecret(ctx context.Context, _ Step) error {
-	g := r.regions[0]
-	old := g.keys.of(mainTenant)
-	return r.revoke(ctx, visitor{token: old.token(mainTenant, "leaked", privateChannel)}, func() error {
-		return g.setKeys(ctx, mainTenant, keys{secret: newKeys().secret, api: old.api})
-	})
+	leaked := r.regions[0].keys.of(mainTenant)
+	return r.revoke(ctx, visitor{keys: leaked}, func() error { return r.replaceTenantKeys(ctx, signingSecret, pusherSecret) })
 }
 
 func (r *run) revokeKey(ctx context.Context, _ Step) error {
-	g := r.regions[0]
-	old := g.keys.of(mainTenant)
-	if err := g.setKeys(ctx, mainTenant, keys{secret: old.secret, api: newKeys().api}); err != nil {
-		return err
-	}
-	for _, n := range g.Nodes() {
-		var refusal *app.Error
-		err := r.call(ctx, n, old.api, "publish", &appv1.PublishRequest{Tenant: mainTenant, Channel: "live.revoked", Data: []byte("1")}, nil)
-		if err == nil || errors.As(err, &refusal) && refusal.Code != http.StatusUnauthorized {
-			r.ledger.Report(ledger.Revocation, "%s did not reject a revoked API key with status 401: %v", n.ID, err)
-		}
-	}
-	return nil
+	return r.replaceTenantKeys(ctx, apiKey, natsPassword)
 }
 
 // race starts one subscriber after another, each on a new channel, and calls then as soon as it has subscribed.
@@ -228,7 +216,8 @@ func (r *run) race(ctx context.Context, prefix string, kinds []subscriber.Kind, 
 }
 
 func (r *run) subscribeAndPublish(ctx context.Context, _ Step) error {
-	r.race(ctx, "live.", r.config.Kinds, visitor{}, func(ctx context.Context, f *feed) { r.publishNext(ctx, f) })
+	kinds := slices.DeleteFunc(slices.Clone(r.config.Kinds), func(k subscriber.Kind) bool { return k == subscriber.HTTP }) // see addClients
+	r.race(ctx, "live.", kinds, visitor{}, func(ctx context.Context, f *feed) { r.publishNext(ctx, f) })
 	return nil
 }
 
@@ -281,7 +270,7 @@ func (r *run) absence(ctx context.Context, s Step) error {
 	publishing, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 	if !r.publishNext(publishing, quiet) {
-		return fmt.Errorf("no node confirms publications on %s", quiet.Name)
+		return quiet.stalled()
 	}
 	s.Length = absenceTime
 	return r.hold(ctx, s)

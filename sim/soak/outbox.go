@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -18,6 +19,15 @@ import (
 
 // Outbox adds feeds to the first region whose publications are rows in a PostgreSQL outbox.
 const Outbox Feature = "outbox"
+
+const (
+	// burstRows is the number of rows that a feed commits at once during a surge. The worker deletes the rows that
+	// have run in batches, so a fault in a burst leaves rows that its successor must not repeat.
+	burstRows     = 120
+	burstInterval = time.Second
+	// workerFaultTime is the minimum length of a fault of the worker. It exceeds the worker's lease.
+	workerFaultTime = 7 * time.Second
+)
 
 // drawOutbox has its own random numbers, so that it does not affect the other choices of a seed.
 func (c Config) drawOutbox() {
@@ -45,7 +55,7 @@ func (r *run) addOutboxFeeds() {
 	g := r.regions[0]
 	r.addFeed(g, mainTenant, "feed.outbox", ledger.Feed{Class: ledger.History}).usesOutbox = true
 	if r.config.has(State) {
-		r.addFeed(g, otherTenant, "board.outbox", ledger.Feed{Class: ledger.State}).usesOutbox = true
+		r.addFeed(g, otherTenant, "board.outbox", ledger.Feed{Class: ledger.State, NeverRetried: true}).usesOutbox = true
 	}
 	if r.config.has(Regions) {
 		r.addFeed(g, mainTenant, "shared.outbox", ledger.Feed{Class: ledger.History, Shared: true}).usesOutbox = true
@@ -59,14 +69,14 @@ func (r *run) insertLoop(ctx context.Context, f *feed) {
 	if err == nil {
 		defer conn.Close(ctx)
 	}
-	for err == nil {
-		method, request := f.request(f.Begin())
-		if publication, ok := request.(*appv1.PublishRequest); ok {
-			publication.IdempotencyKey = ""
+	for nextBurst := time.Now(); err == nil; {
+		rows := uint64(1)
+		if now := time.Now(); r.surge.Load() != nil && now.After(nextBurst) {
+			rows, nextBurst = burstRows, now.Truncate(burstInterval).Add(burstInterval)
 		}
-		_, err = conn.Exec(ctx, "SELECT hawser.enqueue($1, $2)", method, codec.AppendMessage(nil, request))
+		err = insertRows(ctx, conn, f, rows)
 		for waits := true; waits && err == nil; {
-			ticks.Sleep(ctx, time.Duration(float64(time.Second)/r.config.Rate))
+			ticks.Sleep(ctx, r.interval(f))
 			err = conn.QueryRow(ctx, "SELECT count(*) > 0 FROM hawser.outbox WHERE lane = $1", f.channel).Scan(&waits)
 		}
 		if err == nil {
@@ -75,5 +85,37 @@ func (r *run) insertLoop(ctx context.Context, f *feed) {
 	}
 	if ctx.Err() == nil {
 		r.fail(fmt.Errorf("write to the outbox: %w", err))
+	}
+}
+
+// insertRows commits a feed's next publications in one transaction.
+func insertRows(ctx context.Context, conn *pgx.Conn, f *feed, count uint64) error {
+	var batch pgx.Batch
+	for n := f.BeginMany(count); uint64(batch.Len()) < count; n++ {
+		c := f.call(n)
+		if publication, ok := c.request.(*appv1.PublishRequest); ok {
+			publication.IdempotencyKey = ""
+		}
+		batch.Queue("SELECT hawser.enqueue($1, $2)", c.method, codec.AppendMessage(nil, c.request))
+	}
+	return conn.SendBatch(ctx, &batch).Close()
+}
+
+// awaitBurst waits until clients have received the first rows of a burst, but not the last ones. It gives up after
+// a few bursts, because an earlier fault may have stopped the worker.
+func (r *run) awaitBurst(ctx context.Context) {
+	i := slices.IndexFunc(r.feeds, func(f *feed) bool { return f.usesOutbox })
+	if i < 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, 4*burstInterval)
+	defer cancel()
+	err := ticks.Await(ctx, time.Millisecond, func() bool {
+		started, confirmed := r.feeds[i].Progress()
+		delivered := r.feeds[i].Delivered()
+		return confirmed < delivered && delivered+burstRows/3 < started
+	})
+	if err != nil {
+		r.log("soak the fault does not meet a burst of outbox rows")
 	}
 }

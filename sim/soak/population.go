@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"sync/atomic"
 
 	"hawser/proto/support/ticks"
 	"hawser/sim/testbed/ledger"
@@ -18,7 +19,8 @@ const measuredChannels = 8
 // Channels that have their own rule or their own filter.
 const (
 	chatChannel     = "chat"          // a client publishes
-	privateChannel  = "private"       // requires a grant
+	screenedChat    = "chat-screened" // a filter refuses all publications of clients
+	privateChannel  = "private-feed"  // requires a grant, or the signature of a Pusher client
 	screenedChannel = "live.screened" // a filter refuses all subscriptions
 )
 
@@ -40,7 +42,13 @@ type feed struct {
 	region          *region
 	tenant, channel string
 	usesOutbox      bool
-	turn            int // selects the node for the next attempt; owned by the publisher
+	aim             aim
+	failure         atomic.Pointer[string] // describes the latest attempt that has failed
+
+	// Owned by the publisher.
+	turn     int    // selects the node for the next attempt
+	number   uint64 // the number for which the entrance was chosen
+	entrance *entrance
 }
 
 // member is a client of the run.
@@ -71,7 +79,9 @@ func (r *run) addFeed(g *region, tenant, channel string, properties ledger.Feed)
 type visitor struct {
 	region    *region
 	user      string
-	token     string // replaces the valid token
+	node      string // see subscriber.Config.Node
+	keys      keys   // replace the valid keys
+	token     string // replaces the valid token, and leaves a Pusher client without a signature
 	forbidden string // see ledger.Client
 	joins     bool
 	session   string // a resume token
@@ -99,15 +109,21 @@ func (r *run) addClient(f *feed, kind subscriber.Kind, v visitor) *member {
 		Channel:     f.channel,
 		Account:     f.Open(owner),
 		Front:       &v.region.Front,
+		Node:        v.node,
+		User:        v.user,
 		TLS:         r.tls,
 		Joins:       v.joins,
 		ResumeToken: v.session,
 		StableAfter: r.config.StableAfter,
 	}
+	signer := func() keys { return cmp.Or(v.keys, v.region.keys.of(f.tenant)) }
 	if v.token != "" {
 		cfg.Token = func() string { return v.token }
 	} else if r.config.Combination != nil || f.channel == directChannel {
-		cfg.Token = func() string { return v.region.keys.of(f.tenant).token(f.tenant, v.user, f.channel) }
+		cfg.Token = func() string { return signer().token(f.tenant, v.user, f.channel) }
+	}
+	if v.token == "" && f.channel == privateChannel {
+		cfg.PusherSecret = func() string { return signer()[pusherSecret] }
 	}
 	if r.loginProxy != nil && v.token == "" && f.channel != privateChannel {
 		cfg.LoginHeaders = map[string]string{"X-User": v.user}
@@ -129,7 +145,8 @@ func (r *run) addClients(f *feed, v visitor) (all []*member) {
 		switch {
 		case f.Class == ledger.State && !kind.IsSDK():
 		case f.tenant != mainTenant && !kind.IsNative():
-		case kind == subscriber.Pusher && f.channel == privateChannel && v.forbidden == "":
+		case kind == subscriber.Pusher && f.channel == directChannel:
+		case kind == subscriber.HTTP && f.Class == ledger.Fire && v.forbidden == "": // P15's exceptions assume one node per client
 		default:
 			all = append(all, r.addClient(f, kind, v))
 		}
@@ -174,15 +191,20 @@ func (r *run) populateCombination() {
 	g := r.regions[0]
 	history, fire, state := ledger.Feed{Class: ledger.History}, ledger.Feed{Class: ledger.Fire}, ledger.Feed{Class: ledger.State}
 	r.busy, r.private = r.addFeed(g, mainTenant, "feed.0", history), r.addFeed(g, mainTenant, privateChannel, history)
-	r.addFeed(g, mainTenant, "live.0", fire)
+	r.busy.aim, r.private.aim, r.sharedKeyed = around, through, r.private
+	r.addFeed(g, mainTenant, "live.0", fire).aim = around
+	r.addFeed(g, mainTenant, directChannel, fire)
 	r.addFeed(g, otherTenant, "feed.0", history)
-	r.addFeed(g, otherTenant, "live.0", fire)
+	r.addFeed(g, otherTenant, "live.0", fire).aim = through
+	if r.config.has(Tenants) {
+		r.sharedKeyed = r.addFeed(g, unregisteredTenant, "feed.0", history)
+	}
 	r.addFeed(g, mainTenant, chatChannel, ledger.Feed{Class: ledger.Fire, FromClient: true})
 	for _, channel := range switchChannels {
 		r.addFeed(g, mainTenant, channel, fire) // the weaker guarantee must hold in both classes
 	}
 	if r.config.has(State) {
-		r.addFeed(g, mainTenant, "board.0", state)
+		r.addFeed(g, mainTenant, "board.0", state).aim = around
 	}
 	if r.config.has(Regions) {
 		west := r.regions[1]
@@ -196,10 +218,13 @@ func (r *run) populateCombination() {
 	r.addOutboxFeeds()
 	for _, f := range r.feeds {
 		for _, at := range r.regions {
-			if f.Shared || at == f.region {
+			if f.aim != around && (f.Shared || at == f.region) {
 				r.addClients(f, visitor{region: at})
 			}
 		}
+	}
+	for _, n := range g.Nodes() {
+		r.addResidents(n)
 	}
 	r.addIntruders()
 }
@@ -210,6 +235,9 @@ func (r *run) addIntruders() {
 	intrude := func(f *feed, guarantee, token string) { r.addClients(f, visitor{forbidden: guarantee, token: token}) }
 	intrude(r.private, ledger.Authorization, g.keys.of(mainTenant).token(mainTenant, "intruder"))
 	intrude(r.private, "P13", g.keys.of(otherTenant).token(otherTenant, "intruder", privateChannel))
+	if r.loginProxy != nil {
+		r.addClient(r.busy, subscriber.CentrifugoJSON, visitor{user: refusedUser, forbidden: ledger.Authorization})
+	}
 	if r.config.has(Filters) {
 		intrude(r.addFeed(g, mainTenant, screenedChannel, ledger.Feed{Class: ledger.Fire}), ledger.Authorization, "")
 	}
@@ -217,7 +245,7 @@ func (r *run) addIntruders() {
 		return
 	}
 	for _, foreign := range []keys{g.keys.of(unregisteredTenant), g.keys.of(otherTenant)} {
-		intrude(r.private, "P13", foreign.token(mainTenant, "intruder", privateChannel))
+		r.addClients(r.private, visitor{keys: foreign, forbidden: "P13"})
 	}
 	if r.config.has(Regions) { // in west, the name is not registered, so it is another tenant
 		f := r.addFeed(g, eastTenant, "shared.feed", ledger.Feed{Class: ledger.History, Shared: true})

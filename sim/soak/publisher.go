@@ -2,6 +2,7 @@ package soak
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"strconv"
 	"time"
@@ -9,7 +10,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"hawser/edge/client"
-	"hawser/edge/client/app"
 	appv1 "hawser/proto/app/v1"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/ticks"
@@ -37,31 +37,27 @@ func (r *run) publishLoop(ctx context.Context, f *feed) {
 		defer sdk.Close(ctx) // ctx has ended, so the connection is dropped
 		publish = func() { publishAsClient(ctx, sdk, f) }
 	}
-	ticker := ticks.New(time.Duration(float64(time.Second) / r.config.Rate))
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-			publish()
-		}
+	for began := time.Now(); ticks.Sleep(ctx, r.interval(f)-time.Since(began)) && ctx.Err() == nil; {
+		began = time.Now()
+		publish()
 	}
 }
 
 // publishNext publishes through one node after another, whether or not it is ready, until a node confirms a
 // publication or ctx is done. It reports whether a node has confirmed it.
 func (r *run) publishNext(ctx context.Context, f *feed) bool {
-	for {
-		nodes := f.region.Nodes()
-		f.turn++
-		n := nodes[f.turn%len(nodes)]
-		key := f.region.keys.of(f.tenant).api
-		method, request := f.request(f.Begin())
-		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
-		err := r.call(attempt, n, key, method, request, nil)
-		cancel()
-		if err == nil {
+	for isRetry := false; ; isRetry = true {
+		n, k := r.nextNode(f, isRetry), f.region.keys.of(f.tenant)
+		number := f.Begin()
+		e := r.entranceFor(f, number)
+		err := r.linkTo(f.region, route{e, n, f.tenant, k[e.credential]}).send(ctx, f.call(number))
+		switch {
+		case err != nil:
+			f.failure.Store(new(fmt.Sprintf("through %s of %s: %v", e.name, n.ID, err)))
+		case e.credential == natsPassword: // any node may have handled the message
+			f.Confirm("")
+			return true
+		default:
 			f.Confirm(n.ID)
 			return true
 		}
@@ -71,35 +67,39 @@ func (r *run) publishNext(ctx context.Context, f *feed) bool {
 	}
 }
 
-// request returns the API call that publishes a number. Repeating the call is harmless unless the feed's class is Fire.
-func (f *feed) request(n uint64) (method string, request proto.Message) {
+// stalled returns the error for a feed whose publications fail.
+func (f *feed) stalled() error {
+	if failure := f.failure.Load(); failure != nil {
+		return fmt.Errorf("no node confirms publications on %s; the last failure was %s", f.Name, *failure)
+	}
+	return fmt.Errorf("no node confirms publications on %s", f.Name)
+}
+
+// call returns the API call that publishes a number. Repeating the call is harmless unless the feed's class is Fire.
+func (f *feed) call(n uint64) call {
 	number := strconv.FormatUint(n, 10)
 	if f.channel == directChannel {
-		return "send", &appv1.SendRequest{Tenant: f.tenant, User: directUser, Data: f.Payload(n)}
+		return call{f.tenant, "send", &appv1.SendRequest{Tenant: f.tenant, User: directUser, Data: f.Payload(n)}}
 	}
 	if f.Class != ledger.State {
-		return "publish", &appv1.PublishRequest{
+		return call{f.tenant, "publish", &appv1.PublishRequest{
 			Tenant:         f.tenant,
 			Channel:        f.channel,
 			Event:          subscriber.Event,
 			Data:           f.Payload(n),
 			IdempotencyKey: f.channel + "-" + number,
-		}
+		}}
 	}
 	ops := []*clientv1.Operation{{Op: "set", Key: number, Data: f.Payload(n)}}
 	if n > ledger.StateKeys {
 		ops = append(ops, &clientv1.Operation{Op: "delete", Key: strconv.FormatUint(n-ledger.StateKeys, 10)})
 	}
-	return "update", &appv1.UpdateRequest{Tenant: f.tenant, Channel: f.channel, Ops: ops}
+	return call{f.tenant, "update", &appv1.UpdateRequest{Tenant: f.tenant, Channel: f.channel, Ops: ops}}
 }
 
-// call calls the application API of one node.
-func (r *run) call(ctx context.Context, n *testbed.Node, key, method string, request, response proto.Message) error {
-	api, err := app.New(app.Config{URLs: []string{"http://" + n.API}, Key: key, Transport: r.transport})
-	if err != nil {
-		return err
-	}
-	return api.Call(ctx, method, request, response)
+// call calls the application API of one node with the tenant's current key.
+func (r *run) call(ctx context.Context, g *region, n *testbed.Node, tenant, method string, request, response proto.Message) error {
+	return r.linkTo(g, route{entrances[0], n, tenant, g.keys.of(tenant)[apiKey]}).callAPI(ctx, method, request, response)
 }
 
 func (r *run) newPublishingClient(f *feed) (*client.Client, error) {

@@ -33,5 +33,5 @@ func (r *run) addRawSettings(s testbed.Settings) {
 // admitsRaw reports whether a feed gets a raw client. The backend subscribes such a client, so the
 // permissions of channel rules do not apply to it.
 func (r *run) admitsRaw(f *feed, v visitor) bool {
-	return r.config.has(RawPaths) && f.Class != ledger.State && v.forbidden != ledger.Authorization
+	return r.config.has(RawPaths) && hasPublications(f) && v.forbidden != ledger.Authorization
 }

@@ -5,10 +5,8 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/http/httptest"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -41,12 +39,12 @@ type run struct {
 	regions                    []*region
 	database                   *postgres.Server // nil without an outbox
 	network                    *proxy.Network
-	transport                  *http.Transport  // for the application API
 	loginProxy                 *httptest.Server // nil without the feature CentrifugoLogin
 	rawBackend                 *httptest.Server // nil without the feature RawPaths
 	ledger                     ledger.Ledger
 	disconnects                *disconnects
 	busy, private              *feed // feeds with history, in a run with a Combination
+	sharedKeyed                *feed // a feed with history of a tenant that uses the shared keys, in a run with a Combination
 	balancer, clients, traffic *group
 	fail                       context.CancelCauseFunc
 
@@ -60,15 +58,18 @@ type run struct {
 	classChanges   int
 	closedChannels int
 	addedRules     []addedRule
+	invalid        []invalidKeys
 	probing        *group // stops after each step of a Combination
 	names          int    // the number of channels and users that actions have created
 
-	acting       atomic.Bool // an action is in progress
+	acting       atomic.Bool           // an action is in progress
+	surge        atomic.Pointer[surge] // nil outside of a surge
 	drops        atomic.Int64
 	reportedPeak atomic.Int64
 
 	mu      sync.Mutex
-	members []*member // guarded by mu
+	members []*member       // guarded by mu
+	links   map[route]*link // guarded by mu
 	logMu   sync.Mutex
 }
 
@@ -103,7 +104,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	r := &run{
 		config:      cfg,
 		network:     proxy.NewNetwork(0),
-		transport:   &http.Transport{MaxIdleConnsPerHost: 2 * measuredChannels},
+		links:       map[route]*link{},
 		disconnects: newDisconnects(),
 		balancer:    newGroup(ctx),
 		clients:     newGroup(ctx),
@@ -269,10 +270,7 @@ func (r *run) measureStep(ctx context.Context, s Step) error {
 	defer r.acting.Store(false)
 	_ = awaitOnline(ctx, r.permitted()) // a dropped client may still be away
 	before := r.countUndelivered(ctx)
-	if s.Action != Upgrade { // a direct message is confirmed as soon as one session has it
-		defer r.ledger.Except(ledger.Exception{Lead: cutOffLead,
-			Loss: func(_ ledger.Client, f *ledger.Feed, _ string) bool { return strings.HasSuffix(f.Name, directChannel) }})()
-	}
+	defer r.exceptDirectMessages(s)()
 	if err := r.performStep(ctx, s); err != nil {
 		return err
 	}

@@ -3,17 +3,20 @@ package soak
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"hawser/edge/node/config"
+	"hawser/proto/support/ticks"
 	"hawser/sim/testbed"
 	"hawser/sim/testbed/ledger"
 	"hawser/sim/testbed/subscriber"
 )
+
+// reloadTime is how long a node may take to apply a reload.
+const reloadTime = 15 * time.Second
 
 // applySettings stores the current rules and keys in the first region.
 func (r *run) applySettings(ctx context.Context, revoked ...keys) error {
@@ -39,14 +42,12 @@ func (r *run) changeSettings(ctx context.Context, args []string, revoked ...keys
 	for _, n := range r.regions[0].Nodes() {
 		urls = append(urls, "http://"+n.Admin)
 	}
-	command := exec.CommandContext(ctx, r.config.Program, slices.Concat([]string{"config"}, args, []string{"--admin", strings.Join(urls, ",")})...)
-	command.Env = testbed.Environ()
-	output, err := command.CombinedOutput()
+	output, err := r.runProgram(ctx, slices.Concat([]string{"config"}, args, []string{"--admin", strings.Join(urls, ",")})...)
 	if err != nil {
-		return fmt.Errorf("hawser config %s: %w\n%s", args[0], err, output)
+		return err
 	}
 	for _, k := range revoked {
-		r.watchRevoked(k)
+		r.revokeShared(ctx, k)
 	}
 	r.log("soak %s", output)
 	err = r.awaitTraffic(ctx, withoutHistory)
@@ -54,6 +55,24 @@ func (r *run) changeSettings(ctx context.Context, args []string, revoked ...keys
 		r.ledger.Report("P4", "hawser config %s has disconnected %q", args[0], all)
 	}
 	return err
+}
+
+// revokeShared starts to present shared keys that the cluster has just revoked, with backends and with clients.
+func (r *run) revokeShared(ctx context.Context, k keys) {
+	invalid := r.recordRevoked(r.sharedKeys(k)...)
+	r.checkRejected(ctx, invalid...)
+	r.watchInvalid(invalid...)
+	if k[signingSecret] != "" {
+		r.addClients(r.sharedKeyed, visitor{keys: k, forbidden: ledger.Revocation})
+	}
+}
+
+// storeSettings also revokes the spare keys, which stay in the nodes' files. No later step may bring them back.
+func (r *run) storeSettings(ctx context.Context, _ Step) error {
+	g := r.regions[0]
+	r.checkAccepted(ctx, r.sharedKeys(g.spare)...)
+	r.acceptKeys(g.settings, g.keys.of(unregisteredTenant))
+	return r.applySettings(ctx, g.spare)
 }
 
 // changesRule reports whether an action may change the class of the feed's channel.
@@ -116,30 +135,53 @@ func (r *run) addState(ctx context.Context, _ Step) error {
 	return r.startFeed(ctx, f.channel, ledger.State)
 }
 
-// rotateKeys replaces the shared signing secret and API key in two changes. The nodes' files keep the old ones.
+// rotateKeys replaces all shared keys in two changes. If the settings are stored, the nodes' files keep the old ones.
 func (r *run) rotateKeys(ctx context.Context, _ Step) error {
 	g := r.regions[0]
 	old, next := g.keys.of(unregisteredTenant), newKeys()
-	acceptKeys(g.settings, next, old)
-	if err := r.applySettings(ctx); err != nil {
+	if err := r.changeKeys(ctx, old.only(centrifugoKey, pusherSecret), next, old); err != nil {
 		return err
 	}
-	r.checkAccepted(ctx, next)
+	r.checkAccepted(ctx, r.sharedKeys(next)...)
 	g.keys.setShared(next)
-	acceptKeys(g.settings, next)
-	return r.applySettings(ctx, old)
+	return r.changeKeys(ctx, old.only(signingSecret, apiKey), next)
+}
+
+// changeKeys makes the given shared keys the valid ones, with "hawser config" or with a reload of each node.
+func (r *run) changeKeys(ctx context.Context, revoked keys, valid ...keys) error {
+	g := r.regions[0]
+	if r.acceptKeys(g.settings, valid...); r.config.has(StoredSettings) {
+		return r.applySettings(ctx, revoked)
+	}
+	for _, n := range g.Nodes() {
+		r.acceptKeys(n.Settings, valid...)
+		if err := reload(n); err != nil {
+			return err
+		}
+	}
+	r.onRunningNodes(func(n *testbed.Node) { // nothing else shows when a reload has ended
+		reloading, cancel := context.WithTimeout(ctx, reloadTime)
+		defer cancel()
+		for _, k := range r.sharedKeys(revoked) {
+			for _, p := range r.probes(n, k) {
+				_ = ticks.Await(reloading, pollInterval, func() bool { return p.try(ctx) != nil }) // revokeShared reports a failure
+			}
+		}
+	})
+	r.revokeShared(ctx, revoked)
+	return nil
 }
 
 // rollBack adds keys and exchanges two classes, and then returns to the previous version.
 func (r *run) rollBack(ctx context.Context, s Step) error {
 	g := r.regions[0]
-	current, added := g.keys.of(unregisteredTenant), newKeys()
-	acceptKeys(g.settings, current, added)
+	current, added := g.keys.of(unregisteredTenant), newKeys().only(signingSecret, apiKey)
+	r.acceptKeys(g.settings, current, added)
 	if err := r.exchangeClasses(ctx, s); err != nil {
 		return err
 	}
-	r.checkAccepted(ctx, added)
+	r.checkAccepted(ctx, r.sharedKeys(added)...)
 	r.classChanges--
-	acceptKeys(g.settings, current)
+	r.acceptKeys(g.settings, current)
 	return r.changeSettings(ctx, []string{"rollback"}, added)
 }

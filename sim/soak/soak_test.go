@@ -72,7 +72,7 @@ func TestCombine(t *testing.T) {
 			}
 		}
 	}
-	if len(features) != 13 || slices.ContainsFunc(slices.Concat(drawnActions, settingsChanges), func(a Cause) bool { return !actions[a] }) {
+	if len(features) != 14 || slices.ContainsFunc(drawnActions, func(a Cause) bool { return !actions[a] }) {
 		t.Errorf("the seeds cover only %v and %v", features, actions)
 	}
 }
