@@ -28,6 +28,9 @@ func TestAnchors(t *testing.T) {
 		}
 		names[m.name] = true
 		for _, try := range m.tries {
+			if try == schedules {
+				continue
+			}
 			text, _ := sim.Builtin(try.scenario)
 			s, err := sim.Rules(nil).Parse(try.scenario, text)
 			if err == nil {

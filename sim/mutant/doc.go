@@ -17,6 +17,9 @@
 //
 //	MUTANT=fence FILE sim run one-home --trace trace.txt
 //
+// Some mutants are hunted with the fault schedules of package clustered instead. Their binary is
+// FILE.clustered, and takes the flags of that package's tests.
+//
 // # Undetected changes
 //
 // The following changes violated no invariant, so they are not included as mutants:

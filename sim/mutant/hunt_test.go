@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -32,16 +33,14 @@ func TestHunt(t *testing.T) {
 	if *asked == "" {
 		t.Skip("takes minutes: -mutants all")
 	}
-	path := *keep
-	if _, err := os.Stat(path); path == "" || err != nil {
-		path = build(t, cmp.Or(path, filepath.Join(t.TempDir(), "hawser")))
-	}
+	path := cmp.Or(*keep, filepath.Join(t.TempDir(), "hawser"))
 	sound := newProgram(path, "")
 	for _, m := range mutants {
 		if *asked != "all" && !slices.Contains(strings.Split(*asked, ","), m.name) {
 			continue
 		}
 		t.Run(m.name, func(t *testing.T) {
+			m.buildMissing(t, path)
 			row := m.hunt(t, newProgram(path, m.name), sound)
 			t.Log(row)
 			if *rewrite {
@@ -51,8 +50,21 @@ func TestHunt(t *testing.T) {
 	}
 }
 
+// buildMissing builds the programs that the mutant needs, unless they exist.
+func (m *mutant) buildMissing(t *testing.T, path string) {
+	for _, on := range m.tries {
+		program, build := path, build
+		if on == schedules {
+			program, build = path+clusteredSuffix, buildClustered
+		}
+		if _, err := os.Stat(program); err != nil {
+			build(t, program)
+		}
+	}
+}
+
 // build makes a program that has all mutants in it, and leaves the tree alone.
-func build(t *testing.T, program string) string {
+func build(t *testing.T, program string) {
 	t.Helper()
 	files, err := graftAll()
 	if err != nil {
@@ -67,7 +79,6 @@ func build(t *testing.T, program string) string {
 	if out, err := command.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	return program
 }
 
 // program is one with a mutant, or without any, and what came of its seeds.
@@ -94,6 +105,10 @@ func (p *program) play(t *testing.T, on try, first, last int) map[int][]string {
 		}
 	}
 	if first > last {
+		return done
+	}
+	if on == schedules {
+		maps.Copy(done, p.playSchedules(t, first, last))
 		return done
 	}
 	command := exec.CommandContext(t.Context(), p.path, "sim", "run", on.scenario, "--tier", on.tier, "-o", "json",

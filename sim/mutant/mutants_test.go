@@ -14,6 +14,10 @@ type mutant struct {
 // try is a scenario on a tier.
 type try struct{ scenario, tier string }
 
+// schedules stands for the fault schedules of package clustered, which are not scenarios. The checks
+// that they can fail are named after the guarantees.
+var schedules = try{"clustered", "schedules"}
+
 func on(tier string, scenarios ...string) (tries []try) {
 	for _, s := range scenarios {
 		tries = append(tries, try{s, tier})
@@ -454,5 +458,32 @@ var mutants = []mutant{
 		new:    "if !p.heard || p.linked || p.id.isLegacy() {",
 		wants:  "I26",
 		tries:  on("S3", "broken-link"),
+	},
+	{
+		name:   "silent-loss",
+		breaks: "Pusher and Centrifugo clients stay connected although their node has missed publications",
+		file:   "cluster/fabric/losses.go",
+		old:    "losses != d.lastLosses || ",
+		new:    "",
+		wants:  "P15",
+		tries:  []try{schedules},
+	},
+	{
+		name:   "silent-risk",
+		breaks: "clients are not notified that publications of another node may be lost",
+		file:   "cluster/fabric/losses.go",
+		old:    "return isNew || time.Until(until) > 0",
+		new:    "return isNew && until.IsZero()",
+		wants:  "P15",
+		tries:  []try{schedules},
+	},
+	{
+		name:   "failover",
+		breaks: "a non-core node stays with a core node that has stopped responding",
+		file:   "cluster/fabric/cores.go",
+		old:    "w.leaveFailingCore(ctx, isLinked, now)",
+		new:    "_ = isLinked",
+		wants:  "P15 availability",
+		tries:  []try{schedules},
 	},
 }
