@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -84,6 +85,26 @@ func TestHistorySurvives(t *testing.T) {
 	}
 	c.keepers["b"].update(t.Context(), now)
 	want(c.start("b"), "after a repair")
+}
+
+// TestReleasedFile pins the format of release 0.3.0, because a stored history outlives a release.
+func TestReleasedFile(t *testing.T) {
+	const released = "hawser forecast 1\n" +
+		"\x00\x5b\x7d\x60\x44\x96\x00\x00\x43\xaf\x40\x00\x42\xa0\x80\x00\x47\x7a\x00\x00" +
+		"\x00\x5b\x7d\x61\x44\xa2\x80\x00\x00\x00\x00\x00\x3f\x80\x00\x00\x40\x00\x00\x00" +
+		"\xfb\x83\x67\x38"
+	c := newCluster(t)
+	if err := os.WriteFile(filepath.Join(c.dir, "a"), []byte(released), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	got := *c.start("a").history.Load()
+	want := history{
+		{5995872, load{connections: 1200, delivered: 350.5, received: 80.25, writtenBytes: 64000}},
+		{5995873, load{connections: 1300, delivered: 0, received: 1, writtenBytes: 2}},
+	}
+	if !slices.Equal(got, want) || string(got.encode()) != released {
+		t.Errorf("got %v, which is encoded as %q; want %v", got, got.encode(), want)
+	}
 }
 
 func TestRecordSkipsMissingNodes(t *testing.T) {

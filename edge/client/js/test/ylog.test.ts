@@ -1,0 +1,20 @@
+// Stored documents outlive a release, so the keys below must never change.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import * as Y from "yjs";
+import type { Entry } from "../src/hawser.js";
+import { readDocument } from "../src/ylog.js";
+
+test("reads a document in the format of release 0.4.0", () => {
+  const stored = {
+    "y:insert_Ab-01:0:1": "AQEBAAQBAAtoZWxsbyBjcnVlbAA=",
+    "y:inTwoParts02:1:2": "d29ybGQA",
+    "y:inTwoParts02:0:2": "AQEBC4QBCgYg",
+    "y:deletion0003:0:1": "AAEBAQUG",
+    "y:incomplete04:0:2": "AQEBEUQBAAVsb3N0IAA=",
+    title: "not a part of the document",
+  };
+  const doc = new Y.Doc();
+  Y.applyUpdate(doc, readDocument(new Map(Object.entries(stored).map(([key, value]) => [key, { value } as Entry]))));
+  assert.equal(doc.getText().toString(), "hello world");
+});
