@@ -92,7 +92,7 @@ func joinPhantom(c *harness.Cluster) {
 	t.Helper()
 	weight, at := uint32(100), testkit.RefusingAddress(t)
 	if _, err := c.Admin().Join(testkit.Context(t), api.Join{Node: api.JoinNode{ID: phantom, Incarnation: 1, PublicURL: "ws://" + at,
-		PeerAddr: at, AdminURL: "http://" + at, Weight: &weight, CommandSet: 1}}); err != nil {
+		PeerAddr: at, AdminURL: "http://" + at, Weight: &weight, CommandSet: 4}}); err != nil {
 		t.Fatal(err)
 	}
 	testkit.Eventually(t, "the phantom is down", func() bool {

@@ -107,9 +107,23 @@ func TestFourthNodeEnablesCoreNodes(t *testing.T) {
 	}
 }
 
+func TestJoinRefusesOutdatedRelease(t *testing.T) {
+	g := newMeshRig(t, "n1")
+	join := joinAs("n2", "")
+	join.Node.CommandSet = ring.OldestCommandSet - 1
+	for _, path := range []string{"/v1/raft/join?dry_run=1", "/v1/raft/join"} {
+		if e := wantReason(t, g.ask("n1", "POST", path, join), api.ReasonUnsupported); !strings.Contains(e.Message, "upgrade every node to 0.4.0 first") {
+			t.Errorf("%s: got %q, want the steps to take", path, e.Message)
+		}
+	}
+	if n := g.cluster.View().Node("n2"); n != nil {
+		t.Errorf("got the record %v, want none", n)
+	}
+}
+
 func TestJoinKeepsFullMesh(t *testing.T) {
 	g := newMeshRig(t, "n1", "n2", "n3")
-	into[api.Joined](t, g.ask("n1", "POST", "/v1/raft/join", joinAs("n4", ""))) // an older release
+	into[api.Joined](t, g.ask("n1", "POST", "/v1/raft/join", joinAs("n4", ""))) // a node with nats.routes
 	into[api.Joined](t, g.ask("n1", "POST", "/v1/raft/join", joinAs("n5", api.RoleCore)))
 	wantMesh(t, g)
 }

@@ -130,7 +130,7 @@ func TestEveryOperation(t *testing.T) {
 
 func joinNode(id string) api.JoinNode {
 	return api.JoinNode{ID: id, Incarnation: 1, PublicURL: "ws://" + id + ".invalid:8080", PeerAddr: id + ".invalid:7946",
-		AdminURL: "http://" + id + ".invalid:8090", CommandSet: 3}
+		AdminURL: "http://" + id + ".invalid:8090", CommandSet: ring.CommandSet}
 }
 
 func TestCluster(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/cluster/authority"
 	"hawser/cluster/placement"
+	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
@@ -150,6 +151,9 @@ func (s *Server) join(c *call) (any, error) {
 		return nil, err
 	}
 	register := &clusterv1.RegisterNode{Node: recordOf(input.Node, input.Voter), JoinToken: token.GetId()}
+	if ring.IsOutdated(register.Node) {
+		return nil, api.Errorf(api.ReasonUnsupported, "%v", ring.OutdatedError(access.Clip(input.Node.ID)))
+	}
 	register.Node.NatsClient = input.NATSRole == api.RoleClient
 	cmd := &clusterv1.Command{CommandSet: 1, Body: &clusterv1.Command_RegisterNode{RegisterNode: register}}
 	if err := c.enableCoreForJoin(&input, cmd); err != nil {

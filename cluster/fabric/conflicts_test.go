@@ -172,7 +172,7 @@ func TestNewRuleWaitsQuietly(t *testing.T) {
 }
 
 // TestRulesOfSilentLeader verifies that a node learns from the streams which channels a leader node
-// stores elsewhere, because older releases do not announce their routes.
+// stores elsewhere, even if it has not heard the routes of that node.
 func TestRulesOfSilentLeader(t *testing.T) {
 	r := newRollout(t)
 	closeFabric(t, r.start("n1", historyClass("orders.>"), historyClass(">")).Fabric)

@@ -104,8 +104,7 @@ func (f *Fabric) withCopy(m *nats.Msg, o bus.Outgoing, isStored bool) bus.Outgoi
 	if !f.hasListeners(m.Subject) {
 		return o
 	}
-	// A forwarding node of release 0.3.0 or earlier does not recognize the copy. It drops a stray because
-	// of headerForwarded, but it stores any other publication, so the stream must be able to detect a duplicate.
+	// The manual promises subscribers of hw.pub that the copy of a stored publication has an ID.
 	if isStored && o.Header.Get(jetstream.MsgIDHeader) == "" {
 		o.Header.Set(jetstream.MsgIDHeader, nuid.Next())
 	}

@@ -116,7 +116,7 @@ func (c *entryCluster) testListeners(t *testing.T) {
 				if !isStored {
 					continue
 				}
-				// This is what the forwarding node of an older release does with the copy.
+				// The copy has the ID of the stored publication.
 				answer := make(chan string, 1)
 				c.nodes[2].StoreRaw("acme", channel, RawPublication{Header: m.Header, Data: m.Data}, func(ack []byte, err error) { answer <- fmt.Sprint(string(ack), err) })
 				if got := natstest.Take(t, "the acknowledgment", answer); !strings.Contains(got, "duplicate") {

@@ -22,7 +22,7 @@ import (
 
 const (
 	// A node with a clustered embedded server sends its heartbeats on subjectServer, and any other
-	// node on subjectPeer. Older releases read only the payload of the former, which is the ID of the
+	// node on subjectPeer. The payload of the former is the ID of the
 	// node's hawser cluster. Several hawser clusters may share one NATS cluster, if only by mistake.
 	subjectServer, subjectPeer = "server.", "peer."
 	// headerHeartbeat contains a peers.Heartbeat.

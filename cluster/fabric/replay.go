@@ -29,11 +29,11 @@ const replayRate, replayBurst = 16 << 20, 64 << 10
 
 // The reasons why a replay can be incomplete.
 var (
-	errOlderRelease = errors.New("the previous release does not buffer messages")
-	errNoStandIn    = errors.New("no other node was able to buffer them")
-	errOverflow     = errors.New("they did not fit into the buffer")
-	errInterrupted  = errors.New("a NATS connection failed or was overloaded")
-	errNotRestored  = errors.New("the subscriptions were not restored in time")
+	errNoBacklog   = errors.New("the previous process did not buffer them")
+	errNoStandIn   = errors.New("no other node was able to buffer them")
+	errOverflow    = errors.New("they did not fit into the buffer")
+	errInterrupted = errors.New("a NATS connection failed or was overloaded")
+	errNotRestored = errors.New("the subscriptions were not restored in time")
 )
 
 // A replay is the paused node's side of a backlog. The old process notes which messages it still delivers
@@ -130,7 +130,7 @@ func (f *Fabric) backlogSubjects(sessions []Direct) (hashes []uint64) {
 }
 
 // findStandIn starts the recording on a random node other than a client. It returns neither a node nor an error
-// if there is no such node, or if all run an older release.
+// if there is no such node.
 func (f *Fabric) findStandIn(ctx context.Context, q *pausev1.BacklogRequest) (node string, failures error) {
 	cluster := f.cores.cluster.Load()
 	if cluster == nil || !f.isExternal() && !f.cfg.isClustered() {
@@ -150,7 +150,7 @@ func (f *Fabric) findStandIn(ctx context.Context, q *pausev1.BacklogRequest) (no
 		if err == nil {
 			return node, nil
 		}
-		if !errors.Is(err, nodecall.ErrNotServed) {
+		if !errors.Is(err, nodecall.ErrNotServed) { // a starting node does not serve the call yet
 			failures = errors.Join(failures, fmt.Errorf("node %s: %w", node, err))
 		}
 	}
@@ -169,7 +169,7 @@ func (f *Fabric) ExportReplay() *pausev1.Replay { return f.replay.plan }
 func (f *Fabric) ReplayBacklog(ctx context.Context, sessions []Direct, isRestored bool) error {
 	plan := f.cfg.Replay
 	if plan == nil {
-		return errOlderRelease
+		return errNoBacklog
 	}
 	recipients := countHashes(f.backlogSubjects(sessions))
 	f.replay.mu.Lock()

@@ -26,7 +26,7 @@ type hello struct {
 	// does not run an embedded server.
 	NATSRoute string `json:"nats_route,omitempty"`
 	// HasJetStream is true if the node's embedded server belongs to a JetStream cluster that
-	// has a leader. Release 0.2.0 and earlier do not set this field.
+	// has a leader.
 	HasJetStream bool `json:"has_jetstream,omitempty"`
 	// Term and ModifyIndex identify the ring that the You field was read from.
 	Term        uint64 `json:"term"`
@@ -34,7 +34,7 @@ type hello struct {
 	// HasSettings is true if the cluster has ever stored settings.
 	HasSettings bool `json:"has_settings,omitempty"`
 	// Cores lists the core nodes, starting with the one that the requesting node should use. It is empty
-	// if some member runs a release without core nodes.
+	// if the ring lists a member, usually a stopped one, whose release had no core nodes.
 	Cores []helloCore `json:"cores,omitempty"`
 	// HasCore is true if the cluster already has a set number of core nodes.
 	HasCore bool `json:"has_core,omitempty"`
@@ -59,7 +59,7 @@ type earlierStart struct {
 	Incarnation uint64 `json:"incarnation"`
 	PeerAddr    string `json:"peer_addr"`
 	Gone        bool   `json:"gone"`                // the node is down or has left the cluster
-	JoinedMs    int64  `json:"joined_ms,omitempty"` // when the node joined; release 0.2.0 and earlier do not set this field
+	JoinedMs    int64  `json:"joined_ms,omitempty"` // when the node joined
 }
 
 // startOf converts a node record to an earlierStart. It returns nil if record is nil.

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"hawser/cluster/ring"
+	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/textfile"
 )
 
@@ -24,6 +25,9 @@ type Identity struct {
 	// Token is a digest of the cluster.join_token that the node used for its last
 	// registration. If the node is removed, it cannot rejoin with that token.
 	Token string `json:"token,omitempty"`
+	// CheckedSet is ring.OldestCommandSet of the release that has last run the node. Release 0.4.0
+	// and earlier remove the field when they start. See checkRunningReleases.
+	CheckedSet uint32 `json:"checked_set,omitempty"`
 }
 
 // Names of files and directories in data_dir.
@@ -46,17 +50,20 @@ func StoredID(dir string) string {
 
 // StoredClusterID returns the ID of the cluster whose ring is stored in dir. It returns "" if dir
 // has no readable ring.
-func StoredClusterID(dir string) string {
+func StoredClusterID(dir string) string { return storedState(dir).GetClusterId() }
+
+// storedState returns the ring that is stored in dir, or nil if dir has no readable ring.
+func storedState(dir string) *clusterv1.State {
 	file, err := os.Open(filepath.Join(dir, ringFile))
 	if err != nil {
-		return ""
+		return nil
 	}
 	defer file.Close()
 	state, err := ring.ReadSnapshot(file)
 	if err != nil {
-		return ""
+		return nil
 	}
-	return state.GetClusterId()
+	return state
 }
 
 // FindID returns the ID of the node that owns dir. dir must be a data_dir or a direct
@@ -120,6 +127,15 @@ func CheckIdentity(dir, node string) error {
 		return fmt.Errorf("node: %s is missing", filepath.Join(dir, identityFile))
 	}
 	return err
+}
+
+// markChecked records that the node has passed the release checks.
+func (id Identity) markChecked(dir string) (Identity, error) {
+	if id.CheckedSet == ring.OldestCommandSet {
+		return id, nil
+	}
+	id.CheckedSet = ring.OldestCommandSet
+	return id, id.Write(dir)
 }
 
 // Next starts a new incarnation, then saves and returns the identity. The new incarnation

@@ -207,10 +207,14 @@ func (m *Member) join(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	accepted, err := m.requestJoin(ctx, seeds, adminclient.DryRun())
+	if err != nil {
+		return err
+	}
+	if err := m.checkMemberReleases(ctx, accepted); err != nil {
+		return err
+	}
 	if m.fabric.Held() || m.fabric.IsClient() { // a client repeats this, because the core nodes may have changed
-		if _, err := m.requestJoin(ctx, seeds, adminclient.DryRun()); err != nil {
-			return err
-		}
 		if err := m.startNATS(ctx); err != nil {
 			return err
 		}
@@ -262,7 +266,7 @@ func (m *Member) requestJoin(ctx context.Context, client *adminclient.Client, ho
 	return joined, nil
 }
 
-// joinRole returns the value of api.Join.NATSRole. It is empty if the leader may run a release that would reject it.
+// joinRole returns the value of api.Join.NATSRole. It is empty if the cluster is to remain a full mesh.
 func (m *Member) joinRole() string {
 	switch {
 	case m.fabric.IsClient():

@@ -81,6 +81,9 @@ func Open(ctx context.Context, cfg Config, s *StartupStatus, deps Deps) (m *Memb
 	if m.id, err = identify(cfg.DataDir, m.Self); err != nil {
 		return nil, err
 	}
+	if m.id, err = m.id.markChecked(cfg.DataDir); err != nil {
+		return nil, err
+	}
 	var opened []func() // cleanup functions to run if a later step fails
 	defer func() {
 		if err != nil {

@@ -24,11 +24,6 @@ func (m *Member) CheckPause() error {
 	if !m.registered.Load() {
 		return errOutside
 	}
-	for _, n := range m.View().State.GetNodes() {
-		if n.GetId() != m.Self && ring.IsUp(n) && n.GetVoterEligible() && !n.GetHonorsPauses() {
-			return fmt.Errorf("node %s runs an older release that would treat the pause as a failure; restart %[1]s with this release first", n.GetId())
-		}
-	}
 	return nil
 }
 

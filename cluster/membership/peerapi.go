@@ -16,6 +16,7 @@ import (
 
 	"hawser/cluster/peer"
 	"hawser/cluster/placement"
+	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
@@ -33,8 +34,8 @@ const (
 	pathHears   = "/hears"
 
 	headerLeader      = "Hawser-Leader"      // in a 421 response: the leader, if known
-	headerIncarnation = "Hawser-Incarnation" // in a request: the calling node's incarnation number; not sent by release 0.1.0
-	headerJoined      = "Hawser-Joined"      // in a request: when the calling node joined (see joinTime); not sent by release 0.2.0 and earlier
+	headerIncarnation = "Hawser-Incarnation" // in a request: the calling node's incarnation number
+	headerJoined      = "Hawser-Joined"      // in a request: when the calling node joined (see joinTime)
 
 	maxPeerBody = 8 << 20 // in bytes; the state of a 10,000-node cluster takes 3 MB
 	maxRingWait = 30 * time.Second
@@ -96,6 +97,10 @@ func (m *Member) servePropose(w http.ResponseWriter, r *http.Request) {
 	}
 	if asked := command.GetRegisterNode(); asked != nil && m.wasRemoved(r.Context(), asked.GetNode(), r.Header.Get(headerJoined)) {
 		http.Error(w, ErrRemoved.Error(), http.StatusGone)
+		return
+	}
+	if ring.IsOutdated(command.GetRegisterNode().GetNode()) {
+		writeProto(w, &clusterv1.Result{Code: clusterv1.Code_CODE_UNSUPPORTED, Message: ring.OutdatedError(node).Error()})
 		return
 	}
 	result, err := m.Group.Propose(r.Context(), command)

@@ -9,6 +9,7 @@ import (
 
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/conditions"
 	"hawser/proto/support/ticks"
 )
 
@@ -126,8 +127,12 @@ func (m *Member) keepRegistered(ctx context.Context) {
 	// A registration takes some time to reach this node's copy of the ring, so it is normal
 	// for the node to be missing from that copy briefly.
 	const patience = 2 * RetryEvery
+	// A leader of an earlier release admits outdated nodes. The grace period allows for the eviction of
+	// records that are left over from before an upgrade of the whole cluster.
+	outdated := m.log.New(conditions.Kind{Began: "the cluster contains a node whose release is not supported; stop that node", Grace: time.Minute}, "node", m.Self)
 	var since time.Time
 	for now := range ticks.Each(ctx, RetryEvery) {
+		outdated.Report(ring.CheckReleases(m.View().State))
 		record := m.View().Node(m.Self)
 		if isRecordOf(record, m.Record()) && m.registered.Load() {
 			m.joinedMs.Store(record.GetJoinedMs())

@@ -158,7 +158,6 @@ func TestSuccessor(t *testing.T) {
 		{"successor", member, earlierStart{PeerAddr: "b:1", JoinedMs: 200}, true},
 		{"successor after the removal was seen", removed, earlierStart{PeerAddr: "b:1", JoinedMs: 200}, true},
 		{"old copy of the disk on the same machine", member, earlierStart{PeerAddr: "a:1", JoinedMs: 200}, false},
-		{"response of an older release", removed, earlierStart{PeerAddr: "b:1"}, false},
 	} {
 		if got := isRemoved([]hello{{Cluster: "c1", Term: 1, ModifyIndex: 9, You: &c.you}}, c.last, "n1", "a:1"); got != c.want {
 			t.Errorf("%s: got %v, want %v", c.name, got, c.want)

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -42,7 +43,8 @@ const membershipCheckTimeout = 1500 * time.Millisecond
 
 // CheckMembership asks the other nodes whether this node is still a member. If none of them
 // responds, CheckMembership assumes that it is. CheckMembership returns ErrRemoved if this
-// node was removed and has not been given a new join token.
+// node was removed and has not been given a new join token. It also fails if the node is being
+// upgraded while another node runs an outdated release.
 func CheckMembership(ctx context.Context, cfg Config, web *http.Client) (*StartupStatus, error) {
 	follower, err := openFollower(cfg, nil)
 	if err != nil {
@@ -58,6 +60,9 @@ func CheckMembership(ctx context.Context, cfg Config, web *http.Client) (*Startu
 	}
 	if cluster == "" && (cfg.hasLog() || cfg.bootstrapsAlone()) {
 		return s, nil // the node has a Raft log or is about to bootstrap the cluster
+	}
+	if err := checkRunningReleases(ctx, cfg, web, s.Last); err != nil {
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, membershipCheckTimeout)
 	defer cancel()
@@ -99,20 +104,24 @@ func (c Config) hasLog() bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
+// otherURLs returns the admin URLs in cluster.join and those of the other nodes in the last ring.
+func otherURLs(cfg Config, last *ring.View) []string {
+	urls := append(adminURLs(last, cfg.Record.GetId()), cfg.Join...)
+	slices.Sort(urls)
+	return slices.Compact(urls)
+}
+
 // collectHellos requests /v1/hello from every node that is listed in cluster.join or in the
 // last ring. It returns the responses.
 func collectHellos(ctx context.Context, cfg Config, web *http.Client, last *ring.View) (answers []hello) {
 	self := cfg.Record.GetId()
-	urls := map[string]bool{}
-	for _, url := range append(adminURLs(last, self), cfg.Join...) {
-		urls[url] = true
-	}
+	urls := otherURLs(cfg, last)
 	ctx, cancel := context.WithCancel(ctx)
 	var requests sync.WaitGroup
 	defer requests.Wait()
 	defer cancel()
 	responses := make(chan *hello, len(urls)) // buffered so that no sender blocks
-	for url := range urls {
+	for _, url := range urls {
 		requests.Go(func() {
 			h, err := requestHello(ctx, web, url, self)
 			if err != nil || h.Node == self {
@@ -149,8 +158,7 @@ const (
 	// removalCheckInterval is how often a running node checks that it is still a member.
 	removalCheckInterval = time.Second
 	// removalGrace is how long a node must be missing from the ring before the node stops.
-	// Nodes can be missing briefly if a leader that runs an older version restores a
-	// backup.
+	// A node that is missing only briefly therefore keeps its clients.
 	removalGrace = 10 * time.Second
 )
 

@@ -84,8 +84,8 @@ func (r *mirroredRoll) addMissingUsers() {
 	}
 }
 
-// markUnsigned corrects the user that a session represents, if an older node has reported the
-// session's data without its origin.
+// markUnsigned corrects the user that a session represents, if a region that ran release 0.3.0 has
+// reported the session's data without its origin.
 func (l *userList) markUnsigned(session string, id identity) {
 	if i, listed := l.index[id.user()]; listed && l.members[i].Session == session && !l.members[i].Unsigned {
 		l.members[i] = forClient(id.toRollMember(session))

@@ -3,51 +3,11 @@ package presence
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	clientv1 "hawser/proto/client/v1"
-	clusterv1 "hawser/proto/cluster/v1"
 )
-
-// withoutMemberData returns a message as a node without member data and user counts would
-// send or read it.
-func withoutMemberData(t *testing.T, subject string, data []byte) []byte {
-	claims, roll := new(clusterv1.Claims), new(clusterv1.Roll)
-	var m proto.Message
-	switch {
-	case strings.HasSuffix(subject, subjects[onClaims]):
-		m = claims
-	case strings.HasSuffix(subject, subjects[onRoll]):
-		m = roll
-	default:
-		return data
-	}
-	if err := proto.Unmarshal(data, m); err != nil {
-		t.Error(err)
-	}
-	claims.DataSum, claims.Transferred = 0, nil
-	for _, c := range claims.Claims {
-		c.Data, c.Generation = nil, 0
-	}
-	for _, w := range claims.Watches {
-		w.DataSum = 0
-	}
-	for _, c := range roll.Channels {
-		c.DataSum, c.Users = 0, 0
-		for _, j := range c.Joined {
-			j.Data = nil
-		}
-	}
-	data, err := proto.Marshal(m)
-	if err != nil {
-		t.Error(err)
-	}
-	return data
-}
 
 // setData enters the session s1 of the user ann into the room.
 func (w *world) setData(node, data string, generation uint64) {
@@ -172,27 +132,6 @@ func TestDataSurvivesMove(t *testing.T) {
 			t.Errorf("got %v, want one update", got)
 		}
 		w.nodes[to].service.Leave("t", "room", "s1", "ann", 2, true)
-	})
-}
-
-// TestOlderOwner verifies that the checksums settle if the owner does not support member
-// data, and that the number of users is still reported.
-func TestOlderOwner(t *testing.T) {
-	bubble(t, nil, func(w *world) {
-		owner, host, watcher := w.splitByOwner()
-		w.mu.Lock()
-		w.older = map[string]bool{owner: true}
-		w.mu.Unlock()
-		w.setData(host, "1", 1)
-		w.nodes[host].service.Enter("t", "room", "s2", "ann", nil, nil, 1)
-		w.watch(watcher, room)
-		pass(time.Minute)
-		w.checkRoom("2/1")
-		if n := w.countRepairs(); n > 0 {
-			t.Errorf("got %d repairs, want none", n)
-		}
-		w.nodes[host].service.Leave("t", "room", "s1", "ann", 1, true)
-		w.nodes[host].service.Leave("t", "room", "s2", "ann", 1, true)
 	})
 }
 

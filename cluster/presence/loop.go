@@ -275,7 +275,6 @@ func (s *Service) handleRoll(now time.Time, m *clusterv1.Roll) {
 	}
 	if m.GetAgain() {
 		s.mu.Lock()
-		s.mirror.distrustData(m.GetNode())
 		s.local.scheduleResend(m.GetNode())
 		s.mu.Unlock()
 		s.wake()

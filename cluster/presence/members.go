@@ -169,8 +169,5 @@ func (s *Service) handleResponse(r *clusterv1.Roll) {
 	}
 	c := r.GetChannels()[0]
 	answer := memberList{list: c.GetJoined(), total: int(c.GetTotal()), users: int(c.GetUsers())}
-	if answer.users == 0 {
-		answer.users = answer.estimateUsers()
-	}
 	s.finishRequest(r.GetAnswer(), answer, nil)
 }

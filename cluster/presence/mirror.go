@@ -27,7 +27,6 @@ type mirroredRoll struct {
 	absent      map[string]absentee
 	users       userCounts // counts the sessions in both "members" and "absent"
 	byUser      *userList  // nil until Service.Users is called for the channel
-	staleData   bool       // true if the member data differs from the owner's, so the full list is needed
 	owner       string     // the node that sent the last list or change
 	current     bool       // true if this copy is in sync, so that incremental changes can be applied
 	known       bool       // true once a full list has been received
@@ -77,18 +76,10 @@ func (m *mirror) remove(k key) { delete(m.channels, k) }
 
 // checksumOf returns the checksum of this node's copy of a channel's member list.
 func (m *mirror) checksumOf(k key) checksum {
-	if r := m.channels[k]; r != nil && r.known && !r.staleData {
+	if r := m.channels[k]; r != nil && r.known {
 		return r.checksum
 	}
 	return checksum{count: ^uint32(0)} // this checksum matches no real list, so the owner node will send the full list
-}
-
-// distrustData makes this node request the lists of an owner in full if they contain member data.
-// The owner may have been upgraded, and checksums do not show which data it now knows to be unsigned.
-func (m *mirror) distrustData(owner string) {
-	for _, r := range m.channels {
-		r.staleData = r.staleData || r.owner == owner && r.data != 0
-	}
 }
 
 // setOwnership switches to a new view of the ring. If the member lists have new owners,
@@ -132,7 +123,6 @@ func (m *mirror) applyUpdate(now time.Time, from string, c *clusterv1.RollChanne
 	if c.GetMore() {
 		return ch, false
 	}
-	r.staleData = r.data != c.GetDataSum() // an older owner compares only the other fields and would not send the list
 	if r.checksum == (checksum{c.GetTotal(), c.GetSum(), c.GetDataSum()}) && (r.current || r.known) {
 		r.owner, r.current = from, true
 		return ch, false

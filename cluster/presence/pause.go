@@ -159,7 +159,6 @@ func (s *Service) inherit(state *pausev1.Presence) {
 		s.registry.applyClaims(now, m)
 		if source := s.registry.nodes[m.GetNode()]; source != nil {
 			source.requestedAt = time.Time{} // no request was sent
-			source.staleData = source.data != 0
 		}
 	}
 	for _, m := range state.GetMirrors() {
@@ -183,7 +182,7 @@ func (s *Service) inherit(state *pausev1.Presence) {
 			}
 			r.addMissingUsers()
 		}
-		r.known, r.staleData = true, r.data != 0 // an older process did not record which data is unsigned
+		r.known = true
 		s.local.watch(k)
 		s.inherited.watches = append(s.inherited.watches, k)
 	}

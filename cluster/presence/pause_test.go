@@ -12,9 +12,6 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// After a handover, unsignedSession turns out to have chosen its own member data.
-const unsignedSession = "unsigned"
-
 // handOver replaces the process of a node. The "during" function runs in the pause. The new
 // process enters and watches everything that the model still lists for the node.
 func (w *world) handOver(id string, during func()) {
@@ -37,7 +34,7 @@ func (w *world) handOver(id string, during func()) {
 	pass(time.Second) // the node imports its connections
 	for e, nodes := range w.held {
 		if generation, held := nodes[id]; held {
-			service.enter(e.tenant, e.channel, e.session, "u-"+e.session, nil, nil, e.session == unsignedSession, generation)
+			service.Enter(e.tenant, e.channel, e.session, "u-"+e.session, nil, nil, generation)
 		}
 	}
 	for k := range n.told {
@@ -111,40 +108,6 @@ func TestOverlappingHandovers(t *testing.T) {
 		w.change(func(*clusterv1.Node) {})
 		pass(time.Minute)
 		w.check(channels)
-	})
-}
-
-// TestHandoverLearnsOfUnsignedData starts from the state of release 0.3.0, which does not record
-// who has chosen a member's data.
-func TestHandoverLearnsOfUnsignedData(t *testing.T) {
-	bubble(t, nil, func(w *world) {
-		var channels []key
-		for i := range 12 {
-			k := key{tenant: "t", channel: fmt.Sprint("room", i)}
-			channels = append(channels, k)
-			w.enter("n1", entry{k, unsignedSession})
-			w.nodes["n1"].service.Enter("t", k.channel, unsignedSession, "u-"+unsignedSession, nil, []byte(`"admin"`), w.held[entry{k, unsignedSession}]["n1"])
-			for _, id := range w.live() {
-				w.watch(id, k)
-			}
-		}
-		check := func(unsigned bool) {
-			pass(time.Minute)
-			for _, id := range w.live() {
-				for _, k := range channels {
-					s := w.nodes[id].service
-					s.mu.Lock()
-					users, member := s.mirror.listUsers(k).head(), s.mirror.channels[k].members[unsignedSession]
-					s.mu.Unlock()
-					if len(users) != 1 || users[0].Unsigned != unsigned || member.isUnsigned() != unsigned || member.memberData() != `"admin"` {
-						t.Errorf("%s on %s: got users %v and member %q, want unsigned %v", k.channel, id, users, member, unsigned)
-					}
-				}
-			}
-		}
-		check(false)
-		w.handOver("n1", func() {})
-		check(true)
 	})
 }
 

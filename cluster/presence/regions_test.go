@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -263,46 +262,6 @@ func TestRegions_NodesChange(t *testing.T) {
 			p.check()
 		})
 	}
-}
-
-// TestRegions_HandoverLearnsOfUnsignedData starts with owners that have dropped the origin of
-// another region's member data, as release 0.3.0 does.
-func TestRegions_HandoverLearnsOfUnsignedData(t *testing.T) {
-	withRegions(t, DefaultGrace, func(p *regionPair) {
-		for _, k := range p.channels {
-			p.west.nodes["n1"].service.EnterUnsigned(k.tenant, k.channel, "chooser", "ann", nil, []byte(`"admin"`), 1)
-		}
-		pass(time.Second)
-		eachCopy := func(do func(m *member)) (copies int) {
-			for _, id := range p.east.live() {
-				s := p.east.nodes[id].service
-				if err := s.Suspend(p.east.t.Context()); err != nil { // synchronizes with the loop, which owns the registry
-					t.Fatal(err)
-				}
-				synctest.Wait()
-				for _, ro := range s.registry.rolls {
-					if m := ro.members["chooser"]; m != nil {
-						do(m)
-						copies++
-					}
-				}
-				s.Resume()
-			}
-			return copies
-		}
-		eachCopy(func(m *member) { m.identity = identityOf("ann", nil, []byte(`"admin"`), false) })
-		for _, id := range p.east.live() {
-			p.east.handOver(id, func() {})
-			pass(time.Minute)
-		}
-		if copies := eachCopy(func(m *member) {
-			if !m.isUnsigned() {
-				t.Errorf("got member %q, want unsigned data", m.identity)
-			}
-		}); copies != len(p.channels) {
-			t.Errorf("got %d members, want %d", copies, len(p.channels))
-		}
-	})
 }
 
 func TestRegions_NodeFails(t *testing.T) {

@@ -104,7 +104,6 @@ type source struct {
 	index       uint64    // index of the ring that the node uses
 	lastMessage time.Time // when the node's last message arrived
 	inSync      bool      // true if the node's last checksum matched the local checksum
-	staleData   bool      // true until the node resends inherited member data, which may lack its origin
 	requestedAt time.Time // when the node was last asked to resend its full state
 	// While the node resends its full state, these sets hold the memberships and watched
 	// channels received so far.
@@ -166,7 +165,6 @@ func (r *registry) applyClaims(now time.Time, m *clusterv1.Claims) (lacks bool) 
 	}
 	s.lastMessage = now
 	if m.GetBegin() {
-		s.staleData = false
 		s.resentClaims, s.resentWatches = map[entry]struct{}{}, map[key]struct{}{}
 	}
 	for _, c := range m.GetClaims() {
@@ -179,7 +177,7 @@ func (r *registry) applyClaims(now time.Time, m *clusterv1.Claims) (lacks bool) 
 		return false
 	}
 	r.finishResend(now, node, s)
-	if s.inSync = !s.staleData && s.checksum == (checksum{m.GetCount(), m.GetSum(), m.GetDataSum()}); s.inSync {
+	if s.inSync = s.checksum == (checksum{m.GetCount(), m.GetSum(), m.GetDataSum()}); s.inSync {
 		s.index = m.GetModifyIndex()
 		return false
 	}

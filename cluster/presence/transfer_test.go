@@ -118,31 +118,6 @@ func TestChangesDuringTransfer(t *testing.T) {
 	})
 }
 
-// TestTransferWithOlderNode verifies that a client sees no leave if the previous owner, the new
-// owner or both are older nodes, which neither send nor apply a transfer.
-func TestTransferWithOlderNode(t *testing.T) {
-	for _, older := range [][]string{{"n1"}, {"n2", "n3"}, {"n1", "n2", "n3"}} {
-		bubble(t, func(w *world) {
-			w.older = map[string]bool{}
-			for _, id := range older {
-				w.older[id] = true
-			}
-		}, func(w *world) {
-			k := w.ownedBy("n1")
-			w.enter("n2", entry{k, "back"})
-			w.watch("n3", k)
-			pass(time.Second)
-			w.leave("n2", entry{k, "back"}, false, true)
-			w.setState("n1", clusterv1.NodeState_NODE_STATE_DRAINING)
-			pass(2 * time.Second)
-			w.has("n3", k, "back")
-			w.enter("n3", entry{k, "back"})
-			pass(2 * DefaultGrace)
-			w.check([]key{k})
-		})
-	}
-}
-
 // TestLeaveDuringRingChange verifies that once one node has reported a leave, no other node lists
 // the member. A client that moved between the two would see the member join and leave again.
 func TestLeaveDuringRingChange(t *testing.T) {

@@ -18,10 +18,7 @@ const (
 	userOverheadBytes = 8
 )
 
-var (
-	errTooManyUsers = fmt.Errorf("presence: %w", status.Error{Code: status.BadRequest, Message: fmt.Sprintf("the channel has more than %d users, so they cannot be listed", maxUserIDs)})
-	errOlderOwner   = unavailableError("the node that tracks this channel's presence runs an older release; upgrade the node")
-)
+var errTooManyUsers = fmt.Errorf("presence: %w", status.Error{Code: status.BadRequest, Message: fmt.Sprintf("the channel has more than %d users, so they cannot be listed", maxUserIDs)})
 
 // UserIDs returns the sorted IDs of all users in a channel, without the limit that Members and
 // Users have. It omits anonymous sessions. It blocks, so it must not be called by the Sink.
@@ -43,8 +40,6 @@ func (s *Service) UserIDs(ctx context.Context, tenant, channel string) (ids []st
 		switch {
 		case p.err != nil:
 			return nil, p.err
-		case len(p.members) > 0 && p.members[0].GetSession() != "": // the owner has ignored the cursor
-			return nil, errOlderOwner
 		case len(ids)+p.remaining > maxUserIDs:
 			return nil, errTooManyUsers
 		}

@@ -56,14 +56,3 @@ func (ro *roll) distinctUsers() int {
 	}
 	return ro.users.distinct()
 }
-
-// estimateUsers derives the number of users from a response of an older node, which does
-// not count them. The result is exact if the list is complete. Each member that is not
-// listed counts as one user.
-func (a *memberList) estimateUsers() int {
-	users := userCounts{}
-	for _, m := range a.list {
-		users.add(m.GetUser())
-	}
-	return users.distinct() + max(a.total-len(a.list), 0)
-}

@@ -26,8 +26,7 @@ type world struct {
 	loss   float64 // fraction of messages that the bus loses
 	grace  time.Duration
 	limit  int
-	older  map[string]bool // nodes whose messages lack the fields for member data and user counts
-	strict bool            // a leave must never be reported for a session that is still a member
+	strict bool // a leave must never be reported for a session that is still a member
 
 	configure func(*Config, *Deps) // if set, adjusts each node before it starts
 
@@ -164,9 +163,6 @@ func (n *testNode) Tell(subject string, data []byte) error {
 		fn = other.listeners[subject]
 	}
 	w.mu.Unlock()
-	if fn != nil && (w.older[n.id] || w.older[to]) {
-		data = withoutMemberData(w.t, subject, data)
-	}
 	if fn != nil {
 		fn(subject, slices.Clone(data), nil)
 	}

@@ -70,10 +70,8 @@ func TestGate(t *testing.T) {
 		want string
 	}{
 		{pods{"old", "old", "self"}, ""},
-		{pods{"released", "released", "self"}, ""},
 		{pods{"down", "old", "self"}, "cannot spare pod-1, because pod-0 does not respond"},
 		{pods{"old unready", "old", "self"}, "pod-0 is not ready"},
-		{pods{"released unready", "released", "self"}, "pod-0 is not ready"},
 		{pods{"down", "silent", "self"}, "cannot spare pod-1"}, // pod-1 may be running
 		{pods{"old", "self", "new unready"}, "cannot spare pod-0"},
 		{pods{"old", "old unready", "self"}, ""}, // replacing pod-1 may repair it
@@ -129,7 +127,7 @@ func TestCheckFirstStop(t *testing.T) {
 		want string
 	}{
 		{pods{"old"}, ""},
-		{pods{"old", "released", "old"}, ""},
+		{pods{"released", "released", "released"}, "upgrade every node to 0.4.0 first"},
 		{pods{"silent", "old", "old"}, "cannot spare pod-2"},
 		{pods{"old", "old unready", "old unready"}, "pod-1 is not ready"},
 		{pods{"silent", "old behind", "old behind"}, "cannot spare pod-2"},

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"hawser/cluster/ring"
 	"hawser/proto/support/ticks"
 )
 
@@ -42,34 +43,32 @@ type Peer struct {
 type status struct {
 	Peer
 	responds bool
-	revision string // empty for an older release
-	err      error  // nil if the response has status 200
+	revision string
+	err      error // nil if the response has status 200
 }
 
 func fetchStatus(ctx context.Context, web *http.Client, p Peer, path string) status {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	s := status{Peer: p}
-	for _, path := range []string{path, readyPath} { // older releases lack Path
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(p.AdminURL, "/")+path, nil)
-		var response *http.Response
-		if err == nil {
-			response, err = web.Do(request)
-		}
-		if err != nil {
-			return status{Peer: p, err: fmt.Errorf("%s does not respond: %w", p.ID, err)}
-		}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(p.AdminURL, "/")+path, nil)
+	var response *http.Response
+	if err == nil {
+		response, err = web.Do(request)
+	}
+	if err != nil {
+		return status{Peer: p, err: fmt.Errorf("%s does not respond: %w", p.ID, err)}
+	}
+	defer response.Body.Close()
+	s := status{Peer: p, responds: true, revision: response.Header.Get(RevisionHeader)}
+	switch response.StatusCode {
+	case http.StatusOK:
+	case http.StatusNotFound: // release 0.4.0 has added Path
+		s.err = ring.OutdatedError(p.ID)
+	default:
 		var health struct{ Reason string }
 		body, _ := io.ReadAll(io.LimitReader(response.Body, 4096))
-		response.Body.Close()
 		_ = json.Unmarshal(body, &health) // without a reason, the HTTP status is reported
-		s.responds, s.revision, s.err = true, response.Header.Get(RevisionHeader), nil
-		if response.StatusCode != http.StatusOK {
-			s.err = fmt.Errorf("%s is not ready: %q", p.ID, cmp.Or(health.Reason, response.Status))
-		}
-		if response.StatusCode != http.StatusNotFound {
-			break
-		}
+		s.err = fmt.Errorf("%s is not ready: %q", p.ID, cmp.Or(health.Reason, response.Status))
 	}
 	return s
 }

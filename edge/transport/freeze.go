@@ -59,22 +59,13 @@ type Frozen interface {
 	Release()
 }
 
-// Scope says which connections the next binary can take over.
-type Scope uint8
-
-// The values of Scope.
-const (
-	AllKinds       Scope = iota
-	OnlyWebSockets       // release 0.3.0 takes neither event streams nor relayed clients
-)
-
 // carrierEngine is an Engine that can carry its sockets.
-type carrierEngine interface{ carrier(Scope) Carrier }
+type carrierEngine interface{ carrier() Carrier }
 
 // Carrier returns the server's Carrier, or ErrCannotCarry.
-func (s *Server) Carrier(scope Scope) (Carrier, error) {
+func (s *Server) Carrier() (Carrier, error) {
 	if e, ok := s.engine.(carrierEngine); ok {
-		return e.carrier(scope), nil
+		return e.carrier(), nil
 	}
 	return nil, ErrCannotCarry
 }

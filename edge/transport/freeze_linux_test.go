@@ -17,7 +17,7 @@ import (
 
 // Serving such a socket would send the client's messages in clear text.
 func TestAdopt_RejectsSocketWithoutTLSState(t *testing.T) {
-	carrier, err := newRig(t, overTLS, rigOptions{}).server.Carrier(AllKinds)
+	carrier, err := newRig(t, overTLS, rigOptions{}).server.Carrier()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func TestFreeze_Relay(t *testing.T) {
 				continue
 			}
 			freezing.Go(func() {
-				carrier, _ := r.server.Carrier(AllKinds)
+				carrier, _ := r.server.Carrier()
 				frozen := carrier.Freeze(t.Context())
 				defer frozen.Thaw()
 				if closed := frozen.Export(new(handoverv1.Process), func(*actors.Conn) (uint32, bool) { return 0, true }); closed > 0 {
@@ -71,7 +71,7 @@ func TestFreeze_Relay(t *testing.T) {
 func TestFreeze_RelayToRestartedNode(t *testing.T) {
 	p := newPair(t, "poll", func(string) *peer.Files { return nil }, rigOptions{})
 	c := p.relayed(t)
-	carrier, _ := p.entry.server.Carrier(AllKinds)
+	carrier, _ := p.entry.server.Carrier()
 	frozen := carrier.Freeze(t.Context())
 	closeNow(t, p.home)
 	again := peertest.Config("home", nil)

@@ -19,7 +19,7 @@ func TestFreeze_Thaw(t *testing.T) {
 		t.Run(engine, func(t *testing.T) {
 			r := newRig(t, engine, rigOptions{})
 			sending, kicked := r.connected(t), r.connected(t)
-			carrier, err := r.server.Carrier(AllKinds)
+			carrier, err := r.server.Carrier()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -66,7 +66,7 @@ func TestFreeze_RelayOutlastsPongTimeout(t *testing.T) {
 	const ping, pong = 2 * time.Second, time.Second
 	p := newPair(t, "poll", func(string) *peer.Files { return nil }, rigOptions{actors: func(c *actors.Config) { c.PingInterval, c.PongTimeout = ping, pong }})
 	p.relayed(t)
-	carrier, _ := p.entry.server.Carrier(AllKinds)
+	carrier, _ := p.entry.server.Carrier()
 	frozen, guest := carrier.Freeze(t.Context()), p.home.server.Guests()[0].Conn.Outbox()
 	testkit.Stays(t, 2*ping+pong, "the session stays open", func() bool { return !guest.Sealed() })
 	frozen.Thaw()

@@ -163,6 +163,9 @@ func (anyone) Verify(_, token string, done func(ports.Identity, error)) {
 		done(ports.Identity{}, errors.New("bad token"))
 		return
 	}
+	if token == longToken {
+		token = "long"
+	}
 	done(ports.Identity{User: token}, nil)
 }
 
@@ -203,7 +206,6 @@ type rigOptions struct {
 	echo   bool // echo data frames instead of passing them to actors
 	deps   func(*Deps)
 	relay  net.Listener // listener for ServeRelay; nil disables it
-	older  bool         // in a pair, the home node does not support trunks
 	second bool         // skip the leak check, because another rig runs it later
 }
 
@@ -433,7 +435,10 @@ type testClient struct {
 	inflated int  // number of compressed frames received
 }
 
-func (r *rig) dial(t *testing.T) *testClient {
+func (r *rig) dial(t *testing.T) *testClient { return r.dialWith(t) }
+
+// dialWith is like dial, but adds header lines to the request.
+func (r *rig) dialWith(t *testing.T, headers ...string) *testClient {
 	t.Helper()
 	socket, err := net.Dial("tcp", r.addr)
 	if err != nil {
@@ -441,7 +446,7 @@ func (r *rig) dial(t *testing.T) *testClient {
 	}
 	t.Cleanup(func() { socket.Close() })
 	socket.SetDeadline(time.Now().Add(patience))
-	conn, err := wsconform.Handshake(r.wrap(socket), "/ws/demo", "Sec-WebSocket-Protocol: "+codec.JSON.Subprotocol())
+	conn, err := wsconform.Handshake(r.wrap(socket), "/ws/demo", append(headers, "Sec-WebSocket-Protocol: "+codec.JSON.Subprotocol())...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -37,7 +37,7 @@ type Kinds struct {
 	// "relayed". A relayed client counts on both of its nodes.
 	Carriable map[string]int `metric:"hawser_edge_carriable_connections" label:"kind"`
 	// Number of open connections that an in-place upgrade would move or close. The kind is "tls12", "multiplexed"
-	// (HTTP/2 or HTTP/3), "relayed" (such a client that this node relays, or a relay with an older release) or "other"
+	// (HTTP/2 or HTTP/3), "relayed" (such a client that this node relays) or "other"
 	// (the goroutine engine or FIPS 140 mode).
 	Uncarriable map[string]int `metric:"hawser_edge_uncarriable_connections" label:"kind"`
 }

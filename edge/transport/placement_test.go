@@ -101,21 +101,26 @@ func TestRelay_TellsHome(t *testing.T) {
 		defer socket.Close()
 		socket.SetDeadline(time.Now().Add(patience))
 		socket.Write(proxyHeader(192, 0, 2, 7))
-		conn, err := wsconform.Handshake(p.entry.wrap(socket), "/ws/demo", "Sec-WebSocket-Protocol: hawser.v1.json", "Authorization: Bearer ann")
+		conn, err := wsconform.Handshake(p.entry.wrap(socket), "/ws/demo", "Sec-WebSocket-Protocol: hawser.v1.json", "Authorization: Bearer "+longToken)
 		if err != nil {
 			t.Fatal(err)
 		}
 		conn.Write(masked(frame.Text, resuming))
-		stream, err := olderHome{streams}.Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer stream.Close()
 		var open clusterv1.RelayOpen
-		if err := relay.ReadMessage(stream, &open); err != nil {
-			t.Fatal(err)
+		for open.Tenant == "" { // the poll engine opens a trunk before it finds that the request does not fit
+			stream, err := streams.Accept()
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer stream.Close()
+			if err := relay.ReadMessage(stream, &open); err != nil {
+				t.Fatal(err)
+			}
+			if open.Shared {
+				relay.WriteMessage(stream, &clusterv1.RelayAnswer{Accepted: true})
+			}
 		}
-		if open.Remote != "192.0.2.7" || open.Tenant != "demo" || open.Token != "ann" || open.From != "entry" || open.To != "home" ||
+		if open.Remote != "192.0.2.7" || open.Tenant != "demo" || open.Token != longToken || open.From != "entry" || open.To != "home" ||
 			open.Version != 7 || open.Subprotocol != "hawser.v1.json" || open.Deflate || open.Fresh || open.ClusterId != peertest.Cluster {
 			t.Errorf("got %v", &open)
 		}

@@ -16,14 +16,11 @@ import (
 type pollCarrier struct {
 	*pollEngine
 	front *goroutineEngine // performs the TLS handshakes; nil without TLS
-	scope Scope
 }
 
-func (e *pollEngine) carrier(scope Scope) Carrier { return pollCarrier{e, nil, scope} }
+func (e *pollEngine) carrier() Carrier { return pollCarrier{e, nil} }
 
-func (e *tlsPollEngine) carrier(scope Scope) Carrier {
-	return pollCarrier{e.pollEngine, e.front, scope}
-}
+func (e *tlsPollEngine) carrier() Carrier { return pollCarrier{e.pollEngine, e.front} }
 
 // Listener implements Carrier.
 func (e pollCarrier) Listener() syscall.Conn {
@@ -44,12 +41,7 @@ func (e pollCarrier) Handshakes() (n int) {
 }
 
 // Tunnels implements Carrier.
-func (e pollCarrier) Tunnels() int {
-	if e.scope == OnlyWebSockets {
-		return 0
-	}
-	return int(e.kinds[kindTunnel].Load())
-}
+func (e pollCarrier) Tunnels() int { return int(e.kinds[kindTunnel].Load()) }
 
 // PauseAccepting implements Carrier.
 func (e pollCarrier) PauseAccepting() (resume func()) {
@@ -90,21 +82,14 @@ func (f *frozenLoops) Conns() map[*actors.Conn]bool {
 	e := f.engine
 	conns := make(map[*actors.Conn]bool, e.admission.Count())
 	for _, s := range f.sockets() {
-		if e.canCarry(s) {
-			conns[s.actor()] = true
+		if c := s.actor(); c != nil {
+			conns[c] = true
 		}
 	}
-	if e.scope == AllKinds {
-		for c := range e.guests.Carriable() {
-			conns[c.(*actors.Conn)] = true
-		}
+	for c := range e.guests.Carriable() {
+		conns[c.(*actors.Conn)] = true
 	}
 	return conns
-}
-
-// canCarry reports whether s has a connection that the next binary can take over.
-func (e pollCarrier) canCarry(s *pollSocket) bool {
-	return s.actor() != nil && (e.scope == AllKinds || s.stream() == nil)
 }
 
 // actor returns the connection of an open socket. It returns nil for a client that another node
@@ -152,13 +137,11 @@ func (f *frozenLoops) sockets() (all []*pollSocket) {
 
 // Freeze implements Carrier.
 func (e pollCarrier) Freeze(ctx context.Context) Frozen {
-	var lostTunnels, lostGuests int
-	if e.scope == AllKinds {
-		var suspending sync.WaitGroup
-		suspending.Go(func() { lostTunnels = e.relays.Trunks().Suspend(ctx) })
-		lostGuests = e.relayHome.Trunks().Suspend(ctx)
-		suspending.Wait()
-	}
+	var lostTunnels int
+	var suspending sync.WaitGroup
+	suspending.Go(func() { lostTunnels = e.relays.Trunks().Suspend(ctx) })
+	lostGuests := e.relayHome.Trunks().Suspend(ctx)
+	suspending.Wait()
 	e.relayHome.Settle()
 	f := e.lockLoops()
 	if f.lostRelays = lostTunnels + lostGuests; f.lostRelays > 0 {
@@ -211,11 +194,11 @@ func (f *frozenLoops) Export(into *handoverv1.Process, carry func(*actors.Conn) 
 		switch {
 		case s.stage == stageHandshake && !s.held:
 			state = s.exportHandshake()
-		case s.stage == stageRelayed && e.scope == AllKinds && s.state.tunnel.line.IsResumable():
+		case s.stage == stageRelayed && s.state.tunnel.line.IsResumable():
 			if state = s.exportTunnel(); state != nil {
 				tunnels++
 			}
-		case e.canCarry(s):
+		case s.actor() != nil:
 			if state = carryConn(s.conn); state != nil {
 				state.Unread = s.in.Unread()
 			}

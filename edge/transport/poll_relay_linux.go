@@ -101,9 +101,8 @@ func (s *pollSocket) dialHomeAsync(shared bool) {
 
 func (e *pollEngine) dialHome(h *relayAttempt, st *pendingConn, shared bool) *relayUpdate {
 	if shared {
-		if t, err := e.relays.DialTrunk(h.key); !errors.Is(err, relay.ErrNeedsDedicated) {
-			return &relayUpdate{trunk: t, err: err}
-		}
+		t, err := e.relays.DialTrunk(h.key)
+		return &relayUpdate{trunk: t, err: err}
 	}
 	nc, err := e.relays.DialDedicated(e.relayRequest(st, h.to))
 	return &relayUpdate{nc: nc, err: err}

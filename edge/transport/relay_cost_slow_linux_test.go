@@ -32,8 +32,7 @@ func costNow() cost {
 	return cost{time.Duration(r.Utime.Nano() + r.Stime.Nano()), float64(m.HeapAlloc + m.StackInuse), float64(openDescriptors())}
 }
 
-// TestRelay_Cost compares the cost of relayed clients with that of direct clients. It
-// measures relaying over trunks and over dedicated connections, which release 0.1.0 uses.
+// TestRelay_Cost compares the cost of relayed clients with that of direct clients.
 func TestRelay_Cost(t *testing.T) {
 	if *crowd == 0 {
 		t.Skip("takes a quiet machine: run it with -crowd 2000 -v")
@@ -44,10 +43,9 @@ func TestRelay_Cost(t *testing.T) {
 	for _, way := range []struct {
 		name  string
 		files func(string) *peer.Files
-		older bool
-	}{{"direct", plain, false}, {"shared", plain, false}, {"shared, TLS", secure, false}, {"each its own", plain, true}, {"each its own, TLS", secure, true}} {
+	}{{"direct", plain}, {"shared", plain}, {"shared, TLS", secure}} {
 		t.Run(way.name, func(t *testing.T) {
-			p := newPair(t, "poll", way.files, rigOptions{older: way.older, edge: func(c *Config) { c.Limits.AcceptRate = 0 }})
+			p := newPair(t, "poll", way.files, rigOptions{edge: func(c *Config) { c.Limits.AcceptRate = 0 }})
 			node, first := p.entry, resuming
 			if way.name == "direct" {
 				node, first = p.home, `{"id":1,"connect":{}}`

@@ -62,14 +62,14 @@ func TestRelay_Serves(t *testing.T) {
 	})
 }
 
-// TestRelay_Upgrade verifies that each client gets a dedicated connection if the home node
-// runs release 0.1.0.
-func TestRelay_Upgrade(t *testing.T) {
+// TestRelay_Dedicated verifies that each client gets a dedicated connection if its request does
+// not fit in a trunk frame.
+func TestRelay_Dedicated(t *testing.T) {
 	eachRelay(t, func(t *testing.T, engine string, files func(string) *peer.Files) {
-		p := newPair(t, engine, files, rigOptions{older: true, edge: quickClose})
+		p := newPair(t, engine, files, rigOptions{edge: quickClose})
 		var clients []*testClient
 		for range 3 {
-			clients = append(clients, p.relayed(t))
+			clients = append(clients, p.relayed(t, "Authorization: Bearer "+longToken))
 		}
 		if n := p.homePort.Stats().Accepted[peer.Relay]; n < 3 {
 			t.Errorf("%d connections between the nodes, want one for each of 3 clients", n)

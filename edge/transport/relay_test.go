@@ -1,10 +1,7 @@
 package transport
 
 import (
-	"bytes"
 	"context"
-	"io"
-	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -14,8 +11,6 @@ import (
 	"hawser/cluster/peer"
 	"hawser/cluster/peer/peertest"
 	"hawser/edge/transport/internal/relay"
-	"hawser/edge/transport/tcp"
-	clusterv1 "hawser/proto/cluster/v1"
 )
 
 // oracle is a Placer that places every client with a resume token on another node.
@@ -88,9 +83,6 @@ func newPair(t *testing.T, engine string, files func(string) *peer.Files, o rigO
 		return newRig(t, engine, o)
 	}
 	o.relay = homePort.Layer(peer.Relay)
-	if o.older {
-		o.relay = olderHome{o.relay}
-	}
 	p.home = node("home", o)
 	o.relay, o.second = nil, true
 	o.deps = func(d *Deps) { d.Placer, d.Relay = p.placer, entryPort.Layer(peer.Relay) }
@@ -98,51 +90,15 @@ func newPair(t *testing.T, engine string, files func(string) *peer.Files, o rigO
 	return p
 }
 
-// olderHome is a listener that imitates release 0.1.0, which does not support trunks.
-type olderHome struct{ net.Listener }
-
-// Accept implements net.Listener.
-func (l olderHome) Accept() (net.Conn, error) {
-	for {
-		c, err := l.Listener.Accept()
-		if err != nil {
-			return nil, err
-		}
-		var open clusterv1.RelayOpen
-		if err := relay.ReadMessage(c, &open); err != nil {
-			c.Close()
-			continue
-		}
-		if open.Shared {
-			relay.WriteMessage(c, &clusterv1.RelayAnswer{Reason: relay.ReasonBadRequest})
-			c.Close()
-			continue
-		}
-		var again bytes.Buffer
-		relay.WriteMessage(&again, &open)
-		return &replayed{c, io.MultiReader(&again, c)}, nil
-	}
-}
-
-// replayed is a connection that first returns the bytes that were already read from it.
-type replayed struct {
-	net.Conn
-	all io.Reader
-}
-
-// Read implements net.Conn.
-func (r *replayed) Read(b []byte) (int, error) { return r.all.Read(b) }
-
-// PlainTCP returns the underlying socket. It is called only after the replayed bytes have
-// been read.
-func (r *replayed) PlainTCP() *net.TCPConn { return tcp.Plain(r.Conn) }
+// longToken makes a relay request too large for a trunk frame.
+var longToken = strings.Repeat("t", relay.MaxFrame)
 
 const resuming = `{"id":1,"connect":{"resume_token":"x"}}`
 
 // relayed returns a client that has connected to the home node through the entry node.
-func (p *pair) relayed(t *testing.T) *testClient {
+func (p *pair) relayed(t *testing.T, headers ...string) *testClient {
 	t.Helper()
-	c := p.entry.dial(t)
+	c := p.entry.dialWith(t, headers...)
 	c.send(resuming)
 	if got := c.next().GetConnected().GetNode(); got != "home" {
 		t.Fatalf("connected to %q, want home", got)

@@ -87,43 +87,40 @@ func TestRelayedClients(t *testing.T) {
 	testkit.Eventually(t, "only the event stream has a slot", func() bool { return home.Metric("hawser_edge_sockets")+entry.Metric("hawser_edge_sockets") == 1 })
 }
 
-// TestEarlierRelease upgrades two nodes in place from each release that can do so, and back. Connections that
-// the release does not understand must be closed with advice to reconnect.
-func TestEarlierRelease(t *testing.T) {
+// TestPreviousRelease upgrades two nodes in place from the previous release, and back. Direct and
+// relayed clients and event streams must stay connected.
+func TestPreviousRelease(t *testing.T) {
 	t.Parallel()
-	for _, release := range harness.Releases {
-		if !release.UpgradesInPlace {
-			continue
-		}
-		_, old := release.Build(t)
-		entry, home := startRelay(t, old)
-		direct := home.connect(t)
-		direct.MustCall(t, `"subscribe":{"channel":"room.1"}`)
-		change := func(n *node, binary string, carried, closed int) {
-			t.Helper()
-			n.install(binary)
-			n.upgrade(carried, closed)
-		}
-		change(home, harness.HawserBinary(t), 1, 0)
-		entry.connectRelayed(entry.tls).Ping(t, "a client of an older entry node")
-		home.awaitKinds("uncarriable", map[string]float64{"relayed": 1})
-		change(entry, harness.HawserBinary(t), 0, 1)
-
-		relayed, stream := entry.connectRelayed(entry.tls), home.follow("1.1", "channel=room.1", home.tls).wantOpen(`"subscribed"`)
-		change(home, old, 1, 2)
-		stream.want(`"disconnect"`, `"reconnect":true`)
-		if r, err := relayed.Next(); err != nil || r.Disconnect == nil || !r.Disconnect.Reconnect {
-			t.Errorf("the relayed client received %s, %v; want advice to reconnect", r.Text, err)
-		}
-		entry.connectRelayed(entry.tls).Ping(t, "a client of an older home node")
-		entry.awaitKinds("uncarriable", map[string]float64{"relayed": 1})
-		change(entry, old, 0, 1)
-
-		home.connect(t).MustCall(t, `"publish":{"channel":"room.1","data":1}`)
-		for r := (harness.Reply{}); r.Publication == nil; { // the first upgrade has caused "degraded" notices
+	_, old := harness.Previous.Build(t)
+	entry, home := startRelay(t, old)
+	direct, relayed := home.connect(t), entry.connectRelayed(entry.tls)
+	direct.MustCall(t, `"subscribe":{"channel":"room.1"}`)
+	stream := home.follow("1.1", "channel=room.1", home.tls).wantOpen(`"subscribed"`)
+	home.awaitKinds("carriable", map[string]float64{"relayed": 1})
+	for _, binary := range []string{harness.HawserBinary(t), old} {
+		home.install(binary)
+		home.upgrade(3, 0)
+		relayed.Ping(t, "a client whose nodes run different releases")
+		entry.install(binary)
+		entry.upgrade(0, 0)
+		relayed.MustCall(t, `"publish":{"channel":"room.1","data":1}`)
+		stream.want(`"publication"`)
+		for r := (harness.Reply{}); r.Publication == nil; { // an upgrade may cause "degraded" notices
 			var err error
 			r, err = direct.Next()
 			must(t, err)
 		}
 	}
+}
+
+func TestRollbackToOutdatedRelease(t *testing.T) {
+	t.Parallel()
+	_, outdated := harness.Outdated.Build(t)
+	_, home := startRelay(t, harness.HawserBinary(t))
+	c := home.connect(t)
+	home.install(outdated)
+	if _, stderr, code := home.tryUpgrade(home.id); code != 1 || !strings.Contains(stderr, "back to 0.4.0 first") {
+		t.Errorf("got exit code %d and %q, want a refusal", code, stderr)
+	}
+	c.Ping(t, "a client of the node")
 }

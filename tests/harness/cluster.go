@@ -35,9 +35,6 @@ var EvictionErrors = []string{
 	"cluster event",
 	"evicted while running; the node keeps its connections and registers again",
 	"other nodes recorded this node's connections as lost; the journal will be corrected after this node rejoins the cluster",
-	// Earlier releases use the following wording for the two messages above.
-	"evicted while running; clients are told to reconnect",
-	"others hold this incarnation of the node for dead; its connections are not accounted for any more",
 }
 
 // FrontAddress is the placeholder address of a cluster's load balancer.

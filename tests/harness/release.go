@@ -11,15 +11,14 @@ import (
 )
 
 // Release describes a previously published version of hawser. The current version must
-// remain compatible with that version's nodes, commands, configuration files, SDKs and
-// data.
+// remain compatible with that version's commands, configuration files, SDKs and data, but
+// only with the nodes of the Previous release.
 type Release struct {
 	Commit string
 	// HasBackend reports whether the release has the HTTP API and webhooks.
 	HasBackend bool
-	// UpgradesInPlace reports whether the release supports in-place upgrades.
-	UpgradesInPlace bool
 
+	isPrevious   bool
 	tree, binary func() (string, error) // return the source directory and the binary's path; each is created on first use
 }
 
@@ -28,8 +27,13 @@ type Release struct {
 var Releases = []*Release{
 	newRelease(&Release{Commit: "ab26d2172d3a15a3284067549b51f329248ffa2d"}),
 	newRelease(&Release{Commit: "1f2dc874e7180ba222626580d1283be868282834", HasBackend: true}),
-	newRelease(&Release{Commit: "7398eeef724472874a85a05cbefba9fe65becf15", HasBackend: true, UpgradesInPlace: true}),
+	newRelease(&Release{Commit: "7398eeef724472874a85a05cbefba9fe65becf15", HasBackend: true}),
+	newRelease(&Release{Commit: "6ca89ad2227e09fcc4549674aa4a0164adae1e7a", HasBackend: true, isPrevious: true}),
 }
+
+// Previous is the only release whose nodes can run in one cluster with the current version.
+// Outdated is the newest release whose nodes are refused.
+var Previous, Outdated = Releases[len(Releases)-1], Releases[len(Releases)-2]
 
 // releaseFlags disables debug information and inlining for hawser's own packages when an
 // earlier release is built, which reduces the build time by a third. Dependencies use the
@@ -44,9 +48,18 @@ func newRelease(r *Release) *Release {
 		if err != nil {
 			return "", err
 		}
-		return compile(tree, "./edge/cmd/hawser", releaseFlags...)
+		return compile(tree, "./edge/cmd/hawser", r.flags()...)
 	})
 	return r
+}
+
+// flags returns the build flags. The previous release has the default flags, so that it shares its
+// unchanged packages with the current version in the build cache.
+func (r *Release) flags() []string {
+	if r.isPrevious {
+		return nil
+	}
+	return releaseFlags
 }
 
 // Name returns the release's abbreviated commit hash.
@@ -85,12 +98,18 @@ func (r *Release) Build(t *testing.T) (tree, binary string) {
 	if testkit.Sampled() {
 		t.Skip("skipped because the test builds an earlier release")
 	}
+	return r.Tree(t), compiled(t, r.binary)
+}
+
+// Tree is like Build, but returns only the source directory and compiles nothing.
+func (r *Release) Tree(t *testing.T) string {
+	t.Helper()
 	git := exec.Command("git", "cat-file", "-e", r.Commit+"^{commit}")
 	git.Dir = FromRoot(".")
 	if output, err := git.CombinedOutput(); err != nil {
 		t.Skipf("the release commit is not available: %v %s (in a shallow clone, run git fetch --unshallow)", err, output)
 	}
-	return compiled(t, r.tree), compiled(t, r.binary)
+	return compiled(t, r.tree)
 }
 
 // ForEachRelease runs a parallel subtest for each release.

@@ -186,7 +186,7 @@ func (a *SDKApp) Check() {
 
 // AppCommands returns the commands that run the test programs, keyed by name. JavaScript
 // programs are omitted if Node.js is not installed.
-func AppCommands(t *testing.T, tree string) map[string][]string {
+func AppCommands(t *testing.T, release *Release) map[string][]string {
 	t.Helper()
 	const appDir = "tests/testdata/release/app"
 	present, err := filepath.Abs(FromRoot(appDir))
@@ -194,10 +194,10 @@ func AppCommands(t *testing.T, tree string) map[string][]string {
 		t.Fatal(err)
 	}
 	commands := map[string][]string{}
-	for version, root := range map[string]string{"release": tree, "present": FromRoot(".")} {
+	for version, root := range map[string]string{"release": release.Tree(t), "present": FromRoot(".")} {
 		var flags []string
 		if version == "release" {
-			flags = releaseFlags
+			flags = release.flags()
 		}
 		main := "./" + appDir
 		if _, err := os.Stat(filepath.Join(root, main)); err != nil {

@@ -48,11 +48,10 @@ func awaitDoctorText(t *testing.T, n *harness.Node, text string, times int) {
 	}
 }
 
-// TestSwitchToNATSTLS follows the manual's procedure under traffic. It starts with nodes of
-// release 0.2.0, whose certificates contain no host names.
+// TestSwitchToNATSTLS follows the manual's procedure under traffic. The nodes' certificates
+// contain no host names, like those that release 0.2.0 issued.
 func TestSwitchToNATSTLS(t *testing.T) {
 	t.Parallel()
-	_, released := harness.Releases[1].Build(t)
 	pki, modes, arguments := newNodePKI(t), map[string]string{}, map[string][]string{}
 	hosts := []string{harness.Loopback(), harness.Loopback(), harness.Loopback()}
 	var routes, urls []string
@@ -69,12 +68,6 @@ func TestSwitchToNATSTLS(t *testing.T) {
 				return arguments[n.ID]
 			}
 			return append(arguments[n.ID], "--nats.tls="+modes[n.ID])
-		},
-		Binary: func(n *harness.Node) string {
-			if modes[n.ID] == "" {
-				return released
-			}
-			return ""
 		}})
 	awaitServersAndReplicas(t, c, 3)
 	channels := harness.ChannelNames(2)

@@ -425,12 +425,3 @@ func TestStoredSettings(t *testing.T) {
 	s.restart(s.Nodes[0], 1, 0)
 	wantKeys(t, n3.Host, n3.Edge, 1, 0)
 }
-
-func TestSettingsNeedCurrentRelease(t *testing.T) {
-	t.Parallel()
-	_, older := harness.Releases[len(harness.Releases)-1].Build(t)
-	s := settingsSite{harness.StartCluster(t, harness.ClusterSetup{Nodes: 2, Voters: 1, Binary: func(n *harness.Node) string {
-		return map[string]string{"n2": older}[n.ID]
-	}})}
-	s.want(1, "node n2 runs an older release", "apply", s.write(settingsText(0, "")))
-}

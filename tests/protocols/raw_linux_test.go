@@ -9,8 +9,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -252,33 +250,6 @@ func TestRawUpgrade(t *testing.T) {
 	n.upgrade(3, 0)
 	checkRawRestriction(restricted)
 	s.want(numberedTexts("kept:%d", 3000)...)
-}
-
-// TestRawDowngrade also checks the clients whose reads a Centrifugo namespace restricts, which 0.3.0 cannot do.
-func TestRawDowngrade(t *testing.T) {
-	_, older := harness.Releases[2].Build(t)
-	t.Parallel()
-	program, text := filepath.Join(t.TempDir(), "hawser"), fmt.Sprintf(rawConfig, startRawBackend(t).URL)
-	if err := os.Symlink(harness.HawserBinary(t), program); err != nil {
-		t.Fatal(err)
-	}
-	n := startRawNode(t, harness.Setup{Config: text + "centrifugo: {namespaces: [{name: chat}]}", Binary: program,
-		Args: []string{"--centrifugo.tenant=proxied", "--edge.ping_interval=10m"}})
-	for _, c := range []cfSocket{
-		dialWith(t, cfURL(n.Edge)),
-		dialWith(t, "ws://"+n.Edge+"/ws/proxied", "Sec-WebSocket-Protocol", "hawser.v1.json"),
-		dialWith(t, "ws://"+n.Edge+"/ws/demo", "Sec-WebSocket-Protocol", "hawser.v1.json"), // only this client is carried
-	} {
-		c.send(`{"id":1,"connect":{}}`)
-		c.want(`…"connect…`)
-	}
-	s := n.open("demo/text", "")
-	s.say("hello").want("hello")
-	n.must(os.Remove(program))
-	n.must(os.Symlink(older, program))
-	n.Configure(text[:strings.Index(text, "channels:")] + "channels: [{pattern: a, subscribe: allow}]")
-	n.upgrade(1, 3)
-	s.want("close 1012 shutdown")
 }
 
 func TestRawOverHTTP2(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 )
 
 // TestStandaloneReleaseGrows starts the current version with nats.cluster_listen on the data
-// directory of a standalone node of the last release, and then adds two nodes. The history must
+// directory of a standalone node of release 0.2.0, and then adds two nodes. The history must
 // keep its positions, and the webhook must continue where it stopped.
 func TestStandaloneReleaseGrows(t *testing.T) {
 	t.Parallel()

@@ -22,7 +22,7 @@ var rewrite = flag.Bool("rewrite", false, "write the names of a new release into
 // version is one of the two hawser versions that a test compares.
 type version struct {
 	tree    string // root of the source tree
-	binary  string
+	binary  string // empty for a release, unless its names are being recorded
 	release string // name of the release, or "" for the current version
 }
 
@@ -33,9 +33,9 @@ type names map[string]string
 // version.
 var releaseLists = map[string]func(*testing.T, version) names{
 	"admin routes":       adminNames,
-	"close codes":        causeNames,
-	"commands and flags": commandNames,
-	"configuration keys": configNames,
+	"close codes":        recorded("causes", causeNames),
+	"commands and flags": recorded("commands", commandNames),
+	"configuration keys": recorded("keys", configNames),
 	"JavaScript SDK":     scriptNames,
 	"messages":           messageNames,
 	"metrics":            metricNames,
@@ -70,8 +70,10 @@ func TestReleaseNames(t *testing.T) {
 }
 
 func checkReleaseNames(t *testing.T, release *harness.Release) {
-	tree, binary := release.Build(t)
-	old, present := version{tree, binary, release.Name()}, version{harness.FromRoot("."), harness.HawserBinary(t), ""}
+	old, present := version{release.Tree(t), "", release.Name()}, version{harness.FromRoot("."), harness.HawserBinary(t), ""}
+	if *rewrite {
+		_, old.binary = release.Build(t)
+	}
 	for what, list := range releaseLists {
 		t.Run(what, func(t *testing.T) {
 			was, is := list(t, old), list(t, present)
@@ -101,7 +103,7 @@ func TestReleaseConfig(t *testing.T) {
 }
 
 func checkReleaseConfig(t *testing.T, release *harness.Release) {
-	tree, _ := release.Build(t)
+	tree := release.Tree(t)
 	environ := []string{"HAWSER_AUTH_HMAC_SECRET=" + harness.Secret, "HAWSER_AUTH_AUDIENCE=api", "HAWSER_AUTH_ISSUER=https://id.example.org"}
 	if stdout, stderr, code := harness.Run(t, environ, "config", "check", filepath.Join(tree, "deploy", "hawser.yml")); code != 0 {
 		t.Errorf("exit code %d: %s%s", code, stdout, stderr)
@@ -133,29 +135,31 @@ func submatches(text, pattern string) names {
 	return all
 }
 
-// commandNames returns all commands and flags, and records whether each flag takes a value.
-// The result for a release is stored in a file, because reading each command's help
-// requires a separate process.
-func commandNames(t *testing.T, v version) names {
-	if v.release == "" {
-		return askCommands(t, v)
-	}
-	file := "testdata/commands-" + v.release + ".txt"
-	if *rewrite {
-		text := ""
-		all := askCommands(t, v)
-		for _, name := range slices.Sorted(maps.Keys(all)) {
-			text += name + "\t" + all[name] + "\n"
+// recorded returns a variant of list that reads the names of a release from a file in testdata,
+// so that the release does not have to be built. The flag -rewrite writes that file.
+func recorded(prefix string, list func(*testing.T, version) names) func(*testing.T, version) names {
+	return func(t *testing.T, v version) names {
+		if v.release == "" {
+			return list(t, v)
 		}
-		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
+		file := "testdata/" + prefix + "-" + v.release + ".txt"
+		if *rewrite {
+			text := ""
+			all := list(t, v)
+			for _, name := range slices.Sorted(maps.Keys(all)) {
+				text += name + "\t" + all[name] + "\n"
+			}
+			if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+				t.Fatal(err)
+			}
 		}
+		return submatches(harness.MustRead(t, file), `(?m)^(.+)\t(.*)$`)
 	}
-	return submatches(harness.MustRead(t, file), `(?m)^(.+)\t(.*)$`)
 }
 
-// askCommands collects the commands and flags by running each command with --help.
-func askCommands(t *testing.T, v version) names {
+// commandNames returns all commands and flags, and records whether each flag takes a value. It
+// runs each command with --help.
+func commandNames(t *testing.T, v version) names {
 	all := names{}
 	var visit func(command []string)
 	visit = func(command []string) {

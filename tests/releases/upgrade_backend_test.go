@@ -52,7 +52,7 @@ func (s *site) addBackend(binary string) *siteBackend {
 
 // awaitWebhook waits until the webhook has started, so that new events reach the receiver.
 func (b *siteBackend) awaitWebhook() {
-	const releasedMessage = "webhook begins: it gets what happens from now on" // as logged by the previous release
+	const releasedMessage = "webhook begins: it gets what happens from now on" // as logged by release 0.2.0
 	testkit.Eventually(b.site.t, "the webhook begins", func() bool {
 		return slices.ContainsFunc(b.site.nodes, func(n *machine) bool {
 			return n.Log.Find(harness.WebhookBegins) != nil || n.Log.Find(releasedMessage) != nil

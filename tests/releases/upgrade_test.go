@@ -177,15 +177,11 @@ func (s *site) replace(n *machine, operator, binary string) {
 		stopped.Sub(drained).Round(time.Millisecond), time.Since(stopped).Round(time.Millisecond))
 }
 
-// tryInPlace upgrades a node in place. That must be refused while an older node could evict it.
-func (s *site) tryInPlace(binary string, n *machine, possible bool) {
+// upgradeInPlace has a node replace its process with the same binary.
+func (s *site) upgradeInPlace(binary string, n *machine) {
 	s.t.Helper()
-	if runtime.GOOS != "linux" {
-		return
-	}
-	stdout, stderr, code := harness.RunBinary(s.t, binary, s.environ, "node", "upgrade", n.id, "--ca="+filepath.Join(s.dir, "tls", "ca.crt"))
-	if (code == 0) != possible || !possible && !strings.Contains(stderr, "older release") {
-		s.t.Fatalf("hawser node upgrade %s: exit code %d, want success to be %v: %s%s", n.id, code, possible, stdout, stderr)
+	if runtime.GOOS == "linux" {
+		s.ask(binary, "node", "upgrade", n.id)
 	}
 }
 
@@ -196,67 +192,46 @@ type fact struct {
 	want     []string
 }
 
-// TestUpgrade upgrades three nodes from a release to the current version one at a time and
+// TestUpgrade upgrades three nodes from the previous release to the current version one at a time and
 // then rolls them back. Meanwhile, applications publish and subscribe with the old and
 // current versions of both SDKs.
 //
 // It verifies that no application notices, that each version reads the other's data, and
-// that each version's commands can manage the other's nodes. If the release has the HTTP
-// API and webhooks, a backend uses them throughout.
+// that each version's commands can manage the other's nodes. A backend uses the HTTP
+// API and webhooks throughout.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	harness.ForEachRelease(t, checkUpgrade)
-}
-
-func checkUpgrade(t *testing.T, release *harness.Release) {
-	tree, old := release.Build(t)
+	tree, old := harness.Previous.Build(t)
 	present := harness.HawserBinary(t)
 	s := newSite(t, tree, old)
-	var backend *siteBackend
-	channels, checkBlocks := []string{pressRoom}, func() {}
-	if release.HasBackend {
-		backend = s.addBackend(old)
-		channels, checkBlocks = append(channels, httpRoom), backend.blockAndCheck
-	}
+	backend := s.addBackend(old)
 	for _, n := range s.nodes {
 		s.launch(n, old)
 	}
 	s.await(s.nodes...)
-	if backend != nil {
-		backend.awaitWebhook()
-	}
-	apps := s.apps(tree, channels)
-	if backend != nil {
-		backend.startPublishing()
-	}
-	checkBlocks()
-	press := harness.StartPublisher(t, s.nats(), []string{pressRoom}, talkEvery)
-	for _, a := range apps {
-		if _, err := a.Input.Write([]byte("\n")); err != nil {
-			t.Fatal(err)
-		}
-	}
-	awaitTalk(t, apps)
+	backend.awaitWebhook()
+	apps := s.apps(harness.Previous, []string{pressRoom, httpRoom})
+	backend.startPublishing()
+	backend.blockAndCheck()
+	press := s.startTalk(apps)
 	kept := s.decide(old, "node-1", "150", apps[0])
 	s.check(present, kept)
 	for i, n := range s.nodes {
 		s.replace(n, []string{old, present}[i%2], present)
-		s.tryInPlace(present, s.nodes[0], release.UpgradesInPlace || i == len(s.nodes)-1)
+		s.upgradeInPlace(present, s.nodes[0])
 		awaitTalk(t, apps)
-		checkBlocks()
+		backend.blockAndCheck()
 	}
 	s.check(old, kept)
 	kept = append(kept, s.decide(present, "node-2", "80", apps[1])...)
 	for i, n := range s.nodes {
 		s.replace(n, []string{present, old}[i%2], old)
 		awaitTalk(t, apps)
-		checkBlocks()
+		backend.blockAndCheck()
 	}
 	s.check(present, kept)
 	press.Stop()
-	if backend != nil {
-		backend.finish(apps)
-	}
+	backend.finish(apps)
 	finishTalk(t, apps, press)
 }
 
@@ -279,13 +254,13 @@ func (s *site) nats() string {
 
 // apps starts one application for each SDK of each version. Each application subscribes to
 // the given channels and to the other applications' channels.
-func (s *site) apps(tree string, channels []string) (all []*harness.SDKApp) {
+func (s *site) apps(release *harness.Release, channels []string) (all []*harness.SDKApp) {
 	s.t.Helper()
 	var urls []string
 	for _, n := range s.nodes {
 		urls = append(urls, "ws://"+n.edge+"/ws/demo")
 	}
-	commands := harness.AppCommands(s.t, tree)
+	commands := harness.AppCommands(s.t, release)
 	names := slices.Sorted(maps.Keys(commands))
 	for _, name := range names {
 		channels = append(channels, "room."+name)
@@ -342,6 +317,19 @@ func (s *site) check(binary string, all []fact) {
 			s.t.Errorf("hawser %s: want %q in\n%s", r.question, r.want, answer)
 		}
 	}
+}
+
+// startTalk has the applications and the press publish, and waits until all applications hear each other.
+func (s *site) startTalk(apps []*harness.SDKApp) (press *harness.Publisher) {
+	s.t.Helper()
+	press = harness.StartPublisher(s.t, s.nats(), []string{pressRoom}, talkEvery)
+	for _, a := range apps {
+		if _, err := a.Input.Write([]byte("\n")); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+	awaitTalk(s.t, apps)
+	return press
 }
 
 // awaitTalk waits until every application has received new publications from every

@@ -120,7 +120,7 @@ func TestCalls(t *testing.T) {
 	}
 	created := must[api.CreatedToken](t)(c.CreateToken(ctx, api.CreateToken{Voter: true}))
 	must[api.Joined](t)(c.Join(ctx, api.Join{Token: created.Secret, Voter: true, Node: api.JoinNode{ID: "n4", Incarnation: 1, PublicURL: "ws://n4.invalid:1",
-		PeerAddr: "n4.invalid:2", AdminURL: "http://n4.invalid:3", CommandSet: 1}}))
+		PeerAddr: "n4.invalid:2", AdminURL: "http://n4.invalid:3", CommandSet: 4}}))
 	done(c.PromoteRaftServer(ctx, api.RaftMember{ID: "n4"}))
 	done(c.DemoteRaftServer(ctx, api.RaftMember{ID: "n4"}))
 	done(c.RemoveRaftServer(ctx, api.RaftMember{ID: "n4"}))

@@ -10,7 +10,7 @@ import (
 type Conflicts struct {
 	own    Table
 	others []group
-	// HasSilent is true if some node's routes are unknown, because it runs an older release. Such a
+	// HasSilent is true if some node's routes are unknown, because only other nodes hear it. Such a
 	// node is assumed to agree.
 	HasSilent bool
 	// Progress holds the progress of the other nodes, by node ID.

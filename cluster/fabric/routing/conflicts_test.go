@@ -35,7 +35,7 @@ func TestOpponents(t *testing.T) {
 		ours, theirs := NewTable(c.ours, "hw"), NewTable(c.theirs, "hw")
 		for _, side := range [][2]Table{{ours, theirs}, {theirs, ours}} {
 			own, other := side[0].Announcement(Progress{}), side[1].Announcement(Progress{})
-			conflicts := Compare(side[0], map[string][]byte{"same": own, "a": other, "b": other, "older": nil})
+			conflicts := Compare(side[0], map[string][]byte{"same": own, "a": other, "b": other, "unheard": nil})
 			var want []string
 			if c.differs {
 				want = []string{"a", "b"}

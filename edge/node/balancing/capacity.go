@@ -13,8 +13,7 @@ import (
 const capacityExpiry = 10 * time.Second
 
 // capacities holds the leader's latest capacity report, which shows whether each node can
-// accept new clients. Older releases do not send these reports. If the leader runs an older
-// release, load balancers therefore continue to send clients to nodes that are full.
+// accept new clients.
 type capacities struct {
 	mu       sync.Mutex
 	loads    *clusterv1.Loads // guarded by mu

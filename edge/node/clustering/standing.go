@@ -81,7 +81,7 @@ func nodeRecord(c config.Config, addrs machine.Addrs, version string) *clusterv1
 		CommandSet:    ring.CommandSet,
 		NatsRoute:     c.NATSRoute(),
 		RegionAddr:    c.RegionAddress(),
-		HonorsPauses:  true,
+		HonorsPauses:  true, // nodes of release 0.4.0 do not pause without it
 	}
 }
 

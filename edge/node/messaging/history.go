@@ -32,11 +32,7 @@ func (br *Broker) HistoryOutage() error { return br.history.Outage() }
 // peerServesHistory implements host.History.Serves.
 func (br *Broker) peerServesHistory(ctx context.Context, node string, keys []string) bool {
 	base := strings.TrimSuffix(br.deps.Member().View().Node(node).GetAdminUrl(), "/")
-	status := br.getStatus(ctx, base+PathHistoryReady+"?"+url.Values{"stream": keys}.Encode())
-	if status == http.StatusNotFound { // older releases lack this endpoint, but their /readyz fails if history is unavailable
-		status = br.getStatus(ctx, base+"/readyz")
-	}
-	return status == http.StatusOK
+	return br.getStatus(ctx, base+PathHistoryReady+"?"+url.Values{"stream": keys}.Encode()) == http.StatusOK
 }
 
 // getStatus returns the HTTP status of a GET request to another node, or 0 if the request

@@ -31,7 +31,7 @@ func (ck *Checker) AddRoutes(mux *http.ServeMux) {
 }
 
 // serveReady serves /readyz. The readiness probe of a pod uses a query parameter instead of its
-// own path, so that the Helm chart also works with older releases.
+// own path, so that the Helm chart also works with the images of older releases.
 func (ck *Checker) serveReady(w http.ResponseWriter, r *http.Request) {
 	err := ck.awaitReady(r.Context())
 	if err == nil && r.URL.Query().Has("rollout") {

@@ -139,11 +139,8 @@ func (s *Service) inquire(ctx context.Context) (all []api.NodeSettings) {
 	view := s.deps.Member.View()
 	ids := ring.NodeIDs(view, view)
 	reports, failures := nodecall.All(ids, maxParallel, func(id string) (report, error) {
-		switch n := view.Node(id); {
-		case !ring.IsUp(n) && id != s.env.Node:
+		if !ring.IsUp(view.Node(id)) && id != s.env.Node {
 			return nil, errAway
-		case n.GetCommandSet() < ring.SettingsSet:
-			return nil, errors.New("the node runs a release without stored settings")
 		}
 		return statusCall.Call(ctx, s.transport, id, nil)
 	})

@@ -10,7 +10,6 @@ import (
 	"hawser/actors"
 	"hawser/actors/ports"
 	"hawser/cluster/admin/api"
-	"hawser/edge/transport"
 	handoverv1 "hawser/proto/support/handover/v1"
 )
 
@@ -21,7 +20,7 @@ func (up *Upgrader) Adopt(ctx context.Context) error {
 	if state == nil {
 		return nil
 	}
-	carrier, err := up.carrier(transport.AllKinds)
+	carrier, err := up.carrier()
 	if err != nil {
 		return err
 	}

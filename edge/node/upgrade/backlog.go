@@ -17,10 +17,6 @@ const replayTimeout = 5 * time.Second
 // startBacklog has another node buffer the messages for the frozen connections.
 func (up *Upgrader) startBacklog(d *departure) {
 	defer endStep(d.state, "backlog")
-	if !d.checked.Replays {
-		up.env.Log.Warn("publications without history and direct messages will be lost during the pause, because the new binary is an older release", "node", up.env.Node)
-		return
-	}
 	ctx, cancel := context.WithTimeout(up.env.Life.Killed(), quiesceTimeout)
 	defer cancel()
 	if err := up.deps.Fabric.StartBacklog(ctx, up.recipients); err != nil {

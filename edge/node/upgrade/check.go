@@ -33,7 +33,7 @@ func upgradeCheckOf(cfg config.Config) handover.Request {
 // Check returns nil if this binary, which has the given version, can take over from the running node
 // with the given configuration. It runs in a child process of that node, so it must not change any
 // files except the cache of compiled filters. It repeats the checks of the machine, because the
-// running node may be a release that does not make them.
+// new configuration may need other resources.
 func Check(cfg config.Config, running handover.Request, version string) error {
 	if !maps.Equal(running.Versions, stateVersions) {
 		return fmt.Errorf("%w: the running release writes its state in format %v, but version %s reads format %v",
@@ -46,6 +46,10 @@ func Check(cfg config.Config, running handover.Request, version string) error {
 		return err
 	}
 	cfg = cfg.Resolve()
+	// The error is not ErrUnsupported, because the node could not be restarted with this binary either.
+	if err := membership.CheckStoredReleases(cfg.Node.DataDir); err != nil {
+		return err
+	}
 	var changed []string
 	for key, value := range cfg.FixedSettings() {
 		if before, known := running.Fixed[key]; known && before != value {

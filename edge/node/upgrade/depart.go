@@ -55,7 +55,7 @@ func (up *Upgrader) HandOver(ctx context.Context, r Request) bool {
 	d := &departure{checked: r.checked, state: &handoverv1.Process{Program: up.state.process.program.Path, ResumeSecret: up.state.resumeSecret}}
 	d.report, _ = up.LastUpgrade()
 	d.report.Carried, d.report.Closed = 0, 0
-	d.carrier = up.carrierFor(r.checked)
+	d.carrier, _ = up.carrier() // checkUpgrade has seen any error
 	up.env.Log.Info("upgrading in place", "node", up.env.Node, "program", d.report.Program, "from", d.report.From, "to", d.report.To)
 
 	up.state.leaving.Store(true)
@@ -190,9 +190,6 @@ func (up *Upgrader) freeze(ctx context.Context, d *departure, closed map[*actors
 	d.state.PausedAt = pausedAt.UnixNano()
 	endStep(d.state, "quiesce")
 	closedRelays := sockets.Export(d.state, func(c *actors.Conn) (uint32, bool) {
-		if older, ok := d.carrier.(olderCarrier); ok && closed[c] && older.rejects(c) { // the client has not answered the close frame
-			return 0, false
-		}
 		record, ok := d.actors.Carry(c)
 		if ok {
 			d.report.Carried++

@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -24,31 +23,6 @@ const maxMoveWait = 3 * time.Second
 func (up *Upgrader) uncarriable(carrier transport.Carrier) []*actors.Conn {
 	all := up.system.Snapshot() // taken first, so that it cannot contain a connection that is newer than the carrier's list
 	return withoutConns(all, carrier.Conns())
-}
-
-// olderCarrier is the carrier for release 0.3.0, which has neither raw paths nor Centrifugo's proxies and namespaces.
-type olderCarrier struct {
-	transport.Carrier
-	proxiedTenant string // empty if there are no proxies or namespaces
-}
-
-func (up *Upgrader) newOlderCarrier(carrier transport.Carrier) olderCarrier {
-	o := olderCarrier{Carrier: carrier}
-	if c := up.env.Config().Centrifugo; len(c.Proxies)+len(c.Namespaces) > 0 {
-		o.proxiedTenant = c.Tenant
-	}
-	return o
-}
-
-// rejects reports whether a connection must be closed. In any protocol, a client of the proxied tenant
-// would keep its subscriptions but lose their restrictions.
-func (o olderCarrier) rejects(c *actors.Conn) bool { return c.IsRaw() || c.Tenant() == o.proxiedTenant }
-
-// Conns implements transport.Carrier.
-func (o olderCarrier) Conns() map[*actors.Conn]bool {
-	conns := o.Carrier.Conns()
-	maps.DeleteFunc(conns, func(c *actors.Conn, _ bool) bool { return o.rejects(c) })
-	return conns
 }
 
 // withoutConns removes the carried connections and those that have ended from all.

@@ -121,7 +121,8 @@ func (up *Upgrader) Upgrade(ctx context.Context, dry bool) (api.Upgrade, error) 
 
 // checkUpgrade checks this node and the new binary, and returns the expected result of an upgrade.
 func (up *Upgrader) checkUpgrade(ctx context.Context) (u api.Upgrade, checked handover.Checked, err error) {
-	if _, err := up.carrier(transport.AllKinds); err != nil {
+	carrier, err := up.carrier()
+	if err != nil {
 		return u, checked, err
 	}
 	if err := up.checkRollback(); err != nil {
@@ -136,28 +137,14 @@ func (up *Upgrader) checkUpgrade(ctx context.Context) (u api.Upgrade, checked ha
 	if checked, err = handover.Check(ctx, program, upgradeCheckOf(up.env.Config())); err != nil {
 		return u, checked, err
 	}
-	carrier := up.carrierFor(checked)
 	others, tunnels := len(up.uncarriable(carrier)), carrier.Tunnels()
 	u.To, u.Carried, u.Closed = checked.Release, max(up.system.Conns()-others, 0), others+max(up.deps.Edge.Tunnels()-tunnels, 0)
 	return u, checked, nil
 }
 
-// carrierFor returns the Carrier for the connections that a binary can take over.
-func (up *Upgrader) carrierFor(checked handover.Checked) transport.Carrier {
-	scope := transport.OnlyWebSockets
-	if checked.AllKinds {
-		scope = transport.AllKinds
-	}
-	carrier, _ := up.carrier(scope) // checkUpgrade has seen any error
-	if !checked.Raw {
-		return up.newOlderCarrier(carrier)
-	}
-	return carrier
-}
-
 // carrier returns the transport's Carrier, or explains why this node can never hand over.
-func (up *Upgrader) carrier(scope transport.Scope) (transport.Carrier, error) {
-	carrier, err := up.deps.Edge.Carrier(scope)
+func (up *Upgrader) carrier() (transport.Carrier, error) {
+	carrier, err := up.deps.Edge.Carrier()
 	switch p := up.state.process; {
 	case !handover.Supported:
 		return nil, fmt.Errorf("%w: it requires Linux, but the node runs on %s", handover.ErrUnsupported, runtime.GOOS)

@@ -2,7 +2,6 @@ package access
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"testing"
 	"time"
@@ -56,12 +55,6 @@ func TestClosedGateStoresNoEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.Sync(t.Context(), cannedPeer(func(string) []byte { return page }))
-	a.Sync(t.Context(), cannedPeer(func(topic string) []byte { // an earlier release
-		if topic != SnapshotTopic {
-			return nil
-		}
-		return fmt.Appendf(nil, `[{"tenant":"acme","session":"s1","time_ms":%d}]`, now)
-	}))
 	if got := a.Stats(); got != (Stats{}) {
 		t.Errorf("got %+v, want empty lists", got)
 	}

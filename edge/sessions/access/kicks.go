@@ -2,17 +2,14 @@ package access
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	clusterv1 "hawser/proto/cluster/v1"
-	"hawser/proto/textfile"
 )
 
 const (
@@ -60,56 +57,14 @@ func (a *Lists) applyMissedKicks(blocks []*clusterv1.Block) {
 	}
 }
 
-// Earlier releases store and exchange a snapshot of the most recently kicked sessions,
-// encoded as a JSON array. To support upgrades and downgrades, this release still reads and
-// writes that snapshot.
-const (
-	snapshotFile = "kicked.json" // in node.data_dir
-	// maxSnapshotKicks limits the number of kicked sessions in a snapshot, so that it stays
-	// below the NATS message size limit.
-	maxSnapshotKicks = 5000
-)
-
-// kickedRecord is one kicked session in a snapshot.
-type kickedRecord struct {
-	Tenant  string `json:"tenant"`
-	Session string `json:"session"`
-	TimeMs  int64  `json:"time_ms"`
-}
+// snapshotFile is where release 0.2.0 and earlier store the most recently kicked sessions, as a JSON
+// array. This release only reads the file.
+const snapshotFile = "kicked.json" // in node.data_dir
 
 func (a *Lists) snapshotPath() string { return filepath.Join(a.DataDir, snapshotFile) }
 
-// KickSnapshot returns the sessions that were most recently kicked within the resume
-// window, in the JSON format of earlier releases. The node sends this snapshot in response
-// to a request on SnapshotTopic.
-func (a *Lists) KickSnapshot() []byte {
-	records := []kickedRecord{}
-	if g := a.Grants; g != nil {
-		from := time.Now().Add(-g.currentWindow()).UnixMilli()
-		for _, b := range g.kicked.findIf(func(e entry) bool { return e.since >= from }) {
-			records = append(records, kickedRecord{b.GetTenant(), b.GetSession(), b.GetSinceMs()})
-		}
-	}
-	slices.SortFunc(records, func(x, y kickedRecord) int { return cmp.Compare(x.TimeMs, y.TimeMs) })
-	text, err := json.Marshal(records[max(0, len(records)-maxSnapshotKicks):])
-	if err != nil {
-		panic("access: cannot encode kicked sessions: " + err.Error()) // encoding strings and numbers cannot fail
-	}
-	return append(text, '\n')
-}
-
-func parseKickSnapshot(text []byte) (kicks []*clusterv1.Block, err error) {
-	var records []kickedRecord
-	if err := json.Unmarshal(text, &records); err != nil {
-		return nil, err
-	}
-	for _, k := range records {
-		kicks = append(kicks, newKick(k.Tenant, k.Session, k.TimeMs))
-	}
-	return kicks, nil
-}
-
-func (a *Lists) loadKickSnapshot() error {
+// loadKickSnapshot adds the sessions in snapshotFile to the list of kicked sessions.
+func (a *Lists) loadKickSnapshot(now time.Time) error {
 	text, err := os.ReadFile(a.snapshotPath())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -117,26 +72,18 @@ func (a *Lists) loadKickSnapshot() error {
 	if err != nil {
 		return err
 	}
-	kicks, err := parseKickSnapshot(text)
-	a.Grants.kicked.merge(kicks, time.Now())
-	return err
-}
-
-func (a *Lists) saveKickSnapshot() error {
-	if a.Stats().Kicks == 0 {
-		return nil
+	var records []struct {
+		Tenant  string `json:"tenant"`
+		Session string `json:"session"`
+		TimeMs  int64  `json:"time_ms"`
 	}
-	return textfile.Replace(a.snapshotPath(), a.KickSnapshot())
-}
-
-// fetchKickSnapshots merges the snapshots of the given nodes, and reports whether any node
-// responded.
-func (a *Lists) fetchKickSnapshots(ctx context.Context, peers Peers, nodes []string) (responded bool) {
-	for _, snapshot := range peers.Request(ctx, nodes, SnapshotTopic, nil) {
-		if kicks, err := parseKickSnapshot(snapshot); err == nil {
-			a.Gate.Run(func() { a.applyMissedKicks(kicks) })
-			responded = true
-		}
+	if err := json.Unmarshal(text, &records); err != nil {
+		return err
 	}
-	return responded
+	var kicks []*clusterv1.Block
+	for _, k := range records {
+		kicks = append(kicks, newKick(k.Tenant, k.Session, k.TimeMs))
+	}
+	a.Grants.kicked.merge(kicks, now)
+	return nil
 }

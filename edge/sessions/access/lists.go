@@ -28,9 +28,8 @@ const (
 // Nodes use these topics to exchange their lists. Each topic is appended to the NATS
 // subject node.<id>.
 const (
-	BlocksTopic   = "node.*.blocks" // exchanges blocked users and revocations; the request is a BlocksAsk and the response is a BlocksAnswer
-	KicksTopic    = "node.*.kicks"  // exchanges kicked sessions; the request is a BlocksAsk with a digest, and the response is a BlocksAnswer
-	SnapshotTopic = "node.*.kicked" // the request is empty, and the response is the result of KickSnapshot
+	BlocksTopic = "node.*.blocks" // exchanges blocked users and revocations; the request is a BlocksAsk and the response is a BlocksAnswer
+	KicksTopic  = "node.*.kicks"  // exchanges kicked sessions; the request is a BlocksAsk with a digest, and the response is a BlocksAnswer
 )
 
 // Peers sends requests to the other nodes of the cluster.
@@ -108,7 +107,7 @@ func (a *Lists) Load() {
 		check(g.revoked.file.path, g.revoked.load(now))
 		check(g.kicked.file.path, g.kicked.load(now))
 		check(g.tokens.file.path, g.tokens.load(now))
-		check(a.snapshotPath(), a.loadKickSnapshot())
+		check(a.snapshotPath(), a.loadKickSnapshot(now))
 	}
 }
 
@@ -154,12 +153,9 @@ func (a *Lists) Run(ctx context.Context, peers Peers) {
 		}
 		a.saveLists()
 	}
-	// Earlier releases expect each entry to appear only once in a file, and they read
-	// kicked sessions from a separate snapshot file.
 	for _, l := range a.activeLists() {
 		a.checkSaved(l.file.path, l.compact())
 	}
-	a.checkSaved(a.snapshotPath(), a.saveKickSnapshot())
 }
 
 func (a *Lists) saveLists() {
@@ -178,7 +174,7 @@ func (a *Lists) Sync(ctx context.Context, peers Peers) {
 			return
 		}
 	}
-	if len(others) > 0 && !a.fetchKickSnapshots(ctx, peers, others) {
+	if len(others) > 0 {
 		a.Logger.Info("cannot fetch blocks, revocations and kicks because no other node responded; will retry", "asked", others)
 	}
 }
@@ -193,7 +189,6 @@ func (a *Lists) syncWith(ctx context.Context, peers Peers, node string) bool {
 	ask := &clusterv1.BlocksAsk{Channels: true, Digest: a.Grants.revoked.digest()}
 	return a.syncList(ctx, peers, node, BlocksTopic, ask, func(blocks []*clusterv1.Block) { a.applyMissedRevocations(ctx, blocks) }) &&
 		a.syncList(ctx, peers, node, KicksTopic, &clusterv1.BlocksAsk{Digest: a.Grants.kicked.digest()}, a.applyMissedKicks) &&
-		// A node of an earlier release responds with its blocked users, which are not valid in this list.
 		a.syncList(ctx, peers, node, BlocksTopic, &clusterv1.BlocksAsk{Tokens: true, Digest: a.Grants.tokens.digest()}, a.applyMissedTokens)
 }
 

@@ -2,7 +2,6 @@ package registry
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -21,7 +20,7 @@ func (r *Registry) Block(ctx context.Context, tenant, user string, until time.Ti
 		return 0, nil, err
 	}
 	elsewhere, unanswered := r.SendBlock(ctx, b)
-	return sessions + elsewhere + r.kickOlder(ctx, tenant, user, unanswered), unanswered, nil
+	return sessions + elsewhere, unanswered, nil
 }
 
 // Unblock lifts a user's block on all nodes. It reports whether the user was blocked. It
@@ -32,7 +31,7 @@ func (r *Registry) Unblock(ctx context.Context, tenant, user string) (blocked bo
 		return false, nil
 	}
 	_, unanswered = r.SendBlock(ctx, b)
-	return blocked, slices.DeleteFunc(unanswered, r.isOlder) // older releases do not support blocking users
+	return blocked, unanswered
 }
 
 // SendBlock sends an entry that blocks or unblocks a user to all nodes, including this one.

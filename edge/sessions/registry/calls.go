@@ -24,7 +24,6 @@ var (
 	subscribersCall = nodecall.Proto[*clusterv1.SubscribersAsk, *clusterv1.ChannelsAnswer]("node.*.subscribers")
 	blocksCall      = nodecall.Proto[*clusterv1.BlocksAsk, *clusterv1.BlocksAnswer](access.BlocksTopic)
 	kicksCall       = nodecall.Proto[*clusterv1.BlocksAsk, *clusterv1.BlocksAnswer](access.KicksTopic)
-	snapshotCall    = nodecall.Method[[]byte, []byte]{Name: access.SnapshotTopic, Request: nodecall.Bytes, Response: nodecall.Bytes}
 )
 
 // handler serves one call.
@@ -44,7 +43,6 @@ func (r *Registry) addHandlers() {
 	handle(r, fateCall, r.enqueue, r.handleFate)
 	handle(r, followCall, r.enqueue, func(ask *clusterv1.FollowAsk) *clusterv1.FollowAnswer { return r.Tracer.Handle(ask, time.Now()) })
 	handle(r, linksCall, r.enqueue, func(*clusterv1.LinksAsk) *clusterv1.LinksAnswer { return r.Links() })
-	handle(r, snapshotCall, r.enqueue, func([]byte) []byte { return r.Access.KickSnapshot() })
 	handle(r, changeCall, r.runConcurrently, r.handleChange)
 	handle(r, kickCall, r.runConcurrently, r.Access.HandleKick)
 	handle(r, kicksCall, r.runConcurrently, r.Access.HandleKicks)

@@ -33,19 +33,12 @@ func (r *Registry) Change(ctx context.Context, ask *clusterv1.ChangeAsk) (all *c
 	ask.Withdrawn = r.Access.NewRevocations(ask)
 	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), changeCall, ask)
 	all = &clusterv1.ChangeAnswer{}
-	revokes := ask.GetRevokeTokensMs() != 0
-	if !revokes { // an older node accepts revoked tokens even if it has no session of the user now
-		all.Refusals, unanswered = r.changeOlder(ctx, ask, unanswered)
-	}
-	for node, a := range answers {
-		if revokes && !a.GetTokensRevoked() {
-			all.Refusals = append(all.Refusals, &clusterv1.ChangeAnswer_Refusal{Code: 503, Message: r.unsupportedMessage(node), Temporary: true})
-		}
+	for _, a := range answers {
 		all.Sessions += a.GetSessions()
 		all.Refusals = append(all.Refusals, a.GetRefusals()...)
 	}
 	all.Refusals = FirstRefusals(all.Refusals)
-	all.TokensRevoked = revokes && len(all.Refusals) == 0 && len(unanswered) == 0
+	all.TokensRevoked = ask.GetRevokeTokensMs() != 0 && len(all.Refusals) == 0 && len(unanswered) == 0
 	return all, unanswered
 }
 

@@ -146,7 +146,7 @@ func (r *Registry) subscribeTopic(name string, h handler) (stop func(), err erro
 }
 
 // pausedResponse is the response of a node whose sessions are out of reach during an in-place
-// upgrade. It is neither valid protobuf nor valid JSON, so earlier releases treat it as no response.
+// upgrade. It is neither valid protobuf nor valid JSON.
 const pausedResponse = "\x00"
 
 var errPaused = errors.New("registry: the node is being upgraded")

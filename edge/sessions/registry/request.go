@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
+	"hawser/cluster/fabric/status"
 	"hawser/cluster/membership"
 	"hawser/cluster/nodecall"
 	"hawser/cluster/ring"
@@ -87,4 +89,14 @@ func (r *Registry) requestRemote(ctx context.Context, node, name string, request
 			return nil, fmt.Errorf("registry: node %s is being upgraded", node)
 		}
 	}
+}
+
+// CheckResponses returns a temporary error if any node did not respond, because the result may be
+// missing that node's sessions.
+func (r *Registry) CheckResponses(unanswered []string) error {
+	if len(unanswered) == 0 {
+		return nil
+	}
+	message := "no response from " + strings.Join(unanswered, ", ") + ", which may host matching sessions; retry the request"
+	return &status.Error{Code: status.CodeUnavailable, Message: message, Temporary: true}
 }

@@ -53,10 +53,7 @@ func (r *Registry) Subscribers(ctx context.Context, tenant string, channels []st
 // TenantConnections returns the number of a tenant's connections on all nodes.
 func (r *Registry) TenantConnections(ctx context.Context, tenant string) (n int, err error) {
 	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), subscribersCall, &clusterv1.SubscribersAsk{Tenant: tenant, Node: r.Node})
-	for node, a := range answers {
-		if a.Connections == nil { // the node runs an earlier release
-			unanswered = append(unanswered, node)
-		}
+	for _, a := range answers {
 		n += int(a.GetConnections())
 	}
 	return n, r.CheckResponses(unanswered)

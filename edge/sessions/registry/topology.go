@@ -102,7 +102,7 @@ func (t *topology) addNode(n *clusterv1.Node) {
 	case n.GetState() == clusterv1.NodeState_NODE_STATE_DOWN:
 		part.State, part.Text = api.StateFailed, "down: "+cmp.Or(n.GetReason(), "no reason given")
 	case slices.Contains(t.silent, id):
-		part.State, part.Text = api.StateWarning, "not responding, or running an older release"
+		part.State, part.Text = api.StateWarning, "not responding"
 	case n.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE:
 		part.State, part.Text = api.StateWarning, ring.StateName(n.GetState())
 	case a.GetTrouble() != "":

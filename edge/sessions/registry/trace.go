@@ -117,8 +117,6 @@ func (f *traceRequest) renew(ctx context.Context) {
 	for _, node := range slices.Sorted(maps.Keys(answers)) {
 		if why := answers[node].GetRefused(); why != "" {
 			text += fmt.Sprintf("; rejected by %s: %s", node, why)
-		} else if f.ask.GetUser()+f.ask.GetSession()+f.ask.GetChannel() == "" && !answers[node].GetTracesTenants() {
-			text += "; " + f.registry.unsupportedMessage(node)
 		} else {
 			with = append(with, node)
 		}

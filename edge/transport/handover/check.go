@@ -35,9 +35,11 @@ type reply struct {
 	Release     string `json:"release"`
 	Refusal     string `json:"refusal,omitempty"`
 	Unsupported bool   `json:"unsupported,omitempty"`
-	Replays     bool   `json:"replays,omitempty"`
-	AllKinds    bool   `json:"all_kinds,omitempty"`
-	Raw         bool   `json:"raw,omitempty"`
+	// Release 0.4.0 closes connections or loses messages unless all of these are true. Earlier
+	// releases do not set Raw.
+	Replays  bool `json:"replays,omitempty"`
+	AllKinds bool `json:"all_kinds,omitempty"`
+	Raw      bool `json:"raw,omitempty"`
 }
 
 const (
@@ -71,20 +73,27 @@ func Check(ctx context.Context, p Program, r Request) (Checked, error) {
 	case ctx.Err() != nil:
 		return Checked{}, fmt.Errorf("the new binary %s did not finish its check: %w", p.Path, context.Cause(ctx))
 	case err != nil && strings.Contains(said, "unknown flag: --"+CheckFlag):
-		return Checked{}, fmt.Errorf("%w: %s is an older release that cannot take over connections", ErrUnsupported, p.Path)
+		return Checked{}, outdatedError(p.Path)
 	case said == "" && cmd.ProcessState != nil && !cmd.ProcessState.Exited():
 		return Checked{}, fmt.Errorf("the new binary %s crashed during its check (%w); the file may be incomplete", p.Path, err)
 	case err != nil:
 		return Checked{}, fmt.Errorf("the new binary %s failed its check (%w): %s", p.Path, err, cmp.Or(said, "no output"))
 	case json.Unmarshal(stdout.kept, &answer) != nil || answer.Release == "":
 		return Checked{}, fmt.Errorf("%s did not respond like a hawser binary", p.Path)
+	case !answer.Raw:
+		return Checked{}, outdatedError(p.Path)
 	case answer.Unsupported:
 		return Checked{}, fmt.Errorf("%w: %s", ErrUnsupported, answer.Refusal)
 	case answer.Refusal != "":
 		return Checked{}, fmt.Errorf("the new binary %s rejects the configuration: %s", p.Path, answer.Refusal)
 	}
-	checked := Checked{Release: answer.Release, Replays: answer.Replays, AllKinds: answer.AllKinds, Raw: answer.Raw, path: p.Path, file: file}
+	checked := Checked{Release: answer.Release, path: p.Path, file: file}
 	return checked, checked.Unchanged()
+}
+
+// outdatedError is not ErrUnsupported, because the cluster would also refuse the node after a restart.
+func outdatedError(path string) error {
+	return fmt.Errorf("%s is hawser 0.3.0 or earlier, but this release can roll back only to 0.4.0; roll every node back to 0.4.0 first", path)
 }
 
 // Answer is the new binary's side of Check. It reads the request from in, and writes the result of

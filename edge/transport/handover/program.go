@@ -53,12 +53,9 @@ func isSameFile(a, b string) bool {
 
 // Checked identifies the file that has passed Check.
 type Checked struct {
-	Release  string // the version of hawser in the binary
-	Replays  bool   // the binary delivers the messages that another node buffers during the pause
-	AllKinds bool   // the binary takes over event streams and relayed clients
-	Raw      bool   // the binary takes over connections on raw paths
-	path     string
-	file     os.FileInfo
+	Release string // the version of hawser in the binary
+	path    string
+	file    os.FileInfo
 }
 
 // Unchanged returns an error if the binary has been replaced or modified since the check began.

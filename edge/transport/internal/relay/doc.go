@@ -9,9 +9,8 @@
 //     as seen by the home node.
 //   - A [Trunk] is a connection between two nodes that carries many clients. Each client
 //     occupies one [Line] of the trunk.
-//   - A dedicated connection carries a single client. It is used if the home node runs
-//     release 0.1.0. It is also used if the client's handshake is too large for a trunk
-//     frame.
+//   - A dedicated connection carries a single client. It is used if the client's handshake
+//     is too large for a trunk frame.
 //
 // The entry node sends a RelayOpen message, and the home node responds with a RelayAnswer.
 // No client data is forwarded before the home node accepts. The entry node can therefore

@@ -31,8 +31,7 @@ func (r RefusedError) Error() string { return "home node rejected the relay requ
 
 var (
 	// ErrNeedsDedicated indicates that the client cannot use a shared relay connection (a
-	// trunk). Either the home node does not support trunks, or the request does not fit in
-	// a trunk frame.
+	// trunk), because the request does not fit in a trunk frame.
 	ErrNeedsDedicated = errors.New("relay: the client requires a dedicated connection to its home node")
 	// ErrTimeout indicates that the home node did not respond within Config.OpenTimeout.
 	ErrTimeout = errors.New("relay: timed out waiting for the home node")

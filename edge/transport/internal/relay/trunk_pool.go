@@ -3,7 +3,6 @@ package relay
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"net"
 	"runtime"
 	"slices"
@@ -16,9 +15,6 @@ const (
 	// maxTrunks limits the number of shared connections (trunks) to one node. A single
 	// goroutine reads each trunk, so an Entry opens one trunk per CPU, up to maxTrunks.
 	maxTrunks = 4
-	// trunkRetryInterval is how long to wait before trying again to open a trunk to a node
-	// that did not support trunks. The node may have been upgraded in the meantime.
-	trunkRetryInterval = time.Minute
 	// A shared connection (trunk) stops accepting new clients once it is older than
 	// maxTrunkAge. When a new trunk replaces it, the two nodes verify each other's
 	// certificates again.
@@ -41,10 +37,9 @@ func (e *Entry) nextTrunkKey(node, addr string) TrunkKey {
 
 // trunkDial is a pending or completed attempt to open a trunk.
 type trunkDial struct {
-	done    chan struct{} // closed after the other fields are set
-	trunk   *Trunk
-	err     error
-	retryAt time.Time // when the cached error expires
+	done  chan struct{} // closed after the other fields are set
+	trunk *Trunk
+	err   error
 }
 
 // result returns the trunk, or nil if the attempt is pending or has failed.
@@ -57,11 +52,11 @@ func (d *trunkDial) result() *Trunk {
 	}
 }
 
-// shouldRetry reports whether the attempt has failed and its cached error has expired.
-func (d *trunkDial) shouldRetry(now time.Time) bool {
+// hasFailed reports whether the attempt has ended with an error.
+func (d *trunkDial) hasFailed() bool {
 	select {
 	case <-d.done:
-		return d.err != nil && now.After(d.retryAt)
+		return d.err != nil
 	default:
 		return false
 	}
@@ -78,7 +73,7 @@ func (e *Entry) LookupTrunk(key TrunkKey) *Trunk {
 }
 
 // DialTrunk returns the trunk for key, opening it if necessary. It waits for at most
-// Config.OpenTimeout, and returns ErrNeedsDedicated if the node does not support trunks.
+// Config.OpenTimeout.
 func (e *Entry) DialTrunk(key TrunkKey) (*Trunk, error) {
 	ctx, cancel := e.openContext()
 	defer cancel()
@@ -89,7 +84,7 @@ func (e *Entry) DialTrunk(key TrunkKey) (*Trunk, error) {
 func (e *Entry) awaitTrunk(ctx context.Context, key TrunkKey) (*Trunk, error) {
 	e.mu.Lock()
 	d := e.dials[key]
-	if d == nil || d.shouldRetry(time.Now()) {
+	if d == nil || d.hasFailed() {
 		d = &trunkDial{done: make(chan struct{})}
 		e.dials[key] = d
 		e.tasks.Go(func() { e.runTrunk(key, d) })
@@ -107,9 +102,7 @@ func (e *Entry) awaitTrunk(ctx context.Context, key TrunkKey) (*Trunk, error) {
 func (e *Entry) runTrunk(key TrunkKey, d *trunkDial) {
 	t, err := e.openTrunk(key)
 	if err != nil {
-		if d.err = err; errors.Is(err, RefusedError(ReasonBadRequest)) {
-			d.err, d.retryAt = ErrNeedsDedicated, time.Now().Add(trunkRetryInterval)
-		}
+		d.err = err
 		close(d.done)
 		return
 	}

@@ -1,0 +1,82 @@
+package membership
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"strings"
+	"sync"
+
+	"hawser/cluster/admin/api"
+	"hawser/cluster/ring"
+	"hawser/cluster/rollout"
+)
+
+// A node refuses to enter a cluster in which an outdated release is running (see ring.IsOutdated),
+// and the leader refuses to register an outdated node. Only the node that arrives is refused. A node
+// that has already run this release always starts, so a stray old process cannot keep a cluster down.
+
+// checkRunningReleases returns an error if a node in the last ring or in cluster.join is running an
+// outdated release. It asks the processes themselves, because the ring still lists the old release for a
+// node that has been upgraded while this node was stopped. It does not write to the data directory.
+func checkRunningReleases(ctx context.Context, cfg Config, web *http.Client, last *ring.View) error {
+	self := cfg.Record.GetId()
+	if id, err := loadIdentity(cfg.DataDir); err == nil && id.CheckedSet >= ring.OldestCommandSet {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, membershipCheckTimeout)
+	defer cancel()
+	urls := otherURLs(cfg, last)
+	errs := make([]error, len(urls))
+	var requests sync.WaitGroup
+	for i, url := range urls {
+		requests.Go(func() {
+			h, err := requestHello(ctx, web, url, self)
+			if err != nil || h.Node == self {
+				return
+			}
+			ours := last.State.GetClusterId()
+			isForeign := ours != "" && h.Cluster != "" && h.Cluster != ours
+			if !isForeign && lacksRoute(ctx, web, url, rollout.Path) {
+				errs[i] = ring.OutdatedError(h.Node)
+			}
+		})
+	}
+	requests.Wait()
+	return cmp.Or(errs...)
+}
+
+// lacksRoute reports whether the node at an admin URL responds to a path with status 404. Nodes do not tell
+// an unauthenticated caller their release, but 0.4.0 is the first one that serves rollout.Path.
+func lacksRoute(ctx context.Context, web *http.Client, url, path string) bool {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(url, "/")+path, nil)
+	if err != nil {
+		return false
+	}
+	response, err := web.Do(request)
+	if err != nil {
+		return false
+	}
+	response.Body.Close()
+	return response.StatusCode == http.StatusNotFound
+}
+
+// checkMemberReleases returns an error if the cluster that has accepted a dry run of the join has an
+// outdated member, which need not be one of the seed nodes. If the leader cannot be reached, the
+// following steps of the join report that.
+func (m *Member) checkMemberReleases(ctx context.Context, joined *api.Joined) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	for _, v := range joined.Voters {
+		m.hintPeer(v.ID, v.PeerAddr)
+	}
+	update, err := m.requestRing(ctx, joined.Leader, 0, 0)
+	if err != nil {
+		return nil
+	}
+	return ring.CheckReleases(update.GetState())
+}
+
+// CheckStoredReleases returns an error if the node that is running with the data directory dir, or
+// another running member, has an outdated release.
+func CheckStoredReleases(dir string) error { return ring.CheckReleases(storedState(dir)) }

@@ -1,0 +1,33 @@
+package ring
+
+import (
+	"fmt"
+
+	clusterv1 "hawser/proto/cluster/v1"
+)
+
+// Nodes share a cluster only with the previous release. The state machine does not enforce this,
+// because it must replay the logs of all releases. A record may also be left over from a node that
+// was stopped before the whole cluster was upgraded.
+
+// OldestCommandSet is the command set of the oldest release that can run in one cluster with this one.
+const OldestCommandSet = 4
+
+// IsOutdated reports whether n was registered by a release that cannot run in one cluster with this one.
+func IsOutdated(n *clusterv1.Node) bool { return n != nil && n.GetCommandSet() < OldestCommandSet }
+
+// OutdatedError returns the error for a node that runs such a release. It names the steps to take.
+func OutdatedError(node string) error {
+	return fmt.Errorf("node %s runs hawser 0.3.0 or earlier, but this release can share a cluster only with 0.4.0; "+
+		"upgrade every node to 0.4.0 first, or stop all nodes and then start them with this release", node)
+}
+
+// CheckReleases returns an OutdatedError if s lists an outdated node as running.
+func CheckReleases(s *clusterv1.State) error {
+	for _, n := range s.GetNodes() {
+		if IsUp(n) && IsOutdated(n) {
+			return OutdatedError(n.GetId())
+		}
+	}
+	return nil
+}
