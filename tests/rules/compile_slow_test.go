@@ -112,3 +112,28 @@ func findPath(from types.Type, target string, seen map[string]bool) (path string
 	}
 	return "", false
 }
+
+// TestTestsRecompileLittle finds tests that import a package which depends on the package under test.
+// The go command compiles every package on that path again, against the test variant.
+func TestTestsRecompileLittle(t *testing.T) {
+	list := exec.Command("go", "list", "-tags=slow", "-test", "-deps", "-f={{.ForTest}} {{.ImportPath}}", module+"/...")
+	list.Stderr = os.Stderr
+	out, err := list.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	variants := map[string][]string{} // by the package under test
+	for line := range strings.Lines(string(out)) {
+		if words := strings.Fields(line); len(words) == 3 && words[1] != words[0]+"_test" {
+			variants[words[0]] = append(variants[words[0]], words[1])
+		}
+	}
+	if len(variants) == 0 {
+		t.Errorf("go list reported no test variants:\n%s", out)
+	}
+	for tested, packages := range variants {
+		if len(packages) > 2 { // the package itself and one other
+			t.Errorf("the tests of %s recompile %q; move them to a package that already depends on these", tested, packages)
+		}
+	}
+}
