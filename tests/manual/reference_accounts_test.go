@@ -10,7 +10,7 @@ func init() {
 		"balancers":      {runBy("edge/balancer/xds.TestGRPC", "xds_servers")},
 		"benchmarks": {
 			validatedBy(cli+"TestReferenceCommands", "\nhawser ").every(),
-			notExecutable("the commands start tests or long measurements", "\ngo ", ".ci/run").every(),
+			notExecutable("the commands start tests or long measurements", "\ngo ", "go test -tags slow -v -timeout 20m").every(),
 		},
 		"channels": {runBy("TestReferenceStreams", "answer:*")},
 		"cluster":  {runBy("TestReferenceAdministration", "node weight")},
