@@ -18,3 +18,10 @@ func TestMain(m *testing.M) {
 	testkit.SampleTests(sample)
 	os.Exit(harness.RunTests(m))
 }
+
+// TestReleasesBuild is not parallel, so the compiler has finished before the other tests start nodes.
+func TestReleasesBuild(t *testing.T) {
+	for _, release := range harness.Releases {
+		release.Build(t)
+	}
+}
