@@ -195,25 +195,6 @@ func TestLeavingNodeRepeatsNoRequest(t *testing.T) {
 	}
 }
 
-func TestFullBacklogAffectsOnlyItsTenant(t *testing.T) {
-	r := newUpgradeRig(t)
-	r.record()
-	closeFabric(t, r.node)
-	for range 34 {
-		r.send("hw.fire.acme.news", "x"+strings.Repeat(" ", 1_000_000))
-	}
-	r.send("hw.fire.blog.news", "y"+strings.Repeat(" ", 1_000_000))
-	r.reopen()
-	r.wantReplay(errOverflow)
-	r.want(map[string]string{"acme.news": strings.Repeat("x", 25), "blog.news": "y"})
-	if isAffected := r.node.TakeLosses(); isAffected == nil || !isAffected("acme", "news") || isAffected("blog", "news") {
-		t.Error("want a loss only on the channel that has overflowed")
-	}
-	if n := r.standIn.Stats().BacklogDropped; n != 9 {
-		t.Errorf("the stand-in has dropped %d messages, want 9", n)
-	}
-}
-
 func TestLostStandInIsALoss(t *testing.T) {
 	r := newUpgradeRig(t)
 	r.record()

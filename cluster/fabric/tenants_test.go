@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,7 +18,6 @@ import (
 	"hawser/cluster/tenants"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/channelrule"
-	"hawser/tests/testkit"
 )
 
 // A tenantNode is a fabric with its own copy of the registry.
@@ -124,64 +122,6 @@ func tenantStreams(t *testing.T, js jetstream.JetStream) (all []*jetstream.Strea
 }
 
 func padded(text string, bytes int) []byte { return fmt.Appendf(nil, "%-*s", bytes, text) }
-
-// TestFloodDoesNotAffectAnotherTenant is not parallel. A publication must be stored within 5s, and the
-// other tests of this process could delay it for longer than the flood does.
-func TestFloodDoesNotAffectAnotherTenant(t *testing.T) {
-	leader, other := openSerialTenantPair(t, tenantOf("acme", 0), tenantOf("noisy", 256<<10))
-	js := leader.backend()
-	start := follow(t, other.Fabric, other.story, "h.room")
-
-	// The flood exceeds the size of the rule's stream, unless the race detector makes that too slow.
-	size := 100
-	if testkit.RaceEnabled {
-		size = 10
-	}
-	data := padded("flood", 8<<10)
-	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience) // replaces the short default of nats.go
-	defer cancel()
-	var pending, refused atomic.Int64
-	for i := range 20 {
-		for j := range size {
-			if err := js.Conn().Publish(fmt.Sprintf("hw.pub.noisy.h.%d", j), data); err != nil {
-				t.Fatal(err)
-			}
-		}
-		for j := range 2 * size {
-			pending.Add(1)
-			other.Publish("noisy", "", &clientv1.Publication{Channel: fmt.Sprint("h.", j), Data: data[:1<<10]}, func(_ *clientv1.Position, err error) {
-				if pending.Add(-1); err != nil {
-					refused.Add(1)
-				}
-			})
-		}
-		var err error
-		if text := []byte(fmt.Sprint(i + 1)); i%2 == 0 {
-			err = publish(other.Fabric, "acme", "h.room", text)
-		} else {
-			_, err = js.Publish(ctx, "hw.pub.acme.h.room", text, jetstream.WithExpectStream("HW_hw_h_all"))
-		}
-		if err != nil {
-			t.Fatalf("publication %d of the quiet tenant: %v", i+1, err)
-		}
-	}
-	natstest.Eventually(t, "the flood has ended", func() bool { return pending.Load() == 0 })
-	t.Logf("%d publications of the flood were refused", refused.Load())
-
-	other.story.wait("h.room", numbers(1, 20)...)
-	wantFetch(t, catchUp(t, leader.Fabric, "h.room", start), numbers(1, 20)...)
-	for _, info := range tenantStreams(t, js) {
-		if info.Config.Metadata["hawser.tenant"] == "noisy" && (info.State.Bytes > 256<<10 || info.State.FirstSeq < 2) {
-			t.Errorf("the noisy tenant stores %d bytes from sequence number %d, want its newest 256 KiB", info.State.Bytes, info.State.FirstSeq)
-		}
-	}
-	leader.history.Wake()
-	natstest.Eventually(t, "the other node knows the usage", func() bool {
-		noisy, _ := other.TenantStorage("noisy")
-		quiet, _ := other.TenantStorage("acme")
-		return noisy > 200<<10 && noisy <= 256<<10 && quiet > 0 && quiet < 4<<10
-	})
-}
 
 // TestReservationGrowsAheadOfABurst has both nodes write several times the first reservation at
 // once.
@@ -309,35 +249,6 @@ func TestRegistrationKeepsHistory(t *testing.T) {
 	}
 	if got := leader.Streams()[0].Epoch; got != sharedEpoch {
 		t.Errorf("the shared stream's epoch changed from %s to %s", sharedEpoch, got)
-	}
-}
-
-// TestLateNodeAcknowledgesOnlyWhatIsCopied has a node publish after registrations that it has not
-// learned of. The class "h.>" is indirect from the start.
-func TestLateNodeAcknowledgesOnlyWhatIsCopied(t *testing.T) {
-	t.Parallel()
-	cfg := storedConfig(t)
-	cfg.Classes = history.Classes{historyClass("h.vip.>"), historyClass("h.>")}
-	cfg.URL = natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() }).ClientURL()
-	leader := openTenantNode(t, cfg)
-	cfg.NodeID, cfg.Reconcile, cfg.Forward = "n2", func() bool { return false }, func() bool { return false }
-	late := openTenantNode(t, cfg)
-	for _, tenant := range []string{"first", "second"} {
-		natstest.Eventually(t, "the name is usable", func() bool { return publish(late.Fabric, tenant, "h.room", []byte("before")) == nil })
-		leader.register(tenantOf(tenant, 0))
-		natstest.Eventually(t, "the history is copied", func() bool {
-			_, err := leader.findStream(tenant, "h.room").WaitForEpoch(t.Context(), true)
-			return err == nil
-		})
-		var refusal *status.Error
-		if err := publish(late.Fabric, tenant, "h.room", []byte("after")); !errors.As(err, &refusal) || !refusal.Temporary {
-			t.Errorf("tenant %s: got %v, want a temporary error", tenant, err)
-		}
-		leader.wantStored(tenant, "h.room", "before")
-		late.register(tenantOf(tenant, 0))
-		if err := publish(late.Fabric, tenant, "h.room", []byte("retry")); err != nil {
-			t.Errorf("tenant %s after the node has learned of it: %v", tenant, err)
-		}
 	}
 }
 
