@@ -42,6 +42,8 @@ func secrets(t *testing.T, c *cluster, w *crowd) {
 	}
 	for _, m := range c.members {
 		m.on(t, fmt.Sprintf("sed -i 's/^HAWSER_ADMIN_TOKENS=.*/&,%s/' /etc/hawser/node.env && systemctl reload hawser", token.Config))
+	}
+	for _, m := range c.members { // a node forwards the request to the leader, which must know the token too
 		eventually(t, m.id()+" knows the new token", func() bool { return works(m) })
 	}
 	for _, m := range c.members {
