@@ -99,8 +99,8 @@ func (m *Member) servePropose(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, ErrRemoved.Error(), http.StatusGone)
 		return
 	}
-	if ring.IsOutdated(command.GetRegisterNode().GetNode()) {
-		writeProto(w, &clusterv1.Result{Code: clusterv1.Code_CODE_UNSUPPORTED, Message: ring.OutdatedError(node).Error()})
+	if record := command.GetRegisterNode().GetNode(); ring.IsOutdated(record) {
+		writeProto(w, m.refuseOutdated(r.Context(), record, command.Actor))
 		return
 	}
 	result, err := m.Group.Propose(r.Context(), command)

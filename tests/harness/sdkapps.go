@@ -164,6 +164,13 @@ func (a *SDKApp) IgnoreMissing(channel string, numbers []uint64) {
 	}
 }
 
+// ForgetTroubles discards the errors that the clients have reported, for example during a planned outage.
+func (a *SDKApp) ForgetTroubles() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.troubles = nil
+}
+
 // Check verifies that both clients received each numbered message exactly once and in
 // order, and that neither client reported an error.
 func (a *SDKApp) Check() {

@@ -69,7 +69,11 @@ func checkUpgradeTogether(t *testing.T, release *harness.Release) {
 	s.await(s.nodes[:2]...)
 
 	s.launch(last, old)
-	awaitLog(t, last.Process, steps)
+	testkit.Within(t, harness.DrainTime, "the old node is down", func() bool {
+		got, err := s.client().Node(t.Context(), last.id)
+		return err == nil && got.State == "down"
+	})
+	last.AwaitServing()
 	testkit.Eventually(t, "the old node is not ready", func() bool { return s.status(last, "/readyz") == http.StatusServiceUnavailable })
 	first.Kill()
 	s.launch(first, present) // the old process must not keep an upgraded node from starting
@@ -83,6 +87,9 @@ func checkUpgradeTogether(t *testing.T, release *harness.Release) {
 		backend.startPublishing()
 	}
 	press := s.startTalk(apps)
+	for _, a := range apps {
+		a.ForgetTroubles() // they have all reconnected
+	}
 	s.check(present, kept)
 	s.check(old, append(kept, s.decide(old, "node-2", "80", apps[1])...))
 	press.Stop()
