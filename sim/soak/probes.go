@@ -17,8 +17,12 @@ import (
 	"hawser/sim/testbed/ledger"
 )
 
-// watchInterval is the time between two attempts to use an invalid credential on one node.
-const watchInterval = 50 * time.Millisecond
+const (
+	// watchInterval is the time between two attempts to use an invalid credential on one node.
+	watchInterval = 100 * time.Millisecond
+	// visitTimeout limits a client's login together with its requests.
+	visitTimeout = 10 * time.Second
+)
 
 // tenantKeys are credentials that are presented for a tenant of the first region.
 type tenantKeys struct {
@@ -54,16 +58,26 @@ func (r *run) probes(n *testbed.Node, k tenantKeys) (all []probe) {
 		}
 	}
 	if k.keys[signingSecret] != "" {
-		all = append(all, probe{entrance: "a client's login", try: func(ctx context.Context) error { return r.visit(ctx, n, k, nil) }})
+		all = append(all, probe{entrance: "a client's login", try: func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+			defer cancel()
+			return r.visit(ctx, n, k, nil)
+		}})
 	}
 	return all
 }
 
 // visit connects an SDK to a node, and then calls act unless it is nil.
 func (r *run) visit(ctx context.Context, n *testbed.Node, k tenantKeys, act func(context.Context, *client.Client) error) error {
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	ctx, cancel := context.WithTimeout(ctx, visitTimeout)
 	defer cancel()
 	cfg := r.sdkConfig(k.tenant, func() keys { return k.keys })
+	cfg.Token = func(_ context.Context, reason client.TokenReason) (string, error) {
+		if reason == client.TokenRejected { // the SDK would otherwise retry until the timeout
+			return "", client.ErrUnauthorized
+		}
+		return k.keys.token(k.tenant, "visitor"), nil
+	}
 	cfg.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, n.Edge)
 	}
