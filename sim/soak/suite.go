@@ -6,8 +6,22 @@ type Selection struct {
 	Steps int
 }
 
-// Suite lists the runs of the test suite, the longest first. TestSuiteCoverage checks which pairs of a feature
-// and an action they cover, and proposes further runs if a new feature or action leaves some uncovered.
+// Suite lists the runs of the test suite, the longest first. Together, they combine every fault with every
+// feature, and perform every other action at least once. TestSuiteCoverage checks that, and proposes a further
+// run if a new feature or action leaves a pair uncovered.
 var Suite = []Selection{
-	{51, 1},
+	{25920, 8},
+	{13750, 9},
+	{18015, 3},
+	{13279, 2}, // upgrades a cluster with non-core nodes
+	{14362, 3}, // kills the outbox worker
+	{10974, 3},
+	{1774, 5},
+	{3371, 4}, // revokes an API key
+	{8346, 2},
+	{14309, 3},
+	{13433, 1},
+	{4705, 2},
+	{21428, 1},
+	{1410, 2},
 }

@@ -17,7 +17,9 @@ type pair struct {
 type pairSort string
 
 const (
-	withFeature    pairSort = "feature and action"
+	alone          pairSort = "action"
+	withFault      pairSort = "feature and fault"
+	withOperation  pairSort = "feature and operation"
 	withoutFeature pairSort = "absent feature and fault"
 	withTarget     pairSort = "target and fault"
 )
@@ -27,7 +29,7 @@ func (p pair) String() string { return fmt.Sprintf("%s (%s)", p.action, p.condit
 // alternatives lists the features without which a node takes a different path, and not merely a shorter one.
 var alternatives = []Feature{Tenants, TLS, ShortRetention, StoredSettings, CoreNodes, ExternalNATS}
 
-// faults lists the actions that take a node or a link out of service.
+// faults lists the actions that take a node or a link out of service, or add a node. The other actions are operations.
 var faults = []Cause{Upgrade, Restart, Join, ChangeClass, Pause, Crash, FullDisk, CutLink, Isolate, CutRegion, CrashNATS, LoseQuorum}
 
 // pairsOf returns the pairs that one step of a run covers.
@@ -36,11 +38,16 @@ func pairsOf(c Config, s Step) (all []pair) {
 		if action == "" || action == StoreSettings || action == Upgrade && s.Action == FullDisk { // that upgrade is refused
 			continue
 		}
+		all = append(all, pair{alone, "with any features", action})
+		sort := withOperation
+		if slices.Contains(faults, action) {
+			sort = withFault
+		}
 		for _, f := range c.Combination.Features {
-			all = append(all, pair{withFeature, string(f), action})
+			all = append(all, pair{sort, string(f), action})
 		}
 		for _, f := range alternatives {
-			if !c.has(f) && slices.Contains(faults, action) {
+			if !c.has(f) && sort == withFault {
 				all = append(all, pair{withoutFeature, "without " + string(f), action})
 			}
 		}
@@ -93,15 +100,22 @@ func propose(missing map[pair]bool) (best Selection, most int) {
 	return best, most
 }
 
-// TestSuiteCoverage checks that the runs of the test suite cover every pair that any seed can cover.
+// TestSuiteCoverage checks that the runs of the test suite cover every pair that any seed can cover. It only counts
+// the pairs of a feature and an operation, which it leaves to the runs with other seeds.
 func TestSuiteCoverage(t *testing.T) {
-	covered, missing := coveredBy(Suite...), possiblePairs()
-	counts := map[pairSort]int{}
-	for p := range covered {
-		counts[p.sort]++
-		delete(missing, p)
+	covered, missing := coveredBy(Suite...), map[pair]bool{}
+	got, possible := map[pairSort]int{}, map[pairSort]int{}
+	for p := range possiblePairs() {
+		possible[p.sort]++
+		if covered[p] {
+			got[p.sort]++
+		} else if p.sort != withOperation {
+			missing[p] = true
+		}
 	}
-	t.Logf("covered pairs: %v", counts)
+	for _, sort := range slices.Sorted(maps.Keys(possible)) {
+		t.Logf("%s: %d of %d", sort, got[sort], possible[sort])
+	}
 	if len(missing) > 0 {
 		run, gain := propose(missing)
 		t.Errorf("Suite does not cover %d pairs, of which the run %v would cover %d: %v", len(missing), run, gain, slices.Collect(maps.Keys(missing)))
