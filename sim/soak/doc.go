@@ -7,10 +7,11 @@
 //   - A [Schedule] repeats four actions at fixed intervals, in order to measure the disconnect rate. Every
 //     connection that ends is attributed to the action in progress. Such a run proxies no traffic.
 //   - A [Combination] is a random set of features and a random list of steps, which a seed selects. Such a run
-//     looks for faults that appear only where two features meet, and ends at the first violation.
+//     looks for faults that appear only where two features meet, and ends at the first violation. Its backends
+//     use every entrance, and its traffic surges around each fault. [Suite] lists the seeds that the tests run.
 //
 // # Goroutines
 //
-// Each client, each channel's publisher and each health check of the load balancer run on their own
-// goroutines. Run waits for all of them, and stops the nodes before it returns.
+// Each client, each channel's publisher, each node's probes and each health check of the load balancer run on
+// their own goroutines. Run waits for all of them, and stops the nodes before it returns.
 package soak
