@@ -23,7 +23,7 @@ type route struct {
 type link struct {
 	// Immutable.
 	route
-	url          string
+	isSecure     bool // the client port uses TLS
 	http1, http2 *http.Transport
 	natsTLS      *tls.Config // nil for clear text
 
@@ -39,20 +39,26 @@ func (r *run) linkTo(g *region, to route) *link {
 		return l
 	}
 	l := &link{
-		route:   to,
-		url:     "http://" + to.node.API,
-		http1:   &http.Transport{TLSClientConfig: r.tls, MaxIdleConnsPerHost: 2 * measuredChannels},
-		http2:   &http.Transport{Protocols: new(http.Protocols)},
-		natsTLS: g.natsTLS,
+		route:    to,
+		isSecure: r.tls != nil,
+		http1:    &http.Transport{TLSClientConfig: r.tls, MaxIdleConnsPerHost: 2 * measuredChannels},
+		http2:    &http.Transport{Protocols: new(http.Protocols)},
+		natsTLS:  g.natsTLS,
 	}
 	l.http2.Protocols.SetUnencryptedHTTP2(true)
-	if to.entrance.onClientPort {
-		if l.url = "http://" + to.node.Edge; r.tls != nil {
-			l.url = "https://" + to.node.Edge
-		}
-	}
 	r.links[to] = l
 	return l
+}
+
+// url reads the node's address at each use, because a node that has just joined has no API address yet.
+func (l *link) url() string {
+	switch {
+	case !l.entrance.onClientPort:
+		return "http://" + l.node.API
+	case l.isSecure:
+		return "https://" + l.node.Edge
+	}
+	return "http://" + l.node.Edge
 }
 
 // send makes one attempt. If the node responds with an HTTP error, the result is an *app.Error.

@@ -24,7 +24,7 @@ import (
 
 // callAPI calls the application API with the Go SDK.
 func (l *link) callAPI(ctx context.Context, method string, request, response proto.Message) error {
-	api, err := app.New(app.Config{URLs: []string{l.url}, Key: l.secret, Transport: l.http1})
+	api, err := app.New(app.Config{URLs: []string{l.url()}, Key: l.secret, Transport: l.http1})
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (l *link) sendBroadcast(ctx context.Context, c call) error {
 
 // post sends a request and reads the response. It returns an *app.Error unless the status is 200.
 func (l *link) post(ctx context.Context, t *http.Transport, path string, body []byte, header http.Header) (*http.Response, []byte, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, l.url+path, bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, l.url()+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, nil, err
 	}
