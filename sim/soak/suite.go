@@ -14,12 +14,13 @@ var Suite = []Selection{
 	{13750, 9},
 	{18015, 3},
 	{13279, 2}, // upgrades a cluster with non-core nodes
-	{14362, 3}, // kills the outbox worker
+	{14362, 3},
 	{10974, 3},
 	{1774, 5},
 	{3371, 4}, // revokes an API key
 	{8346, 2},
 	{14309, 3},
+	{932, 1}, // kills the outbox worker in a large batch
 	{13433, 1},
 	{4705, 2},
 	{21428, 1},

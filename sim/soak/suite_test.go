@@ -55,7 +55,9 @@ func pairsOf(c Config, s Step) (all []pair) {
 			all = append(all, pair{withoutFeature, "without other nodes", action})
 		}
 	}
-	if s.Target != "" && (s.Action == Crash || s.Action == Pause) {
+	// With short retention, the worker's batches are small, so a crash is less likely to leave rows that have run.
+	isTooWeak := s.Target == Worker && s.Action == Crash && c.has(ShortRetention)
+	if s.Target != "" && (s.Action == Crash || s.Action == Pause) && !isTooWeak {
 		all = append(all, pair{withTarget, "of " + string(s.Target), s.Action})
 	}
 	return all
