@@ -42,7 +42,7 @@ func inBubble(f func()) (err error) {
 			return err
 		}
 	}
-	for _, name := range []string{"test.testlogfile", "test.bench"} { // these flags may have been set if the program runs under "go test"
+	for _, name := range []string{"test.testlogfile", "test.bench", "test.skip"} { // these flags may have been set if the program runs under "go test"
 		f := flag.Lookup(name)
 		value := f.Value.String()
 		defer func() { err = errors.Join(err, f.Value.Set(value)) }()
