@@ -104,12 +104,14 @@ func (r *run) disruption() ledger.Exception {
 	}
 }
 
+func isDirect(f *ledger.Feed) bool { return strings.HasSuffix(f.Name, directChannel) }
+
 // exceptDirectMessages allows the loss of direct messages in every step but an upgrade, because a direct message
 // is confirmed as soon as one session has it.
 func (r *run) exceptDirectMessages(s Step) (end func()) {
 	return r.ledger.Except(ledger.Exception{
 		Loss: func(_ ledger.Client, f *ledger.Feed, _ string) bool {
-			return s.Action != Upgrade && strings.HasSuffix(f.Name, directChannel)
+			return s.Action != Upgrade && isDirect(f)
 		},
 		Lead: cutOffLead,
 	})
@@ -285,6 +287,8 @@ func (r *run) cutLinks(ctx context.Context, s Step) error {
 		others = everyEnd
 		defer r.exceptFailure(nodes[0])()
 	}
+	// This is the first of the known faults in sim/DESIGN.md. Delete the exception when it is fixed.
+	defer r.ledger.Except(ledger.Exception{Repeat: isDirect})()
 	defer r.cut(ctx, nodes[0], []string{nodes[0].ID}, others)()
 	if err := r.hold(ctx, s); err != nil {
 		return err
