@@ -37,7 +37,7 @@ const showProcess = "systemctl show --property=MainPID,NRestarts,ActiveState,Inv
 // loneUpgrade upgrades a single node under traffic, in the sandbox of the shipped unit file. It
 // alternates between a signal from systemd and "hawser node upgrade".
 func (c *cluster) loneUpgrade(t *testing.T) {
-	m, dir := newMachine(t, c.dir, 9), t.TempDir()
+	m, dir := newMachine(t, c.dir, 10), t.TempDir()
 	m.start(t)
 	m.await(t)
 	t.Cleanup(func() {
