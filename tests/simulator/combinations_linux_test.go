@@ -4,6 +4,7 @@ package simulator
 
 import (
 	"fmt"
+	"runtime"
 	"testing"
 
 	"hawser/sim/soak"
@@ -11,20 +12,19 @@ import (
 	"hawser/tests/testkit"
 )
 
-// busyNodeWeight is the number of idle nodes for which a node of a combination counts, because it serves dense
-// traffic. With this weight, two cores run about two clusters at a time.
-const busyNodeWeight = 3
-
 // TestCombinations runs the seeds that cover every pair of a feature and a fault.
-// "hawser sim combinations --for 2h" runs many more.
+// "hawser sim combinations --for 2h" runs many more. The clusters serve dense traffic, so each
+// needs a CPU, and the package's other tests do not run beside them.
 func TestCombinations(t *testing.T) {
-	t.Parallel()
+	running := make(chan struct{}, runtime.NumCPU())
 	for _, run := range soak.Suite {
 		t.Run(fmt.Sprint("seed ", run.Seed), func(t *testing.T) {
 			t.Parallel()
+			running <- struct{}{}
+			defer func() { <-running }()
 			cfg, log := soak.Combine(run.Seed, run.Steps), new(harness.Log)
 			cfg.Program, cfg.Log = harness.HawserBinary(t), log
-			defer testkit.CountNodes(t, busyNodeWeight*(cfg.InitialNodes()+1))() // one more for the clients and the backends
+			defer testkit.CountNodes(t, cfg.InitialNodes()+1)() // a second region has one node
 			t.Log(cfg.Describe())
 			r, err := soak.Run(t.Context(), cfg)
 			if err == nil && (!r.OK() || r.Received() == 0) {
