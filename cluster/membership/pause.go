@@ -73,7 +73,7 @@ func (m *Member) announceInTurn(ctx context.Context) error {
 			return fmt.Errorf("cannot transfer the Raft leadership: %w", err)
 		}
 		if err := m.announce(ctx, time.Now().UnixMilli()); err != nil {
-			return fmt.Errorf("cannot announce the pause to the cluster: %w", err)
+			return err
 		}
 		if m.earlierPause() == nil {
 			return nil
