@@ -15,6 +15,7 @@ import (
 	"hawser/sim/testbed"
 	"hawser/sim/testbed/ledger"
 	"hawser/sim/testbed/proxy"
+	"hawser/sim/testbed/subscriber"
 )
 
 // cutOffLead is how long before its failure a node may have confirmed a publication that it has not passed on.
@@ -113,7 +114,9 @@ func (r *run) exceptDirectMessages(s Step) (end func()) {
 		Loss: func(_ ledger.Client, f *ledger.Feed, _ string) bool {
 			return s.Action != Upgrade && isDirect(f)
 		},
-		Lead: cutOffLead,
+		// This is the first of the known faults in sim/DESIGN.md. Delete the exception when it is fixed.
+		Repeat: func(f *ledger.Feed) bool { return (s.Action == CutLink || s.Action == Isolate) && isDirect(f) },
+		Lead:   cutOffLead,
 	})
 }
 
@@ -164,12 +167,19 @@ func (r *run) upgradeAll(ctx context.Context, _ Step) error { return r.roll(ctx,
 
 // upgradeAndWatch checks that an upgrade closes only the connections that the node cannot carry (P4).
 func (r *run) upgradeAndWatch(ctx context.Context, n *testbed.Node) error {
-	disconnected := r.watchConnections(func(*member) bool { return true })
+	disconnected := r.watchConnections(func(m *member) bool { return !r.mayCloseForGap(m) })
 	u, err := r.upgrade(ctx, n)
 	if all := disconnected(); err == nil && len(all) > u.Closed && u.PauseMs < idlePause.Milliseconds() {
 		r.ledger.Report("P4", "the upgrade of %s reports %d closed connections, but has disconnected %q", n.ID, u.Closed, all)
 	}
 	return err
+}
+
+// mayCloseForGap reports whether a surge can outrun the history of a client during a pause, although the client's
+// protocol has no message for a gap. The node then closes the connection, and the ledger checks the gap.
+func (r *run) mayCloseForGap(m *member) bool {
+	isOutrun := r.config.has(ShortRetention) && m.feed.Class == ledger.History && m.feed.aim != steady
+	return isOutrun && (m.Kind == subscriber.Pusher || m.Kind == subscriber.Raw)
 }
 
 func (r *run) upgrade(ctx context.Context, n *testbed.Node) (*api.Upgrade, error) {
@@ -287,8 +297,6 @@ func (r *run) cutLinks(ctx context.Context, s Step) error {
 		others = everyEnd
 		defer r.exceptFailure(nodes[0])()
 	}
-	// This is the first of the known faults in sim/DESIGN.md. Delete the exception when it is fixed.
-	defer r.ledger.Except(ledger.Exception{Repeat: isDirect})()
 	defer r.cut(ctx, nodes[0], []string{nodes[0].ID}, others)()
 	if err := r.hold(ctx, s); err != nil {
 		return err
