@@ -312,7 +312,7 @@ var mutants = []mutant{
 		file:   "cluster/fabric/state/write.go",
 		old:    "case receipt.GetNumber() == a.record.Number:",
 		new:    "case receipt.GetNumber() > a.record.Number:",
-		wants:  "I19",
+		wants:  "I19 I20",
 		tries:  on("S1", "state-repaired"),
 	},
 	{
