@@ -28,7 +28,7 @@ type call struct {
 	request        proto.Message
 }
 
-// entrances lists all entrances except for the outbox. A run without a Combination uses only the first.
+// entrances lists all entrances except for the outbox. If a run has no Combination, it uses only the HTTP API with protobuf.
 var entrances = []*entrance{
 	{name: "the HTTP API with protobuf", credential: apiKey, carries: anyFeed, send: (*link).sendProtobuf},
 	{name: "the HTTP API with JSON", credential: apiKey, carries: anyFeed, send: (*link).sendJSON},
