@@ -45,8 +45,8 @@ func TestCheckAgain(t *testing.T) {
 }
 
 // wantCheckAfterSilence simulates a network partition in which another node's server sends
-// no heartbeats for an hour. It verifies that f compares its channels with their streams
-// when the heartbeats resume.
+// no heartbeats, although not for so long that f forgets it. It verifies that f compares its
+// channels with their streams when the heartbeats resume.
 func wantCheckAfterSilence(t *testing.T, f *Fabric, other string) {
 	t.Helper()
 	for _, n := range f.lanes {
@@ -59,6 +59,6 @@ func wantCheckAfterSilence(t *testing.T, f *Fabric, other string) {
 		<-idle
 	}
 	before := f.Stats().HistoryChecks
-	serverOf(f).Servers().RecordHeartbeat(other, "", time.Now().Add(-time.Hour))
+	serverOf(f).Servers().RecordHeartbeat(other, "", time.Now().Add(-2*f.cfg.CanaryTimeout))
 	natstest.Eventually(t, "the channels are checked", func() bool { return f.Stats().HistoryChecks > before })
 }

@@ -16,6 +16,7 @@ import (
 	"hawser/cluster/tenants"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/channelrule"
+	"hawser/tests/testkit"
 )
 
 // A rollout is a cluster whose nodes have different classes. The node n1 leads and forwards.
@@ -34,6 +35,7 @@ func (r *rollout) start(id string, classes ...history.Class) *tenantNode {
 	cfg.Reconcile, cfg.Forward = isFirst, isFirst
 	if r.first != nil && r.first.ctx.Err() == nil {
 		cfg.Members = func() map[string]bool { return map[string]bool{"n1": true} }
+		cfg.CanaryInterval, cfg.CanaryTimeout = testkit.Patience/2, testkit.Patience // a node waits for one interval to hear a member
 	}
 	n := &tenantNode{t: r.t, story: newStory(r.t), registry: tenants.NewRegistry(r.registered...)}
 	cfg.Tenants = n.registry

@@ -67,9 +67,17 @@ func TestConditionalUpdates(t *testing.T) {
 	a.expectRead("n=40")
 }
 
+// A check of the copy could find a compaction before the preceding changes arrive, and would then send a snapshot. The
+// test therefore avoids the first check, and the one that follows when a running node first hears another.
 func TestCompactionIsInvisible(t *testing.T) {
-	a, b := openPair(t, nil)
+	a, b := openPair(t, func(cfg *fabric.Config) {
+		if cfg.CanaryInterval, cfg.CanaryTimeout = natstest.Patience/2, natstest.Patience; cfg.NodeID == "b" {
+			cfg.Members = func() map[string]bool { return map[string]bool{"a": true} }
+		}
+	})
+	natstest.Eventually(t, "b has heard a", func() bool { return b.fabric.Ready() == nil })
 	b.watch()
+	b.read(board) // replaces the first check
 	for range 100 {
 		a.write(set("a", filler(1000)))
 	}
