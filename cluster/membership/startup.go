@@ -98,8 +98,12 @@ func CheckMembership(ctx context.Context, cfg Config, web *http.Client) (*Startu
 	return s, nil
 }
 
-// hasLog reports whether the node has a Raft directory from an earlier run.
+// hasLog reports whether the node has a Raft directory from an earlier run. The directory of a node whose
+// join token has never been accepted does not count, because each attempt to join creates an empty one.
 func (c Config) hasLog() bool {
+	if id, err := loadIdentity(c.DataDir); err == nil && c.JoinToken != "" && id.Token == "" {
+		return false
+	}
 	_, err := os.Stat(filepath.Join(c.DataDir, RaftDir))
 	return !errors.Is(err, fs.ErrNotExist)
 }
