@@ -3,6 +3,7 @@ package membership
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"strings"
 	"sync"
@@ -47,7 +48,7 @@ func checkRunningReleases(ctx context.Context, cfg Config, web *http.Client, las
 			ours := last.State.GetClusterId()
 			isForeign := ours != "" && h.Cluster != "" && h.Cluster != ours
 			if !isForeign && lacksRoute(ctx, web, url, rollout.Path) {
-				errs[i] = ring.OutdatedError(h.Node)
+				errs[i] = fmt.Errorf("%w; this node's data is unchanged, so its previous binary can be started again", ring.OutdatedError(h.Node))
 			}
 		})
 	}
@@ -90,6 +91,7 @@ func (m *Member) checkMemberReleases(ctx context.Context, joined *api.Joined) er
 // previous incarnation as down, because a restarted node serves clients while the ring lists that as active.
 func (m *Member) refuseOutdated(ctx context.Context, record *clusterv1.Node, actor string) *clusterv1.Result {
 	reason := ring.OutdatedError(record.GetId()).Error()
+	m.log.Warn("refusing a node whose release is not supported", "node", m.Self, "err", reason)
 	previous := m.View().Node(record.GetId())
 	hasRestarted := previous.GetPeerAddr() == record.GetPeerAddr() && previous.GetIncarnation() < record.GetIncarnation()
 	if hasRestarted && ring.IsUp(previous) {
