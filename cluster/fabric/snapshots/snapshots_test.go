@@ -209,6 +209,9 @@ func TestInterruptedRestore(t *testing.T) {
 	var snapshot bytes.Buffer
 	saved, err := s.Save(ctx, testStream, &snapshot)
 	must(t, err)
+	// The restore must have no stream to delete. If nats-server 2.15 deletes a stream while it is still removing
+	// the files of an earlier one with that name, it keeps the messages (see fileStore.Delete).
+	s = openStore(t)
 	p, err := s.Plan(ctx, saved)
 	must(t, err)
 	must(t, s.Restore(ctx, p, func() io.Reader { return bytes.NewReader(snapshot.Bytes()) }))
