@@ -28,7 +28,7 @@ func TestAnchors(t *testing.T) {
 		}
 		names[m.name] = true
 		for _, try := range m.tries {
-			if try == schedules {
+			if try == schedules || try.tier == testsTier {
 				continue
 			}
 			text, _ := sim.Builtin(try.scenario)

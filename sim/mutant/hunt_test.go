@@ -53,6 +53,9 @@ func TestHunt(t *testing.T) {
 // buildMissing builds the programs that the mutant needs, unless they exist.
 func (m *mutant) buildMissing(t *testing.T, path string) {
 	for _, on := range m.tries {
+		if on.tier == testsTier {
+			continue
+		}
 		program, build := path, build
 		if on == schedules {
 			program, build = path+clusteredSuffix, buildClustered
@@ -147,6 +150,12 @@ func broken(r *report.Result) (all []string) {
 func (m *mutant) hunt(t *testing.T, ill, sound *program) string {
 	const most = 32 // seeds at a time
 	for _, on := range m.tries {
+		if on.tier == testsTier {
+			if m.failsTest(t, on.scenario) {
+				return fmt.Sprintf("| `%s` | %s | `%s`, %s | %s | 1 |", m.name, m.breaks, on.scenario, on.tier, m.wants)
+			}
+			continue
+		}
 		for first, step := 1, *jobs; first <= *seeds; first, step = first+step, min(2*step, most) {
 			last := min(first+step-1, *seeds)
 			found := ill.play(t, on, first, last)

@@ -18,6 +18,10 @@ type try struct{ scenario, tier string }
 // that they can fail are named after the guarantees.
 var schedules = try{"clustered", "schedules"}
 
+// testsTier is the tier of a try whose scenario is the directory of a package. The mutant's wants field
+// then names one of that package's plain tests.
+const testsTier = "tests"
+
 func on(tier string, scenarios ...string) (tries []try) {
 	for _, s := range scenarios {
 		tries = append(tries, try{s, tier})
@@ -312,8 +316,8 @@ var mutants = []mutant{
 		file:   "cluster/fabric/state/write.go",
 		old:    "case receipt.GetNumber() == a.record.Number:",
 		new:    "case receipt.GetNumber() > a.record.Number:",
-		wants:  "I19 I20",
-		tries:  on("S1", "state-repaired"),
+		wants:  "TestLostAcknowledgement",
+		tries:  on(testsTier, "cluster/fabric/state"),
 	},
 	{
 		name:   "state-condition",

@@ -1,0 +1,34 @@
+//go:build slow
+
+package mutant
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+)
+
+// failsTest reports whether the mutant fails its test in the given package. The test must pass without it.
+func (m *mutant) failsTest(t *testing.T, dir string) bool {
+	t.Helper()
+	files, err := graftAll()
+	if err != nil {
+		t.Fatal(err)
+	}
+	list, err := overlay(t.TempDir(), files)
+	if err != nil {
+		t.Fatal(err)
+	}
+	run := func(mutant string) (string, error) {
+		command := exec.CommandContext(t.Context(), "go", "test", "-overlay", list, "-vet=off", "-count=1", "-v", "-run", "^"+m.wants+"$", "./"+dir)
+		command.Dir, command.Env = root, append(os.Environ(), choice+"="+mutant)
+		out, err := command.CombinedOutput()
+		return string(out), err
+	}
+	if out, err := run(""); err != nil || !strings.Contains(out, "--- PASS: "+m.wants+" ") {
+		t.Fatalf("%s does not pass without the mutant: %v\n%s", m.wants, err, out)
+	}
+	out, _ := run(m.name) // a failure is the intended result
+	return strings.Contains(out, "--- FAIL: "+m.wants+" ")
+}
