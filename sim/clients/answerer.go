@@ -80,48 +80,29 @@ func (a *answerer) stream(ctx context.Context, to Target, number int, random *ra
 		if !a.send(ctx, to, u) || !ticks.Sleep(ctx, time.Duration(random.ExpFloat64()*float64(tokenInterval))) {
 			return
 		}
-		a.sendRemark(ctx, to, number, n)
 	}
 }
 
 // send repeats an append until it is confirmed or rejected, or updates are stopped. It reports
 // whether the append was confirmed.
 func (a *answerer) send(ctx context.Context, to Target, u event.Update) bool {
+	sent := event.Event{Kind: event.UpdateSent, Client: a.name, Channel: to.FullName(), ID: fmt.Sprintf("%s@%d", u.Key, u.Offset+len(u.Text)), Text: event.Encode(u)}
 	for !a.cfg.updatesStopped.Load() {
-		e := a.attempt(ctx, to, u, true)
-		if isConfirmed := e.Kind == event.UpdateConfirmed; isConfirmed || e.OK || !ticks.Sleep(ctx, retryInterval) {
-			return isConfirmed
+		a.cfg.RecordEvent(sent)
+		at, err := a.request(ctx, to, u)
+		e := outcomeOf(sent, at, err)
+		a.cfg.RecordEvent(e)
+		if err == nil || e.OK || !ticks.Sleep(ctx, retryInterval) {
+			return err == nil
 		}
 	}
 	return false
 }
 
-// sendRemark starts a key with an append that has no offset, and deletes the previous such key of the answer. Nothing
-// identifies this append, so it is not retried, and its text appears twice if a node stores it twice.
-func (a *answerer) sendRemark(ctx context.Context, to Target, number, token int) {
-	key := func(token int) string { return fmt.Sprintf("%s-remark-%d", a.key(number), token) }
-	if !a.cfg.updatesStopped.Load() {
-		a.attempt(ctx, to, event.Update{Key: key(token), Text: "once ", Deletes: []string{key(token - 1)}}, false)
-	}
-}
-
-// attempt sends an append once, and records and returns its outcome.
-func (a *answerer) attempt(ctx context.Context, to Target, u event.Update, hasOffset bool) event.Event {
-	sent := event.Event{Kind: event.UpdateSent, Client: a.name, Channel: to.FullName(), ID: fmt.Sprintf("%s@%d", u.Key, u.Offset+len(u.Text)), Text: event.Encode(u)}
-	a.cfg.RecordEvent(sent)
-	at, err := a.request(ctx, to, u, hasOffset)
-	outcome := outcomeOf(sent, at, err)
-	a.cfg.RecordEvent(outcome)
-	return outcome
-}
-
-// request calls the API's update method.
-func (a *answerer) request(ctx context.Context, to Target, u event.Update, hasOffset bool) (client.Position, error) {
+// request calls the API's update method once.
+func (a *answerer) request(ctx context.Context, to Target, u event.Update) (client.Position, error) {
 	type object = map[string]any
-	ops := []object{{"op": "append", "key": u.Key, "text": u.Text}}
-	if hasOffset {
-		ops[0]["offset"] = u.Offset
-	}
+	ops := []object{{"op": "append", "key": u.Key, "text": u.Text, "offset": u.Offset}}
 	if u.Ends {
 		ops = append(ops, object{"op": "end", "key": u.Key})
 	}

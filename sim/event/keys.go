@@ -11,7 +11,7 @@ const (
 	// TrailPrefix starts the keys to which a client appends the ID of each of its updates,
 	// followed by a space. These appends have no offset, so a repeated update is visible.
 	TrailPrefix = "trail/"
-	// AnswerPrefix starts the keys into which a backend streams text.
+	// AnswerPrefix is the prefix of the keys to which a backend appends text at explicit offsets.
 	AnswerPrefix = "answer/"
 	// TimerPrefix starts the keys that have a TTL of a few seconds.
 	TimerPrefix = "timer/"

@@ -10,7 +10,7 @@ import (
 	"hawser/proto/codec"
 )
 
-// Event is the event name to which Pusher clients listen. They also receive publications without a name.
+// Event is the event name that Pusher clients listen for. They also receive publications that have no event name.
 const Event = "tick"
 
 // unnamedEvent is the name under which a backend's publication without an event name arrives.
