@@ -61,20 +61,32 @@ type reportLoss struct {
 	isAffected func(tenant, channel string) bool
 }
 
-// ReportLoss closes the connection if the client has missed publications and its protocol has no
-// notice for that. Reconnecting is then the only sign of a gap that the application can see.
+// ReportLoss tells the client of the publications that it has missed. In hawser's protocol, it reports a gap on
+// each affected channel. Other protocols have no such message, so it closes the connection, because reconnecting is
+// the only sign of a gap that the application can see.
+//
 // isAffected selects the channels without history that have lost publications, and may be nil.
 // The caller must spread its calls over time.
 func (c *Conn) ReportLoss(isAffected func(tenant, channel string) bool) {
-	if c.wire.Protocol.IsDialect() {
+	if isAffected != nil || c.wire.Protocol.IsDialect() {
 		c.shard.send(reportLoss{c, isAffected})
 	}
 }
 
 func (s *shard) reportLoss(m reportLoss) {
 	c := m.conn
-	isAffected := func(h topicSlot) bool { return h.isUnstored() && m.isAffected(c.tenant, h.topic.key.channel) }
-	if c.translated().hasGap || m.isAffected != nil && slices.ContainsFunc(c.slots, isAffected) {
-		c.Kick(cause.MissedPublications, 0)
+	isAffected := func(h topicSlot) bool {
+		return m.isAffected != nil && h.isUnstored() && m.isAffected(c.tenant, h.topic.key.channel)
+	}
+	if c.wire.Protocol.IsDialect() {
+		if c.translated().hasGap || slices.ContainsFunc(c.slots, isAffected) {
+			c.Kick(cause.MissedPublications, 0)
+		}
+		return
+	}
+	for _, h := range c.slots {
+		if isAffected(h) {
+			_ = s.put(c, s.system.encoder.Message(c.wire, gapMessage(h.topic.key.channel, nil))) // if the outbox overflows, put closes the connection
+		}
 	}
 }

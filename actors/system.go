@@ -445,7 +445,7 @@ func (s *System) Lost(tenant, channel string, p *clientv1.Position) {
 	}
 }
 
-// gapMessage reports a gap that ends at p. The position is nil if the channel has lost its history.
+// gapMessage reports a gap that ends at p. The position is nil if the channel has no history.
 func gapMessage(channel string, p *clientv1.Position) *clientv1.ServerMessage {
 	gap := &clientv1.Subscribed{Channel: channel, Recoverable: p != nil, Position: p}
 	return &clientv1.ServerMessage{Body: &clientv1.ServerMessage_Subscribed{Subscribed: gap}}
@@ -498,9 +498,14 @@ func (s *System) sendToShards(d *delivery) {
 // DeliverUser sends data to all of a user's connections on this node. It returns the number
 // of connections that queued the message.
 func (s *System) DeliverUser(tenant, user string, data []byte) (sessions int) {
+	return s.DeliverUserLate(tenant, user, data, 0)
+}
+
+// DeliverUserLate is like DeliverUser, but skips the same connections as DeliverLate.
+func (s *System) DeliverUserLate(tenant, user string, data []byte, delay time.Duration) (sessions int) {
 	message := directMessage(data)
 	for _, c := range s.directory.userConns(tenant, user) {
-		if s.sendDirect(c, message) {
+		if s.wasOpen(c, delay) && s.sendDirect(c, message) {
 			sessions++
 		}
 	}
@@ -510,8 +515,18 @@ func (s *System) DeliverUser(tenant, user string, data []byte) (sessions int) {
 // DeliverSession sends data to one session and reports whether the message was queued. It
 // returns false if the session is not connected to this node or is closing.
 func (s *System) DeliverSession(tenant, session string, data []byte) bool {
+	return s.DeliverSessionLate(tenant, session, data, 0)
+}
+
+// DeliverSessionLate is like DeliverSession, but skips the same connections as DeliverLate.
+func (s *System) DeliverSessionLate(tenant, session string, data []byte, delay time.Duration) bool {
 	c := s.directory.session(tenant, session)
-	return c != nil && s.sendDirect(c, directMessage(data))
+	return c != nil && s.wasOpen(c, delay) && s.sendDirect(c, directMessage(data))
+}
+
+// wasOpen reports whether a connection was already open the given time ago.
+func (s *System) wasOpen(c *Conn, ago time.Duration) bool {
+	return ago == 0 || c.opened <= s.clockMillis()-ago.Milliseconds()
 }
 
 func directMessage(data []byte) *clientv1.ServerMessage {

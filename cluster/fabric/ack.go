@@ -13,14 +13,17 @@ import (
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
+	"hawser/cluster/fabric/writes"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
 )
 
-// ackTimeout is how long to wait for a stream to acknowledge a publication. It is
-// deliberately shorter than a leader election (about 6s), because a client should retry
-// rather than wait for the election.
+// ackTimeout is how long to wait for a stream to acknowledge one attempt to store a publication.
 const ackTimeout = 5 * time.Second
+
+// idPrefixLength is the number of random characters in the Nats-Msg-Id that a node gives a publication. The ID is
+// stored with the publication, so it is kept short.
+const idPrefixLength = 10
 
 // publish stores a client's publication in the stream s. It enforces the limit on the
 // number of channels in that stream.
@@ -79,7 +82,7 @@ func (f *Fabric) checkWrite(s *history.Stream, o bus.Outgoing) *status.Error {
 // these retries.
 func (h *historyClient) storeAfter(waited time.Duration, s *history.Stream, o bus.Outgoing, done func(*clientv1.Position, error)) {
 	before := s.Baseline()
-	h.acks.Send(o, "the stream", h.history.Reader.Now(), func(answer []byte, err error) {
+	h.send(s, o, func(answer []byte, err error) {
 		ack, err := readAck(&h.fabric.subjects, answer, err)
 		if pause := min(max(waited, minDuplicatePause), maxDuplicatePause); err == errDuplicatePending && waited+pause <= maxDuplicateWait {
 			time.AfterFunc(pause, func() { h.storeAfter(waited+pause, s, o, done) }) // fails immediately if the fabric has closed
@@ -94,6 +97,25 @@ func (h *historyClient) storeAfter(waited time.Duration, s *history.Stream, o bu
 		}
 		s.PositionOf(before, ack.Seq, ack.Duplicate, func(p *clientv1.Position) { done(p, nil) })
 	})
+}
+
+// send passes o to its stream. Only a replicated stream can recover within the caller's timeout, so the
+// other streams are spared the cost of repeatable writes.
+func (h *historyClient) send(s *history.Stream, o bus.Outgoing, done writes.Done) {
+	if s.IsReplicated() {
+		h.writer.Store(s, o, done)
+	} else {
+		h.sendOnce(o, done)
+	}
+}
+
+func (h *historyClient) sendOnce(o bus.Outgoing, done func([]byte, error)) {
+	h.acks.Send(o, "the stream", h.history.Reader.Now(), done)
+}
+
+func isDuplicatePending(answer []byte) bool {
+	a, err := decodeAck(answer)
+	return err == nil && a.Error != nil && a.Error.ErrorCode == apiDuplicatePending
 }
 
 // JetStream API error codes.

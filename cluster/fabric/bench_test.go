@@ -94,7 +94,7 @@ func BenchmarkDispatch(b *testing.B) {
 			m := &nats.Msg{Subject: subject, Data: make([]byte, 128), Sub: sub}
 			b.ReportAllocs()
 			for b.Loop() {
-				f.dispatch(f.lanes[0], m)
+				f.dispatch(f.lanes[0], m, 0)
 			}
 		})
 	}
@@ -254,7 +254,7 @@ func BenchmarkDispatchHistory(b *testing.B) {
 		m.Header[streams.HeaderLast][0] = last
 		last = strconv.FormatUint(seq, 10)
 		m.Header[streams.HeaderSequence][0] = last
-		f.dispatch(n, m)
+		f.dispatch(n, m, 0)
 		seq++
 	}
 	if c.chain.last != seq-1 {

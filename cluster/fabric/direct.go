@@ -26,8 +26,9 @@ func responseDelivered(sessions int) string {
 func isForArbiter(m *nats.Msg) bool { return m.Sub != nil && m.Sub.Queue != "" }
 
 // handleDirect handles a message addressed to a user or a session.
-func (f *Fabric) handleDirect(m *nats.Msg, k bus.Kind, tenant, name string) {
+func (f *Fabric) handleDirect(m *nats.Msg, k bus.Kind, tenant, name string, delay time.Duration) {
 	arbiter := isForArbiter(m)
+	m.Reply = f.stamps.ReplyOf(m.Reply)
 	if m.Reply != "" && !bus.IsInbox(m.Reply) {
 		if !arbiter {
 			f.foreign.Add(1)
@@ -45,7 +46,7 @@ func (f *Fabric) handleDirect(m *nats.Msg, k bus.Kind, tenant, name string) {
 		return
 	}
 	f.countIn(m)
-	sessions := f.deliverDirect(k, tenant, name, m.Data)
+	sessions := f.deliverDirect(directTo(k, tenant, name, m.Data), delay)
 	if m.Reply == "" {
 		return
 	}
@@ -71,18 +72,6 @@ func (f *Fabric) rejectDirect(m *nats.Msg) {
 		answer, _ := json.Marshal(map[string]string{"status": "invalid", "error": why.Error()}) // encoding strings cannot fail
 		f.respond(m.Reply, string(answer))
 	}
-}
-
-// deliverDirect passes a direct message to the Receiver and returns the number of sessions
-// that received it.
-func (f *Fabric) deliverDirect(k bus.Kind, tenant, name string, data []byte) int {
-	if k == bus.KindUser {
-		return f.receiver.DeliverUser(tenant, name, data)
-	}
-	if f.receiver.DeliverSession(tenant, name, data) {
-		return 1
-	}
-	return 0
 }
 
 // respond sends a response to a request. If the queue is full or NATS is down, the response

@@ -172,7 +172,7 @@ func (f *Fabric) drainEntry(ctx context.Context) {
 	if !f.lanes[0].Link.IsConnected() {
 		return
 	}
-	err := f.flushEntry(ctx)
+	err := errors.Join(f.flushLiveEntry(ctx), f.flushEntry(ctx))
 	if f.usesEntry() {
 		err = errors.Join(err, f.drainOutboxes(ctx))
 	}
@@ -192,6 +192,16 @@ func (f *Fabric) drainOutboxes(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// flushLiveEntry waits until the server has received what the live.Entry passes on.
+func (f *Fabric) flushLiveEntry(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, entryWait)
+	defer cancel()
+	if entry := f.live.openEntry(); entry != nil {
+		return errors.Join(entry.Flush(ctx), f.control.Flush(ctx))
+	}
+	return nil
 }
 
 // flushEntry waits until strayLoop has handled the messages that the server has sent to the entry.

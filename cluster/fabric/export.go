@@ -49,7 +49,6 @@ func (f *Fabric) exportSubjects(classes history.Classes) (subjects []string) {
 
 // pushAndExport queues a publication on a channel without history. The message o must encode p.
 func (f *Fabric) pushAndExport(tenant string, p *clientv1.Publication, o bus.Outgoing) *status.Error {
-	o.Reply = f.peers.stamp()
 	if !f.cfg.Export.selects(p.Channel) {
 		return f.publisher.Push(o)
 	}
@@ -147,7 +146,7 @@ func (f *Fabric) DeliverImports(imports []Import) (rejected int) {
 		if !n.Post(func() {
 			defer lanes.Done()
 			for _, m := range messages {
-				f.dispatch(n, m)
+				f.dispatch(n, m, 0)
 			}
 		}) {
 			lanes.Done()

@@ -18,6 +18,7 @@ import (
 
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/internal/bus"
+	"hawser/cluster/fabric/live"
 	"hawser/cluster/fabric/state"
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
@@ -68,6 +69,7 @@ type Fabric struct {
 	closeLog      func()
 	outage        *bus.Outage
 	subjects      bus.Subjects
+	stamps        *live.Subjects
 	nonce         string // distinguishes this Fabric's test messages from those of another process with the same node ID
 	start         time.Time
 	control       *bus.Link
@@ -79,6 +81,7 @@ type Fabric struct {
 	directs       *bus.PendingDirects
 	nodes         *bus.Nodes
 	peers         *peerWatch       // nil in a Manual
+	live          *liveDelivery    // nil in a Manual, and if the server is standalone
 	history       *history.History // nil if no channel can have a stream
 	historyClient *historyClient   // nil if no channel can have a stream
 	states        *state.Store     // nil if there can be no state channels
@@ -146,6 +149,7 @@ func newFabric(cfg Config, receiver Receiver) *Fabric {
 		receiver:   receiver,
 		log:        cfg.Logger,
 		subjects:   bus.NewSubjects(cfg.Prefix, cfg.NodeID),
+		stamps:     live.NewSubjects(cfg.Prefix),
 		nonce:      nuid.Next(),
 		start:      time.Now(),
 		count:      &bus.InterestCount{Max: int64(cfg.MaxInterests)},
@@ -186,6 +190,7 @@ func newFabric(cfg Config, receiver Receiver) *Fabric {
 func (f *Fabric) open(ctx context.Context) (err error) {
 	f.awaitAnnouncements()
 	f.peers = newPeerWatch(f)
+	f.live = newLiveDelivery(f)
 	if !f.isExternal() {
 		f.cores.uplink = f.newUplink()
 		if err := f.openRole(ctx); err != nil {
@@ -216,7 +221,7 @@ func (f *Fabric) subscribeFixed() (err error) {
 	f.requests.Inbox = inbox + "."
 	f.replySub, err = f.control.Connection.ChanSubscribe(inbox+".*", f.requests.Replies)
 	err = errors.Join(err, f.nodes.Open(), f.peers.open(), f.history.Open(), f.historyClient.open(), f.listenForForwarder(), f.listenForDisks(),
-		f.openEntry(), f.updateForwarding(time.Now()))
+		f.live.open(), f.openEntry(), f.updateForwarding(time.Now()))
 	if !f.IsClient() {
 		err = errors.Join(err, f.answerBarriers())
 	}
@@ -224,11 +229,15 @@ func (f *Fabric) subscribeFixed() (err error) {
 		_, e := n.Link.Connection.ChanSubscribe(f.subjects.Canary, n.In)
 		err = errors.Join(err, e)
 	}
-	// If there are several lanes, use different lanes for user and session messages.
-	users, sessions := f.lanes[0], f.lanes[len(f.lanes)-1]
+	users, sessions := f.directLanes()
 	return errors.Join(err,
 		subscribeDirect(users, f.subjects.User),
 		subscribeDirect(sessions, f.subjects.Session))
+}
+
+// directLanes returns the lanes of the direct messages. They differ if there are several lanes.
+func (f *Fabric) directLanes() (users, sessions *bus.Lane) {
+	return f.lanes[0], f.lanes[len(f.lanes)-1]
 }
 
 // subscribeDirect creates two subscriptions for messages addressed to users or sessions.
@@ -241,10 +250,11 @@ func subscribeDirect(n *bus.Lane, prefix string) error {
 }
 
 func (f *Fabric) run() {
-	for _, n := range f.lanes {
+	f.live.run()
+	for i, n := range f.lanes {
 		f.loops.Go(n.InterestLoop)
 		f.loops.Go(n.BarrierLoop)
-		f.dispatches.Go(func() { f.dispatchLoop(n) })
+		f.dispatches.Go(func() { f.dispatchLoop(n, f.live.laneAt(i)) })
 	}
 	f.watchServer()
 	if f.cfg.isClustered() {
@@ -306,6 +316,7 @@ func (f *Fabric) shutdown(ctx context.Context) {
 	f.states.Close()
 	f.history.Stop()
 	if f.historyClient != nil {
+		f.historyClient.writer.Close()
 		f.historyClient.acks.Close()
 	}
 	f.requests.Close()
@@ -322,6 +333,7 @@ func (f *Fabric) shutdown(ctx context.Context) {
 		}
 	}
 	f.closeLinks()
+	f.live.close()
 	if f.exportOnClose.Load() {
 		f.exported.Store(f.exportRole(ctx))
 	}
@@ -526,22 +538,28 @@ func (f *Fabric) fetchStreamInfo(s bus.StreamID, done func([]byte, error)) {
 
 // dispatchLoop passes the messages of one lane to the Receiver. It returns when it receives
 // a nil message.
-func (f *Fabric) dispatchLoop(n *bus.Lane) {
+func (f *Fabric) dispatchLoop(n *bus.Lane, numbered *liveLane) {
 	for m := range n.In {
+		numbered.checkQueue()
 		n.RunPosts()
-		if m == nil {
+		switch m {
+		case nil:
 			n.EndPosts()
+			numbered.stop()
 			return
-		}
-		if m == flushMessage {
+		case flushMessage:
 			f.unflushed.Add(-1)
-		} else if m != bus.WakeMessage {
-			f.dispatch(n, m)
+		case bus.WakeMessage:
+		default:
+			if isNext, age := numbered.receive(m); isNext {
+				f.dispatch(n, m, age)
+			}
 		}
 	}
 }
 
-func (f *Fabric) dispatch(n *bus.Lane, m *nats.Msg) {
+// dispatch handles a message that was sent at least the given time ago.
+func (f *Fabric) dispatch(n *bus.Lane, m *nats.Msg, age time.Duration) {
 	if n.History != nil && strings.HasPrefix(m.Subject, f.subjects.Live) {
 		taken, foreign := n.History.Receive(m)
 		if taken {
@@ -555,8 +573,8 @@ func (f *Fabric) dispatch(n *bus.Lane, m *nats.Msg) {
 	k, tenant, name := f.subjects.Parse(m.Subject)
 	switch k {
 	case bus.KindFire, bus.KindUser, bus.KindSession:
-		if !f.isRepeatedRequest(&f.repeats, k, m) && !f.intercept(m, k, tenant, name) {
-			f.deliverMessage(m, k, tenant, name)
+		if !f.isRepeat(&f.repeats, k, name, m) && !f.intercept(m, k, tenant, name) {
+			f.deliverMessage(m, k, tenant, name, age)
 		}
 	case bus.KindCanary:
 		f.receiveCanary(n, m)
@@ -570,13 +588,14 @@ func (f *Fabric) dispatch(n *bus.Lane, m *nats.Msg) {
 }
 
 // deliverMessage passes a publication without history or a direct message to the Receiver.
-func (f *Fabric) deliverMessage(m *nats.Msg, k bus.Kind, tenant, name string) {
+func (f *Fabric) deliverMessage(m *nats.Msg, k bus.Kind, tenant, name string, age time.Duration) {
+	delay := max(age, f.peers.delayOf(m.Reply))
 	if k != bus.KindFire {
-		f.handleDirect(m, k, tenant, name)
+		f.handleDirect(m, k, tenant, name, delay)
 		return
 	}
 	f.countIn(m)
-	f.deliverUnstored(tenant, f.readPublication(name, m), m.Reply)
+	f.deliverUnstored(tenant, f.readPublication(name, m), delay)
 }
 
 func (f *Fabric) countIn(m *nats.Msg) {

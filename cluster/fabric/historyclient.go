@@ -9,6 +9,7 @@ import (
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
+	"hawser/cluster/fabric/writes"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
 	"hawser/proto/support/ticks"
@@ -22,6 +23,7 @@ type historyClient struct {
 	fabric   *Fabric
 	history  *history.History
 	acks     *bus.Requests
+	writer   *writes.Writer
 	outboxes *outboxes
 	trackers []*tracker    // one per lane, in lane order
 	purging  chan struct{} // semaphore with one element per running purge; never closed
@@ -40,6 +42,14 @@ func newHistoryClient(f *Fabric) *historyClient {
 	h := &historyClient{fabric: f, history: f.history, acks: bus.NewRequests(f.publisher, f.cfg.PendingPublishes, ackTimeout, f.wakeExpiry)}
 	h.purging, h.outboxes = make(chan struct{}, maxPurges), newOutboxes(f.cfg)
 	h.acks.NoResponders = func(string) *status.Error { return status.ErrNoStream }
+	h.writer = writes.New(writes.Config{
+		Send:      h.sendOnce,
+		Dials:     f.control.Dials.Load,
+		IsPending: isDuplicatePending,
+		IDPrefix:  f.nonce[:idPrefixLength],
+		MaxWrites: f.cfg.PendingPublishes,
+		MaxBytes:  f.cfg.PendingPublishBytes,
+	})
 	f.control.OnDown = func() { h.acks.FailAll(status.ErrAckLost) }
 	for _, n := range f.lanes {
 		l := newTracker(n, f.history.Reader, f.receiver, &h.counters)
@@ -154,7 +164,7 @@ func (h *historyClient) hasOlderWrite(t time.Time) bool {
 
 // awaitWrites waits until the publications that are now in an outbox or in flight have a result.
 func (h *historyClient) awaitWrites(ctx context.Context) error {
-	for _, hasOlder := range []func(time.Time) bool{h.outboxes.hasOlder, h.hasOlderWrite} {
+	for _, hasOlder := range []func(time.Time) bool{h.outboxes.hasOlder, h.writer.HasOlder, h.hasOlderWrite} {
 		since := time.Now()
 		if err := ticks.Await(ctx, minPoll, func() bool { return !hasOlder(since) }); err != nil {
 			return err

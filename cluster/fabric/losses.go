@@ -11,24 +11,34 @@ import (
 // it, every channel counts as affected.
 const maxDroppedChannels = 4096
 
+// A channelName without a channel stands for all channels of its tenant.
 type channelName struct{ tenant, channel string }
 
-// drops records the channels without history whose publications a full lane has dropped.
+// drops records the messages that have failed to reach this node, and cannot be fetched.
 type drops struct {
 	mu         sync.Mutex
 	channels   map[channelName]bool // guarded by mu
 	affectsAll bool                 // guarded by mu
+	hasDirects bool                 // guarded by mu
 	last       time.Time            // guarded by mu
-	lastLosses uint64               // peers.State.Losses as of the last call of TakeLosses; guarded by mu
 
 	reportedUntil time.Time // the end of the latest risk that AtRisk has returned; guarded by mu
 }
 
-func (w *peerWatch) recordDrop(subject string) {
-	kind, tenant, channel := w.f.subjects.Parse(subject)
-	if kind != bus.KindFire {
-		return
+// handleOverflow is called when a full lane drops messages on a subject.
+func (w *peerWatch) handleOverflow(subject string) {
+	if !w.f.live.repairsAll() {
+		w.recordDrop(subject)
 	}
+}
+
+func (w *peerWatch) recordDrop(subject string) {
+	if kind, tenant, channel := w.f.subjects.Parse(subject); kind == bus.KindFire {
+		w.recordDropOf(channelName{tenant, channel})
+	}
+}
+
+func (w *peerWatch) recordDropOf(name channelName) {
 	d := &w.drops
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -37,8 +47,14 @@ func (w *peerWatch) recordDrop(subject string) {
 		d.channels = make(map[channelName]bool)
 	}
 	if len(d.channels) <= maxDroppedChannels {
-		d.channels[channelName{tenant, channel}] = true
+		d.channels[name] = true
 	}
+}
+
+func (w *peerWatch) recordDropOfDirects() {
+	w.drops.mu.Lock()
+	defer w.drops.mu.Unlock()
+	w.drops.hasDirects = true
 }
 
 // recordDropOfAll records that every channel without history may have lost publications.
@@ -64,18 +80,30 @@ func (f *Fabric) AtRisk() bool {
 }
 
 // TakeLosses returns a function that selects the channels without history whose publications have
-// failed to reach this node since the last call. It returns nil if there are none. Unlike AtRisk, it
-// ignores the failure of another node, which can lose only the publications that the failed node
-// confirmed in its last moments.
+// failed to reach this node since the last call, and could not be fetched. It returns nil if there are none.
+// Unlike AtRisk, it ignores the failure of another node, which can lose only the publications that the failed
+// node confirmed in its last moments.
 func (f *Fabric) TakeLosses() (isAffected func(tenant, channel string) bool) {
 	d := &f.peers.drops
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	channels, losses := d.channels, f.peers.state.Load().Losses
-	affectsAll := d.affectsAll || losses != d.lastLosses || len(channels) > maxDroppedChannels
-	d.channels, d.lastLosses, d.affectsAll = nil, losses, false
+	channels := d.channels
+	affectsAll := d.affectsAll || len(channels) > maxDroppedChannels
+	d.channels, d.affectsAll = nil, false
 	if !affectsAll && len(channels) == 0 {
 		return nil
 	}
-	return func(tenant, channel string) bool { return affectsAll || channels[channelName{tenant, channel}] }
+	return func(tenant, channel string) bool {
+		return affectsAll || channels[channelName{tenant, channel}] || channels[channelName{tenant: tenant}]
+	}
+}
+
+// TakeDirectLosses reports whether direct messages have failed to reach this node since the last call, and could not be fetched.
+func (f *Fabric) TakeDirectLosses() bool {
+	d := &f.peers.drops
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	hasDirects := d.hasDirects
+	d.hasDirects = false
+	return hasDirects
 }

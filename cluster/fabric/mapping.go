@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"hawser/cluster/fabric/history"
+	"hawser/cluster/fabric/live"
 	"hawser/proto/names"
 )
 
@@ -173,7 +174,7 @@ func (f *Fabric) mapStrays() error {
 	if f.usesEntry() {
 		next = f.withEntry(next) // the additional mappings are never removed, and their position does not matter
 	}
-	for _, m := range next {
+	for _, m := range f.withLiveEntry(next) {
 		// With tenants, a node must choose the stream. The mapping is replaced, because
 		// removing it would change the order of the others.
 		if history.IsIndirectSubject(f.cfg.Prefix, m.to) && (f.mayHaveTenants() || f.history.IsDirectNow(m.to)) {
@@ -184,6 +185,29 @@ func (f *Fabric) mapStrays() error {
 		}
 	}
 	return nil
+}
+
+// withLiveEntry adds the mappings of package live. As in withEntry, the mappings of the classes remain, and
+// those for hw.fire also lead to the entry.
+func (f *Fabric) withLiveEntry(classes []mapping) (all []mapping) {
+	if f.live == nil {
+		return classes
+	}
+	entry := f.live.openEntry()
+	for _, m := range classes {
+		if entry != nil && strings.HasPrefix(m.from, f.subjects.Fire) {
+			m.to = mappingDestination(entry.Destination(m.from))
+		}
+		all = append(all, m)
+	}
+	added := []live.Mapping{f.stamps.BypassMapping()}
+	if entry != nil {
+		added = append(added, entry.Mappings()...)
+	}
+	for _, m := range added {
+		all = append(all, mapping{m.From, m.To})
+	}
+	return all
 }
 
 // Forwards reports whether publications sent to the wrong subject for a channel still reach

@@ -16,7 +16,6 @@ import (
 
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/peers"
-	"hawser/cluster/fabric/status"
 	"hawser/proto/support/ticks"
 )
 
@@ -50,9 +49,6 @@ type peerWatch struct {
 	barrier *bus.Barrier
 	kick    chan struct{} // wakes heartbeatLoop; capacity 1, never closed
 
-	stampPrefix string       // see stamp; immutable after newPeerWatch
-	lastStamp   atomic.Int64 // the uptime in the latest stamp
-
 	state  atomic.Pointer[peers.State] // written while mu is held
 	drops  drops
 	leftAt atomic.Pointer[time.Time] // when a peer last announced its exit; nil if none has
@@ -74,9 +70,6 @@ func newPeerWatch(f *Fabric) *peerWatch {
 	w.nodes = bus.NewNodes(f.ctx, f.cfg.Prefix, f.control, f.publisher)
 	w.barrier = bus.NewBarrier(w.nodes, f.nonce, w.wake)
 	isClustered := f.cfg.isClustered()
-	if f.isExternal() || isClustered {
-		w.stampPrefix = w.subject(subjectSent, f.nonce) + "."
-	}
 	w.table = peers.NewTable(peers.Config{
 		Self:       peers.ID{Node: f.cfg.NodeID, Process: f.nonce},
 		Interval:   f.cfg.CanaryInterval,
@@ -85,9 +78,9 @@ func newPeerWatch(f *Fabric) *peerWatch {
 		Standalone: !f.isExternal() && !isClustered,
 	}, time.Now())
 	w.state.Store(new(w.table.State()))
-	f.control.OnConnect, f.publisher.Admit = w.wake, w.admit
+	f.control.OnConnect = w.wake
 	for _, n := range f.lanes {
-		n.Barrier, n.OnDrop = w.barrier, w.recordDrop
+		n.Barrier, n.OnDrop = w.barrier, w.handleOverflow
 	}
 	return w
 }
@@ -174,7 +167,12 @@ func (w *peerWatch) update(change func(*peers.Table)) {
 		}
 		w.barrier.Await(processes)
 	}
-	if before := w.state.Swap(&s); before.Losses != s.Losses && s.Err == nil {
+	before := w.state.Swap(&s)
+	w.f.live.observe(s.Err == nil, w.table.Size())
+	if before.LastingLosses != s.LastingLosses || before.Losses != s.Losses && !w.f.live.repairsAll() {
+		w.recordDropOfAll()
+	}
+	if before.Losses != s.Losses && s.Err == nil {
 		w.f.checkChannels() // their live messages took the same path
 	}
 	// While the node is catching up, the subject mappings may be outdated.
@@ -309,15 +307,11 @@ func (w *peerWatch) err() error {
 	return s.Err
 }
 
-// admit refuses the messages that no stream stores, unless the node can deliver them.
-func (w *peerWatch) admit(subject string) *status.Error {
-	s := &w.f.subjects
-	isUnstored := strings.HasPrefix(subject, s.Fire) || strings.HasPrefix(subject, s.User) || strings.HasPrefix(subject, s.Session)
-	if isUnstored && w.err() != nil {
-		return status.ErrOutOfTouch
-	}
-	return nil
-}
+// Failed implements embedded.Failures.
+func (w *peerWatch) Failed() []string { return w.state.Load().Failed }
+
+// RoutesChanged implements embedded.Failures.
+func (w *peerWatch) RoutesChanged() { w.wake() }
 
 // BrokenLinks returns the IDs of the running nodes that this node cannot reach through NATS.
 func (f *Fabric) BrokenLinks() []string { return f.peers.state.Load().Broken }

@@ -40,11 +40,15 @@ func (r *repeatFilter) isRepeat(stamp string) bool {
 	return false
 }
 
-// isRepeatedRequest reports whether m is the second copy of a direct message that expects a response. Such copies
-// occur when another node has just left. Messages without a reply subject cannot be told from deliberate repetitions.
-func (f *Fabric) isRepeatedRequest(seen *repeatFilter, k bus.Kind, m *nats.Msg) bool {
-	if k == bus.KindFire || m.Reply == "" || isForArbiter(m) || f.peers == nil {
+// isRepeat reports whether m is the second copy of a message without a number. It recognizes a publication of release
+// 0.4.0 on an exported channel, and a direct message that expects a response. The latter is repeated when another node
+// has just left. Messages without a reply subject cannot be told from deliberate repetitions.
+func (f *Fabric) isRepeat(seen *repeatFilter, k bus.Kind, name string, m *nats.Msg) bool {
+	if m.Reply == "" || isForArbiter(m) || f.peers == nil {
 		return false
+	}
+	if k == bus.KindFire {
+		return f.cfg.Export.selects(name) && f.stamps.IsStamp(m.Reply) && !f.stamps.IsNumbered(m.Reply) && seen.isRepeat(m.Reply)
 	}
 	leftAt := f.peers.leftAt.Load()
 	return leftAt != nil && time.Since(*leftAt) < f.cfg.CanaryTimeout && seen.isRepeat(strconv.FormatUint(fingerprint(m), 36))

@@ -102,7 +102,7 @@ func (f *Fabric) StartBacklog(ctx context.Context, list func() []Direct) (err er
 	if plan.StandIn != "" {
 		err = f.syncLanes(ctx) // this process must deliver what was published before the recording
 	}
-	plan.Incomplete = f.TakeLosses() != nil || err != nil
+	plan.Incomplete = err != nil
 	return err
 }
 
@@ -159,7 +159,12 @@ func (f *Fabric) findStandIn(ctx context.Context, q *pausev1.BacklogRequest) (no
 }
 
 // ExportReplay returns the state for Config.Replay, or nil if StartBacklog has not been called. It must be called after Close.
-func (f *Fabric) ExportReplay() *pausev1.Replay { return f.replay.plan }
+func (f *Fabric) ExportReplay() *pausev1.Replay {
+	if plan := f.replay.plan; plan != nil && f.TakeLosses() != nil {
+		plan.Incomplete = true
+	}
+	return f.replay.plan
+}
 
 // ReplayBacklog delivers the publications without history and the direct messages of the pause, followed by those that
 // have arrived since Open. The sessions are as for StartBacklog.
@@ -234,7 +239,7 @@ func (f *Fabric) deliverBacklog(ctx context.Context, recorded *pausev1.Backlog, 
 		if kind != bus.KindFire {
 			m.Reply = "" // the stand-in has responded
 		}
-		f.deliverMessage(m, kind, tenant, name)
+		f.deliverMessage(m, kind, tenant, name, 0)
 	}
 	return replayed
 }
@@ -263,7 +268,7 @@ func (f *Fabric) releaseLive(ctx context.Context, replayed fingerprints) *backlo
 			r.mu.Lock()
 		}
 		kind, tenant, name := f.subjects.Parse(m.Subject)
-		f.deliverMessage(m, kind, tenant, name)
+		f.deliverMessage(m, kind, tenant, name, 0)
 	}
 	r.live, r.recipients = nil, nil
 	r.isActive.Store(false)

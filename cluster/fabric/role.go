@@ -125,6 +125,10 @@ func (f *Fabric) watchServer() {
 	var loops sync.WaitGroup
 	server.Watch(ctx, &loops, f.history)
 	loops.Go(func() { server.StorageLoop(ctx, f.ownerOfStream, f.handleStorage) })
+	loops.Go(func() { server.ElectionLoop(ctx, f.peers) })
+	if server != nil && f.live != nil {
+		loops.Go(func() { f.live.runEntry(ctx) })
+	}
 	f.role.stopServer = func() {
 		cancel()
 		loops.Wait()

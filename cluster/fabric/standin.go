@@ -146,7 +146,7 @@ func (f *Fabric) recordMessage(r *recording, b *backlog, m *nats.Msg) {
 	kind, tenant, name := f.subjects.Parse(m.Subject)
 	recipients := r.subjects[f.hashSubject(m.Subject, kind, tenant, name)]
 	switch {
-	case recipients == 0 || f.isRepeatedRequest(&r.repeats, kind, m):
+	case recipients == 0 || f.isRecorded(r, kind, name, m):
 	case !b.add(tenant, m):
 		f.standIn.dropped.Add(1)
 	default:
@@ -155,6 +155,14 @@ func (f *Fabric) recordMessage(r *recording, b *backlog, m *nats.Msg) {
 			f.respond(m.Reply, responseDelivered(recipients))
 		}
 	}
+}
+
+// isRecorded reports whether m is the second copy of a message. See repeatFilter.
+func (f *Fabric) isRecorded(r *recording, kind bus.Kind, name string, m *nats.Msg) bool {
+	if f.stamps.IsNumbered(m.Reply) {
+		return r.repeats.isRepeat(m.Reply)
+	}
+	return f.isRepeat(&r.repeats, kind, name, m)
 }
 
 // collect completes a recording when it has everything that was published before the call.

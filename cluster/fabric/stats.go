@@ -81,8 +81,20 @@ type Stats struct {
 	// Number of running nodes that this node cannot reach through NATS.
 	BrokenLinks int `metric:"hawser_fabric_broken_links"`
 	// Number of times that publications without history may have failed to reach this node because a NATS connection
-	// broke. Subscribers are notified.
+	// broke. The node fetches them, or notifies their subscribers.
 	Losses uint64 `metric:"hawser_fabric_losses_total"`
+	// Number of publications without history and direct messages that this node missed and then fetched from their sender.
+	LiveFetched uint64 `metric:"hawser_fabric_live_fetched_total"`
+	// Number of publications without history and direct messages that this node sent again because a node had missed them.
+	LiveResent uint64 `metric:"hawser_fabric_live_resent_total"`
+	// Number of publications without history and direct messages that this node discarded because it had already
+	// delivered them.
+	LiveDuplicates uint64 `metric:"hawser_fabric_live_duplicates_total"`
+	// Number of times that this node could not fetch the publications without history or the direct messages that it had
+	// missed. Subscribers are notified.
+	LiveLost uint64 `metric:"hawser_fabric_live_lost_total"`
+	// Memory used by the recent messages that this node keeps for nodes that have missed them, in bytes.
+	LiveRetainedBytes int64 `metric:"hawser_fabric_live_retained_bytes"`
 	// Number of times that the other nodes confirmed a batch of this node's subscriptions.
 	Barriers uint64 `metric:"hawser_fabric_barriers_total"`
 	// Number of batches of subscriptions that failed because another node did not confirm them in time.
@@ -133,6 +145,8 @@ type Stats struct {
 	StreamReadErrors uint64 `metric:"hawser_fabric_stream_read_errors_total"`
 	// Number of publications waiting for an acknowledgment from JetStream.
 	AcksPending int `metric:"hawser_fabric_acks_pending"`
+	// Number of times that this node sent a publication to its stream again because the acknowledgment was missing.
+	WritesRepeated uint64 `metric:"hawser_fabric_writes_repeated_total"`
 	// Number of publications that JetStream did not acknowledge before the timeout.
 	AckTimeouts uint64 `metric:"hawser_fabric_ack_timeouts_total"`
 
@@ -202,6 +216,10 @@ func (f *Fabric) Stats() Stats {
 		s.BrokenLinks, s.Losses = len(state.Broken), state.Losses
 		s.Barriers, s.BarrierTimeouts = w.barrier.Passed.Load(), w.barrier.TimedOut.Load()
 	}
+	if d := f.live; d != nil {
+		s.LiveFetched, s.LiveResent, s.LiveDuplicates = d.counters.Fetched.Load(), d.counters.Resent.Load(), d.counters.Duplicates.Load()
+		s.LiveLost, s.LiveRetainedBytes = d.counters.Lost.Load(), d.sender.Retained()
+	}
 	if f.historyClient != nil {
 		f.historyClient.addStats(&s)
 	}
@@ -231,7 +249,8 @@ func (h *historyClient) addStats(s *Stats) {
 	s.Fetches, s.FetchesRefused = h.fetches.Load(), h.history.Refused.Load()
 	s.FetchesUnproven, s.FetchesPending = h.unproven.Load(), int(h.history.Pending.Load())
 	s.HistoryChannelsRefused, s.Purges = h.channelsRefused.Load(), h.purges.Load()
-	s.PublishQueueFull += h.acks.Refused.Load()
+	s.PublishQueueFull += h.acks.Refused.Load() + h.writer.Refused.Load()
+	s.WritesRepeated = h.writer.Repeated.Load()
 	s.HistoryPages, s.HistoryIndex = h.history.Pages.Load(), h.history.IndexStats()
 	s.StreamReads, s.StreamReadErrors = h.history.Reader.Gets.Load(), h.history.Reader.Failures.Load()
 	s.AcksPending, s.AckTimeouts = h.acks.InFlight(), h.acks.Timeouts.Load()

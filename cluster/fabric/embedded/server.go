@@ -46,6 +46,7 @@ type Server struct {
 
 	disk   disk
 	intake intake
+	resets routeResets
 
 	removalMu  sync.Mutex // serializes server removals
 	lastRescue time.Time  // time of the last forced election; guarded by removalMu

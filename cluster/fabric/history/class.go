@@ -170,10 +170,7 @@ func (c Class) applyTo(have jetstream.StreamConfig, prefix, intake string) jetst
 	if c.IsInMemory() {
 		want.Storage = jetstream.MemoryStorage
 	}
-	want.Duplicates = streams.DuplicateWindow
-	if c.MaxAge() > 0 {
-		want.Duplicates = min(want.Duplicates, c.MaxAge()) // required by NATS
-	}
+	want.Duplicates = c.duplicateWindow()
 	want.AllowDirect = true
 	want.RePublish = &jetstream.RePublish{Source: prefix + ".pub.>", Destination: prefix + ".live.>"}
 	// Gap detection assumes that the oldest messages are removed first. Any other removal
@@ -189,4 +186,11 @@ func isUsable(have, want jetstream.StreamConfig) bool {
 	return slices.Equal(have.Subjects, want.Subjects) && have.AllowDirect && have.RePublish != nil && !have.RePublish.HeadersOnly &&
 		have.RePublish.Source == want.RePublish.Source && have.RePublish.Destination == want.RePublish.Destination &&
 		have.AllowRollup == want.AllowRollup && have.AllowMsgTTL == want.AllowMsgTTL
+}
+
+func (c Class) duplicateWindow() time.Duration {
+	if c.MaxAge() > 0 {
+		return min(streams.DuplicateWindow, c.MaxAge()) // required by NATS
+	}
+	return streams.DuplicateWindow
 }

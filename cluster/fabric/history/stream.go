@@ -535,6 +535,16 @@ func Epoch(info *jetstream.StreamInfo) string {
 	return strconv.FormatUint(h.Sum64(), 36)
 }
 
+// IsReplicated reports whether the stream had several replicas at its last check.
+func (s *Stream) IsReplicated() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.replicas.Want > 1
+}
+
+// DuplicateWindow returns for how long the stream recognizes a Nats-Msg-Id.
+func (s *Stream) DuplicateWindow() time.Duration { return s.Class().duplicateWindow() }
+
 // Report returns the state of the stream for display to operators.
 func (s *Stream) Report() StreamState {
 	s.mu.Lock()

@@ -61,12 +61,20 @@ type State struct {
 	Exchanging bool
 	// Broken lists the nodes to which the link is broken, in order.
 	Broken []string
+	// Failed lists the core nodes that neither this node nor the rest of a majority can hear.
+	Failed []string
 	// AtRiskUntil is in the future while publications may be failing to reach this node.
 	AtRiskUntil time.Time
 	// Losses counts the times that this node or the path to it has failed while other nodes were
 	// accepting. It does not count the failure of another node, which can lose only the
 	// publications that the failed node accepted in its last moments.
 	Losses uint64
+	// LastingLosses counts those of the Losses that a broken link has caused. The missing publications cannot
+	// be fetched over that link.
+	LastingLosses uint64
+	// HasOlderPeer is true if a process that does not number its messages has recently been heard. HasOlderCore
+	// is true if such a process is among the Cores.
+	HasOlderPeer, HasOlderCore bool
 	// Cores describes the linked peers that are not clients, by node. The map must not be modified.
 	Cores map[string]Core
 	// Delayed holds the processes that have recently missed heartbeats, and whose publications may
@@ -78,6 +86,7 @@ type State struct {
 // Core describes a peer whose server the node could use.
 type Core struct {
 	Accepting, TurnsAway bool
+	IsOlder              bool // see Heartbeat.Numbers
 }
 
 // A peer is a Table's entry for another process. All times are read from the local clock.
@@ -86,6 +95,7 @@ type peer struct {
 	foundAt time.Time
 
 	last       Heartbeat // the latest heartbeat, without Hears
+	hears      []Heard   // from that heartbeat, unless the peer is a client
 	heardAt    time.Time // zero if the peer is known only from others
 	heard      bool
 	expired    bool // Config.Timeout has passed since heardAt
@@ -195,7 +205,7 @@ func (t *Table) Announcements() (all map[string][]byte, isNew bool) {
 
 // NextHeartbeat returns a heartbeat, which the caller must send.
 func (t *Table) NextHeartbeat(now time.Time) Heartbeat {
-	h := Heartbeat{Status: t.status(now), RouteLosses: t.routeLosses, TurnsAway: t.around.TurnsAway}
+	h := Heartbeat{Status: t.status(now), RouteLosses: t.routeLosses, TurnsAway: t.around.TurnsAway, Numbers: true}
 	if h.IsClient {
 		h.Breaks = t.around.Breaks
 	}
@@ -257,6 +267,9 @@ func (t *Table) Receive(h Heartbeat, now time.Time) {
 		}
 	}
 	t.receiveRoles(p, h, now)
+	if p.hears = nil; !h.IsClient {
+		p.hears = h.Hears
+	}
 	h.Hears = nil
 	if !bytes.Equal(h.Announcement, p.last.Announcement) {
 		t.announcements = nil

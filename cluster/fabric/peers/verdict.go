@@ -18,6 +18,8 @@ func (t *Table) evaluate(now time.Time) {
 	t.expire(now)
 	t.state.Delayed = t.findDelayed(now)
 	t.state.Cores = t.findCores()
+	t.findOlder(now)
+	t.state.Failed = t.findFailed()
 	t.state.Broken = nil
 	var broken []*peer
 	for _, p := range t.peers {
@@ -68,6 +70,7 @@ func (t *Table) expire(now time.Time) {
 	for _, p := range t.peers {
 		if !p.expired && now.Sub(p.heardAt) > t.cfg.Timeout {
 			p.expired, p.excused = true, true
+			t.changed = t.changed || p.heard && !p.last.IsClient && !t.around.IsClient // see findFailed
 			t.loseContact(p, now)
 		}
 	}
@@ -95,6 +98,43 @@ func (t *Table) findDelayed(now time.Time) (starts map[string]time.Time) {
 		}
 	}
 	return starts
+}
+
+// findFailed returns the value of State.Failed, which is nil in a healthy cluster. A node that another core node
+// still hears has only a broken link.
+func (t *Table) findFailed() (nodes []string) {
+	if t.around.IsClient {
+		return nil
+	}
+	for _, p := range t.peers {
+		if p.everLinked && !p.heard && !p.last.IsClient && !t.isHeardByAnyCore(p.id.Node) {
+			nodes = append(nodes, p.id.Node)
+		}
+	}
+	if len(nodes) == 0 {
+		return nil
+	}
+	if heard, all := t.count(); 2*heard <= all {
+		return nil
+	}
+	return slices.Compact(nodes)
+}
+
+func (t *Table) isHeardByAnyCore(node string) bool {
+	return node == t.cfg.Self.Node || slices.ContainsFunc(t.peers, func(p *peer) bool {
+		return p.heard && (p.id.Node == node || slices.ContainsFunc(p.hears, func(h Heard) bool { return h.Node == node }))
+	})
+}
+
+// findOlder sets State.HasOlderPeer and State.HasOlderCore.
+func (t *Table) findOlder(now time.Time) {
+	t.state.HasOlderPeer, t.state.HasOlderCore = false, false
+	for _, p := range t.peers {
+		if !p.last.Numbers && !p.heardAt.IsZero() && now.Sub(p.heardAt) <= maxBacklogTime {
+			t.state.HasOlderPeer = true
+			t.state.HasOlderCore = t.state.HasOlderCore || p.linked && !p.last.IsClient
+		}
+	}
 }
 
 // loseContact records that a peer is no longer heard. Its last publications may not have arrived.
@@ -175,7 +215,9 @@ func (t *Table) checkLink(p *peer, now time.Time) (broken bool) {
 	p.hasAccepted = p.hasAccepted && !broken
 	if !p.lossDue.IsZero() && (!isLosing || !now.Before(p.lossDue)) {
 		p.lossDue = time.Time{}
-		t.recordLoss(now)
+		if t.recordLoss(now); t.state.Started {
+			t.state.LastingLosses++
+		}
 	}
 	if isLosing && p.lossDue.IsZero() {
 		p.lossDue = now.Add(t.cfg.Timeout)

@@ -50,8 +50,8 @@ func IsFromLeader(c *jetstream.ClusterInfo) bool {
 }
 
 // minElectionTimeout is how long the followers wait for their leader before they may elect another
-// (minElectionTimeoutDefault in nats-server).
-const minElectionTimeout = 4 * time.Second
+// (see embedded.Server.ElectionLoop). An external server waits a second longer.
+const minElectionTimeout = 3 * time.Second
 
 // MayBeReplaced reports whether the leader that sent the given information has been out of contact
 // with a majority for so long that another leader may exist. Such a leader keeps responding for up

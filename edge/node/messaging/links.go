@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// lossSpread is the number of seconds over which clients are disconnected after a loss.
+	// lossSpread is the number of seconds over which clients are told of a loss.
 	lossSpread = 4
 	// standAsideInterval is how often a node checks for broken links.
 	standAsideInterval = time.Second
@@ -53,17 +53,26 @@ func (br *Broker) otherMembers(startsAlone bool) map[string]bool {
 	return others
 }
 
-// lossLoop disconnects the clients of other products that may have missed publications. It
-// waits for the end of a NATS outage, because their new subscriptions would fail.
+// lossLoop tells the clients of the messages that the node has missed and cannot fetch. It waits for
+// the end of a NATS outage, because the new subscriptions of disconnected clients would fail.
 func (br *Broker) lossLoop(ctx context.Context) {
 	for range ticks.Each(ctx, CheckInterval) {
 		if br.fabric.Ready() != nil && len(br.fabric.BrokenLinks()) == 0 {
 			continue
 		}
-		if isAffected := br.fabric.TakeLosses(); br.deps.System().TakeGaps() || isAffected != nil {
-			conns := slices.DeleteFunc(br.deps.System().Snapshot(), (*actors.Conn).CanMove)
-			drain.ForEachPaced(ctx, conns, max(drain.MinRate, float64(len(conns))/lossSpread), func(c *actors.Conn) { c.ReportLoss(isAffected) })
+		system := br.deps.System()
+		if br.fabric.TakeDirectLosses() {
+			system.ReportInterruption() // no channel has a gap, and the recipients are unknown
 		}
+		isAffected, hasGaps := br.fabric.TakeLosses(), system.TakeGaps()
+		if isAffected == nil && !hasGaps {
+			continue
+		}
+		conns := system.Snapshot()
+		if isAffected == nil {
+			conns = slices.DeleteFunc(conns, (*actors.Conn).CanMove) // they have already been told
+		}
+		drain.ForEachPaced(ctx, conns, max(drain.MinRate, float64(len(conns))/lossSpread), func(c *actors.Conn) { c.ReportLoss(isAffected) })
 	}
 }
 

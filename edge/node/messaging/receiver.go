@@ -74,6 +74,18 @@ func (r *receiver) DeliverSession(tenant, session string, data []byte) bool {
 	return s != nil && s.DeliverSession(tenant, session, data)
 }
 
+// DeliverDirectLate implements fabric.LateReceiver.
+func (r *receiver) DeliverDirectLate(d fabric.Direct, delay time.Duration) (sessions int) {
+	switch s := r.system(); {
+	case s == nil:
+	case d.Session == "":
+		return s.DeliverUserLate(d.Tenant, d.User, d.Data, delay)
+	case s.DeliverSessionLate(d.Tenant, d.Session, d.Data, delay):
+		return 1
+	}
+	return 0
+}
+
 // StateChanged passes a change of a state channel to the other regions and to the actor system.
 func (r *receiver) StateChanged(tenant string, change *clientv1.State) {
 	r.homes.StateChanged(tenant, change)

@@ -29,7 +29,8 @@ var files = []string{"client/v1/client.proto", "cluster/v1/ring.proto", "cluster
 	"cluster/v1/presence.proto", "cluster/v1/inquiry.proto", "cluster/v1/tenant.proto", "cluster/v1/usage.proto", "cluster/v1/region.proto",
 	"cluster/v1/broadcast.proto", "cluster/v1/region_presence.proto", "cluster/v1/home.proto",
 	"app/v1/app.proto", "app/v1/hooks.proto", "xds/v1/xds.proto", "otlp/v1/otlp.proto",
-	"support/handover/v1/process.proto", "support/pause/v1/pause.proto", "support/statemap/v1/log.proto", "support/carried/v1/carried.proto"}
+	"support/handover/v1/process.proto", "support/pause/v1/pause.proto", "support/statemap/v1/log.proto", "support/carried/v1/carried.proto",
+	"support/live/v1/live.proto"}
 
 func main() {
 	if err := run("proto"); err != nil {

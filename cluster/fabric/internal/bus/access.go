@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"math/rand/v2"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -42,8 +43,8 @@ type TLS struct {
 	CertFile, KeyFile string // client certificate and key; set both or neither
 }
 
-// natsOptions returns the options that all of the node's NATS connections share.
-func (a Access) natsOptions() []nats.Option {
+// natsOptions returns the options that all of the node's NATS connections share. Each attempt to connect increments dials.
+func (a Access) natsOptions(dials *atomic.Uint64) []nats.Option {
 	options := []nats.Option{
 		nats.CustomInboxPrefix("_INBOX." + a.NodeID),
 		nats.RetryOnFailedConnect(true), // nodes and NATS may start in any order
@@ -69,7 +70,7 @@ func (a Access) natsOptions() []nats.Option {
 		// for two reasons: the server's read loop never writes (see flushClients(0) in
 		// nats-server 2.15.2), and data links publish only barriers, which the server delays
 		// by at most milliseconds (stalledWait). Verify both assumptions when upgrading NATS.
-		return append(options, nats.InProcessServer(a.Server), nats.CustomReconnectDelay(embeddedReconnectDelay))
+		return append(options, nats.InProcessServer(countingServer{a.Server, dials}), nats.CustomReconnectDelay(embeddedReconnectDelay))
 	}
 	if textfile.IsPEM(a.CredentialsFile) {
 		text, _ := textfile.Read(a.CredentialsFile) // cannot fail for PEM text
@@ -84,7 +85,7 @@ func (a Access) natsOptions() []nats.Option {
 	if a.Dialer != nil {
 		dialer = a.Dialer
 	}
-	return append(options, nats.SetCustomDialer(abortingDialer{dialer}))
+	return append(options, nats.SetCustomDialer(abortingDialer{dialer, dials}))
 }
 
 // embeddedReconnectDelay lets the first attempt start at once, because another core node is usually available.

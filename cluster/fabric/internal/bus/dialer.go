@@ -2,6 +2,7 @@ package bus
 
 import (
 	"net"
+	"sync/atomic"
 
 	"github.com/nats-io/nats.go"
 )
@@ -12,10 +13,14 @@ import (
 // retransmitting the connection's data for minutes. A publication to a channel without
 // history could then arrive after later publications that were sent over the next
 // connection. A normal shutdown does not lose any data, because Fabric.Close flushes first.
-type abortingDialer struct{ nats.CustomDialer }
+type abortingDialer struct {
+	nats.CustomDialer
+	dials *atomic.Uint64
+}
 
 // Dial implements nats.CustomDialer.
 func (d abortingDialer) Dial(network, address string) (net.Conn, error) {
+	d.dials.Add(1)
 	conn, err := d.CustomDialer.Dial(network, address)
 	if err != nil {
 		return nil, err
@@ -27,4 +32,16 @@ func (d abortingDialer) Dial(network, address string) (net.Conn, error) {
 		}
 	}
 	return conn, nil
+}
+
+// countingServer counts the attempts to connect to an embedded server.
+type countingServer struct {
+	nats.InProcessConnProvider
+	dials *atomic.Uint64
+}
+
+// InProcessConn implements nats.InProcessConnProvider.
+func (s countingServer) InProcessConn() (net.Conn, error) {
+	s.dials.Add(1)
+	return s.InProcessConnProvider.InProcessConn()
 }

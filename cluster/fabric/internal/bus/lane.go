@@ -41,10 +41,12 @@ type Lane struct {
 
 	History HistoryHandler // nil if no channel has history; must be set before messages arrive
 	// Barrier, if set, delays each subscription until the other nodes know of it. OnDrop, if set, is
-	// called when messages on a subject are dropped, and must not block. Both must be set before
-	// the lane's goroutines start.
+	// called when messages on a subject are dropped, and must not block. OnReconnect, if set, runs on
+	// dispatchLoop when the server has confirmed the subscriptions again. All three must be set before the
+	// lane's goroutines start.
 	Barrier     *Barrier
 	OnDrop      func(subject string)
+	OnReconnect func()
 	kickBarrier chan struct{} // wakes BarrierLoop; capacity 1, never closed
 
 	// Owned by InterestLoop.
@@ -100,14 +102,14 @@ type HistoryChannel interface {
 // are guarded by Lane.mu. A node has one interest per channel, so the struct is kept within
 // 64 bytes.
 type interest struct {
-	subject   string
-	channel   HistoryChannel     // nil if history is not enabled for the channel
-	sub       *nats.Subscription // owned by InterestLoop
-	refs      int32
-	live      bool           // true once the server has confirmed the subscription
-	queued    bool           // true if the subscription has an entry in Lane.idle
-	idleSince time.Duration  // when the last subscriber left, relative to Lane.start
-	waiting   *[]func(error) // callbacks waiting for the server to confirm the subscription; nil if there are none
+	subject string
+	channel HistoryChannel     // nil if history is not enabled for the channel
+	sub     *nats.Subscription // owned by InterestLoop
+	refs    int32
+	live    bool           // true once the server has confirmed the subscription
+	queued  bool           // true if the subscription has an entry in Lane.idle
+	since   time.Duration  // when the subscription last became used or unused, relative to Lane.start
+	waiting *[]func(error) // callbacks waiting for the server to confirm the subscription; nil if there are none
 }
 
 // addWaiting queues a callback until the server confirms or rejects the subscription.
@@ -219,7 +221,9 @@ func (n *Lane) addSubscriber(subject string, c HistoryChannel, ready func(error)
 		n.startTracking(it)
 		n.unsent = append(n.unsent, it)
 	}
-	it.refs++
+	if it.refs++; it.refs == 1 {
+		it.since = n.now().Sub(n.start)
+	}
 	if it.live {
 		return true, nil
 	}
@@ -249,7 +253,7 @@ func (n *Lane) Unsubscribe(subject string) {
 		return
 	}
 	now := n.now()
-	it.idleSince = now.Sub(n.start)
+	it.since = now.Sub(n.start)
 	if it.queued {
 		return // the existing entry is rescheduled when it expires
 	}
@@ -349,6 +353,9 @@ func (n *Lane) checkAfterReconnect(session uint64) {
 	if again && n.History != nil {
 		n.Post(n.History.CheckAll)
 	}
+	if again && n.OnReconnect != nil {
+		n.Post(n.OnReconnect)
+	}
 }
 
 // sendNew sends the newly requested subscriptions to NATS. While the link is down, nats.go
@@ -381,7 +388,9 @@ func (n *Lane) markLive(sent []*interest) {
 	for _, it := range sent {
 		n.mu.Lock()
 		waiting := it.takeWaiting()
-		it.live = true
+		if it.live = true; it.refs > 0 {
+			it.since = n.now().Sub(n.start)
+		}
 		n.mu.Unlock()
 		for _, ready := range waiting {
 			ready(nil)
@@ -455,7 +464,7 @@ func (n *Lane) removeIfIdle(it *interest, now time.Time) bool {
 	if it.refs > 0 || n.interests[it.subject] != it {
 		return false
 	}
-	due := n.start.Add(it.idleSince + n.linger)
+	due := n.start.Add(it.since + n.linger)
 	if due.After(now) || !it.live {
 		// The subscription was used again in the meantime, or the server has not confirmed
 		// it yet.
@@ -551,6 +560,16 @@ func (n *Lane) HasInterest(subject string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.interests[subject] != nil
+}
+
+// UsedFor returns for how long a subject has had a confirmed subscriber without interruption, or 0 if it has none.
+func (n *Lane) UsedFor(subject string) time.Duration {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if it := n.interests[subject]; it != nil && it.live && it.refs > 0 {
+		return n.now().Sub(n.start) - it.since + time.Microsecond // rounded up
+	}
+	return 0
 }
 
 // Subjects returns the subjects of the lane's channel subscriptions.

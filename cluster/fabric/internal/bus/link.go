@@ -42,6 +42,8 @@ type Link struct {
 	OnDown    func()                   // called after a disconnect; may be nil and must not block
 	OnSlow    func(*nats.Subscription) // called when a subscription starts to drop messages; must not block
 
+	// Dials counts the attempts to connect. Unlike the callbacks of nats.go, it cannot lag behind a new connection.
+	Dials      atomic.Uint64
 	Reconnects atomic.Uint64
 	Breaks     atomic.Uint64 // number of disconnects
 	maxPayload atomic.Int64  // payload limit of the most recently connected server, in bytes
@@ -59,7 +61,7 @@ type Link struct {
 // retrying until Close is called.
 func (l *Link) Open(access Access) error {
 	l.since = time.Now()
-	connection, err := nats.Connect(access.URL, append(access.natsOptions(),
+	connection, err := nats.Connect(access.URL, append(access.natsOptions(&l.Dials),
 		nats.Name("hawser "+access.NodeID+" "+l.Name),
 		nats.ConnectHandler(l.handleConnect),
 		nats.ReconnectHandler(l.handleConnect),

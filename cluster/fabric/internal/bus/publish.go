@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/nats-io/nats.go"
 
@@ -46,6 +47,7 @@ type Outgoing struct {
 	Echo           bool        // if true, also send an empty message to the reply subject; see Requests.Deliver
 	Requests       *Requests   // table to notify if sending fails; nil if the message is not a request
 	Request        uint64      // ID of the request in the Requests table
+	Dials          uint64      // if not 0, the message fails unless Link.Dials still has this value
 	Urgent         bool        // if true, the message is queued even if the queue is full; only for heartbeats and barriers
 	Sent           func(error) // called after the attempt to send; may be nil
 	Received       func(error) // called when the server has received the message, or may have missed it; may be nil
@@ -54,17 +56,23 @@ type Outgoing struct {
 // AddHeader adds a header to o. The first call moves the individual header fields into
 // o.Header.
 func (o *Outgoing) AddHeader(name, value string) {
-	if o.Header == nil {
-		o.Header = make(nats.Header)
-		for _, h := range o.buildHeaders() {
-			if h.value != "" || h.always {
-				o.Header[h.name] = []string{h.value}
-			}
-		}
-		o.Client, o.User, o.Session, o.Claims, o.Tags, o.Path, o.Trace = false, "", "", "", "", "", ""
-		o.Event, o.Exclude, o.SenderData, o.FromClient = "", "", "", false
-	}
+	o.moveHeaders()
 	o.Header[name] = []string{value}
+}
+
+// moveHeaders moves the individual header fields into o.Header, unless that is already set.
+func (o *Outgoing) moveHeaders() {
+	if o.Header != nil {
+		return
+	}
+	o.Header = make(nats.Header)
+	for _, h := range o.buildHeaders() {
+		if h.value != "" || h.always {
+			o.Header[h.name] = []string{h.value}
+		}
+	}
+	o.Client, o.User, o.Session, o.Claims, o.Tags, o.Path, o.Trace = false, "", "", "", "", "", ""
+	o.Event, o.Exclude, o.SenderData, o.FromClient = "", "", "", false
 }
 
 // Fail reports that o could not be sent. It fails the associated request, if any. It also
@@ -140,13 +148,13 @@ type Publisher struct {
 	maxCount, maxBytes int
 	kick               chan struct{} // wakes PublishLoop; capacity 1, never closed
 
-	// Admit, if set, can refuse a message because of its subject. It must be set before the first
-	// call to Push, and must not block.
-	Admit func(subject string) *status.Error
+	// Live may be nil. It must be set before the first call to Push.
+	Live LiveRoute
 
 	// Owned by PublishLoop.
 	message nats.Msg // reused for every message
 	header  nats.Header
+	waiting waitingRoom
 
 	receipts receipts
 
@@ -173,18 +181,12 @@ func NewPublisher(control *Link, maxCount, maxBytes int) *Publisher {
 }
 
 // Push queues o with a copy of its data. It never blocks. It returns an error without
-// queuing the message if NATS is down, Admit refuses it, the queue is full, or the message
+// queuing the message if NATS is down, the LiveRoute refuses it, the queue is full, or the message
 // exceeds the server's maximum payload size.
 func (p *Publisher) Push(o Outgoing) *status.Error {
-	if !p.link.IsConnected() {
+	if err := p.admit(o.Subject); err != nil {
 		p.Refused.Add(1)
-		return status.ErrDown
-	}
-	if p.Admit != nil {
-		if err := p.Admit(o.Subject); err != nil {
-			p.Refused.Add(1)
-			return err
-		}
+		return err
 	}
 	size := int64(len(o.Data) + o.HeaderBytes())
 	if most := p.link.maxPayload.Load(); size > most {
@@ -229,6 +231,7 @@ func (p *Publisher) PublishLoop(ctx context.Context) {
 	defer close(p.receipts.kick)
 	var batch []Outgoing
 	for {
+		p.resumeWaiting()
 		batch = p.Take(batch)
 		for i := range batch {
 			p.send(&batch[i])
@@ -237,10 +240,15 @@ func (p *Publisher) PublishLoop(ctx context.Context) {
 		if len(batch) > 0 {
 			continue
 		}
+		var poll <-chan time.Time
+		if len(p.waiting.messages) > 0 {
+			poll = time.After(livePoll)
+		}
 		select {
 		case <-p.kick:
+		case <-poll:
 		case <-ctx.Done():
-			if p.close() {
+			if p.close() && len(p.waiting.messages) == 0 {
 				return
 			}
 		}
@@ -267,32 +275,54 @@ func (p *Publisher) close() bool {
 
 // send passes one message to nats.go, which may block on the socket for up to writeTimeout.
 func (p *Publisher) send(o *Outgoing) {
-	var reconnects uint64
-	if o.Received != nil {
-		if p.receipts.len() >= p.maxCount {
-			p.Full.Add(1)
-			p.Refused.Add(1)
-			o.Fail(status.ErrPublishFull)
-			return
-		}
-		reconnects = p.link.Connection.Stats().Reconnects
-	}
-	err := p.link.Connection.PublishMsg(p.buildMsg(o))
-	if err == nil && o.Echo {
-		err = p.link.Connection.Publish(o.Reply, nil)
-	}
-	if err != nil {
-		p.Lost.Add(1)
-		o.Fail(status.OfPublish(err))
+	if p.isLive(o.Subject) {
+		p.sendLive(o)
 		return
+	}
+	err := p.write(o, func() error {
+		err := p.link.Connection.PublishMsg(p.buildMsg(o))
+		if err == nil && o.Echo {
+			err = p.link.Connection.Publish(o.Reply, nil)
+		}
+		return err
+	})
+	if err != nil {
+		p.lose(o, err)
+	}
+}
+
+// write calls publish and, unless that fails, the callbacks of o.
+func (p *Publisher) write(o *Outgoing, publish func() error) *status.Error {
+	if o.Received != nil && p.receipts.len() >= p.maxCount {
+		p.refuseAsFull(o)
+		return nil
+	}
+	dials := p.link.Dials.Load()
+	if o.Dials != 0 && o.Dials != dials {
+		return status.ErrDown
+	}
+	if err := publish(); err != nil {
+		return status.OfPublish(err)
 	}
 	p.Published.Add(1)
 	if o.Sent != nil {
 		o.Sent(nil)
 	}
 	if o.Received != nil {
-		p.receipts.add(receipt{reconnects, o.Received})
+		p.receipts.add(receipt{dials, o.Received})
 	}
+	return nil
+}
+
+func (p *Publisher) refuseAsFull(o *Outgoing) {
+	p.Full.Add(1)
+	p.Refused.Add(1)
+	o.Fail(status.ErrPublishFull)
+}
+
+func (p *Publisher) lose(o *Outgoing, why *status.Error) {
+	p.Lost.Add(1)
+	o.Fail(why)
 }
 
 // buildMsg converts o to a nats.Msg. The same Msg is reused for every call, which is safe

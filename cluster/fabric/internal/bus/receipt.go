@@ -17,8 +17,8 @@ type receipts struct {
 }
 
 type receipt struct {
-	reconnects uint64 // as counted by nats.go before the message was written
-	done       func(error)
+	dials uint64 // the value of Link.Dials before the message was written
+	done  func(error)
 }
 
 func (r *receipts) len() int {
@@ -49,12 +49,14 @@ func (p *Publisher) receiptLoop() {
 			continue
 		}
 		err := p.link.Flush(context.Background())
-		reconnects := p.link.Connection.Stats().Reconnects
+		isIntact := err == nil && batch[0].dials == p.link.Dials.Load() // the first message is the oldest
+		isRecovered := isIntact || p.awaitRecovery()
+		dials := p.link.Dials.Load()
 		for _, sent := range batch {
-			if err != nil || sent.reconnects != reconnects {
-				sent.done(status.ErrReceiptLost)
-			} else {
+			if isRecovered || err == nil && sent.dials == dials {
 				sent.done(nil)
+			} else {
+				sent.done(status.ErrReceiptLost)
 			}
 		}
 	}

@@ -1,0 +1,223 @@
+package writes
+
+import (
+	"cmp"
+	"errors"
+	"time"
+
+	"hawser/cluster/fabric/internal/bus"
+	"hawser/cluster/fabric/status"
+)
+
+// A write is a publication that has not been acknowledged yet.
+type write struct {
+	// Immutable.
+	out           bus.Outgoing
+	done          Done
+	queuedAt, due time.Time
+
+	attempts    int
+	refusals    int           // the attempts that certainly did not reach the stream
+	refusal     *status.Error // the latest of their errors
+	sentAt      time.Time     // of the latest attempt
+	isOvertaken bool          // see rule 4
+	isFinished  bool
+}
+
+// failure returns the error for a write that is given up. It says whether the write may have been stored.
+func (w *write) failure(otherwise *status.Error) *status.Error {
+	if w.refusals < w.attempts {
+		return status.ErrAckUnknown
+	}
+	return cmp.Or(w.refusal, otherwise)
+}
+
+// A queue holds the pending writes of one stream. It is guarded by Writer.mu.
+//
+// Invariant: a write is sent only if each earlier write is finished, or has a recent attempt on the same connection
+// that is not known to be lost.
+type queue struct {
+	// Immutable.
+	writer *Writer
+	stream Stream
+
+	writes    []*write // oldest first; the first is not finished
+	sent      int      // the number of leading writes that are in flight or finished
+	dials     uint64   // identifies the connection that carries them
+	isBroken  bool     // one of them is lost, or the oldest is being probed
+	hasFailed bool     // see rule 5
+
+	calls     []func() // attempts and results that must be passed on in this order, without the lock
+	isCalling bool     // a goroutine is making those calls
+	timer     *time.Timer
+}
+
+func (q *queue) add(w *write) {
+	q.writes = append(q.writes, w)
+	q.writer.writes++
+	q.writer.bytes += len(w.out.Data)
+}
+
+// runAndUnlock sends what the rules allow, and makes the calls that are due. The caller must hold Writer.mu.
+func (q *queue) runAndUnlock() {
+	wr := q.writer
+	defer wr.mu.Unlock()
+	q.sendWaiting(time.Now())
+	if q.timer == nil && !wr.isClosed {
+		q.timer = time.AfterFunc(checkInterval, q.check)
+	}
+	if q.isCalling {
+		return
+	}
+	q.isCalling = true
+	for len(q.calls) > 0 {
+		calls := q.calls
+		q.calls = nil
+		wr.mu.Unlock()
+		for _, call := range calls {
+			call()
+		}
+		wr.mu.Lock()
+	}
+	q.isCalling = false
+}
+
+func (q *queue) isStalled(now time.Time) bool {
+	return q.sent > 0 && (q.isBroken || q.dials != q.writer.cfg.Dials() || now.Sub(q.writes[0].sentAt) >= stallAfter)
+}
+
+// sendWaiting sends the writes that are not in flight, unless the stream is stalled.
+func (q *queue) sendWaiting(now time.Time) {
+	for q.sent < len(q.writes) && !q.isStalled(now) {
+		w := q.writes[q.sent]
+		if q.sent == 0 {
+			q.dials, q.isBroken = q.writer.cfg.Dials(), false
+		}
+		q.sent++
+		switch {
+		case w.isFinished:
+		case w.isOvertaken:
+			q.finish(w, nil, w.failure(status.ErrAckUnknown))
+		default:
+			q.attempt(w, false, now)
+		}
+	}
+}
+
+func (q *queue) attempt(w *write, isProbe bool, now time.Time) {
+	if w.attempts > 0 {
+		q.writer.Repeated.Add(1)
+	}
+	w.attempts++
+	w.sentAt = now
+	o, number := w.out, w.attempts
+	o.Dials = q.dials
+	q.calls = append(q.calls, func() {
+		q.writer.cfg.Send(o, func(ack []byte, err error) {
+			q.writer.mu.Lock()
+			q.handleResult(w, number, isProbe, ack, err)
+			q.runAndUnlock()
+		})
+	})
+}
+
+// handleResult handles the outcome of the attempt with the given number.
+func (q *queue) handleResult(w *write, number int, isProbe bool, ack []byte, err error) {
+	if w.isFinished {
+		return
+	}
+	if err != nil {
+		q.handleFailure(w, number, err)
+		return
+	}
+	if number > 1 && q.writer.cfg.IsPending(ack) {
+		return // the earlier attempt or the next probe has the result
+	}
+	for _, earlier := range q.writes {
+		if earlier == w {
+			break
+		}
+		earlier.isOvertaken = earlier.isOvertaken || earlier.out.Subject == w.out.Subject
+	}
+	q.finish(w, ack, nil)
+	if isProbe {
+		q.sent = 0
+	}
+}
+
+func (q *queue) handleFailure(w *write, number int, err error) {
+	why, _ := errors.AsType[*status.Error](err)
+	isUnknown := why == nil || why == status.ErrAckLost || why == status.ErrStopping || why.Code == status.CodeTimeout
+	if !isUnknown {
+		w.refusals, w.refusal = w.refusals+1, why
+	}
+	isTemporary := isUnknown || why == status.ErrNoStream || why == status.ErrDown
+	switch {
+	case !isTemporary && w.attempts == 1:
+		q.finish(w, nil, why)
+	case number == w.attempts:
+		q.isBroken = true
+		q.calls = append(q.calls, q.stream.ScheduleCheck)
+	}
+}
+
+// finish reports the result of a write.
+func (q *queue) finish(w *write, ack []byte, why *status.Error) {
+	w.isFinished = true
+	q.writer.writes--
+	q.writer.bytes -= len(w.out.Data)
+	q.calls = append(q.calls, func() { w.done(ack, status.OrNil(why)) })
+	for len(q.writes) > 0 && q.writes[0].isFinished {
+		q.writes[0], q.writes = nil, q.writes[1:]
+		q.sent = max(q.sent-1, 0)
+	}
+}
+
+func (q *queue) failAll(why *status.Error) {
+	for len(q.writes) > 0 {
+		q.finish(q.writes[0], nil, q.writes[0].failure(why))
+	}
+}
+
+// check applies the deadlines. It runs every checkInterval until the queue is empty.
+func (q *queue) check() {
+	wr, now := q.writer, time.Now()
+	wr.mu.Lock()
+	if len(q.writes) == 0 && !q.isCalling {
+		q.timer = nil
+		if !q.hasFailed && wr.queues[q.stream] == q {
+			delete(wr.queues, q.stream)
+		}
+		wr.mu.Unlock()
+		return
+	}
+	q.timer.Reset(checkInterval)
+	if len(q.writes) > 0 {
+		q.checkOldest(now)
+	}
+	q.runAndUnlock()
+}
+
+func (q *queue) checkOldest(now time.Time) {
+	switch w := q.writes[0]; {
+	case !now.Before(w.due):
+		q.hasFailed = true
+		q.failAll(cmp.Or(w.refusal, status.ErrNoStream))
+	case now.Sub(w.sentAt) < probeInterval:
+	case w.isOvertaken:
+		q.finish(w, nil, w.failure(status.ErrAckUnknown))
+	default:
+		q.dials, q.isBroken = q.writer.cfg.Dials(), true
+		q.attempt(w, true, now)
+	}
+}
+
+// finishSingleAttempt passes on the result of a write to a stream that has failed.
+func (q *queue) finishSingleAttempt(ack []byte, err error, done Done) {
+	if err == nil {
+		q.writer.mu.Lock()
+		q.hasFailed = false
+		q.runAndUnlock()
+	}
+	done(ack, err)
+}
