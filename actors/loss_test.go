@@ -71,3 +71,17 @@ func TestRiskForOtherProtocolsIsLogged(t *testing.T) {
 		t.Errorf("got the log %q, want one warning", got)
 	}
 }
+
+func TestLossIsAGapOnItsChannel(t *testing.T) {
+	w := newWorld(t, nil)
+	w.stream("kept")
+	affected, other := w.dial("ann").subscribe("live").subscribe("kept"), w.dial("bob").subscribe("quiet")
+	affected.take()
+	other.take()
+	for _, c := range w.system.Snapshot() {
+		c.ReportLoss(func(_, channel string) bool { return channel != "quiet" })
+	}
+	w.settle()
+	affected.wants(`{"subscribed":{"channel":"live"}}`)
+	other.wants()
+}

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -198,7 +199,8 @@ type coreWatch struct {
 	failingAt time.Time // since when that node has not been accepting, or zero
 	better    string    // a more preferred core node that is available
 	returnAt  time.Time // when to move to that node
-	retryAt   time.Time // when to try again after a failure
+	moveAt    time.Time // when to try again after a failed move
+	retryAt   time.Time // when to try again after a failed switch
 }
 
 // coreLoop runs the coreWatch while this node is a client.
@@ -237,18 +239,30 @@ func (w *coreWatch) check(ctx context.Context, now time.Time) {
 	if target == "" || !core.TurnsAway && now.Before(w.returnAt) {
 		target = current
 	}
-	if w.cores.uplink.IsOn(target) || now.Before(w.retryAt) {
+	if w.cores.uplink.IsOn(target) || now.Before(w.moveAt) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
-	defer cancel()
-	err := w.cores.uplink.Move(ctx, target)
+	err := w.move(ctx, target)
 	w.failing.Report(err, "core", target)
 	if err != nil {
-		w.retryAt = time.Now().Add(time.Second)
+		w.moveAt = time.Now().Add(time.Second)
 		return
 	}
 	w.log.Info("moved the NATS connections to another core node", "node", w.cfg.NodeID, "from", current, "core", target)
+}
+
+// move moves the links to the target. It gives up if the current core node fails meanwhile, because the
+// move would then delay the switch.
+func (w *coreWatch) move(ctx context.Context, target string) error {
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
+	defer cancel()
+	watching.Go(func() {
+		defer cancel()
+		_ = ticks.Await(ctx, coreCheck, func() bool { return !w.peers.state.Load().Cores[w.coreInUse()].Accepting })
+	})
+	return w.cores.uplink.Move(ctx, target)
 }
 
 // leaveFailingCore switches to another core node if the failure lasts. An overloaded node can miss heartbeats,

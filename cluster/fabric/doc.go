@@ -4,6 +4,8 @@
 //   - internal/bus manages NATS connections, subscriptions, requests and messages between
 //     nodes.
 //   - peers decides when the node accepts publications without history.
+//   - live numbers those publications and the direct messages, and fetches the missed ones.
+//   - writes repeats the publications that a replicated stream has not acknowledged.
 //   - history maintains and reads the JetStream streams of channels with history.
 //   - state stores the keys of state channels.
 //   - journal records the start and end of every client connection.
@@ -68,6 +70,11 @@
 //	_hw.server.<node>                   heartbeat of a node with a clustered embedded server
 //	_hw.peer.<node>                     heartbeat of any other node
 //	_hw.barrier                         request that every node answers, except for clients
+//	_hw.enter.<process>.<rest>          hw.fire, hw.user and hw.session as a server maps them for its node
+//	_hw.send.<rest>                     from a node to the subscribers of those subjects
+//	_hw.latest                          mark of a node; see package live
+//	_hw.missed.<process>                request for the missed messages of a node
+//	_hw.again.<process>.<lane>.<rest>   response to such a request
 //	_hw.<other>                         between nodes; see Fabric.Tell
 //
 // Messages on hw.in and hw.rpc carry the Hw-User and Hw-Session headers, and messages on
@@ -78,7 +85,7 @@
 // # Goroutines
 //
 // The number of goroutines does not depend on the number of channels. A Fabric with K data
-// links runs 3K+9 of them. History adds two, plus one per history stream, and JetStream in
+// links runs 3K+9 of them, and package live adds up to K+2. History adds two, plus one per history stream, and JetStream in
 // the embedded server adds one or two. Close waits for all of them.
 //
 //   - InterestLoop (one per lane) creates and removes NATS subscriptions. It owns the list
@@ -118,6 +125,8 @@
 //	publish queue       Config.PendingPublishes  error 503; Stats.PublishesRefused
 //	                    and PendingPublishBytes
 //	receipts            Config.PendingPublishes  as for the publish queue
+//	change of core node as the publish queue,    error 503
+//	                    maxSwitchWait
 //	requests            Config.PendingRequests   error 503; Stats.RequestsRefused
 //	node messages       maxInternal              new messages are dropped and logged; Stats.Dropped
 //	node requests       maxNodeRequests          error 503; Stats.AsksRefused
@@ -156,11 +165,11 @@
 // that is impossible, Receiver.Lost reports the gap. The fabric reads without JetStream
 // consumers, and it deletes streams only when their tenant is removed or a backup is restored.
 //
-// Publications on a channel without history are delivered at most once, and are lost while
-// NATS is down. Fabric.AtRisk and Fabric.TakeLosses report when that may have happened. The
-// fabric does not buffer during an outage, so publishing fails
-// immediately. If the acknowledgement for a publication is missing, the caller must decide
-// whether to resend it.
+// Publications on a channel without history are delivered at most once, and in their sender's order.
+// Fabric.TakeLosses reports those that this node has missed and cannot fetch, and Fabric.AtRisk reports
+// a possible loss. Publications wait while a stream elects a leader or the node changes its core node.
+// During any other outage, publishing fails immediately. If a publication fails with an unknown
+// outcome, the caller must decide whether to resend it.
 //
 // The fabric does not authorize clients. Authorization is handled by the edge packages.
 //

@@ -24,6 +24,8 @@ func (r lateRecorder) DeliverLate(_ string, _ *clientv1.Publication, delay time.
 	r.sentBy <- time.Now().Add(-delay)
 }
 
+func (lateRecorder) DeliverDirectLate(Direct, time.Duration) int { return 0 }
+
 // TestHeldUpPublicationIsLate publishes into a route that delivers nothing until the other node has
 // stopped waiting for the publisher.
 func TestHeldUpPublicationIsLate(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/live"
 	"hawser/cluster/fabric/status"
+	pausev1 "hawser/proto/support/pause/v1"
 )
 
 // This file connects package live to the links, the peers and the embedded server.
@@ -131,6 +132,28 @@ func (d *liveDelivery) observe(isAccepting bool, nodes int) {
 	if nodes > 1 {
 		d.meetPeer.Do(func() { close(d.hasPeers) })
 	}
+}
+
+// skip keeps the lanes from fetching the messages that a stand-in has recorded. It returns when they will not.
+func (d *liveDelivery) skip(recorded []*pausev1.Message) {
+	if d == nil {
+		return
+	}
+	var skipping sync.WaitGroup
+	for _, l := range d.lanes {
+		skipping.Add(1)
+		isPosted := l.lane.Post(func() {
+			defer skipping.Done()
+			now := time.Now()
+			for _, m := range recorded {
+				l.tracker.Skip(string(m.GetSubject()), string(m.GetReply()), now)
+			}
+		})
+		if !isPosted {
+			skipping.Done()
+		}
+	}
+	skipping.Wait()
 }
 
 // repairsAll reports whether every message that may have been sent to this node can be fetched again.

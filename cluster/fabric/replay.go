@@ -181,6 +181,7 @@ func (f *Fabric) ReplayBacklog(ctx context.Context, sessions []Direct, isRestore
 	f.replay.recipients = recipients
 	f.replay.mu.Unlock()
 	recorded, failure := f.fetchBacklog(ctx, plan)
+	f.live.skip(recorded.GetMessages())
 	live := f.releaseLive(ctx, f.deliverBacklog(ctx, recorded, plan.Delivered))
 	plan.Delivered = nil // releases the memory
 	overflowed := slices.AppendSeq(recorded.GetOverflowed(), maps.Keys(live.overflowed))

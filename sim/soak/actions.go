@@ -114,9 +114,7 @@ func (r *run) exceptDirectMessages(s Step) (end func()) {
 		Loss: func(_ ledger.Client, f *ledger.Feed, _ string) bool {
 			return s.Action != Upgrade && isDirect(f)
 		},
-		// This is the first of the known faults in sim/DESIGN.md. Delete the exception when it is fixed.
-		Repeat: func(f *ledger.Feed) bool { return (s.Action == CutLink || s.Action == Isolate) && isDirect(f) },
-		Lead:   cutOffLead,
+		Lead: cutOffLead,
 	})
 }
 

@@ -36,6 +36,10 @@ func natsURL(n *harness.Node) string { return "nats://" + n.Host + ":4222" }
 
 // startCluster returns a cluster with the core nodes n1 to n3, and the clients n4 and n5.
 func startCluster(t *testing.T, errors ...string) *harness.Cluster {
+	return startClusterWith(t, config, errors...)
+}
+
+func startClusterWith(t *testing.T, config string, errors ...string) *harness.Cluster {
 	testkit.ExpectNodes(t, 5)
 	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: 3, Config: config, Own: natsArgs, Errors: errors})
 	c.Add(2)

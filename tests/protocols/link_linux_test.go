@@ -133,8 +133,13 @@ func TestBrokenLink(t *testing.T) {
 		return strings.Contains(out, "link between node-2 and node-3 is broken")
 	})
 
-	if got := nextText(t, stays.own); !strings.Contains(got, `"degraded":{}`) {
-		t.Errorf("got %s, want the notice to be withdrawn", got)
+	const gap = `{"subscribed":{"channel":"news"}}`
+	gaps, got := 0, nextText(t, stays.own)
+	for ; got == gap; got = nextText(t, stays.own) {
+		gaps++
+	}
+	if gaps == 0 || !strings.Contains(got, `"degraded":{}`) {
+		t.Errorf("got %s after %d gaps, want a gap and then the withdrawal of the notice", got, gaps)
 	}
 	for _, majority := range []linkClients{bystander, stays} {
 		if !isReady(majority.node) || !publishThrough(t, majority.node, "news", "delivered") {

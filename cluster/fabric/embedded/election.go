@@ -3,11 +3,22 @@ package embedded
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 
 	"hawser/proto/support/ticks"
 )
+
+// firstElectionWait exceeds the 800ms after which NATS acts on a request for an election at the latest.
+const firstElectionWait = time.Second
+
+// An election describes the requests that this server has made in one Raft group. The wait doubles after each, because
+// a request restarts the election timer, and a busy cluster needs longer to count the votes.
+type election struct {
+	wait   time.Duration
+	nextAt time.Time
+}
 
 // Failures tells a Server which of the other servers have failed. Its methods must not block.
 type Failures interface {
@@ -24,7 +35,7 @@ func (e *Server) ElectionLoop(ctx context.Context, failures Failures) {
 		return
 	}
 	routes := 0
-	requested := make(map[server.RaftNode]uint64) // the term of each group's latest request
+	elections := make(map[server.RaftNode]election)
 	for range ticks.Each(ctx, ticks.Step) {
 		if !e.running.Load() {
 			continue
@@ -35,24 +46,28 @@ func (e *Server) ElectionLoop(ctx context.Context, failures Failures) {
 		}
 		failed := failures.Failed()
 		if len(failed) == 0 {
-			clear(requested)
+			clear(elections)
 		}
 		for _, name := range failed {
-			e.replaceLeader(name, requested)
+			e.replaceLeader(name, elections)
 		}
 	}
 }
 
-// replaceLeader requests an election in the groups that the named server leads. It does so only once in each term,
-// because a request restarts the election timer. A message from the leader cancels the request.
-func (e *Server) replaceLeader(name string, requested map[server.RaftNode]uint64) {
-	leader, hasRoute := PeerID(name), e.Routes()[name] != 0
-	isHeard := func(p *server.Peer) bool { return p.ID == leader && p.Current } // within 3s; see streams.MayBeReplaced
+// replaceLeader requests an election in the groups that the named server leads. A message from the leader cancels the
+// request. It is repeated while the group has no leader, because NATS would wait for 4s to 9s again after a split vote.
+func (e *Server) replaceLeader(name string, elections map[server.RaftNode]election) {
+	failed, hasRoute, now := PeerID(name), e.Routes()[name] != 0, time.Now()
+	isHeard := func(p *server.Peer) bool { return p.ID == failed && p.Current } // within 3s; see streams.MayBeReplaced
 	for _, g := range raftGroups(e.server) {
-		if g.GroupLeader() != leader || requested[g] == g.Term() || hasRoute && slices.ContainsFunc(g.Peers(), isHeard) {
-			continue
+		last, isRequested := elections[g]
+		leader := g.GroupLeader()
+		hasFailed := leader == failed && (!hasRoute || !slices.ContainsFunc(g.Peers(), isHeard))
+		isUndecided := leader == "" && isRequested
+		if (hasFailed || isUndecided) && !now.Before(last.nextAt) {
+			wait := max(2*last.wait, firstElectionWait)
+			elections[g] = election{wait: wait, nextAt: now.Add(wait)}
+			_ = g.Campaign() // fails only if the group has just elected this server
 		}
-		requested[g] = g.Term()
-		_ = g.Campaign() // fails only if the group has just elected this server
 	}
 }

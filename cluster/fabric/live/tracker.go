@@ -137,12 +137,9 @@ func (t *Tracker) admit(m *nats.Msg, elapsed uint64, now time.Time) bool {
 		t.lane.Unnumbered()
 		return true
 	}
-	s := t.sources[st.process]
-	if s == nil && t.unmarked >= maxUnmarked {
-		return false
-	}
+	s := t.findSource(st, now)
 	if s == nil {
-		s = t.addSource(st.process, st.number, now)
+		return false
 	}
 	s.heardAt = t.ticks
 	_, key := t.cfg.Subjects.keyOf(m.Subject)
@@ -166,6 +163,27 @@ func (t *Tracker) admit(m *nats.Msg, elapsed uint64, now time.Time) bool {
 	return true
 }
 
+// Skip records that a message and its predecessors have been delivered in another way.
+func (t *Tracker) Skip(subject, reply string, now time.Time) {
+	st, isNumbered := t.cfg.Subjects.parse(reply)
+	if !isNumbered {
+		return
+	}
+	_, key := t.cfg.Subjects.keyOf(subject)
+	if s := t.findSource(st, now); s != nil && st.number > s.position(key) {
+		s.advance(key, st.number)
+	}
+}
+
+// findSource returns the sender of a message, or nil if it is unknown and there is no room for it.
+func (t *Tracker) findSource(st stamp, now time.Time) *source {
+	s := t.sources[st.process]
+	if s == nil && t.unmarked < maxUnmarked {
+		s = t.addSource(st.process, st.number, now)
+	}
+	return s
+}
+
 // floor returns a number up to which the lane needs no message of a key, given a number that the sender has
 // already reached. A delay only lowers the result, so the two clocks need not agree.
 func (t *Tracker) floor(key string, reached uint64) uint64 {
@@ -180,6 +198,7 @@ func (t *Tracker) addSource(process string, reached uint64, now time.Time) *sour
 		t.removeSource(t.longestSilent())
 	}
 	s := newSource(strings.Clone(process), before(reached-1, now.Sub(t.cfg.Start)))
+	s.heardAt = t.ticks
 	t.sources[s.process] = s
 	t.unmarked++
 	return s

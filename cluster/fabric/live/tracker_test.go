@@ -243,3 +243,15 @@ func TestStamps(t *testing.T) {
 		}
 	}
 }
+
+func TestSkippedMessagesAreNotFetched(t *testing.T) {
+	w := newWorld(t)
+	w.subscribe(news)
+	w.send(news, news, news)
+	recorded := w.inFlight[1]
+	w.drop()
+	w.tracker.Skip(recorded.Subject, recorded.Reply, w.now)
+	w.breaks++
+	w.wait(1)
+	w.expect(news, 3)
+}

@@ -1,6 +1,6 @@
 // Package peers decides when a node may accept publications without history, and when its
 // subscribers may have missed some. Such a publication is stored nowhere, so it reaches a
-// subscriber only if the two nodes are connected through NATS at that moment.
+// subscriber only if the two nodes are connected through NATS at that moment or soon afterward.
 //
 // # Terms
 //

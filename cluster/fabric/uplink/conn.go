@@ -27,8 +27,8 @@ const (
 // needs: one reader, one writer, and deadlines that are set before the call.
 type Conn struct {
 	// Immutable after newConn.
-	readable chan struct{} // wakes Read; capacity 1, never closed
-	heardAt  *atomic.Int64 // see Uplink.heardAt
+	readable chan struct{}     // wakes Read; capacity 1, never closed
+	onData   func(core string) // called when the current leg has been opened or has received data
 	onClose  func(*Conn)
 	legs     sync.WaitGroup // tracks the goroutines of the legs
 
@@ -54,17 +54,17 @@ type Conn struct {
 
 var _ net.Conn = (*Conn)(nil)
 
-func newConn(first *leg, heardAt *atomic.Int64, onClose func(*Conn)) *Conn {
+func newConn(first *leg, onData func(core string), onClose func(*Conn)) *Conn {
 	c := &Conn{
 		readable: make(chan struct{}, 1),
-		heardAt:  heardAt,
+		onData:   onData,
 		onClose:  onClose,
 		plain:    make(map[string]string),
 		grouped:  make(map[string]string),
 		current:  first,
 	}
 	c.room.L = &c.mu
-	c.heardAt.Store(time.Now().UnixNano())
+	c.onData(first.core)
 	c.start(first)
 	return c
 }
@@ -91,7 +91,7 @@ func (c *Conn) receive(l *leg, data []byte) (used int, err error) {
 		c.room.Wait()
 	}
 	if l == c.current && len(data) > 0 {
-		c.heardAt.Store(time.Now().UnixNano())
+		c.onData(l.core)
 	}
 	defer signal(c.readable)
 	for c.err == nil {

@@ -41,7 +41,8 @@ type Uplink struct {
 	// that closed the connections.
 	Moves, Failovers atomic.Uint64
 
-	heardAt atomic.Int64 // when a current leg was opened or last received data, in Unix nanoseconds
+	heardAt atomic.Int64 // when the core node in use last sent data, in Unix nanoseconds
+	inUse   atomic.Value // a copy of core for recordData, which must not lock
 
 	dialMu sync.Mutex // held while a core node is chosen, so that all connections choose the same
 
@@ -74,7 +75,7 @@ func (u *Uplink) Connect(ctx context.Context) (net.Conn, error) {
 		return nil, err
 	}
 	u.switchTo(l.core)
-	c := newConn(l, &u.heardAt, u.forget)
+	c := newConn(l, u.recordData, u.forget)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.conns[c] = true
@@ -140,6 +141,16 @@ func (u *Uplink) setCore(core string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.core = core
+	u.inUse.Store(core)
+	u.recordData(core)
+}
+
+// recordData ignores the connections that an unfinished move has taken to another core node. They would hide the
+// failure of the core node in use.
+func (u *Uplink) recordData(core string) {
+	if u.inUse.Load() == core {
+		u.heardAt.Store(time.Now().UnixNano())
+	}
 }
 
 func (u *Uplink) forget(c *Conn) {
@@ -199,5 +210,5 @@ func (u *Uplink) advance(core string) (remaining []*Conn) {
 	return remaining
 }
 
-// Silence returns the time since a core node last sent data.
+// Silence returns the time since the core node in use last sent data.
 func (u *Uplink) Silence() time.Duration { return time.Since(time.Unix(0, u.heardAt.Load())) }

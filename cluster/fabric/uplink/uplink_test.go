@@ -371,3 +371,27 @@ func TestSlowCoreNodeIsKept(t *testing.T) {
 		t.Errorf("the client has switched to %s", c.Core())
 	}
 }
+
+func TestUnfinishedMoveDoesNotHideSilence(t *testing.T) {
+	t.Parallel()
+	c := newClient(t, startCores(t))
+	moved := c.open()
+	conn := c.Uplink.open()[0]
+	c.open()
+	next, err := c.dial(t.Context(), "b")
+	if err == nil {
+		err = conn.move(testkit.Context(t), next, func() { c.advance("b") })
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, other := range c.elsewhere("b") {
+		other.mu.Lock() // blocks the data from the core node in use
+		defer other.mu.Unlock()
+	}
+	before := c.heardAt.Load()
+	natstest.Flush(t, moved)
+	if c.Core() != "a" || c.heardAt.Load() != before {
+		t.Errorf("data from b counts for the core node %s", c.Core())
+	}
+}

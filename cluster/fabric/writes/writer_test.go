@@ -136,6 +136,24 @@ func TestWritesOutlastAnElection(t *testing.T) {
 	}
 }
 
+// The new leader arrives before the first probe, and all writes must follow that probe at once.
+func TestShortElection(t *testing.T) {
+	runBench(t, func(t *testing.T, b *bench) {
+		const lost = 20
+		var all []int
+		b.set(dropped)
+		for n := range lost {
+			b.store(n)
+			all = append(all, n)
+		}
+		time.Sleep(stallAfter)
+		b.set(acknowledged)
+		b.store(lost)
+		time.Sleep(probeInterval)
+		b.expect(t, append(all, lost), make([]error, lost+1)...)
+	})
+}
+
 func TestNewConnectionDoesNotReorder(t *testing.T) {
 	runBench(t, func(t *testing.T, b *bench) {
 		b.set(dropped)

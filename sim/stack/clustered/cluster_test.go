@@ -26,7 +26,7 @@ import (
 )
 
 // All nodes use the same ports, because each node runs on a separate host.
-const edgePort, adminPort, apiPort, routePort = ":8080", ":8090", ":8060", ":6222"
+const edgePort, adminPort, apiPort, natsPort, routePort = ":8080", ":8090", ":8060", ":4222", ":6222"
 
 const (
 	tenant = "sim"
@@ -50,6 +50,7 @@ channels:
   - {pattern: history, subscribe: allow, class: history, history_messages: %[3]d}
   - {pattern: state, subscribe: allow, class: state}
   - {pattern: fire, subscribe: allow, class: fire}
+  - {pattern: backend, subscribe: allow, class: fire}
   - {pattern: direct, subscribe: allow, class: fire}
 `
 
@@ -98,7 +99,7 @@ func newCluster(s schedule, dir string, log *slog.Logger) (*cluster, error) {
 		m := &member{id: nodeID(i), config: shared}
 		m.Host, m.Disk = c.net.Host(m.id), filepath.Join(dir, m.id)
 		m.config.Node.ID, m.config.Cluster.BootstrapExpect = m.id, coreSize
-		m.config.NATS.Listen, m.config.NATS.ClusterListen = m.Host.IP()+":4222", m.Host.IP()+routePort
+		m.config.NATS.Listen, m.config.NATS.ClusterListen = m.Host.IP()+natsPort, m.Host.IP()+routePort
 		if i >= coreSize {
 			m.config.Cluster.BootstrapExpect, m.config.NATS.Routes = 0, nil // routes would make the cluster a full mesh
 		}

@@ -84,7 +84,7 @@ func (r *run) cut(m *member, others ...*member) (mend func() error) {
 }
 
 // exceptCoreFailure applies the only exception to P15 that these faults can cause. Pusher and Centrifugo clients are
-// not notified of "publications that passed through another core node just before it crashed, or in the three seconds
+// not notified of "publications that another core node accepted just before it crashed, or in the three seconds
 // after it was cut off from all other nodes".
 func (r *run) exceptCoreFailure(s step) {
 	const afterCut = 3 * time.Second
@@ -99,11 +99,10 @@ func (r *run) exceptCoreFailure(s step) {
 	}
 }
 
-// lossThroughCore selects the publications that may have passed through the step's core node, for the clients
-// whose protocol has no notice. A non-core node may use any core node.
+// lossThroughCore selects the publications that the step's core node may have accepted, for the clients whose protocol
+// has no notice. The node is unknown for a backend on a non-core node, which may use any core node.
 func (s step) lossThroughCore() func(ledger.Client, *ledger.Feed, string) bool {
-	cores := nodeIDs(s.cores)
 	return func(c ledger.Client, _ *ledger.Feed, node string) bool {
-		return !c.Warned && (node == nodeID(s.node) || !slices.Contains(cores, node))
+		return !c.Warned && (node == nodeID(s.node) || node == "")
 	}
 }

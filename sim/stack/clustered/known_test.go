@@ -18,10 +18,7 @@ func (r *run) exceptKnownFaults(s step) (end func()) {
 	if s.action == isolate && s.isCore(s.node) { // the node keeps confirming for a little longer than three seconds
 		time.AfterFunc(min(s.length, 4*time.Second), r.ledger.Except(ledger.Exception{Loss: s.lossThroughCore()}))
 	}
-	stallsRoute := s.action == isolate && s.isCore(s.node) || s.action == cutLink && s.isCore(s.node) && s.isCore(s.other)
 	return r.ledger.Except(ledger.Exception{
-		// A stalled route delivers its backlog to clients that have received it in another way.
-		Repeat: func(f *ledger.Feed) bool { return stallsRoute && (f.Name == directChannel || s.action == cutLink) },
 		// An isolated node closes its Pusher and Centrifugo clients only when it is ready again.
 		Loss: func(c ledger.Client, _ *ledger.Feed, _ string) bool {
 			return s.action == isolate && s.length >= 8*time.Second && !c.Warned && strings.HasSuffix(c.Name, " of "+nodeID(s.node))

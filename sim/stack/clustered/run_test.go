@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,6 +37,8 @@ type run struct {
 	schedule schedule
 	ledger   ledger.Ledger
 
+	step atomic.Pointer[step] // the latest step that has begun
+
 	// Immutable after startTraffic.
 	feeds   []*feed
 	clients []*client
@@ -52,6 +55,7 @@ func play(t *testing.T, s schedule, dir string) {
 		t.Fatal(err)
 	}
 	r := &run{cluster: c, t: t, schedule: s}
+	r.step.Store(&step{cores: []int{0, 1, 2}})
 	began := time.Now()
 	ctx, stop := context.WithCancel(t.Context())
 	if err := r.followSchedule(ctx); err != nil && !errors.Is(err, errViolation) {
@@ -91,6 +95,7 @@ func (r *run) followSchedule(ctx context.Context) error {
 // performAndCheck performs a step and waits for the recovery. Checking the deliveries before the next step keeps
 // that step's notices from hiding a silent loss.
 func (r *run) performAndCheck(ctx context.Context, s step) error {
+	r.step.Store(&s)
 	defer r.watchBystanders(s)()
 	defer r.exceptKnownFaults(s)()
 	if err := r.perform(ctx, s); err != nil {
@@ -103,23 +108,30 @@ func (r *run) performAndCheck(ctx context.Context, s step) error {
 }
 
 // watchBystanders returns a function that reports the clients of other nodes that a step has disconnected. The
-// failure of a non-core node must disconnect none of them, and that of a core node no client of hawser's protocol.
+// failure of a node must disconnect none of them, and they must receive all that the other nodes confirm meanwhile.
 func (r *run) watchBystanders(s step) (report func()) {
-	before := map[*client]int{}
+	type key struct {
+		client string
+		feed   *ledger.Feed
+	}
+	before, isBystander := map[*client]int{}, map[key]bool{}
 	for _, c := range r.clients {
 		if c.node.Load() != r.nodes[s.node] {
-			before[c] = c.Disconnects()
+			before[c], isBystander[key{c.name, c.Account.Feed()}] = c.Disconnects(), true
 		}
 	}
+	end := r.ledger.Except(ledger.Exception{Delivery: func(c ledger.Client, f *ledger.Feed, node string) bool {
+		return s.isNodeFailure() && isBystander[key{c.Name, f}] && node != nodeID(s.node) && node != ""
+	}})
 	return func() {
+		end()
 		count := 0
 		for c, disconnects := range before {
 			if c.Disconnects() == disconnects {
 				continue
 			}
 			count++
-			isProtected := !s.isCore(s.node) || c.Kind.IsSDK()
-			if isProtected && (s.action == crash || s.action == powerOff) {
+			if s.isNodeFailure() {
 				r.ledger.Report(ledger.Availability, "%v was disconnected by the failure of %s", c.Account, nodeID(s.node))
 			}
 		}

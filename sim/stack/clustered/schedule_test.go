@@ -98,6 +98,11 @@ func nodeID(index int) string { return fmt.Sprint("n", index+1) }
 
 func (s step) isCore(node int) bool { return slices.Contains(s.cores, node) }
 
+// isNodeFailure reports whether the step must cost only the clients of its own node.
+func (s step) isNodeFailure() bool {
+	return s.action == crash || s.action == powerOff || s.action == freeze
+}
+
 func (s step) role(node int) string {
 	if s.isCore(node) {
 		return "core"

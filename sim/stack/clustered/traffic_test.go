@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/nats-io/nats.go"
 	"google.golang.org/protobuf/proto"
 
 	"hawser/edge/auth"
@@ -31,10 +32,15 @@ const (
 	// attemptTimeout limits one attempt to publish. A publisher then avoids the node for avoidFor, so that
 	// a silent node does not stop the traffic through the others.
 	attemptTimeout, avoidFor = time.Second, 4 * time.Second
+	// callTimeout replaces attemptTimeout for the calls that must succeed. It is the timeout of the SDKs.
+	callTimeout = 10 * time.Second
 )
 
 // directChannel has no publications. Its subscribers are sessions of directUser, who receives direct messages.
 const directChannel, directUser = "direct", "recipient"
+
+// backendChannel receives its publications through the NATS ports instead of the application API.
+const backendChannel = "backend"
 
 // Each node is the home of one client from each of these groups, if the feed supports the group's protocol.
 var (
@@ -51,8 +57,9 @@ var workload = []struct {
 	groups   [][]subscriber.Kind
 }{
 	{ledger.Feed{Name: "history", Class: ledger.History, Retained: retention}, 400 * time.Millisecond, [][]subscriber.Kind{nativeKinds, pusherKinds, centrifugoKinds}},
-	{ledger.Feed{Name: "fire", Class: ledger.Fire}, 200 * time.Millisecond, [][]subscriber.Kind{nativeKinds, pusherKinds, centrifugoKinds}},
-	{ledger.Feed{Name: directChannel, Class: ledger.Fire}, 400 * time.Millisecond, [][]subscriber.Kind{nativeKinds, centrifugoKinds}},
+	{ledger.Feed{Name: "fire", Class: ledger.Fire, KeepsNodeOrder: true}, 200 * time.Millisecond, [][]subscriber.Kind{nativeKinds, pusherKinds, centrifugoKinds}},
+	{ledger.Feed{Name: backendChannel, Class: ledger.Fire, KeepsNodeOrder: true}, 400 * time.Millisecond, [][]subscriber.Kind{pusherKinds}},
+	{ledger.Feed{Name: directChannel, Class: ledger.Fire, KeepsNodeOrder: true}, 400 * time.Millisecond, [][]subscriber.Kind{nativeKinds, centrifugoKinds}},
 	{ledger.Feed{Name: "state", Class: ledger.State}, 800 * time.Millisecond, [][]subscriber.Kind{sdkKinds}},
 }
 
@@ -65,6 +72,7 @@ type feed struct {
 // client is a subscriber that prefers one node.
 type client struct {
 	*subscriber.Client
+	name string
 	home *member
 	node atomic.Pointer[member] // the node of the newest connection
 }
@@ -85,8 +93,8 @@ func (r *run) startTraffic(ctx context.Context) {
 }
 
 func (r *run) startClient(ctx context.Context, f *feed, kind subscriber.Kind, home *member) {
-	c := &client{home: home}
 	owner := kind.Describe(fmt.Sprintf("%s of %s", kind, home.id))
+	c := &client{name: owner.Name, home: home}
 	owner.NoticeWithin = noticeWithin + r.schedule.longestFreeze() // a frozen node cannot notify its clients
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := r.net.Host("clients").DialContext(ctx, network, address)
@@ -144,12 +152,20 @@ func (r *run) publishLoop(ctx context.Context, f *feed, interval time.Duration, 
 		if time.Now().Before(avoidUntil[i]) {
 			continue
 		}
-		n := f.Begin()
-		err := r.publish(ctx, r.nodes[i], f, n)
+		n, s := f.Begin(), r.step.Load()
+		mustSucceed := s.isNodeFailure() && i != s.node && f.Name != backendChannel
+		began := time.Now()
+		err := r.publish(ctx, r.nodes[i], f, n, mustSucceed)
 		if err == nil {
-			f.Confirm(r.nodes[i].id)
+			f.Confirm(r.acceptor(f, i))
 			f.confirmedBy[i].Store(n)
+			if took := time.Since(began); mustSucceed && took > attemptTimeout {
+				fmt.Printf("%s a call for %s on %s took %v\n", time.Now().Format(time.TimeOnly+".000"), f.Name, r.nodes[i].id, took.Round(time.Millisecond))
+			}
 			continue
+		}
+		if mustSucceed && r.step.Load() == s && ctx.Err() == nil {
+			r.ledger.Report(ledger.Availability, "a call for %s on %s failed because of the failure of %s: %v", f.Name, r.nodes[i].id, nodeID(s.node), err)
 		}
 		r.log.Info("publication failed", "feed", f.Name, "number", n, "node", r.nodes[i].id, "err", err)
 		if errors.Is(err, context.DeadlineExceeded) {
@@ -158,9 +174,25 @@ func (r *run) publishLoop(ctx context.Context, f *feed, interval time.Duration, 
 	}
 }
 
-func (r *run) publish(ctx context.Context, m *member, f *feed, n uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+// acceptor returns the node that has accepted a publication that was sent to the node with the given index. It
+// is unknown if a non-core node has passed a backend on to a core node.
+func (r *run) acceptor(f *feed, index int) string {
+	if f.Name == backendChannel && !r.step.Load().isCore(index) {
+		return ""
+	}
+	return nodeID(index)
+}
+
+func (r *run) publish(ctx context.Context, m *member, f *feed, n uint64, isPatient bool) error {
+	timeout := attemptTimeout
+	if isPatient {
+		timeout = callTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	if f.Name == backendChannel {
+		return r.publishOnNATS(ctx, m, f, n)
+	}
 	api, err := app.New(app.Config{URLs: []string{"http://" + m.Host.IP() + apiPort}, Key: secret, Tenant: tenant, Transport: r.ops})
 	if err != nil {
 		return err
@@ -168,6 +200,30 @@ func (r *run) publish(ctx context.Context, m *member, f *feed, n uint64) error {
 	method, request := f.request(n)
 	return api.Call(ctx, method, request, nil)
 }
+
+// publishOnNATS publishes as a backend does, and waits until the server has received the publication.
+func (r *run) publishOnNATS(ctx context.Context, m *member, f *feed, n uint64) error {
+	socket, err := r.net.Host("ops").DialContext(ctx, "tcp", m.Host.IP()+natsPort)
+	if err != nil {
+		return err
+	}
+	defer socket.Close()
+	conn, err := nats.Connect("", nats.InProcessServer(openSocket{socket}), nats.UserInfo("sim", secret), nats.NoReconnect(), nats.Timeout(attemptTimeout))
+	if err != nil {
+		return errors.Join(err, ctx.Err())
+	}
+	defer conn.Close()
+	if err := conn.Publish("hw.fire."+tenant+"."+f.Name, f.Payload(n)); err != nil {
+		return err
+	}
+	return conn.FlushWithContext(ctx)
+}
+
+// openSocket passes a connection to nats.go.
+type openSocket struct{ net.Conn }
+
+// InProcessConn implements nats.InProcessConnProvider.
+func (s openSocket) InProcessConn() (net.Conn, error) { return s.Conn, nil }
 
 // request returns the API call that publishes a number. Repeating the call is harmless unless the feed's class is Fire.
 func (f *feed) request(n uint64) (method string, request proto.Message) {

@@ -241,6 +241,8 @@ func (a *Account) Received(data []byte) {
 	case a.feed.Class == Fire: // publications through different nodes may overtake each other
 		if arrival == Twice {
 			a.repeats = append(a.repeats, time.Now())
+		} else if n < last && a.feed.KeepsNodeOrder {
+			a.checkNodeOrder(n)
 		}
 	case arrival != InOrder:
 		a.counts.Repeated++
@@ -249,6 +251,21 @@ func (a *Account) Received(data []byte) {
 		a.countSkipped(last, n)
 	}
 	a.advanced = time.Now()
+}
+
+// checkNodeOrder reports a violation if a publication was overtaken by another one of the same node.
+func (a *Account) checkNodeOrder(n uint64) {
+	all := a.feed.publications
+	i, isConfirmed := slices.BinarySearchFunc(all, n, func(p publication, n uint64) int { return cmp.Compare(p.n, n) })
+	if !isConfirmed || all[i].node == "" || slices.ContainsFunc(a.moves, all[i].overlaps) {
+		return
+	}
+	for _, later := range all[i+1:] {
+		if later.node == all[i].node && a.sequence.Has(later.n) {
+			a.report("P15", "received publication %d after %d, although %s had confirmed both", n, later.n, later.node)
+			return
+		}
+	}
 }
 
 // countSkipped classifies the numbers between two consecutive publications with history.

@@ -52,7 +52,7 @@ func (c *Checkpoint) Close() {
 		lost := a.unexplainedLosses(confirmed)
 		if len(lost) > 0 {
 			a.counts.Lost += uint64(len(lost))
-			c.ledger.report("P15", fmt.Sprintf("%s: missed %d confirmed publications without a notice, first number %d through %q at %s",
+			c.ledger.report("P15", fmt.Sprintf("%s: missed %d confirmed publications without an excuse, first number %d through %q at %s",
 				a.describeAt(lost[0].to), len(lost), lost[0].n, lost[0].node, lost[0].from.Format(timeFormat)))
 		}
 		if repeats := a.unexplainedRepeats(); len(repeats) > 0 {
@@ -85,13 +85,17 @@ func (a *Account) unexplainedLosses(confirmed uint64) (lost []publication) {
 		if p.n > confirmed || a.client.Forbidden != "" {
 			break
 		}
-		if a.sequence.Has(p.n) || slices.ContainsFunc(a.warnings, p.overlaps) || slices.ContainsFunc(a.moves, p.overlaps) {
+		if a.sequence.Has(p.n) || slices.ContainsFunc(a.moves, p.overlaps) {
 			continue
+		}
+		requires := func(e *exception) bool {
+			return e.Delivery != nil && e.overlaps(p.period) && e.Delivery(a.client, a.feed, p.node)
 		}
 		excepts := func(e *exception) bool {
 			return e.Loss != nil && e.overlaps(p.period) && e.Loss(a.client, a.feed, p.node)
 		}
-		if !slices.ContainsFunc(a.feed.ledger.exceptions, excepts) {
+		isExcused := slices.ContainsFunc(a.warnings, p.overlaps) || slices.ContainsFunc(a.feed.ledger.exceptions, excepts)
+		if !isExcused || slices.ContainsFunc(a.feed.ledger.exceptions, requires) {
 			lost = append(lost, p)
 		}
 	}

@@ -32,6 +32,8 @@ type Feed struct {
 	Shared     bool   // the channel is the same in all regions
 	FromClient bool   // a client publishes, and not a backend
 	Ends       bool   // the server may end all subscriptions permanently
+	// KeepsNodeOrder means that the publications without history that one node has confirmed must arrive in order.
+	KeepsNodeOrder bool
 	// NeverRetried means that the publisher sends each update once, so that no late copy can restore a deleted key.
 	NeverRetried bool
 	ledger       *Ledger

@@ -66,6 +66,9 @@ type Exception struct {
 	// Loss, if set, reports whether a client may silently miss a publication without history that the
 	// given node has confirmed. The node is empty if it is unknown.
 	Loss func(c Client, f *Feed, node string) bool
+	// Delivery, if set, reports whether a client must receive a publication without history that the given node has
+	// confirmed. It makes P15 stricter, because neither a notice nor Loss then excuses the loss.
+	Delivery func(c Client, f *Feed, node string) bool
 	// Repeat, if set, reports whether a client may receive a publication without history twice.
 	Repeat func(f *Feed) bool
 	// Gap, if set, reports whether a feed's history may become impossible to recover.

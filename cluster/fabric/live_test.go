@@ -1,0 +1,149 @@
+package fabric
+
+import (
+	"strconv"
+	"sync"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+
+	"hawser/cluster/fabric/natstest"
+	clientv1 "hawser/proto/client/v1"
+	"hawser/tests/testkit"
+)
+
+// stallingRecorder is a recorder that blocks at the publication "stall" until it is released.
+type stallingRecorder struct {
+	*recorder
+	stalled, released chan struct{}
+}
+
+func (r stallingRecorder) Deliver(tenant string, p *clientv1.Publication) {
+	if string(p.Data) != "stall" {
+		r.recorder.Deliver(tenant, p)
+		return
+	}
+	close(r.stalled)
+	<-r.released
+}
+
+// numberingPair returns two nodes with embedded servers and one short lane each, and a backend of the second.
+// They rarely send marks by themselves.
+func numberingPair(t *testing.T, receiver Receiver) (a, b *Fabric, backend *nats.Conn) {
+	c := &inside{t: t, receiver: receiver}
+	open := func(id, other string) *Fabric {
+		return c.open(id, func(cfg *Config) {
+			memberOf(other)(cfg)
+			cfg.DataConns, cfg.PendingMessages, cfg.CanaryInterval = 1, 256, cfg.CanaryTimeout/4
+		})
+	}
+	a = open("n1", "n2")
+	c.receiver = nil
+	b = open("n2", "n1")
+	eventuallyReady(t, a)
+	eventuallyReady(t, b)
+	natstest.Eventually(t, "the entry is open", func() bool { return b.live.openEntry() != nil })
+	if err := b.mapStrays(); err != nil { // the entry may not have done it yet
+		t.Fatal(err)
+	}
+	return a, b, natstest.Connect(t, b.URL())
+}
+
+func TestFullLaneCatchesUp(t *testing.T) {
+	t.Parallel()
+	r := stallingRecorder{newRecorder(), make(chan struct{}), make(chan struct{})}
+	a, b, backend := numberingPair(t, r)
+	release := sync.OnceFunc(func() { close(r.released) })
+	defer release()
+	b.live.sender.MarkSoon() // the first mark would reveal the loss by itself
+	for _, channel := range []string{"api", "nats"} {
+		subscribe(t, a, "demo", channel)
+	}
+	if err := publish(b, "demo", "api", []byte("stall")); err != nil {
+		t.Fatal(err)
+	}
+	natstest.Take(t, "the stall", r.stalled)
+	const count = 1000
+	for i := range count {
+		data := []byte(strconv.Itoa(i))
+		if publish(b, "demo", "api", data) != nil || backend.Publish("hw.fire.demo.nats", data) != nil || backend.Publish("hw.user.demo.ann", data) != nil {
+			t.Fatal("cannot publish")
+		}
+	}
+	natstest.Eventually(t, "the lane has dropped the messages", func() bool { return a.Stats().Dropped > 2*count })
+	release()
+	natstest.Eventually(t, "the lane is empty", func() bool { return a.Stats().PendingMessages == 0 })
+	b.live.sender.MarkSoon()
+
+	next := map[string]int{}
+	for range 3 * count {
+		d := natstest.Take(t, "a message", r.got)
+		if d.data != strconv.Itoa(next[d.name]) {
+			t.Fatalf("%s: got %s, want %d", d.name, d.data, next[d.name])
+		}
+		next[d.name]++
+	}
+	if s := a.Stats(); a.TakeLosses() != nil || a.TakeDirectLosses() || s.LiveFetched < count || b.Stats().LiveResent < s.LiveFetched {
+		t.Errorf("got %d losses and %d fetched messages, want no loss", s.LiveLost, s.LiveFetched)
+	}
+}
+
+// The queue of nats.go would drop most of such a burst, before any node knew the channels.
+func TestEntryOutlastsABurst(t *testing.T) {
+	t.Parallel()
+	r := newRecorder()
+	a, b, backend := numberingPair(t, r)
+	subscribe(t, a, "demo", "rare")
+	const rounds, unheard = 20, 2500
+	for i := range rounds {
+		for range unheard {
+			_ = backend.Publish("hw.fire.demo.unheard", nil) // a failure would recur below
+		}
+		if err := backend.Publish("hw.fire.demo.rare", []byte(strconv.Itoa(i))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for i := range rounds {
+		if got := natstest.Take(t, "a publication", r.got); got.data != strconv.Itoa(i) {
+			t.Fatalf("got %s, want %d", got.data, i)
+		}
+	}
+	if a.TakeLosses() != nil || b.TakeLosses() != nil {
+		t.Error("a node reports a loss")
+	}
+}
+
+func TestEntryKeepsTheReleasedSubjects(t *testing.T) {
+	t.Parallel()
+	r := newRecorder()
+	r.hold("demo", "ann", 2)
+	a, _, backend := numberingPair(t, r)
+	service := natstest.Connect(t, a.URL())
+	_, err := service.Subscribe("hw.fire.demo.>", func(m *nats.Msg) {
+		_ = m.Respond([]byte(m.Subject + " " + m.Header.Get("Custom") + " " + string(m.Data))) // otherwise the request times out
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	natstest.Flush(t, service)
+	subscribe(t, a, "demo", "news") // its barrier also spreads the service's subscription
+
+	for subject, want := range map[string]string{
+		"hw.fire.demo.news": "hw.fire.demo.news value data",
+		"hw.user.demo.ann":  responseDelivered(2),
+		"hw.user.demo.bob":  responseGone,
+	} {
+		inbox, err := backend.SubscribeSync(nats.NewInbox())
+		request := &nats.Msg{Subject: subject, Reply: inbox.Subject, Header: nats.Header{"Custom": {"value"}}, Data: []byte("data")}
+		if err != nil || backend.PublishMsg(request) != nil {
+			t.Fatal("cannot send the request")
+		}
+		for got := ""; got != want; { // on a busy machine, the arbiter can respond first
+			m, err := inbox.NextMsg(testkit.Patience)
+			if err != nil {
+				t.Fatalf("%s: got %q and %v, want %s", subject, got, err, want)
+			}
+			got = string(m.Data)
+		}
+	}
+}
