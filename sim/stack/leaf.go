@@ -15,7 +15,8 @@ import (
 
 // leafSockets routes a node's leaf connections to other regions through the simulated network.
 // nats-server has no public way to replace the sockets of leaf connections, so this file uses its
-// private fields and methods. If a new version changes them, TestRegions fails.
+// private fields and methods. If a new version changes them, TestRegions fails. See
+// cluster/fabric/embedded/INTERNALS.md.
 type leafSockets struct{ process *network.Process }
 
 var _ leaf.Sockets = leafSockets{}

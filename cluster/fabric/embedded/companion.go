@@ -49,6 +49,15 @@ func (e *Server) waitingGroups() (waiting []server.RaftNode) {
 	return waiting
 }
 
+// isOnlyMember reports whether the local server is the only member of a group.
+func isOnlyMember(group server.RaftNode) bool {
+	if group.ClusterSize() != 1 {
+		return false
+	}
+	peers := group.PeerNames()
+	return len(peers) == 1 && peers[0] == group.ID()
+}
+
 const (
 	// campaignInterval must exceed the 50ms after which a requested election begins, because
 	// each request restarts that timer.

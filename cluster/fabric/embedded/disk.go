@@ -74,6 +74,7 @@ type disk struct {
 	sawENOSPC atomic.Bool // true if the server has logged a failed write
 	suspect   atomic.Bool // true from a failed write until discardSuspectIndexes has run
 	removed   atomic.Bool // true if JetStream is stopped because the server was removed from the cluster
+	starting  atomic.Bool // true while restartJetStream runs
 	requested atomic.Bool // true from a call of Reclaim until JetStream runs
 
 	footprints atomic.Pointer[[]Footprint] // the last measurement of StorageLoop, or nil
@@ -209,6 +210,8 @@ func (d *disk) isReclaiming(now time.Time, space Space) bool {
 // restartJetStream restarts JetStream with its original configuration.
 func (e *Server) restartJetStream() bool {
 	d := &e.disk
+	d.starting.Store(true)
+	defer d.starting.Store(false)
 	config := *d.config
 	config.StoreDir = e.store.dir
 	err := e.server.EnableJetStream(&config)
@@ -228,10 +231,6 @@ var ErrDiskFull = status.Unavailable("the disk is full; channels with history ar
 // IsHalted reports whether JetStream is stopped because the disk is full. It continues to
 // return true after a restart until the streams have recovered.
 func (e *Server) IsHalted() bool { return e != nil && e.disk.halted.Load() }
-
-// removedLine is the message that nats-server 2.15.2 logs when it has been removed from the
-// cluster and is about to disable JetStream (see processRemovePeer).
-const removedLine = "JetStream being DISABLED, our server was removed from the cluster"
 
 // diskLog wraps a serverLog to detect why the server disables JetStream. The cause is
 // either a full disk or the server's removal from the cluster.

@@ -44,6 +44,11 @@
 // Export and Inherit carry the streams with memory storage of a standalone or sole server over
 // to the new process.
 //
+// # Private parts of nats-server
+//
+// INTERNALS.md lists the unexported fields, files and log messages of nats-server that this package
+// depends on. Read it before you update nats-server.
+//
 // # Store safety
 //
 // A node that is alone converts its standalone store when it first starts in clustered mode.

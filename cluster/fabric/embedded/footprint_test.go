@@ -1,13 +1,8 @@
 package embedded
 
 import (
-	"errors"
-	"reflect"
-	"sync"
 	"testing"
 	"time"
-
-	"github.com/nats-io/nats-server/v2/server"
 )
 
 const mib = 1 << 20
@@ -69,20 +64,6 @@ func TestReclaimOnlyIfItFreesEnough(t *testing.T) {
 	for after, want := range map[time.Duration]bool{0: false, 29 * time.Minute: false, 31 * time.Minute: true, 2 * time.Hour: true} {
 		if got := d.canReclaim(now.Add(after), space); got != want {
 			t.Errorf("after %v: got %v, want %v", after, got, want)
-		}
-	}
-}
-
-func TestMissingFieldsAreReported(t *testing.T) {
-	if _, err := findStreamFields(reflect.TypeFor[*server.Account]()); err != nil {
-		t.Error(err)
-	}
-	type changed struct{ mu sync.Mutex }
-	other := reflect.TypeOf(&changed{mu: sync.Mutex{}})
-	_, err := findStreamFields(other)
-	for _, err := range []error{err, new(storeFields).findInStore(other), new(storeFields).findInGroup(other)} {
-		if !errors.Is(err, errFileStore) {
-			t.Errorf("got %v, want %v", err, errFileStore)
 		}
 	}
 }

@@ -90,7 +90,7 @@ func (e *Server) DialAsBackend(ctx context.Context) (net.Conn, error) {
 		return nil, ErrHeld
 	}
 	address, ok := e.server.Addr().(*net.TCPAddr)
-	if !ok {
+	if !ok || e.refusing.Load() { // another process may have bound the port since
 		return nil, net.ErrClosed
 	}
 	return e.cfg.Network.Dialer(reachableAddress(address, ""))(ctx)

@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"errors"
 	"log/slog"
 	"net"
 	"testing"
@@ -31,6 +32,9 @@ func TestReleaseClients(t *testing.T) {
 	if socket, err := net.Dial("tcp", e.Listen()); err == nil {
 		socket.Close()
 		t.Error("the client port is still open")
+	}
+	if _, err := e.DialAsBackend(t.Context()); !errors.Is(err, net.ErrClosed) {
+		t.Errorf("a backend of another node: got %v, want %v", err, net.ErrClosed)
 	}
 	connect("", nats.InProcessServer(e)).Close()
 	if n, err := e.ReleaseClients(); n != 1 || err != nil {

@@ -36,11 +36,11 @@ type Server struct {
 	secret    string   // password of systemUser
 	servers   *Servers // nil in standalone mode
 
-	streamFields streamFields
-
 	running    atomic.Bool               // set when the server becomes usable; never cleared
 	server     *server.Server            // immutable after the server has started
 	addr       net.Addr                  // of the server's own client listener; immutable after the server has started
+	listener   net.Listener              // bound to addr, or nil; immutable after the server has started
+	refusing   atomic.Bool               // set when RefuseConnections closes listener; never cleared
 	gates      gates                     // immutable after the server has started
 	lastLeader atomic.Pointer[time.Time] // when JetStream last had a leader, or nil
 
@@ -79,8 +79,8 @@ func Start(ctx context.Context, cfg Options, log *conditions.Log) (*Server, erro
 	}
 	e.SetAccepting(!cfg.HoldsBackends)
 	if cfg.JetStream {
-		var err error
-		if e.streamFields, err = findStreamFields(reflect.TypeFor[*server.Account]()); err != nil {
+		err := checkAccountInternals(reflect.TypeFor[server.Account]())
+		if err != nil {
 			return nil, err
 		}
 		if err = convertStore(ctx, cfg, log); err != nil {
@@ -129,7 +129,7 @@ func (e *Server) start(ctx context.Context) error {
 		return err
 	}
 	e.gates.serve(s, e.cfg.Network)
-	e.server, e.addr = s, s.Addr()
+	e.server, e.addr, e.listener = s, s.Addr(), clientListener(s)
 	e.running.Store(true)
 	e.startSole(ctx)
 	return nil

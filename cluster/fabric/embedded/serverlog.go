@@ -75,6 +75,10 @@ func (l *serverLog) Warnf(format string, v ...any) {
 // Errorf logs at error level, or at debug level if the message is harmless. Repeated
 // failures to reach a peer are logged as one ongoing problem per route.
 func (l *serverLog) Errorf(format string, v ...any) {
+	if isClosedListener(v) { // expected after RefuseConnections
+		time.Sleep(closedPortPause)
+		return
+	}
 	text := fmt.Sprintf(format, v...)
 	switch unreachable := unreachableRoute.FindStringSubmatch(text); {
 	case unreachable != nil:

@@ -21,15 +21,22 @@ type Storage struct {
 	Streams     []Footprint
 	Stopped     bool   // JetStream is stopped because the disk is full
 	Compactions uint64 // the number of compactions that hawser has started
-	Err         error  // why the streams cannot be measured
+	Err         error  // why a stream cannot be measured or compacted
 }
 
 // storageWatch is the state of StorageLoop.
 type storageWatch struct {
-	stores  fileStores
 	ownerOf func(stream string) string
-	budgets map[server.StreamStore]*budget
+	streams map[string]*watchedStream // by name
 	last    Storage
+}
+
+// watchedStream is the state of StorageLoop for one stream.
+type watchedStream struct {
+	created   time.Time // distinguishes the stream from an earlier one with the same name
+	meter     meter
+	budget    budget
+	footprint Footprint
 }
 
 // StorageLoop measures and compacts the streams until ctx is canceled, and passes each result to
@@ -39,7 +46,7 @@ func (e *Server) StorageLoop(ctx context.Context, ownerOf func(stream string) st
 	if e == nil || e.store == nil {
 		return
 	}
-	w := storageWatch{stores: fileStores{streamFields: e.streamFields}, ownerOf: ownerOf}
+	w := storageWatch{ownerOf: ownerOf}
 	for now := range ticks.Each(ctx, diskEvery) {
 		if !e.running.Load() {
 			continue
@@ -52,45 +59,81 @@ func (e *Server) StorageLoop(ctx context.Context, ownerOf func(stream string) st
 
 // checkStorage reports whether JetStream is running.
 func (e *Server) checkStorage(w *storageWatch, now time.Time) bool {
-	if !e.server.JetStreamEnabled() {
+	if !e.listsAllStreams() {
+		w.streams = nil // each stream starts with a new budget
 		return false
 	}
-	all, err := w.stores.measure(e.server.GlobalAccount())
-	if w.last.Err = err; err != nil || !e.server.JetStreamEnabled() { // a server that is stopping lists only some streams
-		return e.server.JetStreamEnabled()
+	all, err := fileStreams(e.server)
+	if !e.listsAllStreams() {
+		return false
+	}
+	if w.last.Err = err; err != nil {
+		return true
 	}
 	space, _ := SpaceOf(e.store.dir) // the zero value is never low
-	budgets, footprints := make(map[server.StreamStore]*budget, len(all)), make([]Footprint, len(all))
+	streams, footprints := make(map[string]*watchedStream, len(all)), make([]Footprint, len(all))
 	for i := range all {
-		m := &all[i]
-		if budgets[m.store] = w.budgets[m.store]; budgets[m.store] == nil {
-			budgets[m.store] = new(budget)
+		s := w.streams[all[i].Name]
+		if s == nil || !s.created.Equal(all[i].Created) {
+			s = &watchedStream{created: all[i].Created}
 		}
-		m.Owner = w.ownerOf(m.Stream)
-		budgets[m.store].update(&m.Footprint, m.isSyncing, space)
-		footprints[i] = m.Footprint
+		w.last.Err = cmp.Or(w.last.Err, e.measureStream(s, &all[i], space, now))
+		s.footprint.Owner = w.ownerOf(all[i].Name)
+		streams[all[i].Name], footprints[i] = s, s.footprint
 	}
 	limitOwners(footprints, space)
-	w.budgets, w.last.Streams = budgets, footprints
-	w.startCompactions(all, now)
+	w.streams, w.last.Streams = streams, footprints
+	w.startCompactions(e.server.GlobalAccount(), now)
 	e.disk.footprints.Store(&footprints)
 	return true
 }
 
-// startCompactions starts with the streams that have the most to gain. It modifies all.
-func (w *storageWatch) startCompactions(all []measuredStore, now time.Time) {
+// listsAllStreams reports whether JetStream is running, and is neither starting nor stopping.
+func (e *Server) listsAllStreams() bool {
+	return e.server.JetStreamEnabled() && !e.disk.starting.Load()
+}
+
+// measureStream updates the footprint and the budget of a stream.
+func (e *Server) measureStream(s *watchedStream, detail *server.StreamDetail, space Space, now time.Time) (err error) {
+	// The budget needs the sizes from after a compaction, so its end is checked before they are measured.
+	isSyncing := false
+	if s.budget.compacting {
+		files, _ := findFileStore(e.server.GlobalAccount(), detail.Name) // startCompactions has checked the type
+		isSyncing = files.isSyncing()
+	}
+	s.footprint, err = s.meter.measure(e.store, detail, s.budget.compacting, now)
+	s.budget.update(&s.footprint, isSyncing, space)
+	return err
+}
+
+// startCompactions starts with the streams that have the most to gain.
+func (w *storageWatch) startCompactions(account *server.Account, now time.Time) {
 	room := maxCompactions
-	due := slices.DeleteFunc(all, func(m measuredStore) bool {
-		b := w.budgets[m.store]
-		if b.compacting {
+	var due []*watchedStream
+	for _, f := range w.last.Streams {
+		if s := w.streams[f.Stream]; s.budget.compacting {
+			room--
+		} else if s.budget.wantsCompaction(&s.footprint, now) {
+			due = append(due, s)
+		}
+	}
+	slices.SortStableFunc(due, func(a, b *watchedStream) int {
+		return cmp.Compare(b.footprint.compactableBytes, a.footprint.compactableBytes)
+	})
+	for _, s := range due {
+		if room == 0 {
+			return
+		}
+		files, err := findFileStore(account, s.footprint.Stream)
+		if err != nil {
+			w.last.Err = err
+			return
+		}
+		if !files.isSyncing() {
+			s.budget.beginCompaction(&s.footprint, now)
+			files.compact()
+			w.last.Compactions++
 			room--
 		}
-		return m.isSyncing || !b.wantsCompaction(&m.Footprint, now)
-	})
-	slices.SortStableFunc(due, func(a, b measuredStore) int { return cmp.Compare(b.compactableBytes, a.compactableBytes) })
-	for _, m := range due[:min(len(due), room)] {
-		w.budgets[m.store].beginCompaction(&m.Footprint, now)
-		w.stores.compact(m.store)
-		w.last.Compactions++
 	}
 }

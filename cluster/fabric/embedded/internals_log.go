@@ -1,0 +1,35 @@
+package embedded
+
+import (
+	"errors"
+	"net"
+	"strings"
+	"syscall"
+
+	"github.com/nats-io/nats-server/v2/server"
+)
+
+// This file recognizes the events that nats-server reports only in its log. See INTERNALS.md.
+
+// removedLine is the message that nats-server 2.15.2 logs when it has been removed from the
+// cluster and is about to disable JetStream (see processRemovePeer).
+const removedLine = "JetStream being DISABLED, our server was removed from the cluster"
+
+// isFailedWrite reports whether an error in a log line means that the disk had no room for a write.
+// The failure of a background write is not logged. Instead, the next message does not follow the
+// last one in the store, and the server stops the replica until JetStream is restarted.
+func isFailedWrite(format string, err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, server.ErrSequenceMismatch) && strings.Contains(format, "critical write error")
+}
+
+// isClosedListener reports whether the values of a log line describe a call of Accept on a closed
+// listener. The server logs that error from its accept loop, and then retries without a pause
+// (see acceptError).
+func isClosedListener(values []any) bool {
+	for _, value := range values {
+		if err, ok := value.(*net.OpError); ok && err.Op == "accept" && errors.Is(err, net.ErrClosed) {
+			return true
+		}
+	}
+	return false
+}
