@@ -121,6 +121,8 @@ func (f *Fabric) readPublication(channel string, m *nats.Msg) *clientv1.Publicat
 type Import struct {
 	Tenant      string
 	Publication *clientv1.Publication
+	// Delay is a lower bound for the time since the publication was sent, or 0. See LateReceiver.
+	Delay time.Duration
 }
 
 // DeliverImports passes publications to this node's Receiver, with the same validation as if they
@@ -128,7 +130,7 @@ type Import struct {
 // blocks until the Receiver has returned, and reports how many publications it rejected because
 // they are invalid or their channels are not selected by Config.Export.
 func (f *Fabric) DeliverImports(imports []Import) (rejected int) {
-	byLane := map[*bus.Lane][]*nats.Msg{}
+	byLane, delays := map[*bus.Lane][]*nats.Msg{}, map[*bus.Lane][]time.Duration{}
 	for _, in := range imports {
 		o, bad := f.buildPublication(in.Tenant, in.Publication)
 		if bad != nil || !f.cfg.Export.selects(in.Publication.Channel) {
@@ -138,6 +140,7 @@ func (f *Fabric) DeliverImports(imports []Import) (rejected int) {
 		if n := f.lanes.Of(o.Subject); n.HasInterest(o.Subject) {
 			o.AddHeader(headerExported, "1") // also moves the other fields into o.Header
 			byLane[n] = append(byLane[n], &nats.Msg{Subject: o.Subject, Header: o.Header, Data: o.Data})
+			delays[n] = append(delays[n], in.Delay)
 		}
 	}
 	var lanes sync.WaitGroup
@@ -145,8 +148,8 @@ func (f *Fabric) DeliverImports(imports []Import) (rejected int) {
 		lanes.Add(1)
 		if !n.Post(func() {
 			defer lanes.Done()
-			for _, m := range messages {
-				f.dispatch(n, m, 0)
+			for i, m := range messages {
+				f.dispatch(n, m, delays[n][i])
 			}
 		}) {
 			lanes.Done()

@@ -64,10 +64,19 @@ func TestExport(t *testing.T) {
 	want("the API's publication", got.publications, full)
 
 	local := &clientv1.Publication{Channel: "room.local"}
-	if rejected := f.DeliverImports([]Import{{"acme", local}, {"no tenant", full}, {"acme", full}}); rejected != 2 {
+	if rejected := f.DeliverImports([]Import{{"acme", local, 0}, {"no tenant", full, 0}, {"acme", full, 0}}); rejected != 2 {
 		t.Errorf("rejected %d imports, want 2", rejected)
 	}
 	want("an import", got.publications, full)
+
+	for reported, wantAffected := range map[channelName][3]bool{{"acme", "room.1"}: {true}, {"acme", ""}: {true, true}, {}: {true, true, true}} {
+		f.ReportImportLoss(reported.tenant, reported.channel)
+		isAffected := f.TakeLosses()
+		affected := [3]bool{isAffected("acme", "room.1"), isAffected("acme", "room.2"), isAffected("blog", "room.1")}
+		if affected != wantAffected || isAffected("acme", "room.local") {
+			t.Errorf("after the loss of %v: got the affected channels %v, want %v and no local channel", reported, affected, wantAffected)
+		}
+	}
 
 	// A second export of any earlier publication would arrive before these.
 	for _, prefix := range []string{"hw.fire.acme.", "hw.pub.acme."} {

@@ -22,6 +22,9 @@ type drops struct {
 	hasDirects bool                 // guarded by mu
 	last       time.Time            // guarded by mu
 
+	// The arguments of ReportImportLoss; guarded by mu. The zero key stands for all tenants.
+	imports map[channelName]bool
+
 	reportedUntil time.Time // the end of the latest risk that AtRisk has returned; guarded by mu
 }
 
@@ -64,6 +67,22 @@ func (w *peerWatch) recordDropOfAll() {
 	w.drops.last, w.drops.affectsAll = time.Now(), true
 }
 
+// ReportImportLoss records that publications of another cluster have failed to reach this node, so that
+// TakeLosses selects their channel. An empty channel stands for all exported channels of the tenant, and an
+// empty tenant for those of all tenants. It does not affect AtRisk, and does not block.
+func (f *Fabric) ReportImportLoss(tenant, channel string) {
+	d := &f.peers.drops
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.imports == nil {
+		d.imports = make(map[channelName]bool)
+	}
+	if tenant == "" || len(d.imports) >= maxDroppedChannels {
+		tenant, channel = "", ""
+	}
+	d.imports[channelName{tenant, channel}] = true
+}
+
 // AtRisk reports whether publications without history may be failing to reach this node. It stays
 // true for Config.CanaryTimeout after the cause has ended, and in any case until it has been returned once.
 func (f *Fabric) AtRisk() bool {
@@ -87,14 +106,16 @@ func (f *Fabric) TakeLosses() (isAffected func(tenant, channel string) bool) {
 	d := &f.peers.drops
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	channels := d.channels
+	channels, imports := d.channels, d.imports
 	affectsAll := d.affectsAll || len(channels) > maxDroppedChannels
-	d.channels, d.affectsAll = nil, false
-	if !affectsAll && len(channels) == 0 {
+	d.channels, d.imports, d.affectsAll = nil, nil, false
+	if !affectsAll && len(channels) == 0 && len(imports) == 0 {
 		return nil
 	}
 	return func(tenant, channel string) bool {
-		return affectsAll || channels[channelName{tenant, channel}] || channels[channelName{tenant: tenant}]
+		name, wholeTenant := channelName{tenant, channel}, channelName{tenant: tenant}
+		lacksImports := (imports[name] || imports[wholeTenant] || imports[channelName{}]) && f.cfg.Export.selects(channel)
+		return affectsAll || channels[name] || channels[wholeTenant] || lacksImports
 	}
 }
 
