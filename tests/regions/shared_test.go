@@ -225,6 +225,10 @@ func TestSharedWithoutHistory(t *testing.T) {
 	if runtime.GOOS == "linux" {
 		for _, r := range []*region{p.East, p.West} {
 			r.run(0, "node", "upgrade")
+			if r == p.West { // the links of the new process may not be up yet
+				postToAPI(t, east, "/v1/publish", `{"tenant":"demo","channel":"room.1","data":"for the new process"}`)
+				westClient.await("for the new process")
+			}
 			awaitDelivery("after the upgrade of " + r.Name)
 		}
 		awaitMembers("room.1", `"total":3`)
@@ -255,6 +259,12 @@ func TestSharedWithoutHistory(t *testing.T) {
 	testkit.Eventually(t, "subscribers are told of the recovery", settled(westClient, false))
 	westClient.await(`"join"`, lateSession)
 	awaitDelivery("after the partition")
+	for _, c := range []*transcript{westClient, centrifugo} {
+		c.await("in the partition")
+		if got := c.find("in the partition"); len(got) != 1 {
+			t.Errorf("want the publication of the partition once, got %v", got)
+		}
+	}
 
 	for _, session := range []string{eastSession, westSession, lateSession} {
 		webhooks.await("member.joined", session)

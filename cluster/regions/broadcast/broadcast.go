@@ -3,6 +3,7 @@ package broadcast
 import (
 	"context"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,14 +18,20 @@ import (
 )
 
 const (
-	serviceName = "broadcast"
-	// startupTime is how long a new process keeps its publications for the nodes that it has not
-	// reached yet. During that time, a link that is not up yet does not count as an interruption,
-	// unless the subscribers were inherited from a previous process (see Resume).
-	startupTime = 5 * time.Second
-	// maxEarlyTime is how long a new process keeps its publications while it has reached no node of a
-	// linked region. That region may first have to learn this node's address and commit it to Raft.
-	maxEarlyTime = 3 * startupTime
+	serviceName = "broadcast.numbered"
+	// retention is how long a publication may wait in a queue. It covers a break of a minute and the
+	// time that the link needs to reconnect.
+	retention = 75 * time.Second
+	// forgetTime is how long an outlet is kept for a node that is unreachable although its region is up.
+	// The links do not report whether such a node has left its cluster.
+	forgetTime = 10 * time.Minute
+	// sweepInterval is how often publications and outlets expire. Until the first sweep, a link that is not
+	// up yet does not count as an interruption, unless the subscribers were inherited from a previous
+	// process (see Resume).
+	sweepInterval = 5 * time.Second
+	// reachTime is how long a new process keeps its publications for the other nodes of a region after
+	// it has reached the first one.
+	reachTime = 15 * time.Second
 	// mismatchTime is how long a region is reported as having different channel rules after the
 	// last sign of a difference.
 	mismatchTime = time.Minute
@@ -35,6 +42,8 @@ type Deps struct {
 	Links regions.Links
 	// Deliver passes publications to this node's subscribers. See fabric.Fabric.DeliverImports.
 	Deliver func([]fabric.Import) (rejected int)
+	// Lost reports that publications will never arrive. It must not block. See fabric.Fabric.ReportImportLoss.
+	Lost func(tenant, channel string)
 	// Admits reports whether a tenant's publications may cross a link. It must not block.
 	Admits func(tenant string) bool
 	// CheckTenant returns an error unless a region has the same tenant as this region. It must not block.
@@ -50,22 +59,28 @@ type Deps struct {
 type Service struct {
 	// Immutable after New.
 	deps     Deps
+	process  uint64        // see BroadcastBatch.Process
+	began    time.Time     // the origin of uptimeMs
 	changed  chan struct{} // signals a loss or a change of the peers; capacity 1, never closed
 	stopping chan struct{} // closed by Close
 
-	// Set by Open.
-	stop  func()
-	loops sync.WaitGroup
+	// Set by Resume and Open.
+	isResumed bool
+	openedAt  time.Time
+	stop      func()
+	loops     sync.WaitGroup
 
-	streams      atomic.Int64                 // number of incoming streams
+	streams      atomic.Int64                 // number of goroutines that read a stream
 	interruption atomic.Pointer[interruption] // never nil; replaced by followLoop
 
 	mu          sync.Mutex
 	outlets     map[regions.Address]*outlet
-	early       *queue                   // the publications since the process started; nil after endStartup has dropped them
-	served      map[regions.Address]bool // the nodes whose outlets got a copy of "early"; nil if "early" is nil
-	hasSent     bool                     // Send has queued a publication
-	needsLinks  bool                     // a link that has never been up counts as an interruption
+	cursors     map[sender]*cursor
+	lastNumber  uint64               // of the latest batch of any outlet
+	early       *queue               // the publications since the process started; nil after sweep has dropped them
+	reachedAt   map[string]time.Time // when each region got its first outlet; nil if "early" is nil
+	sentAt      time.Time            // time of the latest publication, or zero
+	needsLinks  bool                 // a link that has never been up counts as an interruption
 	closing     bool
 	unreachable map[string]bool      // the linked regions that are down
 	lostAt      map[string]time.Time // time of the latest loss, by tenant or under allTenants
@@ -82,7 +97,7 @@ type Stats struct {
 	// node.
 	Sent uint64 `metric:"hawser_region_broadcast_sent_total"`
 	// Number of publications without history that this node did not send to a linked region because a queue was full
-	// or the recipient was unreachable.
+	// or the recipient was unreachable for too long, counted once for each recipient node.
 	Dropped uint64 `metric:"hawser_region_broadcast_dropped_total"`
 	// Number of publications without history that this node received from a linked region.
 	Received uint64 `metric:"hawser_region_broadcast_received_total"`
@@ -92,12 +107,28 @@ type Stats struct {
 	// Number of times that this node may have missed publications without history from a linked region. Subscribers
 	// are notified.
 	Losses uint64 `metric:"hawser_region_broadcast_losses_total"`
+	// Number of times that a linked region reported publications without history that will never reach this node,
+	// counted once for each channel. Subscribers are told of a gap or disconnected.
+	Gaps uint64 `metric:"hawser_region_broadcast_gaps_total"`
 }
 
 // New returns a Service that queues publications until Open is called.
 func New(d Deps) *Service {
-	s := &Service{deps: d, unreachable: map[string]bool{}, changed: make(chan struct{}, 1), stopping: make(chan struct{}), outlets: map[regions.Address]*outlet{},
-		early: new(queue), served: map[regions.Address]bool{}, lostAt: map[string]time.Time{}, mismatchAt: map[string]time.Time{}, stats: map[string]*Stats{}}
+	s := &Service{
+		deps:        d,
+		process:     rand.Uint64(),
+		began:       time.Now(),
+		changed:     make(chan struct{}, 1),
+		stopping:    make(chan struct{}),
+		outlets:     map[regions.Address]*outlet{},
+		cursors:     map[sender]*cursor{},
+		early:       new(queue),
+		reachedAt:   map[string]time.Time{},
+		unreachable: map[string]bool{},
+		lostAt:      map[string]time.Time{},
+		mismatchAt:  map[string]time.Time{},
+		stats:       map[string]*Stats{},
+	}
 	s.interruption.Store(&interruption{})
 	return s
 }
@@ -105,12 +136,15 @@ func New(d Deps) *Service {
 // Open starts the goroutines. The caller must call Close.
 func (s *Service) Open() {
 	ctx, cancel := context.WithCancel(context.Background())
-	stopAccepting := s.deps.Links.Accept(serviceName, s.receiveLoop)
+	s.openedAt = time.Now()
+	stopAccepting := s.deps.Links.Accept(serviceName, s.receive)
+	stopLegacy := s.deps.Links.Accept(legacyServiceName, s.receiveLegacy) // never listens alone, which would identify release 0.4.0
 	stopWatching := s.deps.Links.Watch(func(regions.Peer) { signal(s.changed) })
 	s.loops.Go(func() { s.followLoop(ctx) })
 	s.stop = func() {
 		stopWatching()
 		cancel()
+		stopLegacy()
 		stopAccepting()
 		s.loops.Wait()
 	}
@@ -124,6 +158,9 @@ func (s *Service) Close(ctx context.Context) {
 	s.locked(func() { s.closing, outlets = true, slices.Collect(maps.Values(s.outlets)) })
 	close(s.stopping)
 	for _, o := range outlets {
+		signal(o.pending)
+	}
+	for _, o := range outlets {
 		select {
 		case <-o.done:
 		case <-ctx.Done():
@@ -132,43 +169,34 @@ func (s *Service) Close(ctx context.Context) {
 	s.stop()
 }
 
-// Send queues a publication for all reachable nodes of the linked regions. It does not block or
-// retain p.
+// Send queues a publication for all nodes of the linked regions. The names of the tenant and the channel
+// must be valid. Send does not block or retain p.
 func (s *Service) Send(tenant string, p *clientv1.Publication) {
 	if !s.deps.Admits(tenant) {
 		return
 	}
-	data, err := proto.Marshal(p) // fails if a backend's header is not valid UTF-8
-	item := &clusterv1.BroadcastPublication{Tenant: tenant, Publication: data}
-	add := func(q *queue) bool {
-		if err != nil {
-			q.recordDrop(tenant)
-		}
-		return err == nil && q.add(item)
+	data, err := proto.Marshal(p)
+	if err != nil { // a backend's header is not valid UTF-8
+		data = nil // the queues record a loss
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.hasSent = true
+	s.sentAt = time.Now()
+	item := queued{&clusterv1.BroadcastPublication{Tenant: tenant, Publication: data, SentMs: s.uptimeMs()}, p.Channel}
 	if s.early != nil {
-		add(s.early)
+		s.early.add(item)
 	}
 	for _, o := range s.outlets {
-		if s.deps.CheckTenant(o.to.Region, tenant) != nil {
-			continue
-		}
-		if !add(&o.queue) {
-			o.stats.Dropped++
-		}
-		signal(o.pending)
-	}
-	for region := range s.unreachable {
-		if !s.isAwaited(region) {
-			s.stats[region].Dropped++
+		if s.deps.CheckTenant(o.to.Region, tenant) == nil {
+			o.queue.add(item)
+			o.countDrops()
+			signal(o.pending)
 		}
 	}
 }
 
-// ReportLoss tells all recipients that publications were lost before they reached Send.
+// ReportLoss tells all recipients that publications may have been lost before they reached Send.
+// This causes an interruption there, but no gap.
 func (s *Service) ReportLoss() {
 	if len(s.deps.Links.Peers()) == 0 {
 		return
@@ -222,25 +250,23 @@ func (s *Service) Mismatched() (names []string) {
 // returns 0 if s is nil.
 func (s *Service) Goroutines() (n int) {
 	if s != nil {
-		s.locked(func() { n = 2*len(s.outlets) + int(s.streams.Load()) })
+		s.locked(func() { n = len(s.outlets) + int(s.streams.Load()) })
 	}
 	return n
 }
 
-// followLoop keeps one outlet for each reachable node, and starts and ends interruptions.
+// followLoop starts and stops the outlets, expires publications, and starts and ends interruptions.
 func (s *Service) followLoop(ctx context.Context) {
-	began, startup := time.Now(), time.NewTimer(startupTime)
-	defer startup.Stop()
+	sweeps := time.NewTicker(sweepInterval)
+	defer sweeps.Stop()
 	expiry := time.NewTimer(noticeTime)
 	defer expiry.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-startup.C:
-			if !s.endStartup(time.Since(began)) {
-				startup.Reset(startupTime)
-			}
+		case <-sweeps.C:
+			s.sweep()
 		case <-expiry.C:
 		case <-s.changed:
 		}
@@ -252,34 +278,33 @@ func (s *Service) followLoop(ctx context.Context) {
 	}
 }
 
-// endStartup drops the early publications unless a region may still need them, and reports whether it did.
-func (s *Service) endStartup(age time.Duration) bool {
+// sweep drops the publications that have expired, and the early publications once no region needs them.
+func (s *Service) sweep() {
 	peers := s.deps.Links.Peers()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.needsLinks = true
-	if age < maxEarlyTime && slices.ContainsFunc(peers, func(p regions.Peer) bool { return s.isAwaited(p.Region) }) {
-		return false
+	oldestMs := s.uptimeMs() - retention.Milliseconds()
+	for _, o := range s.outlets {
+		o.queue.expire(oldestMs)
 	}
-	for _, p := range peers {
-		if s.isAwaited(p.Region) {
-			s.statsOf(p.Region).Dropped += uint64(s.early.Len())
-		}
+	if slices.ContainsFunc(peers, func(p regions.Peer) bool { return s.needsEarly(p.Region) }) {
+		s.early.expire(oldestMs)
+	} else {
+		s.early, s.reachedAt = nil, nil
 	}
-	s.early, s.served = nil, nil
-	return true
 }
 
 // applyPeers starts and stops outlets. The caller holds s.mu.
 func (s *Service) applyPeers(ctx context.Context, peers []regions.Peer) {
-	linked, reachable := map[string]bool{}, map[regions.Address]bool{}
+	linked, up, reachable := map[string]bool{}, map[string]bool{}, map[regions.Address]bool{}
 	wasUnreachable := s.unreachable
 	s.unreachable = map[string]bool{}
 	for _, p := range peers {
 		if p.Up && wasUnreachable[p.Region] {
 			s.lostAt[allTenants] = time.Now() // the interruption continues while the region's nodes open their streams
 		}
-		linked[p.Region] = true
+		linked[p.Region], up[p.Region] = true, p.Up
 		s.statsOf(p.Region)
 		if !p.Up && (s.needsLinks || !s.isAwaited(p.Region)) {
 			s.unreachable[p.Region] = true
@@ -292,9 +317,14 @@ func (s *Service) applyPeers(ctx context.Context, peers []regions.Peer) {
 		}
 	}
 	for to, o := range s.outlets {
-		if !reachable[to] {
+		switch {
+		case linked[to.Region] && (reachable[to] || !up[to.Region]):
+			o.absentSince = time.Time{}
+			o.countDrops()
+		case linked[to.Region] && o.absentSince.IsZero():
+			o.absentSince = time.Now()
+		case !linked[to.Region] || time.Since(o.absentSince) >= forgetTime:
 			o.cancel()
-			o.discard()
 			delete(s.outlets, to)
 		}
 	}
@@ -305,13 +335,15 @@ func (s *Service) applyPeers(ctx context.Context, peers []regions.Peer) {
 // isAwaited reports whether a new process is keeping its publications for a region that it has not
 // reached yet. The caller holds s.mu.
 func (s *Service) isAwaited(region string) bool {
-	for to := range s.served {
-		if to.Region == region {
-			return false
-		}
-	}
-	return s.early != nil
+	return s.early != nil && s.reachedAt[region].IsZero()
 }
+
+// needsEarly reports whether a new outlet to a region starts with the early publications. The caller holds s.mu.
+func (s *Service) needsEarly(region string) bool {
+	return s.isAwaited(region) || s.early != nil && time.Since(s.reachedAt[region]) < reachTime
+}
+
+func (s *Service) uptimeMs() int64 { return time.Since(s.began).Milliseconds() }
 
 // statsOf returns the counters of a region. The caller holds s.mu.
 func (s *Service) statsOf(region string) *Stats {

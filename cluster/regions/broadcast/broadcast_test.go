@@ -30,16 +30,24 @@ type node struct {
 	busy    atomic.Bool                   // subscribers are being notified
 	stall   atomic.Pointer[chan struct{}] // deliveries wait until the channel is closed
 
-	mu  sync.Mutex
-	got []string
+	mu     sync.Mutex
+	got    []string
+	gaps   []string                 // "tenant/channel"
+	delays map[string]time.Duration // by event
 }
 
 func startNode(t *testing.T, w *regionstest.Network, region, id string, beforeOpen ...func(*Service)) *node {
-	n := &node{links: w.Add(region, id)}
+	n := &node{links: w.Add(region, id), delays: map[string]time.Duration{}}
 	n.Service = New(Deps{Links: n.links, Deliver: n.record, Changed: func() { n.changes.Add(1) },
+		Lost:        n.recordGap,
 		IsNotifying: n.busy.Load,
-		CheckTenant: func(_, _ string) error { return nil },
-		Admits:      func(tenant string) bool { return tenant != "suspended-in-"+region }})
+		CheckTenant: func(other, tenant string) error {
+			if tenant == "unknown-in-"+other {
+				return regions.ErrTenantDiffers
+			}
+			return nil
+		},
+		Admits: func(tenant string) bool { return tenant != "suspended-in-"+region }})
 	for _, prepare := range beforeOpen {
 		prepare(n.Service)
 	}
@@ -65,9 +73,36 @@ func (n *node) record(imports []fabric.Import) (rejected int) {
 			continue
 		}
 		n.got = append(n.got, in.Publication.Event)
+		n.delays[in.Publication.Event] = in.Delay
 	}
 	return rejected
 }
+
+func (n *node) recordGap(tenant, channel string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.gaps = append(n.gaps, tenant+"/"+channel)
+}
+
+// wantGaps checks and forgets the known losses so far. It ignores repetitions.
+func (n *node) wantGaps(t *testing.T, gaps ...string) {
+	t.Helper()
+	synctest.Wait()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if slices.Sort(n.gaps); !slices.Equal(slices.Compact(n.gaps), gaps) {
+		t.Errorf("%s got the gaps %q, want %q", n.links.Self(), n.gaps, gaps)
+	}
+	n.gaps = nil
+}
+
+// stop ends the node's process.
+func (n *node) stop() {
+	n.close()
+	n.links.Stop()
+}
+
+func resume(s *Service) { s.Resume(nil) }
 
 func (n *node) publish(tenant string, events ...string) {
 	for _, event := range events {
@@ -130,10 +165,10 @@ func TestPartition(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		w := new(regionstest.Network)
 		east, west := startNode(t, w, "east", "e1"), startNode(t, w, "west", "w1")
-		pass(2 * startupTime)
+		pass(2 * sweepInterval)
 		w.Cut("east", "west")
 		synctest.Wait()
-		east.publish("t", "lost")
+		east.publish("t", "during")
 		pass(time.Minute)
 		east.wantInterrupted(t, "t", true)
 		west.wantInterrupted(t, "t", true)
@@ -142,9 +177,13 @@ func TestPartition(t *testing.T) {
 		pass(2 * noticeTime)
 		west.wantInterrupted(t, "t", false)
 		east.publish("t", "after")
-		west.want(t, "after")
-		if st := east.Stats()[0]; st.Dropped != 1 || st.Sent != 1 || west.changes.Load() < 2 {
-			t.Errorf("got %+v and %d calls of Changed, want 1 dropped, 1 sent and at least 2 calls", st, west.changes.Load())
+		west.want(t, "during", "after")
+		west.wantGaps(t)
+		if during, after := west.delays["during"], west.delays["after"]; during < time.Minute || after != 0 {
+			t.Errorf("got the delays %v and %v, want at least a minute and 0", during, after)
+		}
+		if st := east.Stats()[0]; st.Dropped != 0 || st.Sent != 2 || west.changes.Load() < 2 {
+			t.Errorf("got %+v and %d calls of Changed, want none dropped, 2 sent and at least 2 calls", st, west.changes.Load())
 		}
 	})
 }
@@ -153,7 +192,7 @@ func TestInterruptionOutlastsItsNotices(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		w := new(regionstest.Network)
 		east, west := startNode(t, w, "east", "e1"), startNode(t, w, "west", "w1")
-		pass(2 * startupTime)
+		pass(2 * sweepInterval)
 		west.busy.Store(true)
 		east.ReportLoss()
 		pass(5 * noticeTime)
@@ -169,12 +208,12 @@ func TestUpgradeDuringPartition(t *testing.T) {
 		w := new(regionstest.Network)
 		startNode(t, w, "east", "e1")
 		w.Cut("east", "west")
-		west := startNode(t, w, "west", "w1", (*Service).Resume, func(s *Service) {
+		west := startNode(t, w, "west", "w1", resume, func(s *Service) {
 			if !s.Interrupted("t") {
 				t.Error("the subscribers are not interrupted while they are being adopted")
 			}
 		})
-		pass(2 * startupTime)
+		pass(2 * sweepInterval)
 		w.Heal("east", "west")
 		west.wantInterrupted(t, "t", true)
 		if n := west.changes.Load(); n != 0 {
@@ -190,7 +229,7 @@ func TestUpgradeKeepsEarlyPublications(t *testing.T) {
 		w := new(regionstest.Network)
 		east := startNode(t, w, "east", "e1")
 		w.Cut("east", "west")
-		west := startNode(t, w, "west", "w1", (*Service).Resume)
+		west := startNode(t, w, "west", "w1", resume)
 		synctest.Wait()
 		west.publish("t", "early")
 		w.Heal("east", "west")
@@ -206,7 +245,7 @@ func TestUpgradeKeepsEarlyPublications(t *testing.T) {
 // TestLateLink verifies that a new node keeps its publications for a limited time while the other
 // region has not connected to it, and that its own subscribers are warned in the meantime.
 func TestLateLink(t *testing.T) {
-	for delay, want := range map[time.Duration][]string{maxEarlyTime - time.Second: {"early"}, maxEarlyTime + time.Second: nil} {
+	for delay, want := range map[time.Duration][]string{time.Minute: {"early"}, 2 * retention: nil} {
 		testkit.Bubble(t, func(t *testing.T) {
 			w := new(regionstest.Network)
 			west := startNode(t, w, "west", "w1")
@@ -218,7 +257,7 @@ func TestLateLink(t *testing.T) {
 			w.Heal("east", "west")
 			pass(time.Second)
 			west.want(t, want...)
-			if lost := uint64(1 - len(want)); east.Stats()[0].Dropped != lost || west.Stats()[0].Losses != lost {
+			if lost := uint64(1 - len(want)); east.Stats()[0].Dropped != lost || west.Stats()[0].Gaps != lost {
 				t.Errorf("after %v: got %+v and %+v, want %d dropped and reported", delay, east.Stats(), west.Stats(), lost)
 			}
 		})
@@ -231,12 +270,10 @@ func TestNodesStop(t *testing.T) {
 		w := new(regionstest.Network)
 		e1, e2, e3 := startNode(t, w, "east", "e1"), startNode(t, w, "east", "e2"), startNode(t, w, "east", "e3")
 		w1, w2 := startNode(t, w, "west", "w1"), startNode(t, w, "west", "w2")
-		pass(2 * startupTime)
+		pass(2 * sweepInterval)
 		e1.publish("t", "a", "b")
-		e1.close()
-		e1.links.Stop()
-		w1.close()
-		w1.links.Stop()
+		e1.stop()
+		w1.stop()
 		e2.publish("t", "c")
 		w2.want(t, "a", "b", "c")
 		w2.wantInterrupted(t, "t", false)
@@ -246,6 +283,7 @@ func TestNodesStop(t *testing.T) {
 		w2.wantInterrupted(t, "t", true)
 		pass(2 * noticeTime)
 		w2.wantInterrupted(t, "t", false)
+		w2.wantGaps(t)
 	})
 }
 
@@ -253,7 +291,7 @@ func TestFloodAffectsOneTenantOnOneNode(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		w := new(regionstest.Network)
 		east, slow, fast := startNode(t, w, "east", "e1"), startNode(t, w, "west", "w1"), startNode(t, w, "west", "w2")
-		pass(2 * startupTime)
+		pass(2 * sweepInterval)
 		stall := make(chan struct{})
 		slow.stall.Store(&stall)
 		for range 24 {
@@ -262,9 +300,9 @@ func TestFloodAffectsOneTenantOnOneNode(t *testing.T) {
 		}
 		east.publish("quiet", "hello")
 		close(stall)
-		slow.wantInterrupted(t, "loud", true)
+		slow.wantGaps(t, "loud/room")
 		slow.wantInterrupted(t, "quiet", false)
-		fast.wantInterrupted(t, "loud", false)
+		fast.wantGaps(t)
 		fast.want(t, append(slices.Repeat([]string{"flood"}, 24), "hello")...)
 		if i, dropped := slices.Index(slow.got, "hello"), east.Stats()[0].Dropped; i < 0 || i > 4 || len(slow.got) != 25-int(dropped) {
 			t.Errorf("the slow node got %v, and %d were dropped", slow.got, dropped)
@@ -276,9 +314,10 @@ func TestReportLoss(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		w := new(regionstest.Network)
 		east, west := startNode(t, w, "east", "e1"), startNode(t, w, "west", "w1")
-		pass(2 * startupTime)
+		pass(2 * sweepInterval)
 		east.ReportLoss()
 		west.wantInterrupted(t, "t", true)
+		west.wantGaps(t)
 		east.wantInterrupted(t, "t", false)
 		pass(2 * noticeTime)
 		west.wantInterrupted(t, "t", false)

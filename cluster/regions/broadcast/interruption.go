@@ -3,6 +3,8 @@ package broadcast
 import (
 	"maps"
 	"time"
+
+	clusterv1 "hawser/proto/cluster/v1"
 )
 
 const (
@@ -28,11 +30,15 @@ func (s *Service) Interrupted(tenant string) bool {
 	return affected[allTenants] || affected[tenant]
 }
 
-// Resume starts an interruption after an in-place upgrade, because the streams ended with the
-// previous process. The interruption lasts until the links are up, so clients that were already
-// notified of an interruption are not told too early that it is over. Resume must be called before
-// Open.
-func (s *Service) Resume() {
+// Resume continues from the cursors of the previous process after an in-place upgrade. It also starts an
+// interruption, because the streams ended with that process. The interruption lasts until the links are
+// up, so clients that were already notified of an interruption are not told too early that it is over.
+// Resume must be called before Open.
+func (s *Service) Resume(cursors []*clusterv1.BroadcastCursor) {
+	s.isResumed = true
+	for _, c := range cursors {
+		s.cursorOf(sender{c.Region, c.Process}).number.Store(c.Number)
+	}
 	s.locked(func() { s.needsLinks, s.lostAt[allTenants] = true, time.Now() })
 	s.interruption.Store(&interruption{allTenants: true})
 	signal(s.changed)

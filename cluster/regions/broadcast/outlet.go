@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"io"
 	"net"
 	"slices"
 	"sync"
@@ -17,16 +18,14 @@ import (
 
 const (
 	redialInterval = 200 * time.Millisecond
-	// maxUndialed is how long publications wait for a stream before they are dropped. The wait is
-	// limited because a node that shares no channels never accepts a stream.
-	maxUndialed        = 5 * time.Second
-	slowRedialInterval = time.Second // applies after maxUndialed
 	// maxUnaccepted is how long a node may refuse streams before it is assumed to have different
-	// channel rules.
-	maxUnaccepted = 30 * time.Second
+	// channel rules. A node also has no listener while it starts or stops, but only for a short time.
+	maxUnaccepted      = 30 * time.Second
+	slowRedialInterval = time.Second // applies after maxUnaccepted
 )
 
-// outlet sends publications to one node of another region.
+// outlet sends publications to one node of another region. It continues to queue them while that
+// node is unreachable.
 type outlet struct {
 	// Immutable after startOutlet.
 	service *Service
@@ -36,48 +35,52 @@ type outlet struct {
 	done    chan struct{} // closed by sendLoop
 
 	// Guarded by service.mu.
-	queue queue
-	stats *Stats
+	queue       queue
+	window      window
+	hasNumbered bool      // a batch has been added to the window
+	absentSince time.Time // zero unless the node is unreachable although its region is up
+	stats       *Stats
 }
 
 // startOutlet starts sending to a node. The caller holds s.mu.
 func (s *Service) startOutlet(ctx context.Context, to regions.Address) {
 	ctx, cancel := context.WithCancel(ctx)
 	o := &outlet{service: s, to: to, cancel: cancel, pending: make(chan struct{}, 1), done: make(chan struct{}), stats: s.statsOf(to.Region)}
-	if s.early != nil && !s.served[to] {
-		o.queue, s.served[to] = s.early.clone(), true
+	if s.isAwaited(to.Region) {
+		s.reachedAt[to.Region] = time.Now()
+	}
+	if s.needsEarly(to.Region) {
+		o.queue = s.early.clone()
 	} else {
-		o.queue.missed = s.hasSent
+		o.queue.missed = !s.sentAt.IsZero()
 	}
 	s.outlets[to] = o
 	s.loops.Go(func() { o.sendLoop(ctx) })
 }
 
-// discard drops the queued publications and records the loss for the recipient. The
-// caller holds service.mu.
-func (o *outlet) discard() {
-	o.stats.Dropped += uint64(o.queue.Len())
-	o.queue = queue{missed: !o.queue.isIdle()}
+// countDrops updates Stats.Dropped. The drops for an absent node are counted only if it returns, because it has
+// usually left its cluster. The caller holds service.mu.
+func (o *outlet) countDrops() {
+	if o.absentSince.IsZero() {
+		o.stats.Dropped += o.queue.dropped
+		o.queue.dropped = 0
+	}
 }
 
 // sendLoop opens one stream after another, until ctx is done or the service closes.
 func (o *outlet) sendLoop(ctx context.Context) {
 	defer close(o.done)
-	s, waitingSince := o.service, time.Now()
+	s, refusedSince := o.service, time.Now()
 	for {
 		wait := redialInterval
-		if stream, err := s.deps.Links.Dial(ctx, o.to, serviceName); err == nil {
-			wrote := o.writeStream(ctx, stream)
-			s.locked(func() { o.queue.missed = o.queue.missed || wrote })
-			waitingSince = time.Now()
-		} else if time.Since(waitingSince) >= maxUndialed {
+		if err := o.serveStream(ctx); !errors.Is(err, regions.ErrNoListener) {
+			refusedSince = time.Now()
+		} else if time.Since(refusedSince) >= maxUnaccepted {
 			wait = slowRedialInterval
 			s.locked(func() {
-				// A node also has no listener while it starts or stops, but only for a short time.
-				if errors.Is(err, regions.ErrNoListener) && o.queue.Len() > 0 && time.Since(waitingSince) >= maxUnaccepted {
-					s.mismatchAt[o.to.Region] = time.Now()
+				if o.queue.Len() > 0 {
+					s.mismatchAt[o.to.Region] = s.sentAt
 				}
-				o.discard()
 			})
 		}
 		closing := false
@@ -93,9 +96,27 @@ func (o *outlet) sendLoop(ctx context.Context) {
 	}
 }
 
-// writeStream writes batches until the stream ends, and reports whether it wrote any. A batch is
-// never written twice, because the recipient may have received it.
-func (o *outlet) writeStream(ctx context.Context, stream net.Conn) (wrote bool) {
+// serveStream opens a stream and writes to it until it ends. It returns an error only if it cannot open one.
+func (o *outlet) serveStream(ctx context.Context) error {
+	stream, err := o.service.deps.Links.Dial(ctx, o.to, serviceName)
+	if errors.Is(err, regions.ErrNoListener) {
+		return o.serveLegacyStream(ctx)
+	}
+	if err == nil {
+		o.writeNumbered(ctx, stream)
+	}
+	return err
+}
+
+// writeNumbered repeats the unacknowledged batches, and then writes new ones until the stream ends.
+func (o *outlet) writeNumbered(ctx context.Context, stream net.Conn) {
+	o.service.locked(o.window.rewind)
+	o.writeStream(ctx, stream, o.nextBatch)
+}
+
+// writeStream writes batches until the stream ends, and closes it. It holds service.mu while it calls
+// next, which returns nil if there is nothing to write.
+func (o *outlet) writeStream(ctx context.Context, stream net.Conn, next func() *clusterv1.BroadcastBatch) {
 	ctx, cancel := context.WithCancel(ctx)
 	var reader sync.WaitGroup
 	defer reader.Wait()
@@ -103,44 +124,77 @@ func (o *outlet) writeStream(ctx context.Context, stream net.Conn) (wrote bool) 
 	context.AfterFunc(ctx, func() { _ = stream.Close() })
 	reader.Go(func() {
 		defer cancel()
-		_, _ = stream.Read(make([]byte, 1)) // the recipient sends nothing, so this waits for the end
+		o.ackLoop(stream)
 	})
 	for ctx.Err() == nil {
-		batch := o.nextBatch()
-		if batch == nil {
+		var batch *clusterv1.BroadcastBatch
+		if o.service.locked(func() { batch = next() }); batch == nil {
 			select {
 			case <-o.pending:
-			case <-o.service.stopping:
 			case <-ctx.Done():
 			}
 			continue
 		}
-		wrote = true
 		if writeBatch(stream, batch) != nil {
-			break
+			return
 		}
 		if batch.Last {
 			<-ctx.Done()
 		}
 	}
-	return wrote
 }
 
-// nextBatch removes the next batch from the queue. It returns nil if there is nothing to send.
-func (o *outlet) nextBatch() *clusterv1.BroadcastBatch {
-	o.service.mu.Lock()
-	defer o.service.mu.Unlock()
-	if o.queue.isIdle() && !o.service.closing {
-		return nil
+// ackLoop reads acknowledgments until the stream ends.
+func (o *outlet) ackLoop(stream net.Conn) {
+	o.service.streams.Add(1)
+	defer o.service.streams.Add(-1)
+	for ack := make([]byte, ackSize); ; signal(o.pending) {
+		if _, err := io.ReadFull(stream, ack); err != nil {
+			return
+		}
+		o.service.locked(func() { o.window.acknowledge(binary.BigEndian.Uint64(ack)) })
 	}
+}
+
+// nextBatch returns the next batch for the stream, or nil. The caller holds service.mu.
+func (o *outlet) nextBatch() *clusterv1.BroadcastBatch {
+	s, batch := o.service, o.window.nextBatch()
+	if batch != nil {
+		o.removeForeign(batch)
+	} else {
+		// The first batch is sent even if it is empty, so that the recipient has a cursor.
+		hasWork := !o.queue.isIdle() || s.closing || !o.hasNumbered
+		if !hasWork || o.window.isFull() {
+			return nil
+		}
+		s.lastNumber++
+		batch = o.takeBatch()
+		batch.Process, batch.Number, batch.First = s.process, s.lastNumber, !o.hasNumbered
+		o.hasNumbered = true
+		o.window.add(batch)
+		o.window.nextBatch()
+	}
+	batch.WrittenMs = s.uptimeMs()
+	return batch
+}
+
+// takeBatch removes a batch from the queue. The caller holds service.mu.
+func (o *outlet) takeBatch() *clusterv1.BroadcastBatch {
 	batch := o.queue.nextBatch()
-	// The queue can hold publications from before the link was up, or from before a tenant changed.
-	batch.Publications = slices.DeleteFunc(batch.Publications, func(p *clusterv1.BroadcastPublication) bool {
-		return o.service.deps.CheckTenant(o.to.Region, p.Tenant) != nil
-	})
+	o.removeForeign(batch)
 	batch.Last = o.service.closing && o.queue.isIdle()
 	o.stats.Sent += uint64(len(batch.Publications))
 	return batch
+}
+
+// removeForeign removes the data of the tenants that the recipient's region does not have. A batch can
+// hold publications from before the link was up, or from before a tenant changed.
+func (o *outlet) removeForeign(batch *clusterv1.BroadcastBatch) {
+	isForeign := func(tenant string) bool {
+		return tenant != allTenants && o.service.deps.CheckTenant(o.to.Region, tenant) != nil
+	}
+	batch.Publications = slices.DeleteFunc(batch.Publications, func(p *clusterv1.BroadcastPublication) bool { return isForeign(p.Tenant) })
+	batch.Losses = slices.DeleteFunc(batch.Losses, func(l *clusterv1.BroadcastLoss) bool { return isForeign(l.Tenant) })
 }
 
 // writeBatch writes the format of package protodelim. It uses a single write, because that package

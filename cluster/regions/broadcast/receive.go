@@ -2,6 +2,7 @@ package broadcast
 
 import (
 	"bufio"
+	"encoding/binary"
 	"net"
 	"time"
 
@@ -14,45 +15,111 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// maxBatchBytes allows for the largest publication plus the rest of its batch.
-const maxBatchBytes = maxPublicationBytes + 1<<20
+const (
+	// maxBatchBytes allows for the largest publication plus the rest of its batch.
+	maxBatchBytes = maxPublicationBytes + 1<<20
+	ackSize       = 8 // bytes; see BroadcastBatch.WantsAck
+	// minDelay is the age from which a publication is withheld from the clients that have connected since it was sent.
+	minDelay = 100 * time.Millisecond
+)
 
-// receiveLoop delivers the publications of one node of another region.
-func (s *Service) receiveLoop(from regions.Address, stream net.Conn) {
+// receive delivers and acknowledges the batches of one node of another region.
+func (s *Service) receive(from regions.Address, stream net.Conn) {
+	s.receiveLoop(from.Region, stream, func(batch *clusterv1.BroadcastBatch) {
+		s.applyOnce(from.Region, batch)
+		if batch.WantsAck {
+			_, _ = stream.Write(binary.BigEndian.AppendUint64(nil, batch.Number)) // after a failure, a read fails too
+		}
+	})
+}
+
+// receiveLoop passes the batches of a stream to handle. A stream that ends without a last batch is a
+// possible loss, because its sender may have crashed.
+func (s *Service) receiveLoop(region string, stream net.Conn, handle func(*clusterv1.BroadcastBatch)) {
 	s.streams.Add(1)
 	defer s.streams.Add(-1)
 	for reader := bufio.NewReader(stream); ; {
 		batch := new(clusterv1.BroadcastBatch)
 		if (protodelim.UnmarshalOptions{MaxSize: maxBatchBytes}).UnmarshalFrom(reader, batch) != nil {
-			s.recordLoss(from.Region, allTenants)
+			s.recordLoss(region, allTenants)
 			return
 		}
-		if batch.Missed || len(batch.DroppedTenants) > maxDroppedTenants {
-			s.recordLoss(from.Region, allTenants)
-		} else if len(batch.DroppedTenants) > 0 {
-			s.recordLoss(from.Region, batch.DroppedTenants...)
-		}
-		s.deliver(from.Region, batch.Publications)
+		handle(batch)
 		if batch.Last {
 			return
 		}
 	}
 }
 
-func (s *Service) deliver(region string, items []*clusterv1.BroadcastPublication) {
-	imports := make([]fabric.Import, 0, len(items))
-	for _, item := range items {
-		if p := new(clientv1.Publication); s.deps.Admits(item.Tenant) && s.deps.CheckTenant(region, item.Tenant) == nil && proto.Unmarshal(item.Publication, p) == nil {
-			imports = append(imports, fabric.Import{Tenant: item.Tenant, Publication: p})
+// applyOnce reports the losses of a batch and delivers its publications, unless the batch is a repetition.
+// No batch can be missing before it, because each stream starts with the oldest unacknowledged batch.
+func (s *Service) applyOnce(region string, batch *clusterv1.BroadcastBatch) {
+	c := s.cursorOf(sender{region, batch.Process})
+	c.delivering <- struct{}{}
+	defer func() { <-c.delivering }()
+	if batch.Number <= c.number.Load() {
+		return
+	}
+	wasForgotten := batch.First && c.number.Load() > 0
+	if batch.Missed && wasForgotten {
+		s.reportGap(region, allTenants, "")
+	} else if batch.Missed {
+		s.recordLoss(region, allTenants)
+	}
+	for _, loss := range batch.Losses {
+		isShared := loss.Tenant == allTenants || s.sharesTenant(region, loss.Tenant)
+		if isShared && !s.predatesSubscribers(ageOf(batch, loss.SentMs)) {
+			s.reportGap(region, loss.Tenant, loss.Channel)
+		}
+	}
+	s.deliver(region, batch)
+	c.number.Store(batch.Number)
+}
+
+// reportGap reports a known loss. The arguments are as for Deps.Lost.
+func (s *Service) reportGap(region, tenant, channel string) {
+	s.deps.Lost(tenant, channel)
+	s.locked(func() { s.statsOf(region).Gaps++ })
+}
+
+func (s *Service) deliver(region string, batch *clusterv1.BroadcastBatch) {
+	imports, received := make([]fabric.Import, 0, len(batch.Publications)), 0
+	for _, item := range batch.Publications {
+		age := ageOf(batch, item.SentMs)
+		if s.predatesSubscribers(age) {
+			continue
+		}
+		received++
+		in := fabric.Import{Tenant: item.Tenant, Publication: new(clientv1.Publication)}
+		if age >= minDelay {
+			in.Delay = age
+		}
+		if s.sharesTenant(region, item.Tenant) && proto.Unmarshal(item.Publication, in.Publication) == nil {
+			imports = append(imports, in)
 		}
 	}
 	unshared := s.deps.Deliver(imports)
-	rejected := len(items) - len(imports) + unshared
+	rejected := received - len(imports) + unshared
 	s.locked(func() {
 		if unshared > 0 {
 			s.mismatchAt[region] = time.Now()
 		}
 		st := s.statsOf(region)
-		st.Received, st.Rejected = st.Received+uint64(len(items)), st.Rejected+uint64(rejected)
+		st.Received, st.Rejected = st.Received+uint64(received), st.Rejected+uint64(rejected)
 	})
+}
+
+func (s *Service) sharesTenant(region, tenant string) bool {
+	return s.deps.Admits(tenant) && s.deps.CheckTenant(region, tenant) == nil
+}
+
+// ageOf returns a lower bound for the time since a publication was sent. It uses only the sender's clock.
+func ageOf(batch *clusterv1.BroadcastBatch, sentMs int64) time.Duration {
+	return time.Duration(batch.WrittenMs-sentMs) * time.Millisecond
+}
+
+// predatesSubscribers reports whether a publication of the given age was sent before this node had subscribers of
+// shared channels. The sender has then kept it for an earlier process of this node, or for a node that shared nothing.
+func (s *Service) predatesSubscribers(age time.Duration) bool {
+	return !s.isResumed && age > time.Since(s.openedAt)
 }

@@ -33,6 +33,7 @@ import (
 	"hawser/edge/observe/metrics"
 	"hawser/edge/sessions/credentials"
 	clusterv1 "hawser/proto/cluster/v1"
+	pausev1 "hawser/proto/support/pause/v1"
 )
 
 const (
@@ -48,8 +49,8 @@ type Deps struct {
 	Leader      *membership.Leader
 	Tenants     *tenants.Registry
 	Credentials *credentials.Store
-	// IsUpgraded is true if this process continues an earlier one.
-	IsUpgraded bool
+	// Inherited is the state of the earlier process that this one continues, or nil.
+	Inherited *pausev1.State
 	// IsHandingOver reports whether the node is closing for an in-place upgrade.
 	IsHandingOver func() bool
 	// Summarize returns the state of this region for the other regions. The result may be nil.

@@ -25,6 +25,7 @@ func (rg *Regions) createBroadcast() *fabric.Export {
 		Links:       rg.identities.Links(),
 		CheckTenant: rg.identities.Check,
 		Deliver:     func(imports []fabric.Import) int { return rg.deps.Broker().Fabric().DeliverImports(imports) },
+		Lost:        func(tenant, channel string) { rg.deps.Broker().Fabric().ReportImportLoss(tenant, channel) },
 		Admits:      func(tenant string) bool { return rg.deps.Credentials.Refusal(tenant) == 0 },
 		Changed:     func() { rg.deps.System().RecheckChannels() },
 		IsNotifying: func() bool { return rg.deps.System().IsNotifying() },
@@ -69,11 +70,15 @@ func (rg *Regions) openBroadcast() {
 	}
 }
 
-// ResumeBroadcast marks the shared channels as interrupted after an in-place upgrade, until the
-// links are up again. It must be called before the connections of the earlier process are adopted.
+// BroadcastCursors returns the state for ResumeBroadcast in the next process. It must be called after the
+// stop function of StartBroadcast.
+func (rg *Regions) BroadcastCursors() []*clusterv1.BroadcastCursor { return rg.broadcast.Cursors() }
+
+// ResumeBroadcast restores the cursors after an in-place upgrade, and marks the shared channels as interrupted
+// until the links are up again. It must be called before the connections of the earlier process are adopted.
 func (rg *Regions) ResumeBroadcast(context.Context) (stop func(), err error) {
-	if rg.deps.IsUpgraded && rg.hasBroadcasts() && len(rg.deps.Member().NewestState().GetRegions().GetLinks()) > 0 {
-		rg.broadcast.Resume()
+	if rg.deps.Inherited != nil && rg.hasBroadcasts() && len(rg.deps.Member().NewestState().GetRegions().GetLinks()) > 0 {
+		rg.broadcast.Resume(rg.deps.Inherited.GetBroadcastCursors())
 	}
 	return nil, nil
 }

@@ -131,6 +131,7 @@ func (up *Upgrader) exportCluster() ([]byte, error) {
 	}
 	state.HeartbeatSeq, state.Presence, state.Server = up.deps.Control.HeartbeatSeq(), up.deps.Presence.Export(), up.deps.Fabric.Export()
 	state.Replay = up.deps.Fabric.ExportReplay()
+	state.BroadcastCursors = up.deps.Cursors()
 	if j := up.deps.Journal; j != nil {
 		state.Journal = j.Export()
 	}

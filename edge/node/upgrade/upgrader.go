@@ -26,6 +26,7 @@ import (
 	"hawser/edge/sessions/access"
 	"hawser/edge/transport"
 	"hawser/edge/transport/handover"
+	clusterv1 "hawser/proto/cluster/v1"
 )
 
 // Deps holds the dependencies of an Upgrader.
@@ -44,6 +45,8 @@ type Deps struct {
 	Configured func() config.Config
 	// BackupTask returns the name of the backup or restore that is running, or "".
 	BackupTask func() string
+	// Cursors returns how far the publications without history of other regions have been delivered.
+	Cursors func() []*clusterv1.BroadcastCursor
 	// HasProbe is true if an eBPF probe watches the sockets.
 	HasProbe bool
 }

@@ -26,16 +26,32 @@ const (
 )
 
 // BroadcastBatch is the unit of the stream from one node to a node of another region. Each batch
-// is preceded by its size as a varint.
+// is preceded by its size as a varint. Release 0.4.0 knows only the fields up to "last".
+//
+// Times are the uptime of the sending process, in milliseconds.
 type BroadcastBatch struct {
 	state        protoimpl.MessageState  `protogen:"open.v1"`
 	Publications []*BroadcastPublication `protobuf:"bytes,1,rep,name=publications,proto3" json:"publications,omitempty"`
 	// True if publications of any tenant may have been lost before this batch.
 	Missed bool `protobuf:"varint,2,opt,name=missed,proto3" json:"missed,omitempty"`
-	// The tenants whose publications the sender has dropped since the previous batch.
+	// The tenants whose publications the sender has dropped since the previous batch. It is used
+	// only if one of the nodes runs release 0.4.0, and replaces "losses" in that case.
 	DroppedTenants []string `protobuf:"bytes,3,rep,name=dropped_tenants,json=droppedTenants,proto3" json:"dropped_tenants,omitempty"`
 	// True if the sender is stopping and has sent everything. The recipient closes the stream.
-	Last          bool `protobuf:"varint,4,opt,name=last,proto3" json:"last,omitempty"`
+	Last bool `protobuf:"varint,4,opt,name=last,proto3" json:"last,omitempty"`
+	// A random number that identifies the sending process.
+	Process uint64 `protobuf:"fixed64,5,opt,name=process,proto3" json:"process,omitempty"`
+	// The numbers of a process increase, but are not consecutive. A repeated batch keeps its number.
+	Number uint64 `protobuf:"varint,6,opt,name=number,proto3" json:"number,omitempty"`
+	// True if the sender has no record of an earlier batch for this recipient.
+	First bool `protobuf:"varint,7,opt,name=first,proto3" json:"first,omitempty"`
+	// True if the recipient must write the batch's number to the stream, as 8 bytes in big-endian
+	// order. This acknowledges the batch and all earlier ones.
+	WantsAck bool `protobuf:"varint,8,opt,name=wants_ack,json=wantsAck,proto3" json:"wants_ack,omitempty"`
+	// When the batch was written to this stream.
+	WrittenMs int64 `protobuf:"varint,9,opt,name=written_ms,json=writtenMs,proto3" json:"written_ms,omitempty"`
+	// The channels whose publications the sender has dropped since the previous batch.
+	Losses        []*BroadcastLoss `protobuf:"bytes,10,rep,name=losses,proto3" json:"losses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -98,12 +114,56 @@ func (x *BroadcastBatch) GetLast() bool {
 	return false
 }
 
+func (x *BroadcastBatch) GetProcess() uint64 {
+	if x != nil {
+		return x.Process
+	}
+	return 0
+}
+
+func (x *BroadcastBatch) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *BroadcastBatch) GetFirst() bool {
+	if x != nil {
+		return x.First
+	}
+	return false
+}
+
+func (x *BroadcastBatch) GetWantsAck() bool {
+	if x != nil {
+		return x.WantsAck
+	}
+	return false
+}
+
+func (x *BroadcastBatch) GetWrittenMs() int64 {
+	if x != nil {
+		return x.WrittenMs
+	}
+	return 0
+}
+
+func (x *BroadcastBatch) GetLosses() []*BroadcastLoss {
+	if x != nil {
+		return x.Losses
+	}
+	return nil
+}
+
 // BroadcastPublication is one publication in a batch.
 type BroadcastPublication struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Tenant string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// An encoded hawser.client.v1.Publication. It is encoded once for all recipients.
-	Publication   []byte `protobuf:"bytes,2,opt,name=publication,proto3" json:"publication,omitempty"`
+	Publication []byte `protobuf:"bytes,2,opt,name=publication,proto3" json:"publication,omitempty"`
+	// When the sender accepted the publication.
+	SentMs        int64 `protobuf:"varint,3,opt,name=sent_ms,json=sentMs,proto3" json:"sent_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -152,19 +212,169 @@ func (x *BroadcastPublication) GetPublication() []byte {
 	return nil
 }
 
+func (x *BroadcastPublication) GetSentMs() int64 {
+	if x != nil {
+		return x.SentMs
+	}
+	return 0
+}
+
+// BroadcastLoss names a channel whose publications will never arrive.
+type BroadcastLoss struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty for all tenants.
+	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// Empty for all channels of the tenant.
+	Channel string `protobuf:"bytes,2,opt,name=channel,proto3" json:"channel,omitempty"`
+	// When the sender accepted the newest of the dropped publications.
+	SentMs        int64 `protobuf:"varint,3,opt,name=sent_ms,json=sentMs,proto3" json:"sent_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BroadcastLoss) Reset() {
+	*x = BroadcastLoss{}
+	mi := &file_cluster_v1_broadcast_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BroadcastLoss) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BroadcastLoss) ProtoMessage() {}
+
+func (x *BroadcastLoss) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_broadcast_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BroadcastLoss.ProtoReflect.Descriptor instead.
+func (*BroadcastLoss) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_broadcast_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *BroadcastLoss) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *BroadcastLoss) GetChannel() string {
+	if x != nil {
+		return x.Channel
+	}
+	return ""
+}
+
+func (x *BroadcastLoss) GetSentMs() int64 {
+	if x != nil {
+		return x.SentMs
+	}
+	return 0
+}
+
+// BroadcastCursor is the last batch that a node has delivered from one process of another region.
+// It is not sent over a link, but passed to the node's next process during an in-place upgrade.
+type BroadcastCursor struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Region        string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	Process       uint64                 `protobuf:"fixed64,2,opt,name=process,proto3" json:"process,omitempty"`
+	Number        uint64                 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BroadcastCursor) Reset() {
+	*x = BroadcastCursor{}
+	mi := &file_cluster_v1_broadcast_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BroadcastCursor) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BroadcastCursor) ProtoMessage() {}
+
+func (x *BroadcastCursor) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_v1_broadcast_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BroadcastCursor.ProtoReflect.Descriptor instead.
+func (*BroadcastCursor) Descriptor() ([]byte, []int) {
+	return file_cluster_v1_broadcast_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *BroadcastCursor) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *BroadcastCursor) GetProcess() uint64 {
+	if x != nil {
+		return x.Process
+	}
+	return 0
+}
+
+func (x *BroadcastCursor) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
 var File_cluster_v1_broadcast_proto protoreflect.FileDescriptor
 
 const file_cluster_v1_broadcast_proto_rawDesc = "" +
 	"\n" +
-	"\x1acluster/v1/broadcast.proto\x12\x11hawser.cluster.v1\"\xb2\x01\n" +
+	"\x1acluster/v1/broadcast.proto\x12\x11hawser.cluster.v1\"\xf0\x02\n" +
 	"\x0eBroadcastBatch\x12K\n" +
 	"\fpublications\x18\x01 \x03(\v2'.hawser.cluster.v1.BroadcastPublicationR\fpublications\x12\x16\n" +
 	"\x06missed\x18\x02 \x01(\bR\x06missed\x12'\n" +
 	"\x0fdropped_tenants\x18\x03 \x03(\tR\x0edroppedTenants\x12\x12\n" +
-	"\x04last\x18\x04 \x01(\bR\x04last\"P\n" +
+	"\x04last\x18\x04 \x01(\bR\x04last\x12\x18\n" +
+	"\aprocess\x18\x05 \x01(\x06R\aprocess\x12\x16\n" +
+	"\x06number\x18\x06 \x01(\x04R\x06number\x12\x14\n" +
+	"\x05first\x18\a \x01(\bR\x05first\x12\x1b\n" +
+	"\twants_ack\x18\b \x01(\bR\bwantsAck\x12\x1d\n" +
+	"\n" +
+	"written_ms\x18\t \x01(\x03R\twrittenMs\x128\n" +
+	"\x06losses\x18\n" +
+	" \x03(\v2 .hawser.cluster.v1.BroadcastLossR\x06losses\"i\n" +
 	"\x14BroadcastPublication\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12 \n" +
-	"\vpublication\x18\x02 \x01(\fR\vpublicationB#Z!hawser/proto/cluster/v1;clusterv1b\x06proto3"
+	"\vpublication\x18\x02 \x01(\fR\vpublication\x12\x17\n" +
+	"\asent_ms\x18\x03 \x01(\x03R\x06sentMs\"Z\n" +
+	"\rBroadcastLoss\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
+	"\achannel\x18\x02 \x01(\tR\achannel\x12\x17\n" +
+	"\asent_ms\x18\x03 \x01(\x03R\x06sentMs\"[\n" +
+	"\x0fBroadcastCursor\x12\x16\n" +
+	"\x06region\x18\x01 \x01(\tR\x06region\x12\x18\n" +
+	"\aprocess\x18\x02 \x01(\x06R\aprocess\x12\x16\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06numberB#Z!hawser/proto/cluster/v1;clusterv1b\x06proto3"
 
 var (
 	file_cluster_v1_broadcast_proto_rawDescOnce sync.Once
@@ -178,18 +388,21 @@ func file_cluster_v1_broadcast_proto_rawDescGZIP() []byte {
 	return file_cluster_v1_broadcast_proto_rawDescData
 }
 
-var file_cluster_v1_broadcast_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_cluster_v1_broadcast_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_cluster_v1_broadcast_proto_goTypes = []any{
 	(*BroadcastBatch)(nil),       // 0: hawser.cluster.v1.BroadcastBatch
 	(*BroadcastPublication)(nil), // 1: hawser.cluster.v1.BroadcastPublication
+	(*BroadcastLoss)(nil),        // 2: hawser.cluster.v1.BroadcastLoss
+	(*BroadcastCursor)(nil),      // 3: hawser.cluster.v1.BroadcastCursor
 }
 var file_cluster_v1_broadcast_proto_depIdxs = []int32{
 	1, // 0: hawser.cluster.v1.BroadcastBatch.publications:type_name -> hawser.cluster.v1.BroadcastPublication
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	2, // 1: hawser.cluster.v1.BroadcastBatch.losses:type_name -> hawser.cluster.v1.BroadcastLoss
+	2, // [2:2] is the sub-list for method output_type
+	2, // [2:2] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_cluster_v1_broadcast_proto_init() }
@@ -203,7 +416,7 @@ func file_cluster_v1_broadcast_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_v1_broadcast_proto_rawDesc), len(file_cluster_v1_broadcast_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

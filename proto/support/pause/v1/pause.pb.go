@@ -44,9 +44,11 @@ type State struct {
 	// True if the old process was using the eBPF probe.
 	Probing bool `protobuf:"varint,7,opt,name=probing,proto3" json:"probing,omitempty"`
 	// Not set by releases that do not buffer messages during the pause.
-	Replay        *Replay `protobuf:"bytes,8,opt,name=replay,proto3" json:"replay,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Replay *Replay `protobuf:"bytes,8,opt,name=replay,proto3" json:"replay,omitempty"`
+	// How far the publications without history of other regions have been delivered. Not set by release 0.4.0.
+	BroadcastCursors []*v1.BroadcastCursor `protobuf:"bytes,9,rep,name=broadcast_cursors,json=broadcastCursors,proto3" json:"broadcast_cursors,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *State) Reset() {
@@ -131,6 +133,13 @@ func (x *State) GetProbing() bool {
 func (x *State) GetReplay() *Replay {
 	if x != nil {
 		return x.Replay
+	}
+	return nil
+}
+
+func (x *State) GetBroadcastCursors() []*v1.BroadcastCursor {
+	if x != nil {
+		return x.BroadcastCursors
 	}
 	return nil
 }
@@ -1112,7 +1121,7 @@ var File_support_pause_v1_pause_proto protoreflect.FileDescriptor
 
 const file_support_pause_v1_pause_proto_rawDesc = "" +
 	"\n" +
-	"\x1csupport/pause/v1/pause.proto\x12\x0fhawser.pause.v1\x1a\x18cluster/v1/journal.proto\x1a\x19cluster/v1/presence.proto\"\xd3\x02\n" +
+	"\x1csupport/pause/v1/pause.proto\x12\x0fhawser.pause.v1\x1a\x1acluster/v1/broadcast.proto\x1a\x18cluster/v1/journal.proto\x1a\x19cluster/v1/presence.proto\"\xa4\x03\n" +
 	"\x05State\x12#\n" +
 	"\rheartbeat_seq\x18\x01 \x01(\x04R\fheartbeatSeq\x122\n" +
 	"\ajournal\x18\x02 \x01(\v2\x18.hawser.pause.v1.JournalR\ajournal\x125\n" +
@@ -1123,7 +1132,8 @@ const file_support_pause_v1_pause_proto_rawDesc = "" +
 	"\n" +
 	"started_ms\x18\x06 \x01(\x03R\tstartedMs\x12\x18\n" +
 	"\aprobing\x18\a \x01(\bR\aprobing\x12/\n" +
-	"\x06replay\x18\b \x01(\v2\x17.hawser.pause.v1.ReplayR\x06replay\"6\n" +
+	"\x06replay\x18\b \x01(\v2\x17.hawser.pause.v1.ReplayR\x06replay\x12O\n" +
+	"\x11broadcast_cursors\x18\t \x03(\v2\".hawser.cluster.v1.BroadcastCursorR\x10broadcastCursors\"6\n" +
 	"\x06Handle\x12\x16\n" +
 	"\x06ticket\x18\x01 \x01(\fR\x06ticket\x12\x14\n" +
 	"\x05trace\x18\x02 \x01(\fR\x05trace\"\xfa\x02\n" +
@@ -1216,54 +1226,56 @@ func file_support_pause_v1_pause_proto_rawDescGZIP() []byte {
 
 var file_support_pause_v1_pause_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_support_pause_v1_pause_proto_goTypes = []any{
-	(*State)(nil),            // 0: hawser.pause.v1.State
-	(*Handle)(nil),           // 1: hawser.pause.v1.Handle
-	(*Journal)(nil),          // 2: hawser.pause.v1.Journal
-	(*Close)(nil),            // 3: hawser.pause.v1.Close
-	(*Member)(nil),           // 4: hawser.pause.v1.Member
-	(*Presence)(nil),         // 5: hawser.pause.v1.Presence
-	(*Mirror)(nil),           // 6: hawser.pause.v1.Mirror
-	(*Absentee)(nil),         // 7: hawser.pause.v1.Absentee
-	(*Server)(nil),           // 8: hawser.pause.v1.Server
-	(*Stream)(nil),           // 9: hawser.pause.v1.Stream
-	(*Replay)(nil),           // 10: hawser.pause.v1.Replay
-	(*BacklogRequest)(nil),   // 11: hawser.pause.v1.BacklogRequest
-	(*Backlog)(nil),          // 12: hawser.pause.v1.Backlog
-	(*Message)(nil),          // 13: hawser.pause.v1.Message
-	(*Header)(nil),           // 14: hawser.pause.v1.Header
-	(*v1.JournalHold)(nil),   // 15: hawser.cluster.v1.JournalHold
-	(*v1.JournalRecord)(nil), // 16: hawser.cluster.v1.JournalRecord
-	(*v1.JournalMember)(nil), // 17: hawser.cluster.v1.JournalMember
-	(*v1.Claim)(nil),         // 18: hawser.cluster.v1.Claim
-	(*v1.Claims)(nil),        // 19: hawser.cluster.v1.Claims
-	(*v1.RollMember)(nil),    // 20: hawser.cluster.v1.RollMember
+	(*State)(nil),              // 0: hawser.pause.v1.State
+	(*Handle)(nil),             // 1: hawser.pause.v1.Handle
+	(*Journal)(nil),            // 2: hawser.pause.v1.Journal
+	(*Close)(nil),              // 3: hawser.pause.v1.Close
+	(*Member)(nil),             // 4: hawser.pause.v1.Member
+	(*Presence)(nil),           // 5: hawser.pause.v1.Presence
+	(*Mirror)(nil),             // 6: hawser.pause.v1.Mirror
+	(*Absentee)(nil),           // 7: hawser.pause.v1.Absentee
+	(*Server)(nil),             // 8: hawser.pause.v1.Server
+	(*Stream)(nil),             // 9: hawser.pause.v1.Stream
+	(*Replay)(nil),             // 10: hawser.pause.v1.Replay
+	(*BacklogRequest)(nil),     // 11: hawser.pause.v1.BacklogRequest
+	(*Backlog)(nil),            // 12: hawser.pause.v1.Backlog
+	(*Message)(nil),            // 13: hawser.pause.v1.Message
+	(*Header)(nil),             // 14: hawser.pause.v1.Header
+	(*v1.BroadcastCursor)(nil), // 15: hawser.cluster.v1.BroadcastCursor
+	(*v1.JournalHold)(nil),     // 16: hawser.cluster.v1.JournalHold
+	(*v1.JournalRecord)(nil),   // 17: hawser.cluster.v1.JournalRecord
+	(*v1.JournalMember)(nil),   // 18: hawser.cluster.v1.JournalMember
+	(*v1.Claim)(nil),           // 19: hawser.cluster.v1.Claim
+	(*v1.Claims)(nil),          // 20: hawser.cluster.v1.Claims
+	(*v1.RollMember)(nil),      // 21: hawser.cluster.v1.RollMember
 }
 var file_support_pause_v1_pause_proto_depIdxs = []int32{
 	2,  // 0: hawser.pause.v1.State.journal:type_name -> hawser.pause.v1.Journal
 	5,  // 1: hawser.pause.v1.State.presence:type_name -> hawser.pause.v1.Presence
 	8,  // 2: hawser.pause.v1.State.server:type_name -> hawser.pause.v1.Server
 	10, // 3: hawser.pause.v1.State.replay:type_name -> hawser.pause.v1.Replay
-	3,  // 4: hawser.pause.v1.Journal.closes:type_name -> hawser.pause.v1.Close
-	15, // 5: hawser.pause.v1.Journal.holds:type_name -> hawser.cluster.v1.JournalHold
-	4,  // 6: hawser.pause.v1.Journal.members:type_name -> hawser.pause.v1.Member
-	16, // 7: hawser.pause.v1.Close.record:type_name -> hawser.cluster.v1.JournalRecord
-	17, // 8: hawser.pause.v1.Member.latest:type_name -> hawser.cluster.v1.JournalMember
-	18, // 9: hawser.pause.v1.Presence.claims:type_name -> hawser.cluster.v1.Claim
-	6,  // 10: hawser.pause.v1.Presence.mirrors:type_name -> hawser.pause.v1.Mirror
-	18, // 11: hawser.pause.v1.Presence.lost:type_name -> hawser.cluster.v1.Claim
-	19, // 12: hawser.pause.v1.Presence.remote:type_name -> hawser.cluster.v1.Claims
-	20, // 13: hawser.pause.v1.Mirror.members:type_name -> hawser.cluster.v1.RollMember
-	7,  // 14: hawser.pause.v1.Mirror.absentees:type_name -> hawser.pause.v1.Absentee
-	20, // 15: hawser.pause.v1.Mirror.users:type_name -> hawser.cluster.v1.RollMember
-	20, // 16: hawser.pause.v1.Absentee.member:type_name -> hawser.cluster.v1.RollMember
-	9,  // 17: hawser.pause.v1.Server.streams:type_name -> hawser.pause.v1.Stream
-	13, // 18: hawser.pause.v1.Backlog.messages:type_name -> hawser.pause.v1.Message
-	14, // 19: hawser.pause.v1.Message.headers:type_name -> hawser.pause.v1.Header
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	15, // 4: hawser.pause.v1.State.broadcast_cursors:type_name -> hawser.cluster.v1.BroadcastCursor
+	3,  // 5: hawser.pause.v1.Journal.closes:type_name -> hawser.pause.v1.Close
+	16, // 6: hawser.pause.v1.Journal.holds:type_name -> hawser.cluster.v1.JournalHold
+	4,  // 7: hawser.pause.v1.Journal.members:type_name -> hawser.pause.v1.Member
+	17, // 8: hawser.pause.v1.Close.record:type_name -> hawser.cluster.v1.JournalRecord
+	18, // 9: hawser.pause.v1.Member.latest:type_name -> hawser.cluster.v1.JournalMember
+	19, // 10: hawser.pause.v1.Presence.claims:type_name -> hawser.cluster.v1.Claim
+	6,  // 11: hawser.pause.v1.Presence.mirrors:type_name -> hawser.pause.v1.Mirror
+	19, // 12: hawser.pause.v1.Presence.lost:type_name -> hawser.cluster.v1.Claim
+	20, // 13: hawser.pause.v1.Presence.remote:type_name -> hawser.cluster.v1.Claims
+	21, // 14: hawser.pause.v1.Mirror.members:type_name -> hawser.cluster.v1.RollMember
+	7,  // 15: hawser.pause.v1.Mirror.absentees:type_name -> hawser.pause.v1.Absentee
+	21, // 16: hawser.pause.v1.Mirror.users:type_name -> hawser.cluster.v1.RollMember
+	21, // 17: hawser.pause.v1.Absentee.member:type_name -> hawser.cluster.v1.RollMember
+	9,  // 18: hawser.pause.v1.Server.streams:type_name -> hawser.pause.v1.Stream
+	13, // 19: hawser.pause.v1.Backlog.messages:type_name -> hawser.pause.v1.Message
+	14, // 20: hawser.pause.v1.Message.headers:type_name -> hawser.pause.v1.Header
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_support_pause_v1_pause_proto_init() }
