@@ -1,6 +1,8 @@
 package fabric
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/nats-io/nats.go"
@@ -14,30 +16,25 @@ import (
 // is still pending. Only a replicated stream reports a pending duplicate, and only briefly,
 // so a fake service responds in place of the stream.
 func TestPendingDuplicateIsSentAgain(t *testing.T) {
+	t.Parallel()
 	f := openFabric(t, storedConfig(t), newStory(t))
 	eventuallyStored(t, f)
 	nc, attempts := natstest.Connect(t, f.URL()), 0
 	natstest.Service(t, nc, "replicated", func(m *nats.Msg) {
 		ack := `{"error":{"code":409,"err_code":10158,"description":"duplicate message id is in process"}}`
-		if attempts++; attempts == 3 && string(m.Data) == "a" {
-			ack = `{"stream":"` + f.subjects.Stream + `h","seq":1,"duplicate":true}`
+		if string(m.Data) == "a" {
+			attempts++
+		}
+		if attempts == 3 && string(m.Data) == "a" {
+			ack = `{"stream":"` + f.endpoint.Subjects.Stream + `h","seq":1,"duplicate":true}`
 		}
 		m.Respond([]byte(ack))
 	})
-	for _, test := range []struct {
-		name   string
-		waited bool
-		want   error
-	}{{"the first publication is stored", false, nil}, {"the wait is over", true, errDuplicatePending}} {
+	for data, want := range map[string]string{"a": "<nil>", "never stored": "is still being stored"} {
 		done := make(chan error, 1)
-		stream, o, report := f.history.Find("h.news"), bus.Outgoing{Subject: "replicated", Data: []byte("a")}, func(_ *clientv1.Position, err error) { done <- err }
-		if test.waited {
-			f.historyClient.storeAfter(maxDuplicateWait-maxDuplicatePause, stream, o, report)
-		} else {
-			f.historyClient.store(stream, o, report)
-		}
-		if err := natstest.Take(t, "the result", done); err != test.want {
-			t.Errorf("%s: got %v, want %v", test.name, err, test.want)
+		f.writer.Store(f.history.Find("h.news"), bus.Outgoing{Subject: "replicated", Data: []byte(data)}, func(_ *clientv1.Position, err error) { done <- err })
+		if err := natstest.Take(t, "the result", done); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %s", data, err, want)
 		}
 	}
 }

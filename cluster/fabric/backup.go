@@ -1,7 +1,6 @@
 package fabric
 
 import (
-	"context"
 	"errors"
 	"fmt"
 
@@ -17,7 +16,7 @@ import (
 // cannot delay other messages. The caller must close the store before it closes the fabric. The
 // journal is nil if the node has none.
 func (f *Fabric) OpenSnapshots(j *journal.Journal) (*snapshots.Store, error) {
-	l := &bus.Link{Name: "backup", Log: f.limitedLog, InOrder: true, OnConnect: func() {}, OnSlow: func(*nats.Subscription) {}}
+	l := &bus.Link{Name: "backup", Log: f.endpoint.Log, InOrder: true, OnConnect: func() {}, OnSlow: func(*nats.Subscription) {}}
 	if err := l.Open(f.busAccess()); err != nil {
 		return nil, err
 	}
@@ -26,7 +25,7 @@ func (f *Fabric) OpenSnapshots(j *journal.Journal) (*snapshots.Store, error) {
 		return nil, streams.ErrNotConnected
 	}
 	configured, replicas := make(map[string]int64), make(map[string]int)
-	for _, c := range f.classes() {
+	for _, c := range f.rules.Classes() {
 		if c.HasStream() {
 			name := c.StreamName(f.cfg.Prefix)
 			configured[name], replicas[name] = c.MaxBytes(), c.Replicas
@@ -44,10 +43,8 @@ func (f *Fabric) OpenSnapshots(j *journal.Journal) (*snapshots.Store, error) {
 	s.Servers.Replicas = func(shared string) int { return policy.Least(replicas[shared]) }
 	s.Servers.Reconcile = func() { f.reconcileStreams(j) }
 	if !f.isExternal() {
-		s.Servers.StoredThrough = func(ctx context.Context, node string) (map[string]uint64, error) {
-			return storedCall.call(ctx, f, node, "")
-		}
-		s.Servers.IsUp, s.Servers.Tags = f.isUp, func() []string { return f.Group(nil).TagsToAvoidFailed() }
+		s.Servers.StoredThrough = f.role.StoredThrough
+		s.Servers.IsUp, s.Servers.Tags = f.role.IsUp, func() []string { return f.role.Group(nil).TagsToAvoidFailed() }
 	}
 	return s, nil
 }

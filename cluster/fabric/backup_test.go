@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"hawser/cluster/fabric/core"
 	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/natstest"
@@ -100,7 +101,7 @@ func (c *restoreCluster) status() history.StreamState {
 // stopStreamLeader stops the node whose server leads the tenant's stream, and returns its ID.
 func (c *restoreCluster) stopStreamLeader() string {
 	c.t.Helper()
-	placement, err := c.nodes[0].Placement(c.t.Context(), c.name)
+	placement, err := c.nodes[0].role.Placement(c.t.Context(), c.name)
 	c.must(err)
 	i := slices.IndexFunc(c.nodes, func(f *Fabric) bool { return f.cfg.NodeID == placement.Leader })
 	c.store.Close()
@@ -114,7 +115,7 @@ func (c *restoreCluster) stopStreamLeader() string {
 func (c *restoreCluster) wantStoredEverywhere() {
 	c.t.Helper()
 	for _, f := range c.nodes {
-		if through, err := serverOf(f).StoredThrough(c.t.Context(), f.cfg.NodeID); err != nil || through[c.name] < restoredMessages {
+		if through, err := core.ServerOf(f.role).StoredThrough(c.t.Context(), f.cfg.NodeID); err != nil || through[c.name] < restoredMessages {
 			c.t.Errorf("%s: got %d messages and error %v, want %d", f.cfg.NodeID, through[c.name], err, restoredMessages)
 		}
 	}
@@ -163,7 +164,7 @@ func TestLossOfOnlyRestoredCopy(t *testing.T) {
 		lost := c.stopStreamLeader()
 		var blocked *embedded.RemovalBlockedError
 		natstest.Eventually(t, "the removal names the stream", func() bool {
-			return errors.As(c.nodes[0].RemoveServer(t.Context(), lost, embedded.RemovalOptions{DryRun: true}), &blocked) && strings.Contains(blocked.Reason, c.name)
+			return errors.As(c.nodes[0].role.RemoveServer(t.Context(), lost, embedded.RemovalOptions{DryRun: true}), &blocked) && strings.Contains(blocked.Reason, c.name)
 		})
 		expel(t, c.nodes[0], lost, embedded.RemovalOptions{Abandon: true})
 		c.release()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"runtime"
-	"strconv"
 	"testing"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/natstest"
-	"hawser/cluster/fabric/streams"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/channelrule"
 )
@@ -94,7 +92,7 @@ func BenchmarkDispatch(b *testing.B) {
 			m := &nats.Msg{Subject: subject, Data: make([]byte, 128), Sub: sub}
 			b.ReportAllocs()
 			for b.Loop() {
-				f.dispatch(f.lanes[0], m, 0)
+				f.dispatch(f.endpoint.Lanes[0], m, 0)
 			}
 		})
 	}
@@ -146,11 +144,11 @@ func flood(b *testing.B, f *Fabric, subjects []string) {
 		}
 		// Stay below the capacity of the lane's queue, so that nothing is dropped. A direct
 		// message takes two slots in the queue.
-		for sent++; sent-f.messagesIn.Load() > DefaultPendingMessages/4; {
+		for sent++; sent-f.endpoint.MessagesIn.Load() > DefaultPendingMessages/4; {
 			runtime.Gosched()
 		}
 	}
-	for f.messagesIn.Load() < sent {
+	for f.endpoint.MessagesIn.Load() < sent {
 		runtime.Gosched()
 	}
 	b.ReportMetric(float64(sent)/b.Elapsed().Seconds(), "msg/s")
@@ -235,31 +233,6 @@ func benchHistory(b *testing.B, change func(*Config)) (f *Fabric, at *clientv1.P
 		ready <- p
 	})
 	return f, <-ready
-}
-
-// BenchmarkDispatchHistory is like BenchmarkDispatch, but for a channel with history.
-func BenchmarkDispatchHistory(b *testing.B) {
-	f, at := benchHistory(b, nil)
-	n := f.lanes.Of("hw.live.acme.room.0")
-	c := &channel{tenant: "acme", name: "room.1", stream: f.history.All()[0], state: stateLive, verifiedAt: time.Now()}
-	c.chain.through = at.Seq
-	l := newTracker(n, f.history.Reader, f.receiver, &f.historyClient.counters)
-	n.History, l.channels["hw.live.acme.room.1"] = l, c
-	const stored = "2026-11-22T17:00:00.123456789Z"
-	m := &nats.Msg{Subject: "hw.live.acme.room.1", Data: make([]byte, 128), Header: nats.Header{
-		streams.HeaderStream: {"HW_hw_room_all"}, streams.HeaderSequence: {""}, streams.HeaderLast: {""}, streams.HeaderTime: {stored}}}
-	seq, last := at.Seq+1, "0"
-	b.ReportAllocs()
-	for b.Loop() {
-		m.Header[streams.HeaderLast][0] = last
-		last = strconv.FormatUint(seq, 10)
-		m.Header[streams.HeaderSequence][0] = last
-		f.dispatch(n, m, 0)
-		seq++
-	}
-	if c.chain.last != seq-1 {
-		b.Errorf("delivered up to %d of %d", c.chain.last, seq-1)
-	}
 }
 
 // BenchmarkChannelHistory is like BenchmarkChannel, but each message is also stored on disk

@@ -3,14 +3,13 @@ package fabric
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"strconv"
 	"time"
 
 	"github.com/nats-io/nats.go"
 
-	"hawser/cluster/fabric/embedded"
+	"hawser/cluster/fabric/core"
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
 	"hawser/proto/support/ticks"
@@ -35,33 +34,33 @@ func (f *Fabric) canaryLoop(ctx context.Context) {
 // sendCanary publishes "<nonce> <number> <nanoseconds since start>". Errors are ignored,
 // because Ready detects missing canaries.
 func (f *Fabric) sendCanary(number uint64) {
-	b := append(make([]byte, 0, 64), f.nonce...)
+	b := append(make([]byte, 0, 64), f.endpoint.Process...)
 	b = append(b, ' ')
 	b = strconv.AppendUint(b, number, 10)
 	b = append(b, ' ')
-	b = strconv.AppendInt(b, int64(time.Since(f.start)), 10)
-	_ = f.publisher.Push(bus.Outgoing{Subject: f.subjects.Canary, Data: b})
+	b = strconv.AppendInt(b, int64(time.Since(f.endpoint.Start)), 10)
+	_ = f.endpoint.Publisher.Push(bus.Outgoing{Subject: f.endpoint.Subjects.Canary, Data: b})
 }
 
 // receiveCanary records that this node's test message (canary) has arrived on lane n.
 func (f *Fabric) receiveCanary(n *bus.Lane, m *nats.Msg) {
 	fields := bytes.Fields(m.Data)
 	if len(fields) != 3 {
-		f.foreign.Add(1)
+		f.endpoint.Foreign.Add(1)
 		return
 	}
-	if string(fields[0]) != f.nonce {
-		f.foreign.Add(1)
-		f.limitedLog.Error("another process is using this node ID; give each node a unique ID, or wait for the old process to stop",
+	if string(fields[0]) != f.endpoint.Process {
+		f.endpoint.Foreign.Add(1)
+		f.endpoint.Log.Error("another process is using this node ID; give each node a unique ID, or wait for the old process to stop",
 			"node", f.cfg.NodeID)
 		return
 	}
 	sent, err := strconv.ParseInt(string(fields[2]), 10, 64)
 	if err != nil {
-		f.foreign.Add(1)
+		f.endpoint.Foreign.Add(1)
 		return
 	}
-	now := time.Since(f.start)
+	now := time.Since(f.endpoint.Start)
 	n.LastCanary.Store(int64(now))
 	rtt := now - time.Duration(sent)
 	f.rtt.Store(int64(rtt))
@@ -88,7 +87,7 @@ func (f *Fabric) Ready() error {
 		return status.ErrStopping
 	}
 	now := time.Now()
-	if err := serverOf(f).Ready(now); err != nil && !f.role.isChanging.Load() { // the server is then joining or leaving
+	if err := core.ServerOf(f.role).Ready(now); err != nil && !f.role.IsChanging() { // the server is then joining or leaving
 		return err
 	}
 	for _, l := range f.allLinks() {
@@ -96,12 +95,12 @@ func (f *Fabric) Ready() error {
 			return err
 		}
 	}
-	for _, n := range f.lanes {
+	for _, n := range f.endpoint.Lanes {
 		if err := f.canaryError(n, now); err != nil {
 			return err
 		}
 	}
-	if err := f.peers.err(); err != nil {
+	if err := f.peers.Err(); err != nil {
 		return err
 	}
 	if f.cfg.HistoryReadiness {
@@ -119,29 +118,9 @@ func (f *Fabric) canaryError(n *bus.Lane, now time.Time) error {
 	if back == 0 {
 		return fmt.Errorf("NATS link %s: no test message (canary) has been received yet", n.Link.Name)
 	}
-	if age := now.Sub(f.start) - back; age > f.cfg.CanaryTimeout {
+	if age := now.Sub(f.endpoint.Start) - back; age > f.cfg.CanaryTimeout {
 		return fmt.Errorf("NATS link %s: the last test message (canary) was received %s ago, and the limit is %s; NATS or this node may be overloaded",
 			n.Link.Name, age.Round(100*time.Millisecond), f.cfg.CanaryTimeout)
 	}
 	return nil
-}
-
-// Halted returns embedded.ErrDiskFull if a full disk has made channels with history
-// unavailable. The error can persist briefly after space is freed. Halted returns nil if
-// the streams work despite the full disk, which is possible when they are replicated on
-// other servers.
-func (f *Fabric) Halted() error {
-	if !serverOf(f).IsHalted() || f.history.Verified() {
-		return nil
-	}
-	return embedded.ErrDiskFull
-}
-
-// explainPublishError replaces err with embedded.ErrDiskFull if a full disk is the cause. It does not
-// use Halted, because the streams still count as verified while JetStream is stopping.
-func (f *Fabric) explainPublishError(err error) error {
-	if errors.Is(err, status.ErrNoStream) && serverOf(f).IsHalted() {
-		return embedded.ErrDiskFull
-	}
-	return err
 }

@@ -15,6 +15,7 @@ import (
 
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/natstest"
+	"hawser/cluster/fabric/rules"
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/channelrule"
@@ -45,7 +46,7 @@ func (c *liveCluster) flow(channel string, send func(data []byte) error) (stop f
 			text, began := fmt.Sprint(len(sent)), time.Now()
 			if err := send([]byte(text)); err == nil {
 				sent = append(sent, text)
-			} else if err != status.ErrRuleChanging || time.Since(began) < maxHoldTime {
+			} else if err != status.ErrRuleChanging || time.Since(began) < 4*time.Second {
 				c.t.Errorf("publication %s on %s: %v", text, channel, err)
 				return
 			}
@@ -138,16 +139,18 @@ func TestOutdatedNodes(t *testing.T) {
 		t.Error("a node that is catching up maintains the streams")
 	}
 	away.isCatchingUp.Store(false)
-	natstest.Eventually(t, "the older rules count", func() bool { return others[0].checkRoute("a.1") == errRulesDiffer })
+	natstest.Eventually(t, "the older rules count", func() bool { return others[0].rules.Check("a.1") == rules.ErrDiffer })
 	if away.maintainsStreams() {
 		t.Error("a node with an older version maintains the streams")
 	}
 	c.version++
 	for _, n := range others {
-		n.SetRules(Rules{Version: c.version, Classes: history.Classes{historyClass("b.>")}})
+		n.rules.Set(rules.Rules{Version: c.version, Classes: history.Classes{historyClass("b.>")}})
 	}
 	closeFabric(t, away.Fabric)
-	natstest.Eventually(t, "the change waits for a leader", func() bool { return strings.Contains((*others[0].changes.obstacle.Load()).Error(), "leader") })
+	expired, cancel := context.WithCancel(t.Context())
+	cancel()
+	natstest.Eventually(t, "the change waits for a leader", func() bool { return strings.Contains(others[0].rules.Await(expired).Error(), "leader") })
 	if faults := others[0].HistoryFaults(); len(faults) > 0 {
 		t.Errorf("got the faults %v, want none", faults)
 	}

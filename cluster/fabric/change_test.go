@@ -12,7 +12,7 @@ import (
 
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/natstest"
-	"hawser/cluster/fabric/status"
+	"hawser/cluster/fabric/rules"
 	"hawser/cluster/tenants"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/channelrule"
@@ -94,22 +94,16 @@ func newLiveCluster(t *testing.T, size int, url string, classes history.Classes,
 	for _, n := range c.nodes {
 		eventuallyReady(t, n.Fabric)
 		eventuallyStored(t, n.Fabric)
-		natstest.Eventually(t, "the nodes know each other", func() bool { return n.countPeers() == size-1 })
+		natstest.Eventually(t, "the nodes know each other", func() bool { return n.rules.CountPeers() == size-1 })
 	}
 	return c
-}
-
-func (n *liveNode) countPeers() int {
-	n.conflicts.mu.Lock()
-	defer n.conflicts.mu.Unlock()
-	return len(n.conflicts.peers.Progress)
 }
 
 func (c *liveCluster) apply(nodes []*liveNode, classes ...history.Class) {
 	c.t.Helper()
 	c.version++
 	for _, n := range nodes {
-		n.SetRules(Rules{Version: c.version, Classes: classes})
+		n.rules.Set(rules.Rules{Version: c.version, Classes: classes})
 	}
 	c.settle(nodes)
 }
@@ -120,7 +114,7 @@ func (c *liveCluster) settle(nodes []*liveNode) {
 	ctx, cancel := context.WithTimeout(c.t.Context(), 2*testkit.Patience)
 	defer cancel()
 	for _, n := range nodes {
-		if err := n.AwaitRules(ctx); err != nil {
+		if err := n.rules.Await(ctx); err != nil {
 			c.t.Fatalf("version %d on %s: %v", c.version, n.cfg.NodeID, err)
 		}
 	}
@@ -156,21 +150,5 @@ func TestCheckClasses(t *testing.T) {
 		if err := c.nodes[0].CheckClasses(t.Context(), history.Classes{class}); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
-	}
-}
-
-func TestHeldWritesAreBounded(t *testing.T) {
-	f := newFabric(testConfig(), newRecorder())
-	defer f.closeLog()
-	f.SetRules(Rules{Version: 1, Classes: history.Classes{historyClass("a")}})
-	var got []string
-	for _, tenant := range []string{"flood", "flood", "other"} {
-		f.held.add(tenant, f.held.bytes.Capacity/3, func(err *status.Error) { got = append(got, fmt.Sprint(tenant, " ", err == status.ErrRuleChanging)) })
-	}
-	if len(got) != 1 {
-		t.Errorf("got %v, want one refusal", got)
-	}
-	if f.held.resumeDue(time.Now().Add(maxHoldTime)); !slices.Equal(got, []string{"flood true", "flood true", "other true"}) {
-		t.Errorf("got %v, want three refusals", got)
 	}
 }

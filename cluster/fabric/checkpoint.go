@@ -2,26 +2,23 @@ package fabric
 
 import (
 	"context"
-	"net/http"
 	"strconv"
 
 	"github.com/nats-io/nats.go/jetstream"
 
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/internal/bus"
-	"hawser/cluster/fabric/status"
+	"hawser/cluster/fabric/writes"
 	clientv1 "hawser/proto/client/v1"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/names"
 )
 
-var errOvertaken = &status.Error{Code: http.StatusPreconditionFailed, Message: "another publication was stored in the channel first", Temporary: true}
-
 // Checkpoint returns the end of a channel. If since is not nil, it also reads the stamps of the
 // publications from that position on, or all stamps if the position is not in the current epoch.
 // The result may come from a replica that lags, in which case PublishAfter rejects its position.
 func (f *Fabric) Checkpoint(ctx context.Context, tenant, channel string, since *clientv1.Position) (*clusterv1.Checkpoint, error) {
-	subject, bad := bus.ChannelSubject(f.subjects.Pub, tenant, channel)
+	subject, bad := bus.ChannelSubject(f.endpoint.Subjects.Pub, tenant, channel)
 	if bad != nil {
 		return nil, bad
 	}
@@ -39,7 +36,7 @@ func (f *Fabric) Checkpoint(ctx context.Context, tenant, channel string, since *
 // that Checkpoint or PublishAfter has returned. The stamp has the form WRITER:NUMBER, must be unique
 // across channels, and is stored with the publication. The data must not change until done is called.
 func (f *Fabric) PublishAfter(tenant, key, stamp string, after *clientv1.Position, p *clientv1.Publication, done func(*clientv1.Position, error)) {
-	if f.mustHold(p.Channel) {
+	if f.rules.MustHold(p.Channel) {
 		f.holdPublication(tenant, p, done, func(p *clientv1.Publication) { f.publishStamped(tenant, key, stamp, after, p, done) })
 		return
 	}
@@ -47,9 +44,9 @@ func (f *Fabric) PublishAfter(tenant, key, stamp string, after *clientv1.Positio
 }
 
 func (f *Fabric) publishStamped(tenant, key, stamp string, after *clientv1.Position, p *clientv1.Publication, done func(*clientv1.Position, error)) {
-	o, bad := f.buildPublication(tenant, p)
+	o, bad := f.endpoint.Subjects.BuildPublication(tenant, p)
 	if bad == nil {
-		bad = f.checkRoute(p.Channel)
+		bad = f.rules.Check(p.Channel)
 	}
 	stream, epoch := f.findStream(tenant, p.Channel), ""
 	if stream != nil {
@@ -63,16 +60,16 @@ func (f *Fabric) publishStamped(tenant, key, stamp string, after *clientv1.Posit
 	case stream == nil && after == nil:
 		f.publishUnstored(tenant, p, o, done)
 	case stream == nil || after == nil || after.Incarnation != epoch:
-		done(nil, errOvertaken)
+		done(nil, writes.ErrOvertaken)
 	default:
 		id := stamp
 		if key != "" {
 			id = keyID(tenant, p.Channel, key)
 		}
-		o.Subject = f.subjects.Pub + tenant + "." + names.Subject(p.Channel)
+		o.Subject = f.endpoint.Subjects.Pub + tenant + "." + names.Subject(p.Channel)
 		o.AddHeader(jetstream.MsgIDHeader, id)
 		o.AddHeader(history.HeaderStamp, stamp)
 		o.AddHeader(jetstream.ExpectedLastSubjSeqHeader, strconv.FormatUint(after.Seq, 10))
-		f.historyClient.store(stream, o, done)
+		f.writer.Store(stream, o, done)
 	}
 }

@@ -12,9 +12,13 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"hawser/cluster/fabric/core"
 	"hawser/cluster/fabric/embedded"
+	"hawser/cluster/fabric/entry"
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/internal/bus"
+	"hawser/cluster/fabric/live"
+	"hawser/cluster/fabric/rules"
 	"hawser/cluster/fabric/state"
 	"hawser/cluster/tenants"
 	clientv1 "hawser/proto/client/v1"
@@ -81,12 +85,12 @@ type Config struct {
 	// Embedded configures the in-process NATS server, which is used if URL is empty.
 	Embedded embedded.Config
 	// Role is the role in which the node starts if the embedded servers are clustered.
-	Role Role
+	Role core.Role
 	// Inherited, if set, is the state of the embedded server in the node's previous process.
 	// See Fabric.Export.
 	Inherited *pausev1.Server
 	// Replay, if set, is the result of ExportReplay in the node's previous process. The caller must then
-	// call ReplayBacklog and AdmitBackends.
+	// call EndPause and AdmitBackends.
 	Replay *pausev1.Replay
 
 	// RPCTimeout is how long Request waits for a response. The default is 5s. It must be
@@ -96,8 +100,8 @@ type Config struct {
 	// subscriber leaves. This avoids subscription churn when pages reload. The default is
 	// 10s, and 0 unsubscribes immediately.
 	InterestLinger time.Duration
-	// GoneDelay applies to messages sent to a user or a session. It is how long one
-	// designated node (the arbiter) waits before telling the sender that the recipient is
+	// GoneDelay applies to messages sent to a user or a session. It is how long its
+	// arbiter waits before telling the sender that the recipient is
 	// not connected ("gone"). The default is 200ms. A shorter delay speeds up the response,
 	// but makes a false "gone" more likely when the recipient's node is busy.
 	GoneDelay time.Duration
@@ -121,12 +125,12 @@ type Config struct {
 	MaxInterests int
 
 	// Classes determines which channels have history. If it is empty, history is disabled
-	// for all channels. See history.Class and Fabric.SetRules.
+	// for all channels. See history.Class and rules.Book.Set.
 	Classes history.Classes
 	// Version is the version of the stored settings that Classes comes from, or 0 if there are none.
 	Version uint64
-	// Subscribers must be set if SetRules may be called.
-	Subscribers Subscribers
+	// Subscribers must be set if rules.Book.Set may be called.
+	Subscribers rules.Subscribers
 	// IsCatchingUp, if set, reports whether the cluster may have newer rules than this node. It must not block.
 	IsCatchingUp func() bool
 	// Reconcile reports whether this node should create and update the streams. If
@@ -134,17 +138,16 @@ type Config struct {
 	// this role, but two nodes with the same configuration do not conflict. Reconcile is
 	// called periodically from several goroutines.
 	Reconcile func() bool
-	// Forward reports whether this node should forward publications that were sent to the
-	// wrong subject for their channel. If Forward is nil, the node always forwards them.
+	// Forward reports whether this node should be the forwarding node of package entry. If Forward is nil, it always is.
 	// Only one node per cluster should do so, because a publisher's messages could
 	// otherwise be reordered. Forward is called periodically from a single goroutine.
 	Forward func() bool
 	// Divert, if set, is offered each publication of a backend on a channel whose class is
 	// diverted. If it returns true, it has taken the publication and calls done once, with the
 	// acknowledgment of the home's stream or with a *status.Error. It must not block.
-	Divert func(tenant, channel string, p RawPublication, done func(ack []byte, err error)) bool
+	Divert func(tenant, channel string, p entry.RawPublication, done func(ack []byte, err error)) bool
 	// Export, if set, receives the publications on shared channels without history.
-	Export *Export
+	Export *live.Export
 	// HistoryReadiness makes Ready fail while a history stream is unusable. It is off by
 	// default, because channels without history still work in that situation, and
 	// operations on channels with history already fail with code 503.
@@ -196,10 +199,11 @@ type Config struct {
 	// message (canary). It runs on the dispatch goroutines and must not block.
 	OnCanary func(rtt time.Duration)
 
-	dropLive     func(*nats.Msg) bool // test hook that drops live messages; may be nil
-	removable    bool                 // lets tests delete messages to simulate expiry
-	interestWait time.Duration        // overrides the subscribe timeout in tests
-	now          func() time.Time     // simulated clock set by NewManual; nil means time.Now
+	dropLive        func(*nats.Msg) bool // test hook that drops live messages; may be nil
+	digestThreshold int                  // see ordered.Config
+	removable       bool                 // lets tests delete messages to simulate expiry
+	interestWait    time.Duration        // overrides the subscribe timeout in tests
+	now             func() time.Time     // simulated clock set by NewManual; nil means time.Now
 
 	// Logger receives the log output of the fabric and the embedded server. If it is nil,
 	// the output is discarded.
@@ -251,7 +255,7 @@ func (c Config) isClustered() bool { return c.URL == "" && c.Embedded.Cluster.Na
 // busAccess returns the settings for connecting to NATS.
 func (f *Fabric) busAccess() bus.Access {
 	c := &f.cfg
-	a := bus.Access{
+	return bus.Access{
 		NodeID:          c.NodeID,
 		URL:             c.URL,
 		CredentialsFile: c.CredentialsFile,
@@ -260,11 +264,8 @@ func (f *Fabric) busAccess() bus.Access {
 		Token:           c.Token,
 		TLS:             c.TLS,
 		Dialer:          c.Dialer,
+		Server:          f.role.Links(),
 	}
-	if !f.isExternal() {
-		a.Server = linkSource{f}
-	}
-	return a
 }
 
 // leaderFunc returns a function that reports whether this node creates and updates streams.
@@ -282,7 +283,7 @@ func (f *Fabric) historyConfig() history.Config {
 		RecoveryBytes: c.RecoveryBytes, RecoveryLimits: c.RecoveryLimits, FetchRate: c.FetchRate, PendingFetches: c.PendingFetches,
 		IsLeader: f.maintainsStreams, Now: c.nowFunc(), Tenants: c.Tenants, Removable: c.removable}
 	if c.Subscribers != nil && (c.Embedded.JetStream || c.URL != "") {
-		h.IsVersioned = func() bool { return f.changes.target.Load().Version > 0 }
+		h.IsVersioned = func() bool { return f.rules.Target().Version > 0 }
 	}
 	return h
 }

@@ -10,8 +10,10 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"hawser/cluster/fabric/entry"
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/natstest"
+	"hawser/cluster/fabric/rules"
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/tenants"
 	clientv1 "hawser/proto/client/v1"
@@ -56,7 +58,7 @@ func newRollout(t *testing.T, registered ...*tenants.Tenant) *rollout {
 
 func (n *tenantNode) awaitConflict(channel string) {
 	n.t.Helper()
-	natstest.Eventually(n.t, "the node knows the other rules", func() bool { return n.checkRoute(channel) == errRulesDiffer })
+	natstest.Eventually(n.t, "the node knows the other rules", func() bool { return n.rules.Check(channel) == rules.ErrDiffer })
 }
 
 func (n *tenantNode) awaitAccepted(channel, text string) {
@@ -84,7 +86,7 @@ func (n *tenantNode) wantWritesRefused(channel string) {
 	writes := map[string]func(){
 		"PublishChannel": func() { n.PublishChannel("acme", p, done) },
 		"Publish":        func() { n.Publish("acme", "", p, done) },
-		"StoreRaw":       func() { n.StoreRaw("acme", channel, RawPublication{}, func(_ []byte, err error) { errs <- err }) },
+		"StoreRaw":       func() { n.StoreRaw("acme", channel, entry.RawPublication{}, func(_ []byte, err error) { errs <- err }) },
 		"Purge":          func() { errs <- n.Purge(n.t.Context(), "acme", channel) },
 	}
 	if n.states.Has(channel) {
@@ -93,8 +95,8 @@ func (n *tenantNode) wantWritesRefused(channel string) {
 	}
 	for name, write := range writes {
 		write()
-		if got := wantError(n.t, natstest.Take(n.t, name, errs), status.CodeUnavailable, true); got != errRulesDiffer {
-			n.t.Errorf("%s on %s: got %v, want %v", name, n.cfg.NodeID, got, errRulesDiffer)
+		if got := wantError(n.t, natstest.Take(n.t, name, errs), status.CodeUnavailable, true); got != rules.ErrDiffer {
+			n.t.Errorf("%s on %s: got %v, want %v", name, n.cfg.NodeID, got, rules.ErrDiffer)
 		}
 	}
 }
@@ -139,7 +141,7 @@ func TestDifferentRulesRefuseWrites(t *testing.T) {
 
 				closeFabric(t, old.Fabric)
 				r.start("n2", rule, all)
-				natstest.Eventually(t, "the refusal ends", func() bool { return changed.conflicts.current.Load() == nil })
+				natstest.Eventually(t, "the refusal ends", func() bool { return !changed.rules.Differ() })
 			})
 		}
 	}
@@ -192,7 +194,7 @@ func TestStartingNodeRefusesWrites(t *testing.T) {
 	cfg.URL, cfg.Members = newRollout(t).url, func() map[string]bool { return nil } // the ring is not known yet
 	f := openFabric(t, cfg, newStory(t))
 	eventuallyStored(t, f)
-	if err := publish(f, "acme", "h.room", nil); err != errRulesUnknown {
-		t.Errorf("got %v, want %v", err, errRulesUnknown)
+	if err := publish(f, "acme", "h.room", nil); err != rules.ErrUnknown {
+		t.Errorf("got %v, want %v", err, rules.ErrUnknown)
 	}
 }

@@ -41,7 +41,7 @@ func TestPublishAppNeedsASubscriber(t *testing.T) {
 			}
 			natstest.Take(t, "the publication", received)
 		}
-		if late := f.requests.Late.Load(); late != 0 {
+		if late := f.endpoint.Requests.Late.Load(); late != 0 {
 			t.Errorf("%d replies were counted as late", late)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"testing"
 
+	"hawser/cluster/fabric/live"
 	"hawser/cluster/fabric/natstest"
 )
 
@@ -13,7 +14,7 @@ type scriptedRelay chan string
 
 func (scriptedRelay) IsLinked() bool { return true }
 
-func (r scriptedRelay) Relay(d Direct, done func(int, []string)) {
+func (r scriptedRelay) Relay(d live.Direct, done func(int, []string)) {
 	r <- d.User + d.Session + ":" + string(d.Data)
 	switch {
 	case done == nil:
@@ -57,7 +58,7 @@ func TestDirectsAreRelayedOnceAndInOrder(t *testing.T) {
 		}
 	}
 
-	for user, want := range map[string]string{"abroad": responseDelivered(3), "nobody": responseGone, "unknown": `{"status":"unreached","regions":["west"]}`} {
+	for user, want := range map[string]string{"abroad": live.ResponseDelivered(3), "nobody": responseGone, "unknown": `{"status":"unreached","regions":["west"]}`} {
 		if got := ask(t, nc, "hw.user.acme."+user); got != want {
 			t.Errorf("%s: got %s, want %s", user, got, want)
 		}
@@ -65,8 +66,8 @@ func TestDirectsAreRelayedOnceAndInOrder(t *testing.T) {
 	}
 
 	finished := make(chan error, 1)
-	a.SendInRegion(Direct{Tenant: "acme", User: "abroad"}, nil)
-	a.SendInRegion(Direct{Tenant: "acme", User: "abroad"}, func(_ int, err error) { finished <- err })
+	a.live.SendInRegion(live.Direct{Tenant: "acme", User: "abroad"}, nil)
+	a.live.SendInRegion(live.Direct{Tenant: "acme", User: "abroad"}, func(_ int, err error) { finished <- err })
 	if err := natstest.Take(t, "the result", finished); err != nil {
 		t.Error(err)
 	}

@@ -137,7 +137,7 @@ func TestDirectGoneIsSaidOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	natstest.Take(t, "answer", answers)
-	natstest.Eventually(t, "no verdict is left", func() bool { return a.directs.Size()+b.directs.Size() == 0 })
+	natstest.Eventually(t, "no verdict is left", func() bool { return a.Stats().VerdictsOpen+b.Stats().VerdictsOpen == 0 })
 	if n := a.Stats().GoneAnswers + b.Stats().GoneAnswers; n != 1 {
 		t.Errorf("got %d answers, want 1", n)
 	}

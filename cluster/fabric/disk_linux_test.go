@@ -19,6 +19,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"hawser/cluster/fabric/core"
 	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/status"
@@ -267,7 +268,7 @@ func TestFullDisks(t *testing.T) {
 	awaitCopies(t, nodes[0], 3)
 
 	ballast := []string{fill(t, nodes[0].cfg.Embedded.StoreDir)}
-	natstest.Eventually(t, "the first closes its streams", func() bool { return !serverOf(nodes[0]).NATS().JetStreamEnabled() })
+	natstest.Eventually(t, "the first closes its streams", func() bool { return !core.ServerOf(nodes[0].role).NATS().JetStreamEnabled() })
 	all("take publications with one full disk", stores)
 
 	for _, f := range nodes[1:] {
@@ -303,7 +304,7 @@ func TestReplicaAfterFailedWrite(t *testing.T) {
 	const stream = "HW_hw_STATE_s_all"
 	write := func() bool { return setKey(nodes[1], "t", "s.x", 4<<10) == nil }
 	recordsOf := func(f *Fabric) string {
-		all, err := serverOf(f).NATS().JszAccount(&server.JSzOptions{Account: "$G", Streams: true})
+		all, err := core.ServerOf(f.role).NATS().JszAccount(&server.JSzOptions{Account: "$G", Streams: true})
 		for i := 0; err == nil && i < len(all.Streams); i++ {
 			if s := all.Streams[i]; s.Name == stream {
 				return fmt.Sprintf("%d records up to %d", s.State.Msgs, s.State.LastSeq)
@@ -327,7 +328,7 @@ func TestReplicaAfterFailedWrite(t *testing.T) {
 	ballast := fill(t, disk)
 	testkit.Within(t, time.Minute, "JetStream stops", func() bool {
 		write()
-		return serverOf(nodes[0]).IsHalted()
+		return core.ServerOf(nodes[0].role).IsHalted()
 	})
 	empty(t, ballast)
 	for range 20 { // some of these updates replace the earlier records

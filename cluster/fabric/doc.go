@@ -1,11 +1,17 @@
 // Package fabric carries NATS messages between this node, the backends and the other
 // nodes. Only this package and its subpackages use nats.go and nats-server:
 //
+//   - live delivers publications without history and direct messages, and fetches the missed ones.
+//   - ordered delivers publications with history, and repairs their gaps from the stream.
+//   - writes stores publications in their streams.
+//   - entry receives what backends publish on NATS.
+//   - rules tracks the channel classes, and changes them at run time.
+//   - storage keeps the streams within their disks and reservations.
+//   - core runs the node's NATS server, or chooses the core node whose server it uses.
+//   - unnumbered protects the messages of external NATS and of release 0.4.0 during an upgrade.
 //   - internal/bus manages NATS connections, subscriptions, requests and messages between
 //     nodes.
 //   - peers decides when the node accepts publications without history.
-//   - live numbers those publications and the direct messages, and fetches the missed ones.
-//   - writes repeats the publications that a replicated stream has not acknowledged.
 //   - history maintains and reads the JetStream streams of channels with history.
 //   - state stores the keys of state channels.
 //   - journal records the start and end of every client connection.
@@ -18,7 +24,7 @@
 //   - streams contains the code that all JetStream streams share.
 //   - status defines the errors.
 //
-// DESIGN.md explains the design decisions.
+// DESIGN.md follows a publication through these packages, and explains the design decisions.
 //
 // # Terms
 //
@@ -29,20 +35,9 @@
 //     subscribers.
 //   - A direct message is addressed to a user or a session. Every node receives it through
 //     a wildcard subscription.
-//   - The arbiter of a direct message is the node that responds "gone" if the target is
-//     not connected to any node. A NATS queue group selects the arbiter.
 //   - A history stream is a JetStream stream that stores publications. It republishes each
 //     publication on a live subject, together with the sequence numbers of that publication
 //     and of the channel's previous publication.
-//   - A chain is a node's position in a channel with history. If a live message does not
-//     follow directly from that position, the node buffers it and repairs the gap by
-//     reading from the stream. If the stream no longer contains the missing messages, the node
-//     reports a loss.
-//   - A stray is a publication sent to the wrong subject for its channel: hw.fire for a
-//     channel with history, or hw.pub for a channel without. One node forwards strays to
-//     the correct subject.
-//   - The entry node of a backend is the node whose embedded server the backend is connected
-//     to. In a cluster with tenants, it passes the backend's publications on hw.pub to their streams.
 //   - A canary is a message that a node sends to itself to test the entire delivery path.
 //
 // # Subjects
@@ -63,16 +58,13 @@
 //	_hw.state.<stream>.<tenant>.<channel>    into the stream of a state channel
 //	_hw.changed.<stream>.<tenant>.<channel>  from that stream to the nodes, and between its writers
 //	_hw.canary.<node>                   from a node to itself
-//	_hw.stray.<rest of the subject>     to the node that forwards strays
-//	_hw.entry.<process>.<tenant>.<channel>   hw.pub as a server maps it for its entry node
-//	_hw.out.<tenant>.<channel>          from an entry node to the subscribers of hw.pub
 //	_hw.store.<name>.<tenant>.<channel> into an indirect stream, which cannot listen on hw.pub
 //	_hw.server.<node>                   heartbeat of a node with a clustered embedded server
 //	_hw.peer.<node>                     heartbeat of any other node
 //	_hw.barrier                         request that every node answers, except for clients
-//	_hw.enter.<process>.<rest>          hw.fire, hw.user and hw.session as a server maps them for its node
+//	_hw.enter.<process>.<rest>          hw.pub, hw.fire, hw.user and hw.session as a server maps them for its node
 //	_hw.send.<rest>                     from a node to the subscribers of those subjects
-//	_hw.latest                          mark of a node; see package live
+//	_hw.latest                          mark of a node; see package live/catchup
 //	_hw.missed.<process>                request for the missed messages of a node
 //	_hw.again.<process>.<lane>.<rest>   response to such a request
 //	_hw.<other>                         between nodes; see Fabric.Tell
@@ -85,7 +77,7 @@
 // # Goroutines
 //
 // The number of goroutines does not depend on the number of channels. A Fabric with K data
-// links runs 3K+9 of them, and package live adds up to K+2. History adds two, plus one per history stream, and JetStream in
+// links runs 3K+6 of them, and the documentation of each part lists its own. History adds two, plus one per history stream, and JetStream in
 // the embedded server adds one or two. Close waits for all of them.
 //
 //   - InterestLoop (one per lane) creates and removes NATS subscriptions. It owns the list
@@ -102,14 +94,8 @@
 //   - serveLoop (one per Serve call) handles requests from backends. The stop function
 //     returned by Serve waits for it.
 //   - expiryLoop expires pending requests and direct messages.
-//   - strayLoop decides whether this node forwards strays, and owns the subscriptions for
-//     them and forwards them. It also handles the publications that enter through this node.
-//   - changeLoop applies new channel rules. strayLoop then resumes the held writes.
-//   - recordLoop (one per paused node that this node stands in for) owns that node's backlog.
 //   - canaryLoop sends the canary.
 //   - heartbeatLoop sends the node's heartbeats. The table of peers has its own mutex.
-//   - coreLoop keeps a client on the best core node, and groupLoop fetches the members of JetStream
-//     for it. They run only if the embedded servers are clustered.
 //   - history.Retirer.Loop removes the subjects from streams that no channel class uses any
 //     more.
 //   - history.History, state.Store, package uplink and embedded.Server.Watch run further goroutines, which are
@@ -121,22 +107,15 @@
 //
 //	queue               limit                    when full
 //	lane                Config.PendingMessages   new messages are dropped and logged; Stats.Dropped
-//	strays and entry    Config.PendingMessages   as for a lane
 //	publish queue       Config.PendingPublishes  error 503; Stats.PublishesRefused
 //	                    and PendingPublishBytes
 //	receipts            Config.PendingPublishes  as for the publish queue
-//	change of core node as the publish queue,    error 503
-//	                    maxSwitchWait
 //	requests            Config.PendingRequests   error 503; Stats.RequestsRefused
 //	node messages       maxInternal              new messages are dropped and logged; Stats.Dropped
 //	node requests       maxNodeRequests          error 503; Stats.AsksRefused
 //	backend requests    maxServed                new requests are dropped and time out
 //	Watch               maxWatched, watchRate    new messages are dropped; above 50 per second they are only counted
-//	purges              maxPurges                further calls wait until their context ends; Stats.Purges counts completions
 //	interests           Config.MaxInterests      error 503; Stats.InterestsRefused
-//	buffer per channel  maxHeldMessages          new messages are dropped and read from the stream; Stats.HeldDropped
-//	                    and maxHeldBytes
-//	buffer per lane     maxLaneHeld              as for the buffer per channel
 //	fetches and pages   Config.PendingFetches    error 503; Stats.FetchesRefused
 //	size of a fetch     Config.RecoveryMessages  the client is not recovered; Stats.FetchesUnproven
 //	                    and RecoveryBytes
@@ -150,14 +129,6 @@
 //	digest logs         maxDigestEntries,        the oldest entries are dropped, and nodes check each channel;
 //	                    digestLogAge             Stats.HistoryChecks
 //	size of an index    indexBudget              the quietest channels are evicted; Stats.HistoryIndex.Evicted
-//	acknowledgements    Config.PendingPublishes  error 503
-//	outbox of a tenant  PendingPublishBytes,     error 503, or 429 for a backend on NATS; Stats.PublishQueueFull
-//	                    maxOutboxWait
-//	held writes         half of the publish      error 503; Stats.HeldWritesRefused
-//	                    queue, maxHoldTime
-//	backlog of a node   maxBacklogBytes          new messages are dropped and reported as lost; Stats.BacklogDropped
-//	recordings          maxRecordings            the paused node tries another stand-in
-//	direct messages     maxPendingDirects        no "gone" is sent and the requester times out; Stats.VerdictsDropped
 //
 // # Guarantees and non-goals
 //
@@ -166,7 +137,7 @@
 // consumers, and it deletes streams only when their tenant is removed or a backup is restored.
 //
 // Publications on a channel without history are delivered at most once, and in their sender's order.
-// Fabric.TakeLosses reports those that this node has missed and cannot fetch, and Fabric.AtRisk reports
+// live.Delivery.TakeLosses reports those that this node has missed and cannot fetch, and AtRisk reports
 // a possible loss. Publications wait while a stream elects a leader or the node changes its core node.
 // During any other outage, publishing fails immediately. If a publication fails with an unknown
 // outcome, the caller must decide whether to resend it.

@@ -10,11 +10,15 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"hawser/cluster/fabric/core"
+	"hawser/cluster/fabric/entry"
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/natstest"
 	"hawser/proto/support/channelrule"
 	"hawser/tests/testkit"
 )
+
+const noRule = "no channel rule matches the channel"
 
 // An entryCluster has three embedded servers, and a backend on each of them.
 type entryCluster struct {
@@ -60,8 +64,8 @@ func (c *entryCluster) follow(t *testing.T, channel string) (want func(texts []s
 	}
 }
 
-// TestEntryNodes verifies that the publications of backends enter through the node of their server once
-// a tenant has been registered.
+// TestEntryNodes verifies that the publications of backends enter through the node of their server,
+// in a cluster with tenants.
 func TestEntryNodes(t *testing.T) {
 	t.Parallel()
 	shared := history.Class{Rule: channelrule.Rule{Pattern: "shared.>", Home: "eu"}}
@@ -84,8 +88,7 @@ func TestEntryNodes(t *testing.T) {
 
 	c.hasNoForwarder.Store(true)
 	natstest.Eventually(t, "no node forwards", func() bool {
-		c.nodes[2].strays.replaced.Store(true)
-		return !serverOf(c.nodes[0].Fabric).HasSubscribers("hw.pub.acme.h.room", "")
+		return !core.ServerOf(c.nodes[0].Fabric.role).HasSubscribers("hw.pub.acme.h.room", "")
 	})
 	t.Run("order", c.testOrder)
 	t.Run("headers", c.testHeaders)
@@ -101,7 +104,7 @@ func (c *entryCluster) testListeners(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			natstest.Eventually(t, "the server knows the listener", func() bool { return c.nodes[1].hasListeners(subject) })
+			natstest.Eventually(t, "the server knows the listener", func() bool { return c.nodes[1].role.OwnServer().HasSubscribers(subject, entry.ForwarderQueue) })
 			isStored, want := c.nodes[0].history.Find(channel) != nil, func([]string) {}
 			if isStored {
 				want = c.follow(t, channel)
@@ -118,7 +121,7 @@ func (c *entryCluster) testListeners(t *testing.T) {
 				}
 				// The copy has the ID of the stored publication.
 				answer := make(chan string, 1)
-				c.nodes[2].StoreRaw("acme", channel, RawPublication{Header: m.Header, Data: m.Data}, func(ack []byte, err error) { answer <- fmt.Sprint(string(ack), err) })
+				c.nodes[2].StoreRaw("acme", channel, entry.RawPublication{Header: m.Header, Data: m.Data}, func(ack []byte, err error) { answer <- fmt.Sprint(string(ack), err) })
 				if got := natstest.Take(t, "the acknowledgment", answer); !strings.Contains(got, "duplicate") {
 					t.Fatalf("storing the copy: got %s, want a duplicate", got)
 				}
@@ -127,18 +130,18 @@ func (c *entryCluster) testListeners(t *testing.T) {
 			if err := sub.Unsubscribe(); err != nil {
 				t.Fatal(err)
 			}
-			natstest.Eventually(t, "only the forwarding node subscribes", func() bool { return !c.nodes[1].hasListeners(subject) })
+			natstest.Eventually(t, "only the forwarding node subscribes", func() bool { return !c.nodes[1].role.OwnServer().HasSubscribers(subject, entry.ForwarderQueue) })
 		}
 	}
 }
 
-// testDiverted verifies that the forwarding node still receives the channels that have a home region.
+// testDiverted verifies that the entry node also handles the channels that have a home region.
 func (c *entryCluster) testDiverted(t *testing.T) {
-	before := c.nodes[2].Stats().StrayMessages
+	before := c.nodes[1].Stats().StrayMessages
 	want := c.follow(t, "shared.room")
 	c.send(t, 1, "hw.pub.acme.shared.room", numbers(1, 50))
 	want(numbers(1, 50))
-	natstest.Eventually(t, "the forwarding node has counted them", func() bool { return c.nodes[2].Stats().StrayMessages == before+50 })
+	natstest.Eventually(t, "the entry node has counted them", func() bool { return c.nodes[1].Stats().StrayMessages == before+50 })
 }
 
 func (c *entryCluster) testOrder(t *testing.T) {
@@ -151,7 +154,7 @@ func (c *entryCluster) testOrder(t *testing.T) {
 	want := c.follow(t, "h.plain")
 	c.send(t, 1, "hw.pub.acme.h.plain", numbers(1, 500))
 	want(numbers(1, 500))
-	if answer, err := c.backends[1].Conn().Request("hw.pub.acme.unmatched", nil, testkit.Patience); err != nil || string(answer.Data) != noRule {
+	if answer, err := c.backends[1].Conn().Request("hw.pub.acme.unmatched", nil, testkit.Patience); err != nil || !strings.Contains(string(answer.Data), noRule) {
 		t.Errorf("a channel without a rule: got %v, %v, want %s", answer, err, noRule)
 	}
 }
@@ -180,7 +183,7 @@ func (c *entryCluster) testHeaders(t *testing.T) {
 // testStop verifies that a node stores what its server has accepted before it closes.
 func (c *entryCluster) testStop(t *testing.T) {
 	want, texts := c.follow(t, "h.last"), numbers(1, 1000)
-	if err := c.nodes[1].StepDown(t.Context()); err != nil {
+	if err := c.nodes[1].role.StepDown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	natstest.Eventually(t, "the stream has a leader", func() bool {

@@ -10,6 +10,7 @@ import (
 
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/internal/bus"
+	"hawser/cluster/fabric/live"
 	"hawser/cluster/fabric/natstest"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/channelrule"
@@ -31,7 +32,7 @@ func TestExport(t *testing.T) {
 	exported, got := make(chan *clientv1.Publication, 64), publicationRecorder{newRecorder(), make(chan *clientv1.Publication, 64)}
 	cfg := testConfig()
 	cfg.Classes = history.Classes{{Rule: channelrule.Rule{Pattern: "room.local"}}, {Rule: channelrule.Rule{Pattern: "room.*"}, Broadcast: true}}
-	cfg.Export = &Export{Send: func(_ string, p *clientv1.Publication) { exported <- proto.CloneOf(p) },
+	cfg.Export = &live.Export{Send: func(_ string, p *clientv1.Publication) { exported <- proto.CloneOf(p) },
 		Selects: func(channel string) bool { return strings.HasPrefix(channel, "room.") && channel != "room.local" }}
 	var losses atomic.Int64
 	cfg.Export.Lost = func() { losses.Add(1) }
@@ -41,7 +42,7 @@ func TestExport(t *testing.T) {
 	other.NodeID, other.URL, other.Forward = "n2", f.URL(), func() bool { return false }
 	second := openFabric(t, other, newRecorder())
 	subscribe(t, f, "acme", "room.1")
-	if err := f.lanes[0].Link.Flush(t.Context()); err != nil { // NATS now has the forwarder's subscriptions
+	if err := f.endpoint.Lanes[0].Link.Flush(t.Context()); err != nil { // NATS now has the forwarder's subscriptions
 		t.Fatal(err)
 	}
 	backend := natstest.Connect(t, f.URL())
@@ -64,14 +65,14 @@ func TestExport(t *testing.T) {
 	want("the API's publication", got.publications, full)
 
 	local := &clientv1.Publication{Channel: "room.local"}
-	if rejected := f.DeliverImports([]Import{{"acme", local, 0}, {"no tenant", full, 0}, {"acme", full, 0}}); rejected != 2 {
+	if rejected := f.live.DeliverImports([]live.Import{{Tenant: "acme", Publication: local}, {Tenant: "no tenant", Publication: full}, {Tenant: "acme", Publication: full}}); rejected != 2 {
 		t.Errorf("rejected %d imports, want 2", rejected)
 	}
 	want("an import", got.publications, full)
 
-	for reported, wantAffected := range map[channelName][3]bool{{"acme", "room.1"}: {true}, {"acme", ""}: {true, true}, {}: {true, true, true}} {
-		f.ReportImportLoss(reported.tenant, reported.channel)
-		isAffected := f.TakeLosses()
+	for reported, wantAffected := range map[[2]string][3]bool{{"acme", "room.1"}: {true}, {"acme", ""}: {true, true}, {}: {true, true, true}} {
+		f.live.ReportImportLoss(reported[0], reported[1])
+		isAffected := f.live.TakeLosses()
 		affected := [3]bool{isAffected("acme", "room.1"), isAffected("acme", "room.2"), isAffected("blog", "room.1")}
 		if affected != wantAffected || isAffected("acme", "room.local") {
 			t.Errorf("after the loss of %v: got the affected channels %v, want %v and no local channel", reported, affected, wantAffected)

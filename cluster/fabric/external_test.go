@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
+	"hawser/cluster/fabric/core"
 	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/status"
@@ -187,13 +188,13 @@ func TestClusterOfEmbeddedServers(t *testing.T) {
 	got := newRecorder()
 	a := openFabric(t, cfg, newRecorder())
 	cfg.NodeID = "n2"
-	cfg.Embedded.Cluster.Routes = []string{"nats://" + serverOf(a).NATS().ClusterAddr().String()}
+	cfg.Embedded.Cluster.Routes = []string{"nats://" + core.ServerOf(a.role).NATS().ClusterAddr().String()}
 	b := openFabric(t, cfg, got)
 	eventuallyReady(t, a)
 	eventuallyReady(t, b)
 	subscribe(t, b, "acme", "room")
 	natstest.Eventually(t, "the route carries the interest", func() bool {
-		return serverOf(a).NATS().GlobalAccount().Interest("hw.fire.acme.room") == 1
+		return core.ServerOf(a.role).NATS().GlobalAccount().Interest("hw.fire.acme.room") == 1
 	})
 	if err := publish(a, "acme", "room", []byte("hi")); err != nil {
 		t.Fatal(err)

@@ -6,27 +6,28 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"strconv"
-	"strings"
+	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nuid"
-	"golang.org/x/time/rate"
 
+	"hawser/cluster/fabric/core"
+	"hawser/cluster/fabric/entry"
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/live"
+	"hawser/cluster/fabric/ordered"
+	"hawser/cluster/fabric/rules"
 	"hawser/cluster/fabric/state"
 	"hawser/cluster/fabric/status"
-	"hawser/cluster/fabric/streams"
+	"hawser/cluster/fabric/storage"
+	"hawser/cluster/fabric/unnumbered"
+	"hawser/cluster/fabric/writes"
 	clientv1 "hawser/proto/client/v1"
-	"hawser/proto/names"
-	"hawser/proto/support/conditions"
-	pausev1 "hawser/proto/support/pause/v1"
-	"hawser/proto/trace"
+	"hawser/proto/support/ticks"
 )
 
 // A Receiver handles the messages that arrive from NATS. Its methods are called on the
@@ -58,65 +59,49 @@ type Receiver interface {
 	DeliverSession(tenant, session string, data []byte) bool
 }
 
-// A Fabric is a node's connection to NATS. Its methods are safe for concurrent use. After
-// Close, they fail with code 503.
+// A Fabric is a node's connection to NATS. It opens and closes the parts that doc.go lists, and passes each call to the
+// right one. Its methods are safe for concurrent use. After Close, they fail with code 503.
 type Fabric struct {
 	// Immutable after Open.
-	cfg           Config
-	receiver      Receiver
-	log           *slog.Logger
-	limitedLog    *conditions.Log // rate-limited log
-	closeLog      func()
-	outage        *bus.Outage
-	subjects      bus.Subjects
-	stamps        *live.Subjects
-	nonce         string // distinguishes this Fabric's test messages from those of another process with the same node ID
-	start         time.Time
-	control       *bus.Link
-	replySub      *nats.Subscription // inbox subscription on the control link
-	lanes         bus.Lanes
-	count         *bus.InterestCount
-	publisher     *bus.Publisher
-	requests      *bus.Requests
-	directs       *bus.PendingDirects
-	nodes         *bus.Nodes
-	peers         *peerWatch       // nil in a Manual
-	live          *liveDelivery    // nil in a Manual, and if the server is standalone
-	history       *history.History // nil if no channel can have a stream
-	historyClient *historyClient   // nil if no channel can have a stream
-	states        *state.Store     // nil if there can be no state channels
-	expiryKick    chan struct{}    // wakes expiryLoop; capacity 1, never closed
+	cfg        Config
+	receiver   Receiver
+	closeLog   func()
+	outage     *bus.Outage
+	count      *bus.InterestCount
+	replySub   *nats.Subscription // inbox subscription on the control link
+	expiryKick chan struct{}      // wakes expiryLoop; capacity 1, never closed
+
+	// The parts, which are also immutable after Open.
+	endpoint *bus.Endpoint
+	peers    *peerWatch
+	role     *core.Manager
+	rules    *rules.Book
+	live     *live.Delivery
+	entry    *entry.Router
+	disks    *storage.Disks
+	history  *history.History  // nil if no channel can have a stream
+	ordered  *ordered.Channels // nil if history is nil
+	writer   *writes.Writer    // nil if history is nil
+	states   *state.Store      // nil if there can be no state channels
+	standIn  *unnumbered.StandIn
+	replay   *unnumbered.Replay
+	repeats  *unnumbered.Repeats
 
 	// Close cancels ctx, which stops the loops. PublishLoop sends the remaining messages
 	// before it stops.
 	ctx        context.Context
 	cancel     context.CancelCauseFunc
-	loops      sync.WaitGroup // tracks InterestLoop, expiryLoop, canaryLoop, strayLoop and others
+	loops      sync.WaitGroup // tracks InterestLoop, expiryLoop, canaryLoop and others
 	dispatches sync.WaitGroup // tracks dispatchLoop, ReplyLoop and ListenLoop
 	publishing sync.WaitGroup // tracks PublishLoop
 	closing    sync.Once
 	closed     chan struct{} // closed when shutdown has finished
 	closeErr   error         // error that Close returns; valid after shutdown has finished
 
-	exportOnClose atomic.Bool
-	exported      atomic.Pointer[pausev1.Server] // set by shutdown if exportOnClose is true
-
-	role      role
-	cores     cores
-	changes   changes
-	held      heldWrites
-	conflicts conflicts
-	strays    strays
-	entry     entryPoint
-	repeats   repeatFilter
-	disk      diskUse
-	standIn   standIn
-	replay    replay
-	unflushed atomic.Int64                // number of flushMessage values in the lanes
-	relay     atomic.Pointer[DirectRelay] // see RelayDirects
-
-	messagesIn, bytesIn, foreign, forwarded atomic.Uint64
-	rtt                                     atomic.Int64 // round-trip time of the last test message (canary), in nanoseconds
+	pause         pause
+	holdsBackends atomic.Bool // see AdmitBackends
+	isClosing     atomic.Bool
+	rtt           atomic.Int64 // round-trip time of the last test message (canary), in nanoseconds
 }
 
 // Open starts the embedded server if cfg.URL is empty. It then connects to NATS and starts
@@ -136,64 +121,23 @@ func Open(ctx context.Context, cfg Config, receiver Receiver) (*Fabric, error) {
 	if err := f.open(ctx); err != nil {
 		f.cancel(err)
 		f.closeLinks()
-		f.closeRole()
+		f.role.Close()
 		return nil, err
 	}
 	f.run()
 	return f, nil
 }
 
-func newFabric(cfg Config, receiver Receiver) *Fabric {
-	f := &Fabric{
-		cfg:        cfg,
-		receiver:   receiver,
-		log:        cfg.Logger,
-		subjects:   bus.NewSubjects(cfg.Prefix, cfg.NodeID),
-		stamps:     live.NewSubjects(cfg.Prefix),
-		nonce:      nuid.Next(),
-		start:      time.Now(),
-		count:      &bus.InterestCount{Max: int64(cfg.MaxInterests)},
-		expiryKick: make(chan struct{}, 1),
-		closed:     make(chan struct{}),
-	}
-	f.limitedLog, f.closeLog = conditions.Of(cfg.Conditions, cfg.Logger)
-	f.outage = bus.NewOutage(f.limitedLog)
-	// The fabric outlives the context passed to Open, which applies only to startup.
-	f.ctx, f.cancel = context.WithCancelCause(context.Background())
-	f.directs = bus.NewPendingDirects(cfg.GoneDelay, f.wakeExpiry)
-	f.control = &bus.Link{Name: "control", Log: f.limitedLog, Outage: f.outage, InOrder: true, OnConnect: func() {}}
-	f.control.OnSlow = func(*nats.Subscription) {} // nothing to do, because Stats reads the drop count directly
-	f.publisher = bus.NewPublisher(f.control, cfg.PendingPublishes, cfg.PendingPublishBytes)
-	f.requests = bus.NewRequests(f.publisher, cfg.PendingRequests, cfg.RPCTimeout, f.wakeExpiry)
-	f.requests.Archives = &bus.Archives{FetchInfo: f.fetchStreamInfo, Streams: make(map[bus.StreamID]*bus.Archive)}
-	f.nodes = bus.NewNodes(f.ctx, cfg.Prefix, f.control, f.publisher)
-	tuning := bus.LaneConfig{Linger: cfg.InterestLinger, Wait: cfg.interestWait, Pending: cfg.PendingMessages, Now: cfg.nowFunc()}
-	for i := range cfg.DataConns {
-		l := &bus.Link{Name: "data " + strconv.Itoa(i), Log: f.limitedLog, Outage: f.outage}
-		f.lanes = append(f.lanes, bus.NewLane(f.ctx, tuning, l, f.count))
-	}
-	f.initChanges()
-	f.initEntry()
-	f.initBacklogs()
-	f.history = history.New(f.historyConfig(), history.Node{Log: f.limitedLog, Outage: f.outage, Replicas: f.replicaPolicy, OnChange: f.handleEpochChange,
-		OnRouting: f.handleRouting})
-	f.states = f.newStates()
-	f.historyClient = newHistoryClient(f)
-	f.strays.subjects, f.strays.kick = f.straySubjects(), make(chan struct{}, 1)
-	f.strays.unforwarded = newUnforwarded()
-	f.strays.in, f.strays.refusals = make(chan *nats.Msg, cfg.PendingMessages), rate.NewLimiter(maxRefusalRate, maxRefusalRate)
-	return f
-}
-
 // open performs the startup steps that can fail. It starts the embedded server, connects to
 // NATS and creates the permanent subscriptions.
 func (f *Fabric) open(ctx context.Context) (err error) {
-	f.awaitAnnouncements()
-	f.peers = newPeerWatch(f)
-	f.live = newLiveDelivery(f)
+	f.endpoint.Publisher.Bypass = f.role.Bypass
+	for _, n := range f.endpoint.Lanes {
+		n.Barrier = f.endpoint.Barrier
+	}
+	f.importPause()
 	if !f.isExternal() {
-		f.cores.uplink = f.newUplink()
-		if err := f.openRole(ctx); err != nil {
+		if err := f.role.Open(ctx); err != nil {
 			return err
 		}
 	}
@@ -208,80 +152,83 @@ func (f *Fabric) open(ctx context.Context) (err error) {
 	if err := f.subscribeFixed(); err != nil {
 		return fmt.Errorf("fabric: open: %w", err)
 	}
-	for _, n := range f.lanes {
+	for _, n := range f.endpoint.Lanes {
 		n.ConfirmInterests()
 	}
-	f.peers.observe()
+	f.peers.Observe()
 	return nil
 }
 
 // subscribeFixed creates the subscriptions that last for the lifetime of the fabric.
 func (f *Fabric) subscribeFixed() (err error) {
-	inbox := f.control.Connection.NewInbox()
-	f.requests.Inbox = inbox + "."
-	f.replySub, err = f.control.Connection.ChanSubscribe(inbox+".*", f.requests.Replies)
-	err = errors.Join(err, f.nodes.Open(), f.peers.open(), f.history.Open(), f.historyClient.open(), f.listenForForwarder(), f.listenForDisks(),
-		f.live.open(), f.openEntry(), f.updateForwarding(time.Now()))
-	if !f.IsClient() {
-		err = errors.Join(err, f.answerBarriers())
+	e := f.endpoint
+	inbox := e.Control.Connection.NewInbox()
+	e.Requests.Inbox = inbox + "."
+	f.replySub, err = e.Control.Connection.ChanSubscribe(inbox+".*", e.Requests.Replies)
+	err = errors.Join(err, e.Nodes.Open(), f.peers.open(), f.history.Open(), f.live.Open(), f.entry.Open(f.ctx), f.role.AnswerBarriers())
+	if f.writer != nil {
+		err = errors.Join(err, f.writer.Open())
 	}
-	for _, n := range f.lanes {
-		_, e := n.Link.Connection.ChanSubscribe(f.subjects.Canary, n.In)
-		err = errors.Join(err, e)
+	if !f.isExternal() {
+		err = errors.Join(err, f.disks.Open())
 	}
-	users, sessions := f.directLanes()
-	return errors.Join(err,
-		subscribeDirect(users, f.subjects.User),
-		subscribeDirect(sessions, f.subjects.Session))
-}
-
-// directLanes returns the lanes of the direct messages. They differ if there are several lanes.
-func (f *Fabric) directLanes() (users, sessions *bus.Lane) {
-	return f.lanes[0], f.lanes[len(f.lanes)-1]
-}
-
-// subscribeDirect creates two subscriptions for messages addressed to users or sessions.
-// The plain subscription receives every message. The queue subscription receives a message
-// only if NATS selects this node as the message's arbiter.
-func subscribeDirect(n *bus.Lane, prefix string) error {
-	_, err := n.Link.Connection.ChanSubscribe(prefix+">", n.In)
-	_, arbiter := n.Link.Connection.ChanQueueSubscribe(prefix+">", arbiterQueue, n.In)
-	return errors.Join(err, arbiter)
+	for _, n := range e.Lanes {
+		_, failure := n.Link.Connection.ChanSubscribe(e.Subjects.Canary, n.In)
+		err = errors.Join(err, failure)
+	}
+	return err
 }
 
 func (f *Fabric) run() {
-	f.live.run()
-	for i, n := range f.lanes {
+	e := f.endpoint
+	f.live.Run()
+	for i, n := range e.Lanes {
 		f.loops.Go(n.InterestLoop)
 		f.loops.Go(n.BarrierLoop)
-		f.dispatches.Go(func() { f.dispatchLoop(n, f.live.laneAt(i)) })
+		f.dispatches.Go(func() { f.dispatchLoop(i) })
 	}
-	f.watchServer()
-	if f.cfg.isClustered() {
-		f.loops.Go(func() { f.coreLoop(f.ctx) })
-		f.loops.Go(func() { f.groupLoop(f.ctx) })
-	}
-	f.dispatches.Go(f.requests.ReplyLoop)
-	f.dispatches.Go(f.nodes.ListenLoop)
+	f.role.Run()
+	f.dispatches.Go(e.Requests.ReplyLoop)
+	f.dispatches.Go(e.Nodes.ListenLoop)
 	f.dispatches.Go(f.peers.nodes.ListenLoop)
-	f.publishing.Go(func() { f.publisher.PublishLoop(f.ctx) })
+	f.publishing.Go(func() { e.Publisher.PublishLoop(f.ctx) })
 	f.history.Run(f.ctx)
 	f.states.Run()
-	if f.historyClient != nil {
-		f.dispatches.Go(f.historyClient.acks.ReplyLoop)
-		f.history.Reader.Do(f.historyClient.tick)
+	if f.history != nil {
+		f.dispatches.Go(f.writer.Loop)
+		f.ordered.Start()
 	}
 	f.loops.Go(func() { f.expiryLoop(f.ctx) })
 	f.loops.Go(func() { f.canaryLoop(f.ctx) })
 	f.loops.Go(func() { f.peers.heartbeatLoop(f.ctx) })
-	retirer := history.NewRetirer(f.historyConfig(), f.classes, f.limitedLog)
-	f.loops.Go(func() { retirer.Loop(f.ctx, f.control.Connection) })
-	f.loops.Go(func() { f.strayLoop(f.ctx) })
+	retirer := history.NewRetirer(f.historyConfig(), f.rules.Classes, e.Log)
+	f.loops.Go(func() { retirer.Loop(f.ctx, e.Control.Connection) })
+	f.loops.Go(func() { f.entry.ForwardLoop(f.ctx) })
+	f.loops.Go(f.rules.HoldLoop)
 	if f.cfg.Subscribers != nil {
-		f.loops.Go(f.changeLoop)
+		f.loops.Go(f.rules.ChangeLoop)
 	}
 	if f.cfg.Tenants != nil {
 		f.cfg.Tenants.Watch(f.handleTenants)
+	}
+}
+
+// attachWait limits how long Attach waits for the links of a client.
+const attachWait = time.Second
+
+// Attach connects the fabric to the peer port. The fabric then accepts the connections of clients from the
+// listener, and closes it. On a client, Attach waits briefly for the links. It listens only if the
+// servers are embedded and clustered.
+func (f *Fabric) Attach(ctx context.Context, cluster core.Cluster, listen func() net.Listener) {
+	f.role.Attach(cluster, listen)
+	f.standIn.Serve(cluster)
+	f.serveHolds(cluster)
+	if f.role.IsClient() {
+		ctx, cancel := context.WithTimeout(ctx, attachWait)
+		defer cancel()
+		_ = ticks.Await(ctx, time.Millisecond, func() bool { // otherwise Ready reports the cause
+			return !slices.ContainsFunc(f.allLinks(), func(l *bus.Link) bool { return !l.IsConnected() })
+		})
 	}
 }
 
@@ -305,51 +252,105 @@ func (f *Fabric) Close(ctx context.Context) error {
 	}
 }
 
+// dismissBackends disconnects the backends and completes their publications. It must be called before the
+// fabric's loops stop, because the server would otherwise accept publications that nothing reads.
+func (f *Fabric) dismissBackends(ctx context.Context) {
+	server := core.ServerOf(f.role)
+	if server == nil || server.IsHeld() {
+		return
+	}
+	f.isClosing.Store(true)
+	server.RefuseConnections()
+	f.peers.Observe() // delays the logins that have already begun
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-2*leaveWait)) // for the rest of the shutdown
+		defer cancel()
+	}
+	f.flushPublisher(ctx)          // the backends must first receive what this node has queued for them
+	_, _ = server.ReleaseClients() // otherwise they are disconnected when the server stops
+	f.drainEntry(ctx)
+}
+
+// flushWait limits flushPublisher.
+const flushWait = 2 * time.Second
+
+// flushPublisher waits until the server has received the messages in the publish queue.
+func (f *Fabric) flushPublisher(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, flushWait)
+	defer cancel()
+	written := make(chan struct{}, 1)
+	marker := bus.Outgoing{
+		Subject: "_" + f.cfg.Prefix + ".flush", // has no subscriber
+		Urgent:  true,
+		Sent:    func(error) { bus.Signal(written) },
+	}
+	if f.endpoint.Publisher.Push(marker) != nil {
+		return
+	}
+	select {
+	case <-written:
+		_ = f.endpoint.Control.Flush(ctx) // shutdown reports a link that fails
+	case <-ctx.Done():
+	}
+}
+
+// drainEntry completes the publications of the backends, which must have been disconnected.
+func (f *Fabric) drainEntry(ctx context.Context) {
+	if !f.endpoint.Lanes[0].Link.IsConnected() {
+		return
+	}
+	if err := f.entry.Drain(ctx); err != nil {
+		f.cfg.Logger.Warn("publications of backends may be lost, because they were not stored before this node's NATS server stopped", "err", err)
+	}
+}
+
 // shutdown implements Close. Its steps are ordered to lose as few messages as possible.
 func (f *Fabric) shutdown(ctx context.Context) {
 	defer close(f.closed)
+	e := f.endpoint
 	f.closeLog()
 	f.loops.Wait()
-	f.standIn.wait()
-	f.stopRole()
-	f.held.close()
+	f.standIn.Wait()
+	f.role.Stop()
 	f.states.Close()
 	f.history.Stop()
-	if f.historyClient != nil {
-		f.historyClient.writer.Close()
-		f.historyClient.acks.Close()
+	if f.writer != nil {
+		f.writer.Close()
 	}
-	f.requests.Close()
-	f.nodes.Close()
+	e.Requests.Close()
+	e.Nodes.Close()
 	f.publishing.Wait()
-	if f.control.IsConnected() {
+	if e.Control.IsConnected() {
+		f.live.Leave()
 		f.peers.leave(ctx)
-		if err := f.control.Flush(ctx); err != nil {
+		if err := e.Control.Flush(ctx); err != nil {
 			f.closeErr = fmt.Errorf("fabric: close: final flush failed, so recent publications may be lost: %w", err)
-		} else if f.exportOnClose.Load() {
-			for _, n := range f.lanes { // the subscribers stay connected, and need what the server still has for them
+		} else if f.pause.exportsOnClose.Load() {
+			for _, n := range e.Lanes { // the subscribers stay connected, and need what the server still has for them
 				_ = n.Link.Flush(ctx)
 			}
 		}
 	}
 	f.closeLinks()
-	f.live.close()
-	if f.exportOnClose.Load() {
-		f.exported.Store(f.exportRole(ctx))
+	f.live.Close()
+	if f.pause.exportsOnClose.Load() {
+		f.pause.server.Store(f.role.Export(ctx))
 	}
-	f.closeRole()
+	f.role.Close()
 	// No more messages can arrive. Each loop drains its queue and stops when it reads a nil
 	// message.
-	for _, n := range f.lanes {
+	for _, n := range e.Lanes {
 		n.In <- nil
 	}
-	f.requests.Replies <- nil
-	if f.historyClient != nil {
-		f.historyClient.acks.Replies <- nil
+	e.Requests.Replies <- nil
+	if f.writer != nil {
+		f.writer.StopLoop()
 	}
-	f.nodes.In <- nil
+	e.Nodes.In <- nil
 	f.peers.nodes.In <- nil
 	f.dispatches.Wait()
+	f.completePlan(f.live.Finish())
 }
 
 func (f *Fabric) closeLinks() {
@@ -360,8 +361,8 @@ func (f *Fabric) closeLinks() {
 
 // allLinks returns all NATS connections, starting with the control link.
 func (f *Fabric) allLinks() []*bus.Link {
-	links := append(make([]*bus.Link, 0, 1+len(f.lanes)), f.control)
-	for _, n := range f.lanes {
+	links := append(make([]*bus.Link, 0, 1+len(f.endpoint.Lanes)), f.endpoint.Control)
+	for _, n := range f.endpoint.Lanes {
 		links = append(links, n.Link)
 	}
 	if f.history != nil {
@@ -376,232 +377,18 @@ func (f *Fabric) allLinks() []*bus.Link {
 // URL returns the NATS URL that backends connect to. For the embedded server, the URL
 // contains the port that is actually in use. Otherwise it is Config.URL, which may contain
 // a password.
-func (f *Fabric) URL() string {
-	if server := serverOf(f); server != nil {
-		return server.URL()
-	}
-	if front := f.role.front.Load(); front != nil {
-		return f.cfg.Embedded.TLS.Scheme() + front.Addr().String()
-	}
-	return f.cfg.URL
-}
+func (f *Fabric) URL() string { return cmp.Or(f.role.URL(), f.cfg.URL) }
 
-// ServerGoroutines estimates the number of goroutines that the embedded NATS server uses
-// for its clients and streams. It returns 0 if NATS is external.
-func (f *Fabric) ServerGoroutines() int {
-	passed := f.cores.host.Load().Tunnels()
-	if front := f.role.front.Load(); front != nil {
-		passed += front.Conns()
-	}
-	return serverOf(f).Goroutines() + 2*passed
-}
+// Role returns the part that runs the embedded server, or uses that of a core node.
+func (f *Fabric) Role() *core.Manager { return f.role }
 
-// Subscribe subscribes to the live messages of a channel. The ready callback is called
-// once, possibly before Subscribe returns, and must not block. Messages may arrive before
-// the callback is called. Any error passed to the callback is a *status.Error. After an
-// error, the caller must not call Unsubscribe.
-//
-// A pending subscription survives a short NATS outage and completes when NATS recovers. It
-// fails with code 503 if NATS is down or unresponsive for more than 5s.
-//
-// For a channel without history, p is nil, and success indicates that the NATS servers of
-// all linked nodes have registered the subscription. Every publication that a node confirms
-// afterward is delivered, unless AtRisk reports otherwise.
-//
-// For a channel with history, p is the starting position and must not be modified. Every
-// publication after p is delivered to the Receiver once and in order, unless Receiver.Lost
-// reports a gap. The Receiver should ignore any publications up to p.Seq that are also
-// delivered.
-func (f *Fabric) Subscribe(tenant, channel string, ready func(p *clientv1.Position, err error)) {
-	subject, bad := f.subjects.FireSubject(tenant, channel)
-	if bad != nil {
-		ready(nil, bad)
-		return
-	}
-	if s := f.findStream(tenant, channel); s != nil {
-		if s.Class().PubOnly {
-			f.strays.unforwarded.offer(subject)
-		}
-		f.historyClient.subscribe(s, tenant, channel, ready)
-		return
-	}
-	f.lanes.Of(subject).Subscribe(subject, nil, func(err error) { ready(nil, err) })
-}
+// Live returns the part that delivers publications without history and direct messages.
+func (f *Fabric) Live() *live.Delivery { return f.live }
 
-// Unsubscribe cancels one successful call to Subscribe.
-func (f *Fabric) Unsubscribe(tenant, channel string) {
-	subject, bad := f.subjects.FireSubject(tenant, channel)
-	if bad != nil {
-		return
-	}
-	if f.history.Find(channel) != nil {
-		subject = f.subjects.Live + tenant + "." + names.Subject(channel)
-	}
-	f.lanes.Of(subject).Unsubscribe(subject)
-}
+// Rules returns the part that changes the channel classes.
+func (f *Fabric) Rules() *rules.Book { return f.rules }
 
-// PublishChannel sends a publication to the subscribers of its channel on all nodes. The
-// sender and the trace context are included if they are set. PublishChannel copies the
-// data. The done callback is called once, with nil or a *status.Error, and must not block.
-//
-// For a channel without history, done is called before PublishChannel returns, unless the channel's
-// rule is changing or the node is a client. On a core node, success means only that the publication is queued. It fails with code 503 unless this
-// node is in contact with all nodes that serve clients.
-//
-// For a channel with history, done may be called on any goroutine. A nil error guarantees
-// that the stream has stored the publication, and done receives its position. After some
-// errors with code 503, the publication may have been stored anyway. In that case, the error
-// message mentions the possibility.
-func (f *Fabric) PublishChannel(tenant string, p *clientv1.Publication, done func(*clientv1.Position, error)) {
-	if f.mustHold(p.Channel) {
-		f.holdPublication(tenant, p, done, func(p *clientv1.Publication) { f.publishForClient(tenant, p, done) })
-		return
-	}
-	f.publishForClient(tenant, p, done)
-}
-
-func (f *Fabric) publishForClient(tenant string, p *clientv1.Publication, done func(*clientv1.Position, error)) {
-	o, bad := f.buildPublication(tenant, p)
-	if bad == nil {
-		bad = f.checkRoute(p.Channel)
-	}
-	if bad != nil {
-		done(nil, bad)
-		return
-	}
-	s := f.findStream(tenant, p.Channel)
-	switch {
-	case s != nil:
-		o.Subject = f.subjects.Pub + tenant + "." + names.Subject(p.Channel)
-		f.historyClient.publish(s, o, withChannelEpoch(s, p.Channel, done))
-	case f.IsClient():
-		f.publishUnstored(tenant, p, o, done)
-	default:
-		done(nil, status.OrNil(f.pushAndExport(tenant, p, o)))
-	}
-}
-
-// buildPublication converts p to a NATS message on the channel's hw.fire subject. It
-// returns an error if a name is invalid.
-func (f *Fabric) buildPublication(tenant string, p *clientv1.Publication) (bus.Outgoing, *status.Error) {
-	subject, bad := f.subjects.FireSubject(tenant, p.Channel)
-	from := p.Sender
-	if bad == nil {
-		bad = bus.CheckUser(from.GetUser())
-	}
-	return bus.Outgoing{Subject: subject, Client: from != nil, User: from.GetUser(), Claims: string(from.GetClaims()), Session: from.GetSession(), SenderData: string(from.GetData()),
-		Tags: bus.WriteTags(p.Tags), Event: p.Event, Exclude: p.ExcludeSession, FromClient: p.FromClient, Trace: trace.Join(p.Traceparent, p.Tracestate), Data: p.Data}, bad
-}
-
-// PublishApp sends a client's publication to the backend, with the user ID and session ID
-// in NATS headers. It copies the data. The done callback is called once, with nil or a
-// *status.Error, and must not block. The error has code 503 if no backend is subscribed.
-func (f *Fabric) PublishApp(tenant string, p *clientv1.Publication, session string, done func(error)) {
-	subject, bad := bus.ChannelSubject(f.subjects.In, tenant, p.Channel)
-	from := p.Sender
-	if bad == nil {
-		bad = bus.CheckSender(from.GetUser(), session)
-	}
-	if bad != nil {
-		done(bad)
-		return
-	}
-	o := f.withClaims(bus.Outgoing{Subject: subject, User: from.GetUser(), Claims: string(from.GetClaims()),
-		Tags: bus.WriteTags(p.Tags), Event: p.Event, Exclude: p.ExcludeSession, Session: session, Trace: trace.Join(p.Traceparent, p.Tracestate), Data: p.Data})
-	f.requests.Deliver(o, time.Now(), func(err error) {
-		if err == status.ErrNoSubscriber {
-			f.limitedLog.Warn("rejecting client publications because no backend is subscribed to their NATS subject; "+"start the backend, or set the channel rule's publish_to to \"channel\" or \"hook\"", conditions.Detail("subject", subject))
-		}
-		done(err)
-	})
-}
-
-// Request calls a service method, such as "billing.quote". It copies data. The done
-// callback is called once, with the response or a *status.Error, and must not block.
-func (f *Fabric) Request(tenant, method, user, session, path, trace string, data []byte, done func([]byte, error)) {
-	subject, bad := bus.JoinSubject(f.subjects.Rpc, tenant, method, names.CheckMethod)
-	if bad == nil {
-		bad = bus.CheckSender(user, session)
-	}
-	if bad != nil {
-		done(nil, bad)
-		return
-	}
-	f.requests.SendTo(subject, f.withClaims(bus.Outgoing{Subject: subject, User: user, Session: session, Path: path, Trace: trace, Data: data}), method, time.Now(), done)
-}
-
-// fetchStreamInfo requests information about a backend's JetStream stream.
-func (f *Fabric) fetchStreamInfo(s bus.StreamID, done func([]byte, error)) {
-	prefix := streams.APIPrefix(cmp.Or(s.Domain, f.cfg.JetStreamDomain))
-	f.requests.Send(bus.Outgoing{Subject: prefix + "STREAM.INFO." + s.Stream}, "JetStream", time.Now(), done)
-}
-
-// dispatchLoop passes the messages of one lane to the Receiver. It returns when it receives
-// a nil message.
-func (f *Fabric) dispatchLoop(n *bus.Lane, numbered *liveLane) {
-	for m := range n.In {
-		numbered.checkQueue()
-		n.RunPosts()
-		switch m {
-		case nil:
-			n.EndPosts()
-			numbered.stop()
-			return
-		case flushMessage:
-			f.unflushed.Add(-1)
-		case bus.WakeMessage:
-		default:
-			if isNext, age := numbered.receive(m); isNext {
-				f.dispatch(n, m, age)
-			}
-		}
-	}
-}
-
-// dispatch handles a message that was sent at least the given time ago.
-func (f *Fabric) dispatch(n *bus.Lane, m *nats.Msg, age time.Duration) {
-	if n.History != nil && strings.HasPrefix(m.Subject, f.subjects.Live) {
-		taken, foreign := n.History.Receive(m)
-		if taken {
-			f.countIn(m)
-		}
-		if foreign {
-			f.foreign.Add(1)
-		}
-		return
-	}
-	k, tenant, name := f.subjects.Parse(m.Subject)
-	switch k {
-	case bus.KindFire, bus.KindUser, bus.KindSession:
-		if !f.isRepeat(&f.repeats, k, name, m) && !f.intercept(m, k, tenant, name) {
-			f.deliverMessage(m, k, tenant, name, age)
-		}
-	case bus.KindCanary:
-		f.receiveCanary(n, m)
-	default:
-		if m.Sub.Queue == "" { // do not count the duplicate received through the queue group
-			f.foreign.Add(1)
-			return
-		}
-		f.rejectDirect(m)
-	}
-}
-
-// deliverMessage passes a publication without history or a direct message to the Receiver.
-func (f *Fabric) deliverMessage(m *nats.Msg, k bus.Kind, tenant, name string, age time.Duration) {
-	delay := max(age, f.peers.delayOf(m.Reply))
-	if k != bus.KindFire {
-		f.handleDirect(m, k, tenant, name, delay)
-		return
-	}
-	f.countIn(m)
-	f.deliverUnstored(tenant, f.readPublication(name, m), delay)
-}
-
-func (f *Fabric) countIn(m *nats.Msg) {
-	f.messagesIn.Add(1)
-	f.bytesIn.Add(uint64(len(m.Data)))
-}
+func (f *Fabric) isExternal() bool { return f.cfg.URL != "" }
 
 // expiryLoop expires pending requests, acknowledgements and direct messages. Between runs,
 // it sleeps until the earliest deadline.
@@ -623,33 +410,17 @@ func (f *Fabric) expiryLoop(ctx context.Context) {
 // deadline.
 func (f *Fabric) expirePending(now time.Time) time.Duration {
 	wait := time.Hour
-	if next, more := f.requests.Expire(now); more {
-		wait = min(wait, next.Sub(now))
+	limit := func(next time.Time, more bool) {
+		if more {
+			wait = min(wait, next.Sub(now))
+		}
 	}
-	if next, more := f.historyClient.expire(now); more {
-		wait = min(wait, next.Sub(now))
+	limit(f.endpoint.Requests.Expire(now))
+	if f.writer != nil {
+		limit(f.writer.Expire(now))
 	}
-	gone := func(reply string) { f.respond(reply, responseGone) }
-	if next, more := f.directs.Expire(now, gone); more {
-		wait = min(wait, next.Sub(now))
-	}
+	limit(f.live.Expire(now))
 	return wait
 }
 
-func (f *Fabric) wakeExpiry() {
-	select {
-	case f.expiryKick <- struct{}{}:
-	default:
-	}
-}
-
-// replicaPolicy returns the replica policy for a stream that is managed over the link l.
-func (f *Fabric) replicaPolicy(l *bus.Link) streams.ReplicaPolicy {
-	few := f.cfg.URL == "" && len(f.cfg.Embedded.Cluster.Routes) < 2
-	return streams.ReplicaPolicy{Servers: f.CountServers, Number: func() int {
-		if few && f.role.isDirect.Load() || serverOf(f).IsSole() {
-			return 1
-		}
-		return streams.AutoReplicas(l.Connection)
-	}}
-}
+func (f *Fabric) wakeExpiry() { bus.Signal(f.expiryKick) }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"hawser/cluster/fabric/core"
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/status"
@@ -91,7 +92,7 @@ func TestInterestIsCountedAndLingers(t *testing.T) {
 	f.Unsubscribe("acme", "room")
 	natstest.Eventually(t, "the interest is gone after its linger", func() bool { return f.Stats().Interests == 0 })
 	natstest.Eventually(t, "the server dropped the subscription", func() bool {
-		return serverOf(f).NATS().GlobalAccount().Interest("hw.fire.acme.room") == 0
+		return core.ServerOf(f.role).NATS().GlobalAccount().Interest("hw.fire.acme.room") == 0
 	})
 	f.Unsubscribe("acme", "room") // ignored, because there are no subscribers
 	subscribe(t, f, "acme", "room")
@@ -306,7 +307,7 @@ func TestForeignCanaryIsNotOurs(t *testing.T) {
 	eventuallyReady(t, f)
 	before := f.Stats()
 	nc := natstest.Connect(t, f.URL())
-	for _, data := range []string{"", "x", "a 1 2", f.nonce + " 1 x", f.nonce + " 1 2 3"} {
+	for _, data := range []string{"", "x", "a 1 2", f.endpoint.Process + " 1 x", f.endpoint.Process + " 1 2 3"} {
 		if err := nc.Publish("_hw.canary.n1", []byte(data)); err != nil {
 			t.Fatal(err)
 		}

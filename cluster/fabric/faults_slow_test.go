@@ -156,7 +156,7 @@ func TestRewoundStreamThatGrewAsLong(t *testing.T) {
 	eventuallyStored(t, f)
 	say(t, f, "h.room", numbers(4, 6)...)
 	s.wait("h.room", numbers(1, 6)...)
-	compareNever(t, f) // only the next message can reveal the rewind
+	f.ordered.SuspendChecks() // only the next message can reveal the rewind
 
 	stopUnder(t, f, ns)
 	g.hold()
@@ -193,7 +193,7 @@ func TestNoLossAfterARestart(t *testing.T) {
 	f, s := external(t, ns, nil, 1)
 	say(t, f, "h.room", "1")
 	s.wait("h.room", "1")
-	compareNever(t, f)
+	f.ordered.SuspendChecks()
 	at := stopUnder(t, f, ns)
 	storedServer(t, at, dir)
 	eventuallyReady(t, f)

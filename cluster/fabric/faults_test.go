@@ -27,33 +27,6 @@ func storedServer(t *testing.T, port int, dir string) *server.Server {
 	return natstest.RunServer(t, port, func(o *server.Options) { o.JetStream, o.StoreDir = true, dir })
 }
 
-// compareNever disables the checks of channels against their streams, so that only a live
-// message can reveal a gap.
-func compareNever(t *testing.T, f *Fabric) {
-	t.Helper()
-	for _, n := range f.lanes {
-		natstest.Eventually(t, "no check is under way", func() bool {
-			stopped := make(chan bool)
-			n.Post(func() { stopped <- stopChecks(n.History.(*tracker)) })
-			return <-stopped
-		})
-	}
-}
-
-// stopChecks marks every channel as being checked, which prevents further checks. It
-// returns false and changes nothing if a real check is in progress.
-func stopChecks(l *tracker) bool {
-	for _, c := range l.channels {
-		if c.checking {
-			return false
-		}
-	}
-	for _, c := range l.channels {
-		c.checking = true
-	}
-	return true
-}
-
 func TestLostLiveMessagesAreHealed(t *testing.T) {
 	var lost atomic.Uint64
 	cfg := storedConfig(t)
@@ -83,29 +56,6 @@ func TestLostLastMessageIsFoundByACheck(t *testing.T) {
 	say(t, f, "h.room", "2", "3")
 	f.checkChannels()
 	s.wait("h.room", "1", "2", "3")
-}
-
-func TestTrimmedLiveMessagesAreToldLost(t *testing.T) {
-	cfg := storedConfig(t)
-	cfg.Classes[0].HistoryMessages = 3
-	var l loser
-	cfg.dropLive = l.drop
-	s := newStory(t)
-	f := openFabric(t, cfg, s)
-	eventuallyStored(t, f)
-	follow(t, f, s, "h.room")
-	say(t, f, "h.room", "1")
-	s.wait("h.room", "1")
-	compareNever(t, f) // on a busy machine, a check could read messages 2 to 9 before they are removed
-	l.left.Store(8)
-	say(t, f, "h.room", numbers(2, 9)...)
-	say(t, f, "h.room", "10")
-	natstest.Eventually(t, "the loss is told", func() bool { return s.snapshot("h.room").lost == 1 })
-	say(t, f, "h.room", "11")
-	natstest.Eventually(t, "it goes on", func() bool {
-		texts := s.snapshot("h.room").texts
-		return len(texts) > 0 && texts[len(texts)-1] == "11"
-	})
 }
 
 // TestEmptiedChannelGoesOn verifies that no loss is reported after all of a channel's
@@ -152,42 +102,6 @@ func TestPositionInAnEmptiedStream(t *testing.T) {
 	}
 	say(t, f, "h.room", "3")
 	s.wait("h.room", "3")
-}
-
-// TestPositionFromBeforeAnEmptiedStream covers a node that subscribes to an emptied
-// channel. Positions from before the subscription are not recovered, because the node has
-// no record of the removed messages. Later positions are recovered, even when the stream
-// can no longer prove that there is no gap.
-func TestPositionFromBeforeAnEmptiedStream(t *testing.T) {
-	s := newStory(t)
-	f := openFabric(t, emptyable(t), s)
-	eventuallyStored(t, f)
-	stream := natstest.StreamOf(t, natstest.Connect(t, f.URL()), "HW_hw_h_all")
-	purge := func() {
-		t.Helper()
-		if err := stream.Purge(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-	}
-	say(t, f, "h.room", numbers(1, 3)...)
-	purge()
-	p := follow(t, f, s, "h.room")
-	say(t, f, "h.other", "x")
-	follow(t, f, s, "h.other") // its message reveals the stream's last sequence number
-	natstest.Eventually(t, "the node knows that nothing came up to 4", func() (known bool) {
-		onChannel(t, f, "h.room", func(l *tracker, c *channel) {
-			l.checkChannel(c)
-			known = c.chain.through == 4
-		})
-		return known
-	})
-	purge()
-	for seq, want := range map[uint64]bool{1: false, 2: false, 3: true, 4: true} {
-		got := catchUp(t, f, "h.room", &clientv1.Position{Incarnation: p.Incarnation, Seq: seq})
-		if got.err != nil || got.recovered != want {
-			t.Errorf("since %d: got %+v, want recovered %v", seq, got, want)
-		}
-	}
 }
 
 // TestPositionOfAnEmptyChannelIsGoodElsewhere verifies that a position in an empty channel
@@ -278,70 +192,6 @@ func TestDeletedStreamIsMadeAgain(t *testing.T) {
 	natstest.Eventually(t, "the loss is told", func() bool { return s.snapshot("h.room").lost == 1 })
 	say(t, f, "h.room", "2")
 	s.wait("h.room", "2")
-}
-
-// TestHeldMessagesOverflow verifies that the buffer used during a gap repair is bounded,
-// and that the dropped messages are read from the stream.
-func TestHeldMessagesOverflow(t *testing.T) {
-	const dropped = 500
-	s, f := healLate(t, DefaultRecoveryMessages, 10_000, maxHeldMessages+dropped)
-	s.wait("h.room", numbers(1, maxHeldMessages+dropped+2)...)
-	if n := f.Stats().HeldDropped; n != dropped {
-		t.Errorf("%d were dropped, want %d", n, dropped)
-	}
-}
-
-// TestOneLostMessageOfABusyChannelIsHealed verifies that messages received during a gap
-// repair do not count as missed. Otherwise a single missing message on a busy channel would
-// be reported as a loss.
-func TestOneLostMessageOfABusyChannelIsHealed(t *testing.T) {
-	s, _ := healLate(t, 300, 10_000, 800)
-	s.wait("h.room", numbers(1, 802)...)
-}
-
-// TestOneRemovedMessageOfABusyChannelIsToldLost verifies that a loss is reported if the
-// stream has already removed the missing message. The remaining messages do not prove that
-// nothing is missing before them.
-func TestOneRemovedMessageOfABusyChannelIsToldLost(t *testing.T) {
-	s, _ := healLate(t, 300, 700, 800)
-	natstest.Eventually(t, "the loss is told", func() bool { return s.snapshot("h.room").lost == 1 })
-}
-
-// healLate drops the second message of h.room and publishes additional messages before it
-// lets the repair read the stream. Its numeric arguments are the recovery limit, the number
-// of messages retained per channel, and the number of additional messages.
-func healLate(t *testing.T, limit, keeps, more int) (*story, *Fabric) {
-	t.Helper()
-	drops := new(loser)
-	cfg := storedConfig(t)
-	cfg.RecoveryMessages, cfg.Classes[0].HistoryMessages, cfg.dropLive = limit, keeps, drops.drop
-	cfg.PendingMessages = DefaultPendingMessages // all messages arrive in one burst
-	s := newStory(t)
-	f := openFabric(t, cfg, s)
-	eventuallyStored(t, f)
-	say(t, f, "h.other", "x") // stays at the start of the stream when messages of h.room are removed
-	follow(t, f, s, "h.room")
-	say(t, f, "h.room", "1")
-	s.wait("h.room", "1")
-	onChannel(t, f, "h.room", func(_ *tracker, c *channel) {
-		c.state = stateRepairing // simulates a read that gets no response
-		c.nextRequest()
-	})
-	drops.left.Store(1)
-	nc := natstest.Connect(t, f.URL())
-	for _, text := range numbers(2, more+2) {
-		if err := nc.Publish("hw.pub.acme.h.room", []byte(text)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	natstest.Eventually(t, "all but one came", func() (all bool) {
-		onChannel(t, f, "h.room", func(_ *tracker, c *channel) {
-			all = len(c.held.list)+int(f.Stats().HeldDropped) == more
-		})
-		return all
-	})
-	onChannel(t, f, "h.room", func(l *tracker, c *channel) { l.continueRepair(c) })
-	return s, f
 }
 
 // TestFetchesShareReads verifies that a single read serves many clients that resume the

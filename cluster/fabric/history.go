@@ -2,10 +2,12 @@ package fabric
 
 import (
 	"context"
+	"slices"
 
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
+	"hawser/cluster/fabric/writes"
 	clientv1 "hawser/proto/client/v1"
 )
 
@@ -28,7 +30,7 @@ import (
 // Errors are of type *status.Error. The code is 503 if the stream is not responding or too
 // many calls are pending. In both cases, the call can be retried.
 func (f *Fabric) Fetch(tenant, channel string, since *clientv1.Position, done func(pubs []*clientv1.Publication, recovered bool, err error)) {
-	if _, bad := bus.ChannelSubject(f.subjects.Live, tenant, channel); bad != nil {
+	if _, bad := bus.ChannelSubject(f.endpoint.Subjects.Live, tenant, channel); bad != nil {
 		done(nil, false, bad)
 		return
 	}
@@ -37,7 +39,7 @@ func (f *Fabric) Fetch(tenant, channel string, since *clientv1.Position, done fu
 		done(nil, false, nil)
 		return
 	}
-	f.historyClient.fetch(s, tenant, channel, since, done)
+	f.ordered.Fetch(s, tenant, channel, since, done)
 }
 
 // History reads one page of a channel's history. The query selects one of the following:
@@ -61,7 +63,7 @@ func (f *Fabric) Fetch(tenant, channel string, since *clientv1.Position, done fu
 // if the stream is not responding or too many calls are pending.
 func (f *Fabric) History(tenant string, q *clientv1.GetHistory, done func(h *clientv1.History, err error)) {
 	channel := q.GetChannel()
-	subject, bad := bus.ChannelSubject(f.subjects.Pub, tenant, channel)
+	subject, bad := bus.ChannelSubject(f.endpoint.Subjects.Pub, tenant, channel)
 	if bad != nil {
 		done(nil, bad)
 		return
@@ -79,7 +81,7 @@ func (f *Fabric) History(tenant string, q *clientv1.GetHistory, done func(h *cli
 // Errors are of type *status.Error, with code 404 for a channel without history and code
 // 503 if the stream is not responding.
 func (f *Fabric) Retained(ctx context.Context, tenant, channel string) (history.Retained, error) {
-	subject, bad := bus.ChannelSubject(f.subjects.Pub, tenant, channel)
+	subject, bad := bus.ChannelSubject(f.endpoint.Subjects.Pub, tenant, channel)
 	if bad != nil {
 		return history.Retained{}, bad
 	}
@@ -95,7 +97,7 @@ func (f *Fabric) Retained(ctx context.Context, tenant, channel string) (history.
 // idempotency key equals id. It returns the zero value if there is no match. Like Retained,
 // it blocks, and it returns the same errors.
 func (f *Fabric) FindPublication(ctx context.Context, tenant, channel string, seq uint64, id string) (history.StoredPublication, error) {
-	subject, bad := bus.ChannelSubject(f.subjects.Pub, tenant, channel)
+	subject, bad := bus.ChannelSubject(f.endpoint.Subjects.Pub, tenant, channel)
 	if bad != nil {
 		return history.StoredPublication{}, bad
 	}
@@ -112,8 +114,65 @@ func (f *Fabric) FindPublication(ctx context.Context, tenant, channel string, se
 // Streams returns the last known state of each shared stream in class order, followed by the
 // streams of registered tenants. Only the leader node knows all of those. Streams does not
 // contact NATS.
-func (f *Fabric) Streams() []history.StreamState { return f.history.States(f.isUp) }
+func (f *Fabric) Streams() []history.StreamState { return f.history.States(f.role.IsUp) }
 
 // HistoryIndex is like Streams, but for the stream that stores the history index. The result has no
 // stream name unless this node is the leader and the stream exists.
-func (f *Fabric) HistoryIndex() history.StreamState { return f.history.IndexState(f.isUp) }
+func (f *Fabric) HistoryIndex() history.StreamState { return f.history.IndexState(f.role.IsUp) }
+
+// Purge deletes the history of a channel, or the keys of a state channel. It blocks until
+// the stream no longer contains any publication that was stored before the call, or until
+// ctx is done. Subscribed nodes learn of the purge through Receiver.Purged. A purge that has
+// failed can be repeated.
+//
+// Errors are of type *status.Error. The code is 404 for a channel without history, 400 if
+// the channel's retention limits make a purge too expensive, and 503 if the stream is not
+// responding or ctx is done.
+func (f *Fabric) Purge(ctx context.Context, tenant, channel string) error {
+	subject, bad := bus.ChannelSubject(f.endpoint.Subjects.Pub, tenant, channel)
+	if bad == nil {
+		bad = f.rules.Check(channel)
+	}
+	if bad != nil {
+		return bad
+	}
+	if !f.isExternal() {
+		f.disks.ReclaimForPurge()
+	}
+	if s := f.findStream(tenant, channel); s != nil {
+		return f.writer.Purge(ctx, s, subject)
+	}
+	if !f.states.Has(channel) {
+		return status.ErrNoHistory
+	}
+	result := make(chan error, 1)
+	f.states.Purge(tenant, channel, func(err error) { result <- err })
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return writes.ErrPurgeIncomplete
+	}
+}
+
+// findStream returns the stream that stores a tenant's channel, or nil if history is disabled
+// for the channel.
+func (f *Fabric) findStream(tenant, channel string) *history.Stream {
+	return f.history.Of(f.history.Find(channel), tenant)
+}
+
+// RefreshStreams schedules an immediate check of all history streams. It does not block.
+func (f *Fabric) RefreshStreams() { f.history.Wake() }
+
+// HistoryFaults returns the history streams that this node cannot use. It does not block.
+// Poll it to detect faults in streams that no client is using. The stream of a rule that has
+// not reached the leader node yet is not a fault, because nobody can have subscribed to it.
+func (f *Fabric) HistoryFaults() []history.Fault {
+	return slices.DeleteFunc(f.history.Faults(f.role.IsUp), func(fault history.Fault) bool {
+		return fault.IsNew && f.rules.MayDiffer() || fault.IsAdded && f.rules.IsChanging()
+	})
+}
+
+// ServesHistory reports whether a stream passed a recent check by this node. The key
+// parameter identifies the stream, as in history.Fault.Key. ServesHistory does not block.
+func (f *Fabric) ServesHistory(key string) bool { return f.history.Serves(key, f.role.IsUp) }

@@ -36,7 +36,7 @@ func settle(t *testing.T, f *Fabric) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), natstest.Patience)
 	defer cancel()
-	if err := f.control.Flush(ctx); err != nil {
+	if err := f.endpoint.Control.Flush(ctx); err != nil {
 		t.Fatalf("flush: %v", err)
 	}
 }
@@ -141,7 +141,7 @@ func TestAskIsAnswered(t *testing.T) {
 }
 
 func asksOf(f *Fabric) int {
-	return f.nodes.Requests.InFlight()
+	return f.endpoint.Nodes.Requests.InFlight()
 }
 
 func TestTypedCallDistinguishesMissingHandlers(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"hawser/cluster/fabric/live"
 	"hawser/cluster/fabric/natstest"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/sim/testbed/proxy"
@@ -24,7 +25,7 @@ func (r lateRecorder) DeliverLate(_ string, _ *clientv1.Publication, delay time.
 	r.sentBy <- time.Now().Add(-delay)
 }
 
-func (lateRecorder) DeliverDirectLate(Direct, time.Duration) int { return 0 }
+func (lateRecorder) DeliverDirectLate(live.Direct, time.Duration) int { return 0 }
 
 // TestHeldUpPublicationIsLate publishes into a route that delivers nothing until the other node has
 // stopped waiting for the publisher.

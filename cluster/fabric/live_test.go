@@ -7,6 +7,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"hawser/cluster/fabric/live"
 	"hawser/cluster/fabric/natstest"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/tests/testkit"
@@ -42,10 +43,6 @@ func numberingPair(t *testing.T, receiver Receiver) (a, b *Fabric, backend *nats
 	b = open("n2", "n1")
 	eventuallyReady(t, a)
 	eventuallyReady(t, b)
-	natstest.Eventually(t, "the entry is open", func() bool { return b.live.openEntry() != nil })
-	if err := b.mapStrays(); err != nil { // the entry may not have done it yet
-		t.Fatal(err)
-	}
 	return a, b, natstest.Connect(t, b.URL())
 }
 
@@ -55,7 +52,7 @@ func TestFullLaneCatchesUp(t *testing.T) {
 	a, b, backend := numberingPair(t, r)
 	release := sync.OnceFunc(func() { close(r.released) })
 	defer release()
-	b.live.sender.MarkSoon() // the first mark would reveal the loss by itself
+	b.live.HandleConnect() // the first mark would reveal the loss by itself
 	for _, channel := range []string{"api", "nats"} {
 		subscribe(t, a, "demo", channel)
 	}
@@ -73,7 +70,7 @@ func TestFullLaneCatchesUp(t *testing.T) {
 	natstest.Eventually(t, "the lane has dropped the messages", func() bool { return a.Stats().Dropped > 2*count })
 	release()
 	natstest.Eventually(t, "the lane is empty", func() bool { return a.Stats().PendingMessages == 0 })
-	b.live.sender.MarkSoon()
+	b.live.HandleConnect()
 
 	next := map[string]int{}
 	for range 3 * count {
@@ -83,7 +80,7 @@ func TestFullLaneCatchesUp(t *testing.T) {
 		}
 		next[d.name]++
 	}
-	if s := a.Stats(); a.TakeLosses() != nil || a.TakeDirectLosses() || s.LiveFetched < count || b.Stats().LiveResent < s.LiveFetched {
+	if s := a.Stats(); a.live.TakeLosses() != nil || a.live.TakeDirectLosses() || s.LiveFetched < count || b.Stats().LiveResent < s.LiveFetched {
 		t.Errorf("got %d losses and %d fetched messages, want no loss", s.LiveLost, s.LiveFetched)
 	}
 }
@@ -108,7 +105,7 @@ func TestEntryOutlastsABurst(t *testing.T) {
 			t.Fatalf("got %s, want %d", got.data, i)
 		}
 	}
-	if a.TakeLosses() != nil || b.TakeLosses() != nil {
+	if a.live.TakeLosses() != nil || b.live.TakeLosses() != nil {
 		t.Error("a node reports a loss")
 	}
 }
@@ -130,7 +127,7 @@ func TestEntryKeepsTheReleasedSubjects(t *testing.T) {
 
 	for subject, want := range map[string]string{
 		"hw.fire.demo.news": "hw.fire.demo.news value data",
-		"hw.user.demo.ann":  responseDelivered(2),
+		"hw.user.demo.ann":  live.ResponseDelivered(2),
 		"hw.user.demo.bob":  responseGone,
 	} {
 		inbox, err := backend.SubscribeSync(nats.NewInbox())

@@ -177,3 +177,24 @@ func eventuallyReady(t *testing.T, f *Fabric) {
 		t.Fatalf("not ready: %v", f.Ready())
 	}
 }
+
+// responseGone is the documented response to a direct message without a recipient.
+const responseGone = `{"status":"gone"}`
+
+// An outcome holds the arguments that a callback received.
+type outcome[T any] struct {
+	value T
+	err   error
+}
+
+// awaitCallback runs an asynchronous call and waits for its result.
+func awaitCallback[T any](ctx context.Context, start func(done func(T, error))) (T, error) {
+	results := make(chan outcome[T], 1)
+	start(func(value T, err error) { results <- outcome[T]{value, err} })
+	select {
+	case r := <-results:
+		return r.value, r.err
+	case <-ctx.Done():
+		return *new(T), ctx.Err()
+	}
+}

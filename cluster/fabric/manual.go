@@ -11,7 +11,6 @@ import (
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
 	clientv1 "hawser/proto/client/v1"
-	"hawser/proto/names"
 )
 
 // A Manual drives a Fabric step by step, without NATS, goroutines or a real clock. It runs
@@ -51,12 +50,13 @@ func NewManual(cfg Config, receiver Receiver, wire Wire, now func() time.Time) (
 	}
 	// The lane's queue is unused, because there is no NATS connection.
 	cfg.DataConns, cfg.PendingMessages, cfg.now = 1, 1, now
+	cfg.digestThreshold = math.MaxInt // a simulation has no indexer
+	cfg.URL, cfg.Embedded.Cluster.Name, cfg.Members = "", "", nil
 	f := newFabric(cfg, receiver)
-	if f.historyClient != nil {
-		f.historyClient.trackers[0].digestThreshold = math.MaxInt // a simulation has no indexer
-		f.history.Reader.Do(f.historyClient.tick)
+	if f.ordered != nil {
+		f.ordered.Start()
 	}
-	return &Manual{fabric: f, lane: bus.NewManualLane(f.lanes[0], wire), history: history.NewManual(f.history, wire), wire: wire}, nil
+	return &Manual{fabric: f, lane: bus.NewManualLane(f.endpoint.Lanes[0], wire), history: history.NewManual(f.history, wire), wire: wire}, nil
 }
 
 // Fabric returns the underlying Fabric. Only Subscribe, Unsubscribe, Fetch, History,
@@ -79,13 +79,13 @@ func (m *Manual) Disconnect() {
 		l.SetConnected(false)
 	}
 	m.lane.Disconnect()
-	if m.fabric.control.OnDown != nil {
-		m.fabric.control.OnDown()
+	if m.fabric.endpoint.Control.OnDown != nil {
+		m.fabric.endpoint.Control.OnDown()
 	}
 }
 
 // Connected reports whether the Manual is connected.
-func (m *Manual) Connected() bool { return m.fabric.control.IsConnected() }
+func (m *Manual) Connected() bool { return m.fabric.endpoint.Control.IsConnected() }
 
 // Deliver simulates the arrival of a message on a channel without history.
 func (m *Manual) Deliver(tenant, channel string, data []byte) {
@@ -96,10 +96,7 @@ func (m *Manual) Deliver(tenant, channel string, data []byte) {
 // DeliverStored simulates the arrival of a message that a stream has republished.
 func (m *Manual) DeliverStored(tenant, channel string, s *streams.Message) {
 	m.lane.RunPosts()
-	l, p := m.fabric.historyClient.trackers[0], *s
-	if c := l.channels[m.fabric.subjects.Live+tenant+"."+names.Subject(channel)]; c != nil {
-		l.handleMessage(c, &p)
-	}
+	m.fabric.ordered.Simulate(tenant, channel, *s)
 }
 
 // Step performs all work that is due and returns the time of the next step.
@@ -112,7 +109,7 @@ func (m *Manual) Step(now time.Time) (next time.Time) {
 	}
 	next = earlierOf(next, m.lane.Expire(now))
 	next = earlierOf(next, now.Add(m.fabric.expirePending(now)))
-	for _, o := range m.fabric.publisher.Take(nil) {
+	for _, o := range m.fabric.endpoint.Publisher.Take(nil) {
 		m.publish(&o)
 	}
 	return next

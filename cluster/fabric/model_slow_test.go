@@ -99,9 +99,9 @@ func (c *trio) urls() string {
 	return strings.Join(all, ",")
 }
 
-// entry records one event on a channel, which is either a call to a node's Receiver or an
+// record records one event on a channel, which is either a call to a node's Receiver or an
 // action of the test.
-type entry struct {
+type record struct {
 	kind byte // 'a' subscribed at a position, 'd' delivery, 'l' loss, 'e' unsubscribed
 	inc  string
 	seq  uint64
@@ -113,23 +113,23 @@ type entry struct {
 type ledger struct {
 	sink
 	mu      sync.Mutex
-	entries map[string][]entry // keyed by channel
+	entries map[string][]record // keyed by channel
 }
 
-func newLedger() *ledger { return &ledger{entries: make(map[string][]entry)} }
+func newLedger() *ledger { return &ledger{entries: make(map[string][]record)} }
 
-func (l *ledger) note(channel string, e entry) {
+func (l *ledger) note(channel string, e record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.entries[channel] = append(l.entries[channel], e)
 }
 
 func (l *ledger) Deliver(_ string, p *clientv1.Publication) {
-	l.note(p.Channel, entry{'d', "", p.Seq, string(p.Data)})
+	l.note(p.Channel, record{'d', "", p.Seq, string(p.Data)})
 }
 
 func (l *ledger) Lost(_, channel string, p *clientv1.Position) {
-	l.note(channel, entry{'l', p.Incarnation, p.Seq, ""})
+	l.note(channel, record{'l', p.Incarnation, p.Seq, ""})
 }
 
 // last returns the newest position in a channel. ok is false if the channel is not
@@ -187,7 +187,7 @@ func (r *truth) next(channel string, seq uint64) uint64 {
 // check verifies the entries that a node recorded for a channel. It returns an error if
 // there is a gap, a duplicate or an out-of-order message, or if the entries end before the
 // stream does.
-func (r *truth) check(channel string, entries []entry) (lost int, err error) {
+func (r *truth) check(channel string, entries []record) (lost int, err error) {
 	at, on := uint64(0), false
 	for i, e := range entries {
 		switch e.kind {
@@ -198,7 +198,7 @@ func (r *truth) check(channel string, entries []entry) (lost int, err error) {
 		case 'l':
 			lost++
 			if on && e.seq < at {
-				return lost, fmt.Errorf("%s: entry %d: lost up to %d after %d", channel, i, e.seq, at)
+				return lost, fmt.Errorf("%s: record %d: lost up to %d after %d", channel, i, e.seq, at)
 			}
 			at = max(at, e.seq)
 		case 'd':
@@ -206,7 +206,7 @@ func (r *truth) check(channel string, entries []entry) (lost int, err error) {
 				continue // predates the subscription
 			}
 			if want := r.next(channel, at); e.seq != want || e.text != r.texts[channel][want] {
-				return lost, fmt.Errorf("%s: entry %d: got %d %q after %d, want %d %q", channel, i, e.seq, e.text, at, want, r.texts[channel][want])
+				return lost, fmt.Errorf("%s: record %d: got %d %q after %d, want %d %q", channel, i, e.seq, e.text, at, want, r.texts[channel][want])
 			}
 			at = e.seq
 		}
@@ -276,11 +276,13 @@ func newModel(t *testing.T, seed uint64, keep int) *model {
 		dice, loss := rand.New(rand.NewPCG(seed, uint64(i+1))), m.loss[i]
 		cfg.DataConns = 1 // the random source is not safe for concurrent use
 		cfg.dropLive = func(*nats.Msg) bool { return dice.Uint64N(256) < loss.Load() }
+		if i == 0 {
+			cfg.digestThreshold = 1
+		}
 		m.nodes[i] = openFabric(t, cfg, m.ledgers[i])
 		eventuallyStored(t, m.nodes[i])
 	}
 	sweepAlways(m.nodes[1])
-	onTracker(m.nodes[0], func(l *tracker) { l.digestThreshold = 1 })
 	for i := range m.nodes {
 		for _, channel := range m.channels {
 			m.subscribe(i, channel)
@@ -296,7 +298,7 @@ func (m *model) subscribe(node int, channel string) {
 		ready := make(chan error, 1)
 		m.nodes[node].Subscribe("acme", channel, func(p *clientv1.Position, err error) {
 			if err == nil {
-				m.ledgers[node].note(channel, entry{'a', p.Incarnation, p.Seq, ""})
+				m.ledgers[node].note(channel, record{'a', p.Incarnation, p.Seq, ""})
 			}
 			ready <- err
 		})
@@ -367,7 +369,7 @@ func (m *model) resume() {
 // churn unsubscribes from a random channel and subscribes again.
 func (m *model) churn() {
 	node, channel := m.rng.IntN(len(m.nodes)), m.channels[m.rng.IntN(len(m.channels))]
-	m.ledgers[node].note(channel, entry{kind: 'e'})
+	m.ledgers[node].note(channel, record{kind: 'e'})
 	m.nodes[node].Unsubscribe("acme", channel)
 	m.subscribe(node, channel)
 }

@@ -42,19 +42,19 @@ func TestMoveReplicaKeepsHistory(t *testing.T) {
 	var before, after embedded.Placement
 	var err error
 	if !pollFor(time.Minute, func() bool {
-		before, err = f.Placement(t.Context(), stream)
-		return err == nil && before.Complete && !before.Changing && f.MoveReplica(t.Context(), stream, before.Leader, "N4") == nil
+		before, err = f.role.Placement(t.Context(), stream)
+		return err == nil && before.Complete && !before.Changing && f.role.MoveReplica(t.Context(), stream, before.Leader, "N4") == nil
 	}) {
 		t.Fatalf("the move did not start: %+v, %v", before, err)
 	}
 	if !pollFor(time.Minute, func() bool {
 		publishNext()
-		after, err = f.Placement(t.Context(), stream)
+		after, err = f.role.Placement(t.Context(), stream)
 		return err == nil && after.Complete && !after.Changing && slices.Contains(after.Servers, "N4")
 	}) || slices.Contains(after.Servers, before.Leader) {
 		t.Fatalf("got %+v, %v; want the replica of %s on N4", after, err, before.Leader)
 	}
-	if err := f.MoveReplica(t.Context(), stream, "N4", "untagged"); !errors.Is(err, embedded.ErrMoveRejected) {
+	if err := f.role.MoveReplica(t.Context(), stream, "N4", "untagged"); !errors.Is(err, embedded.ErrMoveRejected) {
 		t.Errorf("move to a server without a tag: got %v, want %v", err, embedded.ErrMoveRejected)
 	}
 
@@ -62,7 +62,7 @@ func TestMoveReplicaKeepsHistory(t *testing.T) {
 	// when it is the leader.
 	nc := natstest.Connect(t, f.URL())
 	if !pollFor(time.Minute, func() bool {
-		if after, err = f.Placement(t.Context(), stream); err == nil && after.Leader != "N4" {
+		if after, err = f.role.Placement(t.Context(), stream); err == nil && after.Leader != "N4" {
 			_, _ = nc.Request("$JS.API.STREAM.LEADER.STEPDOWN."+stream, []byte(`{"placement":{"preferred":"N4"}}`), time.Second)
 		}
 		return after.Leader == "N4"

@@ -1,64 +1,6 @@
 package fabric
 
-import (
-	"context"
-	"time"
-
-	"hawser/cluster/fabric/embedded"
-)
-
-// SetClusterID sets the ID of the hawser cluster that the embedded server announces in its
-// heartbeats.
-func (f *Fabric) SetClusterID(cluster string) {
-	if others := f.role.tracker.Load(); others != nil {
-		others.SetCluster(cluster)
-	}
-}
-
-// Group returns the members of the JetStream cluster as seen by the embedded server. It
-// does not send a request, and a client returns what a core node has reported in the last seconds. It
-// returns nil if NATS is external, standalone or not started yet.
-//
-// The caller must pass the IDs of all nodes that may be members, because NATS identifies an
-// offline server only by a hash of its name.
-func (f *Fabric) Group(nodes []string) *embedded.Group {
-	if f.asksCore() {
-		return f.cores.group.Load().WithNames(nodes)
-	}
-	return serverOf(f).Group(nodes)
-}
-
-// CountServers returns the number of embedded servers in the JetStream cluster. It returns 0
-// if NATS is external or standalone, or if JetStream has no leader.
-func (f *Fabric) CountServers() int { return f.Group(nil).Count() }
-
-// Follow names a member of the JetStream cluster that the embedded server is about to join. It
-// must be called before Admit. See embedded.Server.Follow.
-func (f *Fabric) Follow(member string) error { return serverOf(f).Follow(member) }
-
-// Readmit adds the servers of nodes that were removed and have joined again. See
-// embedded.Readmitter.
-func (f *Fabric) Readmit(r *embedded.Readmitter, nodes []string, now time.Time) {
-	serverOf(f).Readmit(r, nodes, now)
-}
-
-// RemoveServer removes a former node's server from the JetStream cluster and from every
-// stream. NATS then creates replacement replicas on other servers. If the server is
-// running, its replicas are moved away first.
-//
-// RemoveServer returns nil if the server has been removed or was not a member. After an
-// *embedded.RemovalBlockedError, retry when the cause has been resolved. After any other
-// error, the call can be retried immediately.
-//
-// Only the leader node may call this method. The given node must have been removed from the
-// placement ring or have become a client, or be about to.
-func (f *Fabric) RemoveServer(ctx context.Context, node string, how embedded.RemovalOptions) error {
-	_, err := removeCall.call(ctx, f, serverRemoval{node, how}, node)
-	if err == nil {
-		f.history.Wake() // the replicas have moved
-	}
-	return err
-}
+import "context"
 
 // Tell sends data to the nodes that listen on subject. An internal prefix is added to the
 // subject, so "ring.delta" becomes "_hw.ring.delta". Tell copies data and never blocks. A
@@ -70,7 +12,7 @@ func (f *Fabric) RemoveServer(ctx context.Context, node string, how embedded.Rem
 //   - 400: the subject is invalid.
 //   - 413: the data exceeds the server's max_payload.
 //   - 503: NATS is down or the publish queue is full.
-func (f *Fabric) Tell(subject string, data []byte) error { return f.nodes.Tell(subject, data) }
+func (f *Fabric) Tell(subject string, data []byte) error { return f.endpoint.Nodes.Tell(subject, data) }
 
 // Ask sends a request to the nodes that listen on subject and returns the first response.
 // It blocks until a response arrives, ctx is done, or the fabric is closed.
@@ -79,7 +21,7 @@ func (f *Fabric) Tell(subject string, data []byte) error { return f.nodes.Tell(s
 // listening or this node is stopping. It returns code 504 if ctx is done first. After a
 // timeout the other node may still process the request, so requests must be idempotent.
 func (f *Fabric) Ask(ctx context.Context, subject string, data []byte) ([]byte, error) {
-	return f.nodes.Ask(ctx, subject, data)
+	return f.endpoint.Nodes.Ask(ctx, subject, data)
 }
 
 // Listen calls fn for each message on subject. In the subject, "*" matches one token, and a
@@ -103,10 +45,10 @@ func (f *Fabric) Ask(ctx context.Context, subject string, data []byte) ([]byte, 
 // permissions deny access to the subject, the error is logged, and the listener does not
 // receive any messages.
 func (f *Fabric) Listen(subject, queue string, fn func(subject string, data []byte, reply func(data []byte))) (stop func(), err error) {
-	return f.nodes.Listen(subject, queue, fn)
+	return f.endpoint.Nodes.Listen(subject, queue, fn)
 }
 
 // Connected reports whether the control link, which Tell and Ask use, is connected. An
 // unresponsive link can appear connected for up to 15s. Ready detects an unresponsive link
 // sooner.
-func (f *Fabric) Connected() bool { return f.control.IsConnected() }
+func (f *Fabric) Connected() bool { return f.endpoint.Control.IsConnected() }

@@ -2,20 +2,124 @@ package fabric
 
 import (
 	"context"
+	"errors"
+	"sync/atomic"
 
+	"hawser/cluster/fabric/core"
+	"hawser/cluster/fabric/live"
+	"hawser/cluster/fabric/unnumbered"
+	livev1 "hawser/proto/support/live/v1"
 	pausev1 "hawser/proto/support/pause/v1"
 )
 
-// CheckPause returns an error if replacing the node's process would lose a stream.
-func (f *Fabric) CheckPause() error { return serverOf(f).CheckPause() }
+// This file carries a node's messages through an in-place upgrade. The next process fetches the messages of the pause
+// from their origins. Only if some messages have none, another node records them instead; see package unnumbered.
 
-// StepDown hands the leader roles of the embedded server to other servers, and waits until
-// they have taken over. It does nothing if NATS is external or standalone.
-func (f *Fabric) StepDown(ctx context.Context) error { return serverOf(f).StepDown(ctx) }
+// The reasons why messages of a pause can be missing, apart from those of the parts.
+var (
+	errNoBacklog   = errors.New("the previous process did not buffer them")
+	errNotRestored = errors.New("the subscriptions were not restored in time")
+)
+
+// A pause holds what the fabric passes to the node's next process.
+type pause struct {
+	exportsOnClose atomic.Bool
+	server         atomic.Pointer[pausev1.Server] // set by shutdown if exportsOnClose is true
+	plan           atomic.Pointer[pausev1.Replay] // set by BeginPause, and completed by shutdown
+}
 
 // ExportOnClose sets whether Close saves the state of the embedded server for Export.
-func (f *Fabric) ExportOnClose(on bool) { f.exportOnClose.Store(on) }
+func (f *Fabric) ExportOnClose(on bool) { f.pause.exportsOnClose.Store(on) }
 
 // Export returns the state for Config.Inherited. It must be called after Close. It returns nil
 // if NATS is external.
-func (f *Fabric) Export() *pausev1.Server { return f.exported.Load() }
+func (f *Fabric) Export() *pausev1.Server { return f.pause.server.Load() }
+
+// BeginPause prepares for the node's next process to call EndPause. It must be called before Close, when the node's
+// subscriptions and sessions no longer change. canFetch is false if the next process is of release 0.4.0. Each element of
+// the list names one session and its user, if any. After an error, the next process reports a loss.
+func (f *Fabric) BeginPause(ctx context.Context, canFetch bool, list func() []live.Direct) error {
+	plan := &pausev1.Replay{Process: f.endpoint.Process, Unneeded: f.isAlone()}
+	defer f.pause.plan.Store(plan)
+	if plan.Unneeded {
+		return nil
+	}
+	if canFetch && f.live.RepairsAll() {
+		f.live.BeginPause()
+		f.peers.Wake()
+		return nil
+	}
+	sessions := list()
+	if plan.Unneeded = len(sessions) == 0; plan.Unneeded {
+		return nil
+	}
+	return f.replay.Start(ctx, f.role.Cluster(), plan, sessions)
+}
+
+// isAlone reports whether nothing can be published while this node is not running.
+func (f *Fabric) isAlone() bool {
+	return core.ServerOf(f.role) != nil && len(core.ServerOf(f.role).Routes()) == 0 && (f.cfg.Members == nil || len(f.cfg.Members()) == 0)
+}
+
+// completePlan is called at the end of the shutdown.
+func (f *Fabric) completePlan(positions []*livev1.Progress) {
+	if plan := f.pause.plan.Load(); plan != nil {
+		plan.Lanes = positions
+		plan.Incomplete = plan.Incomplete || f.live.TakeLosses() != nil
+	}
+}
+
+// ExportReplay returns the state for Config.Replay, or nil if BeginPause has not been called. It must be called after Close.
+func (f *Fabric) ExportReplay() *pausev1.Replay { return f.pause.plan.Load() }
+
+// importPause continues from Config.Replay. No message without history is then delivered before EndPause.
+func (f *Fabric) importPause() {
+	plan := f.cfg.Replay
+	if plan == nil {
+		return
+	}
+	f.holdsBackends.Store(true)
+	if len(plan.Lanes) > 0 {
+		f.live.Import(plan.Lanes)
+	} else {
+		f.replay.Delay()
+	}
+}
+
+// EndPause delivers the publications without history and the direct messages of the pause, followed by those that
+// have arrived since Open. The list is as for BeginPause. isRestored states whether the Receiver has restored all
+// subscriptions of the previous process.
+//
+// An error explains why messages may be missing. If they are known to be, live.Delivery.TakeLosses reports that too.
+func (f *Fabric) EndPause(ctx context.Context, list func() []live.Direct, isRestored bool) (err error) {
+	plan := f.cfg.Replay
+	switch {
+	case plan == nil:
+		return errNoBacklog
+	case len(plan.Lanes) > 0:
+		err = f.live.CatchUp(ctx)
+		f.peers.Wake()
+	default:
+		err = f.replay.Finish(ctx, f.role.Cluster(), plan, list())
+	}
+	switch {
+	case !isRestored:
+		err = errNotRestored
+	case plan.Incomplete:
+		err = unnumbered.ErrInterrupted
+	default:
+		return err
+	}
+	f.live.RecordLossOfAll()
+	return err
+}
+
+// AdmitBackends lets backends log in to the embedded server after an upgrade. They send what they have buffered
+// as soon as they reconnect, so the subscriptions must have been restored, and Config.Forward must be up to date.
+func (f *Fabric) AdmitBackends(ctx context.Context) {
+	if f.holdsBackends.Load() {
+		f.entry.AwaitRoutes(ctx)
+		f.holdsBackends.Store(false)
+		f.peers.Observe()
+	}
+}

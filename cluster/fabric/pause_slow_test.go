@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"hawser/cluster/fabric/core"
 	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/fabric/history"
 	"hawser/proto/support/channelrule"
@@ -33,23 +34,23 @@ func TestStepDown(t *testing.T) {
 	eventuallyStored(t, f)
 	refusals := 0
 	for id, n := range nodes {
-		if n.CheckPause() != nil {
+		if n.role.CheckPause() != nil {
 			refusals++
 		}
 		// The server can win the election that it has caused, so an attempt needs a time limit.
 		if !pollFor(time.Minute, func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			defer cancel()
-			return n.StepDown(ctx) == nil
+			return n.role.StepDown(ctx) == nil
 		}) {
 			t.Fatalf("%s did not step down", id)
 		}
-		leader := serverOf(n).Group(nil).Leader
+		leader := core.ServerOf(n.role).Group(nil).Leader
 		// The followers can know the new leader before that leader is ready to respond to requests.
 		var p embedded.Placement
 		var err error
 		pollFor(time.Minute, func() bool {
-			p, err = f.Placement(t.Context(), "HW_hw_h_all")
+			p, err = f.role.Placement(t.Context(), "HW_hw_h_all")
 			return err == nil
 		})
 		if err != nil || p.Leader == id || leader == id {

@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"golang.org/x/time/rate"
 
+	"hawser/cluster/fabric/core"
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/peers"
 	"hawser/proto/support/ticks"
@@ -44,14 +45,12 @@ var errLeaseExpired = errors.New("this node's heartbeats are not passing through
 // peerWatch exchanges heartbeats with the other nodes and applies the verdicts of package peers.
 type peerWatch struct {
 	// Immutable after newPeerWatch.
-	f       *Fabric
-	nodes   *bus.Nodes // separate from Fabric.nodes, so that other messages cannot delay or displace a heartbeat
-	barrier *bus.Barrier
-	kick    chan struct{} // wakes heartbeatLoop; capacity 1, never closed
+	f     *Fabric
+	nodes *bus.Nodes    // separate from Endpoint.Nodes, so that other messages cannot delay or displace a heartbeat
+	kick  chan struct{} // wakes heartbeatLoop; capacity 1, never closed
 
 	state  atomic.Pointer[peers.State] // written while mu is held
-	drops  drops
-	leftAt atomic.Pointer[time.Time] // when a peer last announced its exit; nil if none has
+	leftAt atomic.Pointer[time.Time]   // when a peer last announced its exit; nil if none has
 
 	// Owned by heartbeatLoop.
 	news       *rate.Limiter
@@ -61,27 +60,23 @@ type peerWatch struct {
 
 	mu            sync.Mutex
 	table         *peers.Table      // guarded by mu, except for Table.Start
-	announcements map[string][]byte // as last passed to handleAnnouncements; guarded by mu
+	announcements map[string][]byte // as last passed to rules.Book.HandleAnnouncements; guarded by mu
 }
 
 // newPeerWatch must be called before the links are opened.
 func newPeerWatch(f *Fabric) *peerWatch {
 	w := &peerWatch{f: f, kick: make(chan struct{}, 1), news: rate.NewLimiter(newsRate, newsRate)}
-	w.nodes = bus.NewNodes(f.ctx, f.cfg.Prefix, f.control, f.publisher)
-	w.barrier = bus.NewBarrier(w.nodes, f.nonce, w.wake)
+	w.nodes = bus.NewNodes(f.ctx, f.cfg.Prefix, f.endpoint.Control, f.endpoint.Publisher)
+	f.endpoint.Barrier = bus.NewBarrier(w.nodes, f.endpoint.Process, w.Wake)
 	isClustered := f.cfg.isClustered()
 	w.table = peers.NewTable(peers.Config{
-		Self:       peers.ID{Node: f.cfg.NodeID, Process: f.nonce},
+		Self:       peers.ID{Node: f.cfg.NodeID, Process: f.endpoint.Process},
 		Interval:   f.cfg.CanaryInterval,
 		Timeout:    f.cfg.CanaryTimeout,
 		Clustered:  isClustered,
 		Standalone: !f.isExternal() && !isClustered,
 	}, time.Now())
 	w.state.Store(new(w.table.State()))
-	f.control.OnConnect = w.wake
-	for _, n := range f.lanes {
-		n.Barrier, n.OnDrop = w.barrier, w.handleOverflow
-	}
 	return w
 }
 
@@ -91,7 +86,7 @@ func (w *peerWatch) subject(kind, node string) string {
 
 // open subscribes to barriers and heartbeats. Close removes the listeners.
 func (w *peerWatch) open() error {
-	err := w.barrier.Open()
+	err := w.f.endpoint.Barrier.Open()
 	for _, kind := range []string{subjectServer, subjectPeer} {
 		prefix := w.subject(kind, "")
 		_, e := w.nodes.Subscribe(prefix+"*", "", func(m *nats.Msg) { w.receive(strings.TrimPrefix(m.Subject, prefix), kind == subjectServer, m) })
@@ -100,51 +95,53 @@ func (w *peerWatch) open() error {
 	return err
 }
 
-func (w *peerWatch) wake() {
-	select {
-	case w.kick <- struct{}{}:
-	default:
-	}
+// Wake makes heartbeatLoop observe the node's surroundings soon.
+func (w *peerWatch) Wake() { bus.Signal(w.kick) }
+
+// State returns the latest verdict, which must not be modified.
+func (w *peerWatch) State() *peers.State { return w.state.Load() }
+
+// HasJustLostPeer implements unnumbered.Peers.
+func (w *peerWatch) HasJustLostPeer() bool {
+	leftAt := w.leftAt.Load()
+	return leftAt != nil && time.Since(*leftAt) < w.f.cfg.CanaryTimeout
 }
 
 // receive handles a heartbeat.
 func (w *peerWatch) receive(node string, hasServer bool, m *nats.Msg) {
 	var h peers.Heartbeat
 	if text := m.Header.Get(headerHeartbeat); text != "" && json.Unmarshal([]byte(text), &h) != nil {
-		w.f.foreign.Add(1)
+		w.f.endpoint.Foreign.Add(1)
 		return
 	}
 	if h.Node = node; h.Leaving {
 		w.leftAt.Store(new(time.Now()))
 	}
-	switch servers := w.f.role.tracker.Load(); {
-	case servers == nil:
-	case h.IsClient:
-		servers.Forget(node)
-	case hasServer && servers.RecordHeartbeat(node, string(m.Data), time.Now()):
+	if w.f.role.RecordHeartbeat(node, h.IsClient, hasServer, m.Data) {
 		w.f.checkChannels() // this node stayed connected to NATS, so no reconnect will trigger this check
 	}
 	w.update(func(t *peers.Table) { t.Receive(h, time.Now()) })
 }
 
-// observe passes the node's surroundings and the time to the table.
-func (w *peerWatch) observe() {
+// Observe passes the node's surroundings and the time to the table.
+func (w *peerWatch) Observe() {
 	f := w.f
 	w.observeMu.Lock()
 	defer w.observeMu.Unlock()
 	s := peers.Surroundings{
 		Members:   map[string]bool{},
-		Routes:    serverOf(f).Routes(),
-		Connected: f.control.IsConnected(),
-		Breaks:    f.control.Breaks.Load(),
-		Core:      f.coreInUse(),
-		IsClient:  f.IsClient(),
-		TurnsAway: f.turnsAway(),
+		Routes:    core.ServerOf(f.role).Routes(),
+		Connected: f.endpoint.Control.IsConnected(),
+		Breaks:    f.endpoint.Control.Breaks.Load(),
+		Core:      f.role.CoreInUse(),
+		IsClient:  f.role.IsClient(),
+		TurnsAway: f.role.TurnsAway(),
+		IsBehind:  f.live.IsBehind(),
 	}
 	if f.cfg.Members != nil {
 		s.Members = f.cfg.Members()
 	}
-	for _, n := range f.lanes {
+	for _, n := range f.endpoint.Lanes {
 		s.Breaks += n.Link.Breaks.Load()
 	}
 	w.update(func(t *peers.Table) { t.Observe(s, time.Now()) })
@@ -159,27 +156,31 @@ func (w *peerWatch) update(change func(*peers.Table)) {
 	if s.Started {
 		if all, isNew := w.table.Announcements(); isNew && (w.announcements == nil || !maps.EqualFunc(all, w.announcements, bytes.Equal)) {
 			w.announcements = all
-			w.f.handleAnnouncements(all)
+			w.f.rules.HandleAnnouncements(all)
 		}
 		var processes []string
 		for _, id := range w.table.Linked() {
 			processes = append(processes, id.Process)
 		}
-		w.barrier.Await(processes)
+		w.f.endpoint.Barrier.Await(processes)
 	}
 	before := w.state.Swap(&s)
-	w.f.live.observe(s.Err == nil, w.table.Size())
-	if before.LastingLosses != s.LastingLosses || before.Losses != s.Losses && !w.f.live.repairsAll() {
-		w.recordDropOfAll()
+	w.f.live.HandlePeers(before, &s)
+	if w.table.Size() > 1 {
+		w.f.entry.HandlePeer()
 	}
 	if before.Losses != s.Losses && s.Err == nil {
 		w.f.checkChannels() // their live messages took the same path
 	}
-	// While the node is catching up, the subject mappings may be outdated.
-	serverOf(w.f).SetAccepting(s.Err == nil && !w.f.isCatchingUp() && !w.f.role.isChanging.Load() && w.f.isEntryReady() && !w.f.replay.holdsBackends.Load())
+	core.ServerOf(w.f.role).SetAccepting(s.Err == nil && w.f.admitsBackends())
 	if w.table.HasNews() {
-		w.wake()
+		w.Wake()
 	}
+}
+
+// admitsBackends reports whether the node is ready for the messages of a backend that logs in to its server.
+func (f *Fabric) admitsBackends() bool {
+	return f.entry.IsOpen() && !f.rules.IsCatchingUp() && !f.role.IsChanging() && !f.holdsBackends.Load() && !f.isClosing.Load()
 }
 
 // heartbeatLoop sends a heartbeat every CanaryInterval, and whenever peers are waiting for one.
@@ -187,12 +188,12 @@ func (w *peerWatch) heartbeatLoop(ctx context.Context) {
 	ticker := ticks.New(w.f.cfg.CanaryInterval)
 	defer ticker.Stop()
 	for isDue := true; ; {
-		w.observe()
+		w.Observe()
 		delay := w.sendHeartbeat(isDue)
 		w.releaseBackends()
 		var poll, allowed <-chan time.Time
 		if !w.state.Load().Started {
-			poll = time.After(min(max(time.Since(w.f.start)/8, minStartPoll), maxStartPoll))
+			poll = time.After(min(max(time.Since(w.f.endpoint.Start)/8, minStartPoll), maxStartPoll))
 		}
 		kick := w.kick
 		if delay > 0 { // every update of the table kicks the loop while there is news, including the loop's own
@@ -223,7 +224,7 @@ func (w *peerWatch) sendHeartbeat(isDue bool) (delay time.Duration) {
 	switch {
 	case isDue || w.table.HasNews() && w.news.Allow():
 		m := w.encode(w.table.NextHeartbeat(time.Now()))
-		_ = w.f.publisher.Push(bus.Outgoing{Subject: m.Subject, Header: m.Header, Data: m.Data, Urgent: true}) // a missing heartbeat is the intended result if NATS is down
+		_ = w.f.endpoint.Publisher.Push(bus.Outgoing{Subject: m.Subject, Header: m.Header, Data: m.Data, Urgent: true}) // a missing heartbeat is the intended result if NATS is down
 	case w.table.HasNews():
 		return max(time.Duration((1-w.news.Tokens())/float64(limit)*float64(time.Second)), time.Millisecond)
 	}
@@ -236,10 +237,10 @@ func newsLimit(nodes int) rate.Limit {
 }
 
 func (w *peerWatch) encode(h peers.Heartbeat) *nats.Msg {
-	h.Announcement = *w.f.conflicts.announcement.Load()
+	h.Announcement = w.f.rules.Announcement()
 	text, _ := json.Marshal(h) // the type contains nothing that can fail
 	m := &nats.Msg{Subject: w.subject(subjectPeer, h.Node), Header: nats.Header{headerHeartbeat: {string(text)}}}
-	if servers := serverOf(w.f).Servers(); servers != nil && !h.IsClient {
+	if servers := core.ServerOf(w.f.role).Servers(); servers != nil && !h.IsClient {
 		m.Subject, m.Data = w.subject(subjectServer, h.Node), []byte(servers.Cluster())
 	}
 	return m
@@ -250,22 +251,22 @@ func (w *peerWatch) encode(h peers.Heartbeat) *nats.Msg {
 func (w *peerWatch) releaseBackends() {
 	s := w.state.Load()
 	isLasting := len(s.Broken) > 0 || time.Since(s.Since) >= w.f.cfg.CanaryTimeout/3
-	if s.Err == nil || !s.Started || !isLasting || serverOf(w.f).Servers() == nil || s.Since.Equal(w.releasedAt) {
+	if s.Err == nil || !s.Started || !isLasting || core.ServerOf(w.f.role).Servers() == nil || s.Since.Equal(w.releasedAt) {
 		return
 	}
 	w.releasedAt = s.Since
-	if released, err := serverOf(w.f).ReleaseClients(); released > 0 || err != nil {
-		w.f.log.Warn("closing backend NATS connections because this node cannot deliver their publications", "connections", released, "err", errors.Join(s.Err, err))
+	if released, err := core.ServerOf(w.f.role).ReleaseClients(); released > 0 || err != nil {
+		w.f.cfg.Logger.Warn("closing backend NATS connections because this node cannot deliver their publications", "connections", released, "err", errors.Join(s.Err, err))
 	}
 }
 
-// announce sends a heartbeat with the node's current role, and waits until the core nodes have received it.
-func (w *peerWatch) announce(ctx context.Context) {
-	w.observe()
+// Announce sends a heartbeat with the node's current role, and waits until the core nodes have received it.
+func (w *peerWatch) Announce(ctx context.Context) {
+	w.Observe()
 	w.mu.Lock()
 	written := make(chan struct{}, 1)
 	m := w.encode(w.table.NextHeartbeat(time.Now()))
-	err := w.f.publisher.Push(bus.Outgoing{Subject: m.Subject, Header: m.Header, Data: m.Data, Urgent: true, Sent: func(error) { written <- struct{}{} }})
+	err := w.f.endpoint.Publisher.Push(bus.Outgoing{Subject: m.Subject, Header: m.Header, Data: m.Data, Urgent: true, Sent: func(error) { written <- struct{}{} }})
 	w.mu.Unlock()
 	if err != nil {
 		return // a peer that misses the heartbeat warns its subscribers
@@ -274,7 +275,7 @@ func (w *peerWatch) announce(ctx context.Context) {
 	defer cancel()
 	select {
 	case <-written:
-		_ = w.barrier.Pass(ctx, w.f.control)
+		_ = w.f.endpoint.Barrier.Pass(ctx, w.f.endpoint.Control)
 	case <-ctx.Done():
 	}
 }
@@ -282,24 +283,24 @@ func (w *peerWatch) announce(ctx context.Context) {
 // leave sends the last heartbeat and waits until the peers have received it. It must be called
 // after the last publication has been written to the control link.
 func (w *peerWatch) leave(ctx context.Context) {
-	serverOf(w.f).SetAccepting(false)
+	core.ServerOf(w.f.role).SetAccepting(false)
 	w.mu.Lock()
 	h := w.table.NextHeartbeat(time.Now())
 	w.mu.Unlock()
-	h.Accepting, h.Leaving = false, true
-	if w.f.control.Connection.PublishMsg(w.encode(h)) != nil || !w.state.Load().Started {
+	h.Accepting, h.Leaving, h.IsBehind = false, true, w.f.live.IsBehind()
+	if w.f.endpoint.Control.Connection.PublishMsg(w.encode(h)) != nil || !w.state.Load().Started {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaveWait)
 	defer cancel()
-	_ = w.barrier.Pass(ctx, w.f.control) // a peer that misses the heartbeat warns its subscribers
+	_ = w.f.endpoint.Barrier.Pass(ctx, w.f.endpoint.Control) // a peer that misses the heartbeat warns its subscribers
 	// The peers filter duplicate requests only after that heartbeat. Stay subscribed until all earlier
-	// requests have arrived, so that NATS does not reroute and duplicate them. See repeatFilter.
-	_ = w.barrier.Pass(ctx, w.f.control)
+	// requests have arrived, so that NATS does not reroute and duplicate them. See unnumbered.Repeats.
+	_ = w.f.endpoint.Barrier.Pass(ctx, w.f.endpoint.Control)
 }
 
-// err returns nil while the node accepts publications without history.
-func (w *peerWatch) err() error {
+// Err returns nil while the node accepts publications without history.
+func (w *peerWatch) Err() error {
 	s := w.state.Load()
 	if s.Err == nil && !s.Lease.IsZero() && time.Until(s.Lease) < 0 {
 		return errLeaseExpired
@@ -311,10 +312,10 @@ func (w *peerWatch) err() error {
 func (w *peerWatch) Failed() []string { return w.state.Load().Failed }
 
 // RoutesChanged implements embedded.Failures.
-func (w *peerWatch) RoutesChanged() { w.wake() }
+func (w *peerWatch) RoutesChanged() { w.Wake() }
 
 // BrokenLinks returns the IDs of the running nodes that this node cannot reach through NATS.
-func (f *Fabric) BrokenLinks() []string { return f.peers.state.Load().Broken }
+func (f *Fabric) BrokenLinks() []string { return f.peers.State().Broken }
 
 // IsSilent reports whether another node's heartbeats have stopped.
 func (f *Fabric) IsSilent(node string) bool {
@@ -325,7 +326,7 @@ func (f *Fabric) IsSilent(node string) bool {
 
 // StandsAside reports whether the node has a broken link and does not accept publications.
 func (f *Fabric) StandsAside() bool {
-	s := f.peers.state.Load()
+	s := f.peers.State()
 	return s.Err != nil && len(s.Broken) > 0
 }
 
@@ -333,5 +334,5 @@ func (f *Fabric) StandsAside() bool {
 // while it learns the subscriptions of the other nodes after its start. It is also the case while a client
 // receives data from its core node, because the client is then resubscribing, overloaded or about to switch.
 func (f *Fabric) IsRecovering() bool {
-	return f.peers.state.Load().Exchanging || f.coreInUse() != "" && f.cores.uplink.Silence() < f.cfg.CanaryTimeout
+	return f.peers.State().Exchanging || f.role.IsHearingCore()
 }

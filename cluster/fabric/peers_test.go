@@ -12,8 +12,11 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
+	"hawser/cluster/fabric/core"
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/natstest"
+	"hawser/cluster/fabric/peers"
+	"hawser/cluster/fabric/rules"
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/channelrule"
@@ -167,7 +170,7 @@ func TestStartingNodeLosesNothing(t *testing.T) {
 	}
 	pending.Wait()
 	wantAll(t, a, channels)
-	if a.AtRisk() || a.TakeLosses() != nil {
+	if a.live.AtRisk() || a.live.TakeLosses() != nil {
 		t.Error("the start of another node was reported as a loss")
 	}
 }
@@ -186,14 +189,14 @@ func TestOnlyACrashIsARisk(t *testing.T) {
 	closeFabric(t, b)
 	wantAll(t, a, map[string]bool{"last": true})
 	subscribe(t, a, "demo", "after the close")
-	if a.AtRisk() {
+	if a.live.AtRisk() {
 		t.Error("a node that closed was reported as a risk")
 	}
 
-	natstest.StopServer(serverOf(crashing).NATS())
+	natstest.StopServer(core.ServerOf(crashing.role).NATS())
 	subscribe(t, a, "demo", "after the crash")
-	natstest.Eventually(t, "the crash is reported as a risk", a.AtRisk)
-	if a.TakeLosses() != nil {
+	natstest.Eventually(t, "the crash is reported as a risk", a.live.AtRisk)
+	if a.live.TakeLosses() != nil {
 		t.Error("the crash of another node was reported as a loss")
 	}
 }
@@ -215,8 +218,8 @@ func TestMinorityRefusesPublications(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer backend.Close()
-	natstest.StopServer(serverOf(nodes[1]).NATS())
-	natstest.StopServer(serverOf(nodes[2]).NATS())
+	natstest.StopServer(core.ServerOf(nodes[1].role).NATS())
+	natstest.StopServer(core.ServerOf(nodes[2].role).NATS())
 	natstest.Eventually(t, "publications are refused", func() bool { return publish(nodes[0], "demo", "c", nil) == error(status.ErrOutOfTouch) })
 	natstest.Eventually(t, "the backend is disconnected", backend.IsClosed)
 	if again, err := nats.Connect(nodes[0].URL(), nats.Timeout(200*time.Millisecond)); err == nil {
@@ -228,14 +231,14 @@ func TestMinorityRefusesPublications(t *testing.T) {
 func TestReconnectIsALoss(t *testing.T) {
 	t.Parallel()
 	a, _ := externalPair(t)
-	if err := a.lanes[0].Link.Connection.ForceReconnect(); err != nil {
+	if err := a.endpoint.Lanes[0].Link.Connection.ForceReconnect(); err != nil {
 		t.Fatal(err)
 	}
 	natstest.Eventually(t, "the loss is reported for every channel", func() bool {
-		isAffected := a.TakeLosses()
+		isAffected := a.live.TakeLosses()
 		return isAffected != nil && isAffected("demo", "any")
 	})
-	if !a.AtRisk() {
+	if !a.live.AtRisk() {
 		t.Error("the loss is not reported as a risk")
 	}
 	eventuallyReady(t, a)
@@ -251,10 +254,10 @@ func TestDroppedPublicationsAreALossOfTheirChannel(t *testing.T) {
 	var isAffected func(tenant, channel string) bool
 	natstest.Eventually(t, "the loss is reported", func() bool {
 		_ = publish(f, "demo", "flooded", nil) // a refusal is no loss
-		isAffected = f.TakeLosses()
+		isAffected = f.live.TakeLosses()
 		return isAffected != nil
 	})
-	if !f.AtRisk() || !isAffected("demo", "flooded") || isAffected("demo", "quiet") || isAffected("other", "flooded") {
+	if !f.live.AtRisk() || !isAffected("demo", "flooded") || isAffected("demo", "quiet") || isAffected("other", "flooded") {
 		t.Error("want a risk, and a loss on the flooded channel only")
 	}
 	var reading sync.WaitGroup
@@ -279,11 +282,11 @@ func TestRoutesAreKnownBeforeSubscriptions(t *testing.T) {
 	})
 	eventuallyReady(t, first)
 	subscribe(t, second, "demo", "shared")
-	if a, b := first.checkRoute("shared"), second.checkRoute("shared"); a != errRulesDiffer || b != errRulesDiffer {
+	if a, b := first.rules.Check("shared"), second.rules.Check("shared"); a != rules.ErrDiffer || b != rules.ErrDiffer {
 		t.Errorf("got %v and %v, want each node to know the other's routes", a, b)
 	}
 	closeFabric(t, second)
-	natstest.Eventually(t, "the routes of the closed node are forgotten", func() bool { return first.checkRoute("shared") == nil })
+	natstest.Eventually(t, "the routes of the closed node are forgotten", func() bool { return first.rules.Check("shared") == nil })
 }
 
 // TestHeldBackNewsDoNotCauseABusyLoop verifies that heartbeatLoop waits while the rate limit keeps it from
@@ -300,9 +303,10 @@ func TestHeldBackNewsDoNotCauseABusyLoop(t *testing.T) {
 		f.peers.news.ReserveN(time.Now(), newsRate)
 	}
 	began, before := time.Now(), rounds.Load()
-	for _, turnsAway := range []time.Duration{time.Hour, 0} {
-		f.cores.turnsAwayUntil.Store(int64(turnsAway))
-		f.peers.observe()
+	for range 2 {
+		f.peers.update(func(table *peers.Table) {
+			table.Observe(peers.Surroundings{Connected: true, TurnsAway: true}, time.Now())
+		})
 		natstest.Eventually(t, "a regular heartbeat carries the news", func() bool {
 			f.peers.mu.Lock()
 			defer f.peers.mu.Unlock()

@@ -9,6 +9,7 @@ import (
 
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
+	"hawser/cluster/fabric/writes"
 	"hawser/proto/names"
 )
 
@@ -63,7 +64,7 @@ func (p *Publisher) Store(ctx context.Context, tenant, channel string, data []by
 	case err != nil:
 		return fmt.Errorf("fabric: cannot store publication in %s: %w", names.Clip(channel), err)
 	}
-	_, err = readAck(&p.subjects, answer.Data, nil)
+	_, err = writes.ReadAck(&p.subjects, answer.Data, nil)
 	return err
 }
 

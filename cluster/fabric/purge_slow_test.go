@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"hawser/cluster/fabric/core"
 	"hawser/cluster/fabric/natstest"
 	clientv1 "hawser/proto/client/v1"
 )
@@ -41,7 +42,7 @@ func TestPurgeOnThreeReplicas(t *testing.T) {
 	}
 	for i, f := range nodes {
 		natstest.Eventually(t, "the node's replica has applied the purge", func() bool {
-			info, err := serverOf(f).NATS().Jsz(&server.JSzOptions{Accounts: true, Streams: true})
+			info, err := core.ServerOf(f.role).NATS().Jsz(&server.JSzOptions{Accounts: true, Streams: true})
 			if err != nil {
 				t.Fatal(err)
 			}

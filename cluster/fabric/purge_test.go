@@ -84,7 +84,7 @@ func TestPublishReturnsPosition(t *testing.T) {
 	checked := make(chan struct{})
 	s.AfterCheck(func(history.CheckResult, *status.Error) { close(checked) })
 	natstest.Take(t, "the stream check", checked)
-	js, _ := jetstream.New(f.control.Connection)
+	js, _ := jetstream.New(f.endpoint.Control.Connection)
 	stream, err := js.Stream(t.Context(), s.Name)
 	if err != nil {
 		t.Fatal(err)
@@ -116,7 +116,7 @@ func TestPurge(t *testing.T) {
 		if err := f.Purge(t.Context(), "acme", "h.room"); err != nil {
 			t.Fatal(err)
 		}
-		js, _ := jetstream.New(f.control.Connection)
+		js, _ := jetstream.New(f.endpoint.Control.Connection)
 		stream, err := js.Stream(t.Context(), f.history.Find("h.room").Name)
 		if err != nil || !stream.CachedInfo().Config.DenyPurge {
 			t.Fatalf("want a stream that denies purges: %v", err)
@@ -200,7 +200,7 @@ func TestPurgeIsRefused(t *testing.T) {
 		{Rule: channelrule.Rule{
 			Pattern:         "long.>",
 			Class:           channelrule.History,
-			HistoryMessages: maxPurgeMarkers + 1,
+			HistoryMessages: 100_000 + 1,
 			HistoryBytes:    64 << 20,
 		}}}
 	f := openFabric(t, cfg, newStory(t))

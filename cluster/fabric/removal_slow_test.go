@@ -13,6 +13,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"hawser/cluster/fabric/core"
 	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/fabric/natstest"
 	"hawser/cluster/fabric/streams"
@@ -62,7 +63,7 @@ func awaitCopies(t *testing.T, f *Fabric, n int) {
 func expel(t *testing.T, f *Fabric, node string, how embedded.RemovalOptions) {
 	t.Helper()
 	var err error
-	if !pollFor(time.Minute, func() bool { err = f.RemoveServer(t.Context(), node, how); return err == nil }) {
+	if !pollFor(time.Minute, func() bool { err = f.role.RemoveServer(t.Context(), node, how); return err == nil }) {
 		t.Fatalf("%s stays: %v", node, err)
 	}
 }
@@ -92,14 +93,14 @@ func TestReplacedServersDoNotCount(t *testing.T) {
 			awaitCopies(t, f, 3)
 		}
 		if !natstest.Poll(func() bool {
-			g := nodes[0].Group(nil)
+			g := nodes[0].role.Group(nil)
 			return len(g.Servers) == 3 && g.Quorum == 2 && g.Spare() == 1
 		}) {
-			t.Fatalf("replaced %s: got %+v, want a majority of one in three", gone, nodes[0].Group(nil))
+			t.Fatalf("replaced %s: got %+v, want a majority of one in three", gone, nodes[0].role.Group(nil))
 		}
 	}
 	closeFabric(t, nodes[2])
-	natstest.Eventually(t, "the loss is seen", func() bool { return nodes[0].Group(nil).Spare() == 0 })
+	natstest.Eventually(t, "the loss is seen", func() bool { return nodes[0].role.Group(nil).Spare() == 0 })
 	for _, f := range nodes[:2] {
 		if err := f.Ready(); err != nil {
 			t.Errorf("%s after one of three died: %v", f.cfg.NodeID, err)
@@ -121,7 +122,7 @@ func TestHalfOfTheServersGoOn(t *testing.T) {
 	awaitCopies(t, a, 2)
 	say(t, a, "h.room", "1") // the stream may have a new leader that some servers have not discovered yet
 	closeFabric(t, b)
-	natstest.Eventually(t, "JetStream has lost its leader", func() bool { return a.Group(nil).Leader == "" })
+	natstest.Eventually(t, "JetStream has lost its leader", func() bool { return a.role.Group(nil).Leader == "" })
 	expel(t, a, "n2", embedded.RemovalOptions{})
 	natstest.Eventually(t, "publications go on", func() bool { return publishOnce(t, a, "acme", "h.room", "2", "2", nil) == nil })
 	if n := natstest.StreamOf(t, natstest.Connect(t, a.URL()), "HW_hw_h_all").CachedInfo().State.Msgs; n != 2 {
@@ -162,7 +163,7 @@ func TestOnlyCopyStays(t *testing.T) {
 	}
 	var stays *embedded.RemovalBlockedError
 	natstest.Eventually(t, "it stays", func() bool {
-		return errors.As(others[0].RemoveServer(t.Context(), holder, embedded.RemovalOptions{}), &stays) && stays.LosesData
+		return errors.As(others[0].role.RemoveServer(t.Context(), holder, embedded.RemovalOptions{}), &stays) && stays.LosesData
 	})
 	if !strings.Contains(stays.Error(), "OWN") {
 		t.Errorf("got %q, want the stream's name", stays)
@@ -187,7 +188,7 @@ func TestLivingServerGivesItsStreamsAway(t *testing.T) {
 		c := nodes[0].Streams()[0].Replicas
 		return len(c.Replicas) == 3 && c.Missing() == 0 && !slices.ContainsFunc(c.Replicas, func(r streams.Replica) bool { return r.Server == "n2" })
 	})
-	off := func() bool { return !serverOf(nodes[1]).NATS().JetStreamEnabled() }
+	off := func() bool { return !core.ServerOf(nodes[1].role).NATS().JetStreamEnabled() }
 	natstest.Eventually(t, "its JetStream is off", off)
 	testkit.Stays(t, 3*time.Second, "its JetStream is off", off) // diskLoop must not restart JetStream
 }
@@ -206,15 +207,15 @@ func TestHeldServerDoesNotCount(t *testing.T) {
 	if _, err := nats.Connect(held.URL(), nats.Timeout(50*time.Millisecond)); err == nil {
 		t.Error("a held server takes clients")
 	}
-	if n := len(a.Group(nil).Servers); n != 2 || serverOf(b).NATS().NumRoutes() == 0 {
+	if n := len(a.role.Group(nil).Servers); n != 2 || core.ServerOf(b.role).NATS().NumRoutes() == 0 {
 		t.Errorf("got %d servers, want 2", n)
 	}
 	url := held.URL()
-	if err := held.Admit(t.Context()); err != nil {
+	if err := held.role.Admit(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	eventuallyReady(t, held)
-	natstest.Eventually(t, "it counts", func() bool { return len(a.Group(nil).Servers) == 3 })
+	natstest.Eventually(t, "it counts", func() bool { return len(a.role.Group(nil).Servers) == 3 })
 	if held.URL() != url {
 		t.Errorf("its URL was %s and is %s", url, held.URL())
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"hawser/cluster/fabric/core"
 	"hawser/cluster/fabric/embedded"
 )
 
@@ -51,7 +52,7 @@ func (c *inside) open(id string, change func(*Config)) *Fabric {
 
 func TestPeerIDIsThatOfNATS(t *testing.T) {
 	f := (&inside{t: t}).open("n1", nil)
-	if got, want := embedded.PeerID("n1"), serverOf(f).NATS().Node(); got != want {
+	if got, want := embedded.PeerID("n1"), core.ServerOf(f.role).NATS().Node(); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

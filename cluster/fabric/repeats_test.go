@@ -2,12 +2,13 @@ package fabric
 
 import (
 	"net/url"
-	"strconv"
 	"testing"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
+	"hawser/cluster/fabric/entry"
+	"hawser/cluster/fabric/live"
 	"hawser/cluster/fabric/natstest"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/sim/testbed/proxy"
@@ -42,7 +43,7 @@ func TestForwarderChangeRepeatsNothing(t *testing.T) {
 		cfg := externalConfig(s.ClientURL())
 		memberOf(other)(&cfg)
 		cfg.NodeID, cfg.Forward = s.Name(), func() bool { return false }
-		cfg.Export = &Export{Selects: func(string) bool { return true }, Send: func(string, *clientv1.Publication) {}, Lost: func() {}}
+		cfg.Export = &live.Export{Selects: func(string) bool { return true }, Send: func(string, *clientv1.Publication) {}, Lost: func() {}}
 		return openFabric(t, cfg, newRecorder())
 	}
 	a, b := open(sender, "next"), open(next, "sender")
@@ -57,7 +58,7 @@ func TestForwarderChangeRepeatsNothing(t *testing.T) {
 		}
 		t.Cleanup(conn.Close)
 		in := make(chan *nats.Msg, 2)
-		_, member := conn.ChanQueueSubscribe(subject, strayQueue, in)
+		_, member := conn.ChanQueueSubscribe(subject, entry.ForwarderQueue, in)
 		_, marker := conn.SubscribeSync("joined." + s.Name())
 		if member != nil || marker != nil {
 			t.Fatal(member, marker)
@@ -84,16 +85,4 @@ func TestForwarderChangeRepeatsNothing(t *testing.T) {
 	network.Mend("cut")
 	natstest.Take(t, "the second copy", passedOn)
 	send("second")
-}
-
-func TestRepeatFilterIsBounded(t *testing.T) {
-	var r repeatFilter
-	for i := range 3 * rememberedStamps {
-		if r.isRepeat(strconv.Itoa(i)) || !r.isRepeat(strconv.Itoa(max(i-rememberedStamps, 0))) {
-			t.Fatalf("wrong result after %d stamps", i)
-		}
-	}
-	if n := len(r.newer) + len(r.older); n > 2*rememberedStamps {
-		t.Errorf("the filter holds %d stamps", n)
-	}
 }

@@ -43,7 +43,7 @@ func newTriangleRig(t *testing.T) (r *upgradeRig, delay func(from, to string)) {
 		nodes = append(nodes, openFabric(t, cfg, newRecorder()))
 	}
 	for _, f := range nodes {
-		natstest.Eventually(t, "the nodes are linked", func() bool { return len(f.peers.barrier.Awaited()) == 2 })
+		natstest.Eventually(t, "the nodes are linked", func() bool { return len(f.endpoint.Barrier.Awaited()) == 2 })
 		eventuallyReady(t, f)
 	}
 	r = &upgradeRig{t: t, node: nodes[0], standIn: nodes[1], port: attachPort(t, nodes[1], nil), backend: natstest.Connect(t, nodes[2].URL())}

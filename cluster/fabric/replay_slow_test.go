@@ -5,6 +5,8 @@ package fabric
 import (
 	"strings"
 	"testing"
+
+	"hawser/cluster/fabric/unnumbered"
 )
 
 func TestFullBacklogAffectsOnlyItsTenant(t *testing.T) {
@@ -16,9 +18,9 @@ func TestFullBacklogAffectsOnlyItsTenant(t *testing.T) {
 	}
 	r.send("hw.fire.blog.news", "y"+strings.Repeat(" ", 1_000_000))
 	r.reopen()
-	r.wantReplay(errOverflow)
+	r.wantReplay(unnumbered.ErrOverflow)
 	r.want(map[string]string{"acme.news": strings.Repeat("x", 25), "blog.news": "y"})
-	if isAffected := r.node.TakeLosses(); isAffected == nil || !isAffected("acme", "news") || isAffected("blog", "news") {
+	if isAffected := r.node.live.TakeLosses(); isAffected == nil || !isAffected("acme", "news") || isAffected("blog", "news") {
 		t.Error("want a loss only on the channel that has overflowed")
 	}
 	if n := r.standIn.Stats().BacklogDropped; n != 9 {

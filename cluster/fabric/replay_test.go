@@ -12,14 +12,17 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"hawser/cluster/fabric/core"
+	"hawser/cluster/fabric/live"
 	"hawser/cluster/fabric/natstest"
+	"hawser/cluster/fabric/unnumbered"
 	"hawser/cluster/nodecall"
 	"hawser/tests/testkit"
 )
 
 // peerPort passes calls directly to the handlers of one node.
 type peerPort struct {
-	Cluster
+	core.Cluster
 	handlers map[string]func(context.Context, string, []byte) ([]byte, error)
 	peer     *peerPort
 }
@@ -64,10 +67,12 @@ func (r *upgradeRig) restore() {
 	subscribe(r.t, r.node, "blog", "news")
 }
 
-var carriedSessions = []Direct{{Tenant: "acme", Session: "s1", User: "ann"}, {Tenant: "acme", Session: "s2", User: "ann"}}
+func listCarried() []live.Direct {
+	return []live.Direct{{Tenant: "acme", Session: "s1", User: "ann"}, {Tenant: "acme", Session: "s2", User: "ann"}}
+}
 
 func (r *upgradeRig) record() {
-	if err := r.node.StartBacklog(testkit.Context(r.t), func() []Direct { return carriedSessions }); err != nil {
+	if err := r.node.BeginPause(testkit.Context(r.t), true, listCarried); err != nil {
 		r.t.Fatal(err)
 	}
 }
@@ -83,7 +88,7 @@ func (r *upgradeRig) reopen() {
 
 func (r *upgradeRig) wantReplay(want error) {
 	r.t.Helper()
-	if err := r.node.ReplayBacklog(testkit.Context(r.t), carriedSessions, true); !errors.Is(err, want) {
+	if err := r.node.EndPause(testkit.Context(r.t), listCarried, true); !errors.Is(err, want) {
 		r.t.Fatalf("replay: got %v, want %v, after %v, with the stand-in in the state %+v", err, want, r.node.cfg.Replay, r.standIn.peers.state.Load())
 	}
 }
@@ -92,7 +97,7 @@ func (r *upgradeRig) send(subject string, texts ...string) {
 	for _, text := range texts {
 		m := &nats.Msg{Subject: subject, Data: []byte(text)}
 		if !strings.HasPrefix(subject, "hw.fire.") {
-			m.Reply = nats.NewInbox() // as the application API does; see isRepeatedRequest
+			m.Reply = nats.NewInbox() // as the application API does; see unnumbered.Repeats
 		}
 		if err := r.backend.PublishMsg(m); err != nil {
 			r.t.Fatal(err)
@@ -104,7 +109,7 @@ func (r *upgradeRig) send(subject string, texts ...string) {
 // want compares the deliveries so far, by "tenant.name". It ignores the padding of the data.
 func (r *upgradeRig) want(want map[string]string) {
 	r.t.Helper()
-	if err := r.node.flushLanes(testkit.Context(r.t)); err != nil {
+	if err := r.node.endpoint.FlushLanes(testkit.Context(r.t)); err != nil {
 		r.t.Fatal(err)
 	}
 	got := map[string]string{}
@@ -123,7 +128,7 @@ func (r *upgradeRig) wantConfirmation(subject string, sessions int) {
 	if err != nil || r.backend.PublishRequest(subject, responses.Subject, []byte("1")) != nil {
 		r.t.Fatal("cannot send the request")
 	}
-	for got, want := "", responseDelivered(sessions); got != want; { // on a busy machine, the arbiter can respond first
+	for got, want := "", live.ResponseDelivered(sessions); got != want; { // on a busy machine, the arbiter can respond first
 		m, err := responses.NextMsg(testkit.Patience)
 		if err != nil {
 			r.t.Fatalf("%s: got %q and %v, want %s", subject, got, err, want)
@@ -143,7 +148,7 @@ func TestReplay(t *testing.T) {
 	}
 	const all = "0==1==2==3=="
 	r.want(map[string]string{"acme.news": all, "acme.ann": all, "acme.s1": all})
-	if n := r.standIn.Stats().BacklogMessages; n != 27 || r.node.TakeLosses() != nil {
+	if n := r.standIn.Stats().BacklogMessages; n != 27 || r.node.live.TakeLosses() != nil {
 		t.Errorf("the stand-in has buffered %d messages, want 27 and no loss", n)
 	}
 }
@@ -169,8 +174,8 @@ func TestReplayingNodeConfirmsDirectMessages(t *testing.T) {
 	r.record()
 	closeFabric(t, r.node)
 	r.reopen()
-	collect := r.port.handlers[collectCall.Name]
-	r.port.handlers[collectCall.Name] = func(ctx context.Context, caller string, request []byte) ([]byte, error) {
+	collect := r.port.handlers["/backlog/collect"]
+	r.port.handlers["/backlog/collect"] = func(ctx context.Context, caller string, request []byte) ([]byte, error) {
 		defer r.wantConfirmation("hw.user.acme.ann", 2)
 		return collect(ctx, caller, request)
 	}
@@ -185,7 +190,7 @@ func TestLeavingNodeRepeatsNoRequest(t *testing.T) {
 	defer closing.Wait()
 	closing.Go(func() { closeFabric(t, r.node) })
 	for isClosed, n := false, 0; !isClosed; n += 20 {
-		isClosed = r.node.lanes[len(r.node.lanes)-1].Link.Connection.IsClosed()
+		isClosed = r.node.endpoint.Lanes[len(r.node.endpoint.Lanes)-1].Link.Connection.IsClosed()
 		r.send("hw.session.acme.s3", numbers(n+1, n+20)...)
 		for _, want := range numbers(n+1, n+20) {
 			if got := natstest.Take(t, "the message", received(r.standIn)); got.data != want {
@@ -202,9 +207,9 @@ func TestLostStandInIsALoss(t *testing.T) {
 	r.reopen()
 	r.send("hw.fire.acme.news", "live")
 	closeFabric(t, r.standIn)
-	r.wantReplay(errNoRecording)
+	r.wantReplay(unnumbered.ErrNoRecording)
 	r.want(map[string]string{"acme.news": "live"})
-	if isAffected := r.node.TakeLosses(); isAffected == nil || !isAffected("blog", "news") {
+	if isAffected := r.node.live.TakeLosses(); isAffected == nil || !isAffected("blog", "news") {
 		t.Error("want a loss on every channel")
 	}
 }
@@ -216,8 +221,8 @@ func TestOlderNodesCannotStandIn(t *testing.T) {
 	r.record()
 	closeFabric(t, r.node)
 	r.reopen()
-	r.wantReplay(errNoStandIn)
-	if r.node.TakeLosses() != nil {
+	r.wantReplay(unnumbered.ErrNoStandIn)
+	if r.node.live.TakeLosses() != nil {
 		t.Error("got a loss, want none")
 	}
 }

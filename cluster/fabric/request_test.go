@@ -138,7 +138,7 @@ func TestAnswerToAForgedInboxIsIgnored(t *testing.T) {
 	// failed, the server must therefore have registered that subscription.
 	wantError(t, request(t, f, "acme", "no.one", "", "s", nil).err, status.CodeUnavailable, true)
 	for _, id := range []string{"zzzz", "!", "-1", "0"} {
-		if err := nc.Publish(f.requests.Inbox+id, nil); err != nil {
+		if err := nc.Publish(f.endpoint.Requests.Inbox+id, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -218,8 +218,8 @@ func TestAcknowledgementAsAnswer(t *testing.T) {
 	defer nc.Close()
 	const ack = `{"stream":"ORDERS","seq":7}`
 	natstest.Service(t, nc, "hw.rpc.acme.shop.order", func(m *nats.Msg) { _ = m.Respond([]byte(ack)) })
-	came, askStream := make(chan bool, 1), f.requests.Archives.FetchInfo
-	f.requests.Archives.FetchInfo = func(s bus.StreamID, done func([]byte, error)) {
+	came, askStream := make(chan bool, 1), f.endpoint.Requests.Archives.FetchInfo
+	f.endpoint.Requests.Archives.FetchInfo = func(s bus.StreamID, done func([]byte, error)) {
 		askStream(s, done)
 		came <- true
 	}

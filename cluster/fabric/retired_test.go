@@ -13,7 +13,7 @@ import (
 
 func (n *liveNode) streamInfo(t *testing.T, name string) *jetstream.StreamInfo {
 	t.Helper()
-	api, err := jetstream.New(n.control.Connection)
+	api, err := jetstream.New(n.endpoint.Control.Connection)
 	if err != nil {
 		t.Fatal(err)
 	}

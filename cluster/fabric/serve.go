@@ -16,6 +16,9 @@ import (
 // Further requests are dropped and time out. The drop is logged as a slow consumer error.
 const maxServed = 1024
 
+// servingQueue is the NATS queue group that spreads the requests of backends over the nodes.
+const servingQueue = "hawser"
+
 // Serve handles backend requests on <prefix>.<what>.<tenant>.<channel>. Each request goes
 // to only one of the nodes that serve the subject. Requests without a valid reply subject,
 // tenant or channel are dropped and counted in Stats.ForeignMessages.
@@ -41,7 +44,7 @@ func (f *Fabric) ServeTraced(what string, fn func(tenant, channel, carrier strin
 	}
 	in, done := make(chan *nats.Msg, maxServed), make(chan struct{})
 	prefix := f.cfg.Prefix + "." + what + "."
-	sub, err := f.control.Connection.ChanQueueSubscribe(prefix+">", arbiterQueue, in)
+	sub, err := f.endpoint.Control.Connection.ChanQueueSubscribe(prefix+">", servingQueue, in)
 	if err != nil {
 		return nil, status.Unavailable("cannot serve " + prefix + ": " + err.Error())
 	}
@@ -65,10 +68,10 @@ func (f *Fabric) serveLoop(prefix string, in <-chan *nats.Msg, fn func(tenant, c
 		tenant, tokens, _ := strings.Cut(strings.TrimPrefix(m.Subject, prefix), ".")
 		channel, err := names.ParseSubject(tokens)
 		if names.CheckTenant(tenant) != nil || err != nil || !bus.IsInbox(m.Reply) {
-			f.foreign.Add(1)
+			f.endpoint.Foreign.Add(1)
 			continue
 		}
-		f.countIn(m)
+		f.endpoint.CountIn(m)
 		fn(tenant, channel, bus.ReadTrace(m.Header), m.Data, func(answer []byte) { f.sendReply(m.Reply, answer) })
 	}
 }
@@ -76,8 +79,8 @@ func (f *Fabric) serveLoop(prefix string, in <-chan *nats.Msg, fn func(tenant, c
 // sendReply sends a handler's response. If the response is too large for NATS, it sends an
 // error instead, so that the requester does not time out.
 func (f *Fabric) sendReply(subject string, response []byte) {
-	if err := f.publisher.Push(bus.Outgoing{Subject: subject, Data: response}); err != nil && err.Code == status.CodeTooLarge {
+	if err := f.endpoint.Publisher.Push(bus.Outgoing{Subject: subject, Data: response}); err != nil && err.Code == status.CodeTooLarge {
 		text := fmt.Appendf(nil, `{"error":"the response of %d bytes exceeds the NATS max_payload limit; use the HTTP API instead","code":%d}`, len(response), err.Code)
-		_ = f.publisher.Push(bus.Outgoing{Subject: subject, Data: text}) // fails only if NATS is unavailable
+		_ = f.endpoint.Publisher.Push(bus.Outgoing{Subject: subject, Data: text}) // fails only if NATS is unavailable
 	}
 }

@@ -17,9 +17,9 @@ func (f *Fabric) newStates() *state.Store {
 	}
 	cfg := state.Config{History: f.history, JetStreamDomain: f.cfg.JetStreamDomain, Embedded: f.cfg.URL == "", Limits: f.cfg.StateLimits,
 		IsLeader: f.maintainsStreams, OnChange: onChange, OnTenantLimit: f.cfg.OnStateLimit, CheckRoute: f.CheckRoute,
-		IsPaused: f.disk.isPaused, OnPaused: f.countDiskRefusal, Log: f.limitedLog, Outage: f.outage}
+		IsPaused: f.disks.IsPaused, OnPaused: f.disks.CountRefusal, Log: f.endpoint.Log, Outage: f.outage}
 	if f.cfg.Subscribers != nil {
-		cfg.Hold, cfg.IsChanging = f.held.add, f.mustHold
+		cfg.Hold, cfg.IsChanging = f.rules.Hold, f.rules.MustHold
 	}
 	return state.New(cfg)
 }
@@ -29,6 +29,6 @@ func (f *Fabric) handleEpochChange(s *history.Stream) {
 	if s.Class().IsState() {
 		f.states.RecheckStream(s)
 	} else {
-		f.historyClient.handleEpochChange(s)
+		f.ordered.HandleEpochChange(s)
 	}
 }

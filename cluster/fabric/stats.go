@@ -172,59 +172,60 @@ type Stats struct {
 // Stats returns the current statistics. It is cheap enough to call for every metrics
 // scrape, but not for every message.
 func (f *Fabric) Stats() Stats {
+	e, delivery, disks, state := f.endpoint, f.live.Stats(), f.disks.Stats(), f.peers.State()
 	s := Stats{
-		MessagesIn:       f.messagesIn.Load(),
-		BytesIn:          f.bytesIn.Load(),
-		BacklogMessages:  f.standIn.recorded.Load(),
-		BacklogDropped:   f.standIn.dropped.Load(),
-		ForeignMessages:  f.foreign.Load(),
-		RouteConflicts:   f.conflicts.refused.Load(),
-		StrayMessages:    f.forwarded.Load(),
-		Published:        f.publisher.Published.Load(),
-		PublishesRefused: f.publisher.Refused.Load(),
-		PublishQueueFull: f.publisher.Full.Load(),
-		PublishesLost:    f.publisher.Lost.Load(),
-		PendingPublishes: f.publisher.Pending(),
-		RequestsInFlight: f.requests.InFlight(),
-		RequestTimeouts:  f.requests.Timeouts.Load(),
-		RequestsRefused:  f.requests.Refused.Load(),
-		LateReplies:      f.requests.Late.Load(),
-		GoneAnswers:      f.directs.Gone.Load(),
-		VerdictsOpen:     f.directs.Size(),
-		VerdictsDropped:  f.directs.Dropped.Load(),
-		CanaryRTT:        time.Duration(f.rtt.Load()),
-		InterestsRefused: f.count.Refused.Load(),
-		Dropped:          f.nodes.Drops(),
-		AsksRefused:      f.nodes.Requests.Refused.Load(),
+		MessagesIn:        e.MessagesIn.Load(),
+		BytesIn:           e.BytesIn.Load(),
+		ForeignMessages:   e.Foreign.Load(),
+		Published:         e.Publisher.Published.Load(),
+		PublishesRefused:  e.Publisher.Refused.Load(),
+		PublishQueueFull:  e.Publisher.Full.Load(),
+		PublishesLost:     e.Publisher.Lost.Load(),
+		PendingPublishes:  e.Publisher.Pending(),
+		RequestsInFlight:  e.Requests.InFlight(),
+		RequestTimeouts:   e.Requests.Timeouts.Load(),
+		RequestsRefused:   e.Requests.Refused.Load(),
+		LateReplies:       e.Requests.Late.Load(),
+		Dropped:           e.Nodes.Drops() + f.peers.nodes.Drops(),
+		AsksRefused:       e.Nodes.Requests.Refused.Load(),
+		Barriers:          e.Barrier.Passed.Load(),
+		BarrierTimeouts:   e.Barrier.TimedOut.Load(),
+		BacklogMessages:   f.standIn.Recorded.Load(),
+		BacklogDropped:    f.standIn.Dropped.Load(),
+		StrayMessages:     f.entry.Strays.Load(),
+		CanaryRTT:         time.Duration(f.rtt.Load()),
+		InterestsRefused:  f.count.Refused.Load(),
+		BrokenLinks:       len(state.Broken),
+		Losses:            state.Losses,
+		GoneAnswers:       delivery.Gone,
+		VerdictsOpen:      delivery.VerdictsOpen,
+		VerdictsDropped:   delivery.VerdictsDropped,
+		LiveFetched:       delivery.Fetched,
+		LiveResent:        delivery.Resent,
+		LiveDuplicates:    delivery.Duplicates,
+		LiveLost:          delivery.Lost,
+		LiveRetainedBytes: delivery.RetainedBytes,
+		DiskBytes:         disks.DiskBytes,
+		StoredBytes:       disks.StoredBytes,
+		Compactions:       disks.Compactions,
+		PausedStreams:     disks.PausedStreams,
+		DiskRefusals:      disks.DiskRefusals,
 	}
-	if u := f.cores.uplink; u != nil {
-		s.ClientNodes, s.CoreMoves, s.CoreFailovers = f.cores.host.Load().Nodes(), u.Moves.Load(), u.Failovers.Load()
-	}
+	s.ClientNodes, s.CoreMoves, s.CoreFailovers = f.role.Stats()
+	s.WritesHeld, s.HeldWritesRefused, s.RouteConflicts = f.rules.Stats()
 	if n, err := f.replySub.Dropped(); err == nil {
 		s.Dropped += uint64(n)
 	}
-	for _, n := range f.lanes {
+	for _, n := range e.Lanes {
 		interests, lingering := n.Sizes()
 		s.Interests += interests
 		s.Lingering += lingering
 		s.Dropped += n.Drops()
 		s.PendingMessages = max(s.PendingMessages, len(n.In))
 	}
-	if w := f.peers; w != nil {
-		state := w.state.Load()
-		s.Dropped += w.nodes.Drops()
-		s.BrokenLinks, s.Losses = len(state.Broken), state.Losses
-		s.Barriers, s.BarrierTimeouts = w.barrier.Passed.Load(), w.barrier.TimedOut.Load()
+	if f.history != nil {
+		f.addHistoryStats(&s)
 	}
-	if d := f.live; d != nil {
-		s.LiveFetched, s.LiveResent, s.LiveDuplicates = d.counters.Fetched.Load(), d.counters.Resent.Load(), d.counters.Duplicates.Load()
-		s.LiveLost, s.LiveRetainedBytes = d.counters.Lost.Load(), d.sender.Retained()
-	}
-	if f.historyClient != nil {
-		f.historyClient.addStats(&s)
-	}
-	f.disk.addStats(&s)
-	s.WritesHeld, s.HeldWritesRefused = f.held.total.Load(), f.held.refused.Load()
 	for _, l := range f.allLinks() {
 		s.Links++
 		if l.IsConfirmed() {
@@ -235,23 +236,23 @@ func (f *Fabric) Stats() Stats {
 	return s
 }
 
-// addStats fills in the statistics for channels with history.
-func (h *historyClient) addStats(s *Stats) {
-	for _, one := range h.history.All() {
+// addHistoryStats fills in the statistics for channels with history.
+func (f *Fabric) addHistoryStats(s *Stats) {
+	h, counters, written := f.history, &f.ordered.Counters, f.writer.Stats()
+	for _, one := range h.All() {
 		s.HistoryClasses++
 		if one.Report().Err == nil {
 			s.HistoryUsable++
 		}
 	}
-	s.Heals, s.Healed, s.LostChannels = h.counters.repairs.Load(), h.counters.repaired.Load(), h.counters.lost.Load()
-	s.KnownPublications, s.HeldDropped = h.counters.duplicates.Load(), h.counters.heldDropped.Load()
-	s.HistoryChecks = h.counters.checks.Load()
-	s.Fetches, s.FetchesRefused = h.fetches.Load(), h.history.Refused.Load()
-	s.FetchesUnproven, s.FetchesPending = h.unproven.Load(), int(h.history.Pending.Load())
-	s.HistoryChannelsRefused, s.Purges = h.channelsRefused.Load(), h.purges.Load()
-	s.PublishQueueFull += h.acks.Refused.Load() + h.writer.Refused.Load()
-	s.WritesRepeated = h.writer.Repeated.Load()
-	s.HistoryPages, s.HistoryIndex = h.history.Pages.Load(), h.history.IndexStats()
-	s.StreamReads, s.StreamReadErrors = h.history.Reader.Gets.Load(), h.history.Reader.Failures.Load()
-	s.AcksPending, s.AckTimeouts = h.acks.InFlight(), h.acks.Timeouts.Load()
+	s.Heals, s.Healed, s.LostChannels = counters.Repairs.Load(), counters.Repaired.Load(), counters.Lost.Load()
+	s.KnownPublications, s.HeldDropped = counters.Duplicates.Load(), counters.HeldDropped.Load()
+	s.HistoryChecks = counters.Checks.Load()
+	s.Fetches, s.FetchesRefused = counters.Fetches.Load(), h.Refused.Load()
+	s.FetchesUnproven, s.FetchesPending = counters.Unproven.Load(), int(h.Pending.Load())
+	s.HistoryPages, s.HistoryIndex = h.Pages.Load(), h.IndexStats()
+	s.StreamReads, s.StreamReadErrors = h.Reader.Gets.Load(), h.Reader.Failures.Load()
+	s.HistoryChannelsRefused, s.Purges = written.ChannelsRefused, written.Purges
+	s.AcksPending, s.AckTimeouts, s.WritesRepeated = written.Pending, written.Timeouts, written.Repeated
+	s.PublishQueueFull += written.Refused
 }

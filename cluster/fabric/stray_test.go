@@ -3,8 +3,6 @@ package fabric
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -15,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"hawser/cluster/fabric/core"
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/natstest"
@@ -103,7 +102,7 @@ func TestStrayAcks(t *testing.T) {
 		{"hw.pub.acme.h.room", "h.room", "HW_hw_h_all"},
 		{"hw.fire.acme.a.b", "a.b", "HW_hw_a_any"},
 		{"hw.pub.acme.room", "room", "none"},
-		{"hw.pub.acme.a.x", "a.x", "HW_hw_a_any"}, // the stream of the overlapping class stores it too
+		{"hw.pub.acme.a.x", "a.x", "none"}, // the stream of the overlapping class must not respond
 	} {
 		if trySubscribe(t, f, "acme", c.channel) != nil {
 			t.Fatal(c.channel)
@@ -152,8 +151,8 @@ func TestStrayOnStateChannel(t *testing.T) {
 			answer, _ = nc.Request("hw.pub.acme."+names.Subject(channel), []byte("1"), time.Second)
 			return answer != nil
 		})
-		if string(answer.Data) != noPublications {
-			t.Errorf("%s: got %s, want %s", channel, answer.Data, noPublications)
+		if !strings.Contains(string(answer.Data), "a state channel has no publications") {
+			t.Errorf("%s: got %s, want a refusal", channel, answer.Data)
 		}
 	}
 }
@@ -264,110 +263,16 @@ func TestStraysDoNotLoop(t *testing.T) {
 	}
 }
 
-// TestMappingsFollowClasses verifies for many channels that the subject mappings agree with
-// the first matching class.
-func TestMappingsFollowClasses(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
-	words := []string{"a", "b", "*", "a", "b", "*", "$1"}
-	for range 300 {
-		var classes history.Classes
-		for range 1 + r.IntN(5) {
-			tokens := make([]string, 1+r.IntN(3))
-			for i := range tokens {
-				tokens[i] = words[r.IntN(len(words))]
-			}
-			if r.IntN(2) == 0 {
-				tokens[len(tokens)-1] = []string{">", ">", "a*", "b{user}"}[r.IntN(4)]
-			}
-			c := history.Class{Rule: channelrule.Rule{Pattern: strings.Join(tokens, ".")}}
-			if r.IntN(2) == 0 {
-				c = historyClass(c.Pattern)
-			}
-			if next := append(slices.Clone(classes), c); next.Validate() == nil {
-				classes = next
-			}
-		}
-		checkMappings(t, classes)
-	}
-}
-
-func checkMappings(t *testing.T, classes history.Classes) {
-	t.Helper()
-	for _, url := range []string{"", "nats://external"} {
-		cfg := testConfig()
-		cfg.Classes, cfg.URL = classes, url
-		f := newFabric(cfg, newHearer())
-		var mappings []mapping
-		if url == "" {
-			mappings = f.strayMappings()
-		}
-		for _, first := range []string{"a", "b", "c", "ab", "ba", "$1"} {
-			for _, rest := range []string{"", ".a", ".b", ".ab", ".a.a", ".b.c", ".c.ba"} {
-				checkRouting(t, f, mappings, first+rest)
-			}
-		}
-		f.cancel(nil)
-	}
-}
-
-// checkRouting verifies that a publication on either subject of a channel reaches its
-// destination exactly once, either directly or through the forwarding node.
-func checkRouting(t *testing.T, f *Fabric, mappings []mapping, channel string) {
-	t.Helper()
-	classes := f.cfg.Classes
-	i := classes.Index(channel)
-	if i < 0 {
-		return
-	}
-	destination := "hw.fire.t." + channel
-	if s := f.history.Find(channel); s != nil {
-		destination = s.PublishSubject("hw.pub.t." + channel)
-	}
-	allExact := !slices.ContainsFunc(classes, func(c history.Class) bool { _, exact := c.SubjectFilter(); return !exact })
-	for _, kind := range []string{"fire", "pub"} {
-		published := "hw." + kind + ".t." + channel
-		subject := published
-		if n := slices.IndexFunc(mappings, func(m mapping) bool { return names.Match(m.from, subject) }); n >= 0 {
-			tr, err := server.NewSubjectTransform(mappings[n].from, mappings[n].to)
-			if err != nil {
-				t.Fatalf("%v: %v", mappings[n], err)
-			}
-			subject = tr.TransformSubject(subject)
-		}
-		taken := slices.ContainsFunc(f.strays.subjects, func(s string) bool { return names.Match(s, subject) })
-		forwarded := taken && (subject == published || subject == "_hw.stray."+kind+".t."+channel)
-		switch stray := classes[i].IsHistory() == (kind == "fire"); {
-		case subject == destination && taken && allExact && f.cfg.URL == "":
-			t.Fatalf("%v: the forwarding node receives regular traffic on %s", classes, subject)
-		case subject != destination && !forwarded && (!stray || f.cfg.URL == "" || classes.Forwards(channel)):
-			t.Fatalf("%v, URL %q: %s arrives on %s and does not reach %s", classes, f.cfg.URL, published, subject, destination)
-		}
-	}
-}
-
-// TestPubOnlyClass verifies that such a class receives the publications that are sent to hw.pub,
-// and that the forwarding node does not subscribe to regular traffic for it.
+// TestPubOnlyClass verifies that such a class receives the publications that are sent to hw.pub.
 func TestPubOnlyClass(t *testing.T) {
-	cache := historyClass("cache-*")
+	cache, all := historyClass("cache-*"), history.Class{Rule: channelrule.Rule{Pattern: ">"}}
 	cache.PubOnly = true
-	for _, c := range []struct {
-		classes history.Classes
-		want    string
-	}{
-		{history.Classes{cache}, "hw.pub.*.>"},
-		{history.Classes{cache, {Rule: channelrule.Rule{Pattern: ">"}}}, "hw.pub.*.>"},
-		{history.Classes{historyClass("h.>"), cache, {Rule: channelrule.Rule{Pattern: ">"}}}, "_hw.stray.> hw.fire.*.h.>"},
-	} {
+	for _, classes := range []history.Classes{{cache}, {cache, all}, {historyClass("h.>"), cache, all}} {
 		cfg := storedConfig(t)
-		cfg.Classes = c.classes
+		cfg.Classes = classes
 		h := newHearer()
 		f := openFabric(t, cfg, h)
 		eventuallyStored(t, f)
-		if got := strings.Join(f.straySubjects(), " "); got != c.want {
-			t.Errorf("%v: got the subjects %q, want %q", c.classes, got, c.want)
-		}
 		subscribe(t, f, "acme", "cache-a")
 		heardInOrder(t, h, natstest.Connect(t, f.URL()), "hw.pub.acme.cache-a")
 	}
@@ -382,9 +287,9 @@ func TestUnforwardedPublicationIsReported(t *testing.T) {
 	f := openFabric(t, cfg, newHearer())
 	eventuallyStored(t, f)
 	isWatched := func(n string) bool {
-		return serverOf(f).NATS().GlobalAccount().SubscriptionInterest("hw.fire.acme.cache-" + n)
+		return core.ServerOf(f.role).NATS().GlobalAccount().SubscriptionInterest("hw.fire.acme.cache-" + n)
 	}
-	for _, batch := range [][]string{numbers(1, maxSamples), {"last"}} {
+	for _, batch := range [][]string{numbers(1, 32), {"last"}} {
 		for _, n := range batch {
 			subscribe(t, f, "acme", "cache-"+n)
 		}

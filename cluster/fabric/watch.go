@@ -37,15 +37,15 @@ type WatchedPublication struct {
 // intended for operators and does not count as a subscriber. The callback must not block.
 // Errors are of type *status.Error.
 func (f *Fabric) Watch(ctx context.Context, tenant, channel string, show func(WatchedPublication)) error {
-	subject, bad := f.subjects.FireSubject(tenant, channel)
+	subject, bad := f.endpoint.Subjects.FireSubject(tenant, channel)
 	if bad != nil {
 		return bad
 	}
 	if f.history.Find(channel) != nil {
-		subject = f.subjects.Live + tenant + "." + names.Subject(channel)
+		subject = f.endpoint.Subjects.Live + tenant + "." + names.Subject(channel)
 	}
 	in := make(chan *nats.Msg, maxWatched)
-	sub, err := f.control.Connection.ChanSubscribe(subject, in)
+	sub, err := f.endpoint.Control.Connection.ChanSubscribe(subject, in)
 	if err != nil {
 		return status.Unavailable("cannot watch " + subject + ": " + err.Error())
 	}
@@ -69,8 +69,8 @@ func (f *Fabric) Watch(ctx context.Context, tenant, channel string, show func(Wa
 				omitted++
 				continue
 			}
-			next := WatchedPublication{Time: now, From: bus.ReadSender(m.Header, f.limitedLog), Data: m.Data, Omitted: omitted}
-			next.Event, _ = bus.ReadEvent(m.Header, f.limitedLog)
+			next := WatchedPublication{Time: now, From: bus.ReadSender(m.Header, f.endpoint.Log), Data: m.Data, Omitted: omitted}
+			next.Event, _ = bus.ReadEvent(m.Header, f.endpoint.Log)
 			if p, ok := streams.ReadMessage(m); ok {
 				next.Seq = p.Seq
 			}

@@ -75,7 +75,7 @@ func (m *Member) ServeHello(w http.ResponseWriter, r *http.Request) {
 	view := m.View()
 	h := hello{Node: m.Self, PeerAddr: m.record.GetPeerAddr(), Cluster: m.ClusterID(), Expect: m.cfg.BootstrapExpect,
 		NATSRoute: m.record.GetNatsRoute(), Term: view.State.GetTerm(), ModifyIndex: view.State.GetModifyIndex()}
-	h.HasJetStream = m.fabric.CountServers() > 0
+	h.HasJetStream = m.fabric.Role().CountServers() > 0
 	h.HasSettings = m.NewestState().GetSettingsHash() != 0
 	asking := r.URL.Query().Get("node")
 	h.You = startOf(view.Node(asking))
@@ -86,7 +86,7 @@ func (m *Member) ServeHello(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	h.IsForming = m.isForming(view)
-	if m.fabric.IsClient() {
+	if m.fabric.Role().IsClient() {
 		h.NATSRoute = ""
 	}
 	w.Header().Set("Content-Type", "application/json")

@@ -105,7 +105,7 @@ func (m *Member) tryToEnter(ctx context.Context) error {
 		m.rejoins = errors.Is(err, ErrRemoved) && m.isNewToken()
 		return err
 	}
-	if err := m.fabric.Admit(ctx, NATSRoutes(m.View(), m.Self)...); err != nil {
+	if err := m.fabric.Role().Admit(ctx, NATSRoutes(m.View(), m.Self)...); err != nil {
 		return err
 	}
 	if m.deps.OnEntered != nil {
@@ -166,7 +166,7 @@ func (m *Member) bootstrapTogether(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*RetryEvery)
 	defer cancel()
-	if err := m.fabric.Admit(ctx, routes...); err != nil {
+	if err := m.fabric.Role().Admit(ctx, routes...); err != nil {
 		return err
 	}
 	return m.bootstrap(ctx, voters)
@@ -214,7 +214,7 @@ func (m *Member) join(ctx context.Context) error {
 	if err := m.checkMemberReleases(ctx, accepted); err != nil {
 		return err
 	}
-	if m.fabric.Held() || m.fabric.IsClient() { // a client repeats this, because the core nodes may have changed
+	if m.fabric.Role().Held() || m.fabric.Role().IsClient() { // a client repeats this, because the core nodes may have changed
 		if err := m.startNATS(ctx); err != nil {
 			return err
 		}
@@ -269,7 +269,7 @@ func (m *Member) requestJoin(ctx context.Context, client *adminclient.Client, ho
 // joinRole returns the value of api.Join.NATSRole. It is empty if the cluster is to remain a full mesh.
 func (m *Member) joinRole() string {
 	switch {
-	case m.fabric.IsClient():
+	case m.fabric.Role().IsClient():
 		return api.RoleClient
 	case m.hasCoreSupport.Load():
 		return api.RoleCore
@@ -296,7 +296,7 @@ func (m *Member) startNATS(ctx context.Context) error {
 	// An operator who lists nats.routes has asked for a full mesh.
 	m.hasCoreSupport.Store(len(seed.Cores) > 0 && m.record.GetNatsRoute() != "" && (seed.HasCore || !m.cfg.HasNATSRoutes))
 	var err error
-	if m.fabric.IsClient() || m.hasCoreSupport.Load() && seed.JoinsAsClient {
+	if m.fabric.Role().IsClient() || m.hasCoreSupport.Load() && seed.JoinsAsClient {
 		err = m.useCoresOf(ctx, seed)
 	} else {
 		err = m.joinServerOf(ctx, seed)
@@ -315,14 +315,14 @@ func (m *Member) joinServerOf(ctx context.Context, seed hello) error {
 		member, route = seed.Cores[0].Node, seed.Cores[0].NATSRoute
 	}
 	if route == "" {
-		return m.fabric.Admit(ctx)
+		return m.fabric.Role().Admit(ctx)
 	}
 	if seed.HasJetStream || !m.cfg.HasNATSRoutes { // otherwise the seed may be waiting for this node to form the JetStream cluster
-		if err := m.fabric.Follow(member); err != nil {
+		if err := m.fabric.Role().Follow(member); err != nil {
 			return err
 		}
 	}
-	return m.fabric.Admit(ctx, "nats://"+route)
+	return m.fabric.Role().Admit(ctx, "nats://"+route)
 }
 
 // fetchFirstRing records the ID of the cluster that accepted this node. It then fetches the

@@ -29,7 +29,7 @@ func (g *NATSGroup) adjustCore(ctx context.Context, now time.Time) error {
 	defer cancel()
 	next := nextRoleChange(view.State, now)
 	if g.member.cfg.HasJetStream {
-		group := g.fabric.Group(ring.NodeIDs(view))
+		group := g.fabric.Role().Group(ring.NodeIDs(view))
 		if group.Count() == 0 {
 			return nil // the lack of a leader is reported elsewhere
 		}
@@ -47,7 +47,7 @@ func (g *NATSGroup) adjustCore(ctx context.Context, now time.Time) error {
 		return nil
 	}
 	if ring.IsCore(next) {
-		if err := g.fabric.RemoveServer(ctx, next.GetId(), embedded.RemovalOptions{Prepare: true}); err != nil {
+		if err := g.fabric.Role().RemoveServer(ctx, next.GetId(), embedded.RemovalOptions{Prepare: true}); err != nil {
 			return err
 		}
 	}
@@ -71,7 +71,7 @@ func (g *NATSGroup) removeDemoted(ctx context.Context, s embedded.GroupServer) e
 	if err != nil || !view.Node(s.Node).GetNatsClient() {
 		return err
 	}
-	if err := g.fabric.RemoveServer(ctx, s.Node, embedded.RemovalOptions{Prepare: s.Up}); err != nil || !s.Up {
+	if err := g.fabric.Role().RemoveServer(ctx, s.Node, embedded.RemovalOptions{Prepare: s.Up}); err != nil || !s.Up {
 		return err
 	}
 	return fmt.Errorf("%s has not stopped its NATS server yet", s.Node)

@@ -101,10 +101,10 @@ func (g *NATSGroup) Run(ctx context.Context) {
 		Grace: time.Minute,
 	})
 	for now := range ticks.Each(ctx, expelInterval) {
-		g.fabric.SetClusterID(g.member.ClusterID())
+		g.fabric.Role().SetClusterID(g.member.ClusterID())
 		ids := ring.NodeIDs(g.member.View())
 		g.trackRemoved(ids)
-		g.fabric.Readmit(&g.readmitter, slices.DeleteFunc(slices.Clone(ids), g.isClient), now)
+		g.fabric.Role().Readmit(&g.readmitter, slices.DeleteFunc(slices.Clone(ids), g.isClient), now)
 		if !g.member.leader.IsLocal() {
 			g.clearOrphans()
 			stuck.Report(nil)
@@ -136,7 +136,7 @@ func (g *NATSGroup) trackRemoved(ids []string) {
 	gone := slices.DeleteFunc(append(slices.Collect(maps.Keys(g.former)), g.before...), func(id string) bool { return slices.Contains(ids, id) })
 	former := make(map[string]bool)
 	if len(gone) > 0 { // query NATS only if nodes have been removed, which is rare
-		group := g.fabric.Group(gone)
+		group := g.fabric.Role().Group(gone)
 		if group == nil {
 			return
 		}
@@ -168,7 +168,7 @@ func (g *NATSGroup) dueForExpulsion(ids []string, now time.Time) (due []embedded
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	group := g.fabric.Group(slices.Concat(ids, slices.Collect(maps.Keys(g.former))))
+	group := g.fabric.Role().Group(slices.Concat(ids, slices.Collect(maps.Keys(g.former))))
 	if group == nil {
 		return nil
 	}
@@ -222,7 +222,7 @@ func (g *NATSGroup) removeServer(ctx context.Context, s embedded.GroupServer) {
 	l := g.orphans[s.Peer]
 	abandon := l != nil && l.abandon
 	g.mu.Unlock()
-	g.logExpulsion(s, g.fabric.RemoveServer(ctx, s.Node, embedded.RemovalOptions{Peer: s.Peer, Abandon: abandon}))
+	g.logExpulsion(s, g.fabric.Role().RemoveServer(ctx, s.Node, embedded.RemovalOptions{Peer: s.Peer, Abandon: abandon}))
 }
 
 // isGone uses a linearizable read to confirm that the given node is not a member. The read
@@ -262,7 +262,7 @@ func (g *NATSGroup) State() *api.NATS {
 	g.mu.Unlock()
 	state := &api.NATS{Servers: []api.NATSServer{}, Streams: []api.NATSStream{}}
 	spare := -1 // -1 means unknown
-	if group := g.fabric.Group(slices.Concat(ids, former)); group != nil {
+	if group := g.fabric.Role().Group(slices.Concat(ids, former)); group != nil {
 		state.Leader, state.Quorum, spare = group.Leader, group.Quorum, group.Spare()
 		for _, s := range group.Servers {
 			state.Servers = append(state.Servers, g.describeServer(s, ids))
@@ -297,7 +297,7 @@ func (g *NATSGroup) describeServer(s embedded.GroupServer, ids []string) api.NAT
 // server. The node parameter may be a node ID or a peer ID. Peer IDs are accepted because,
 // after a restart, a NATS cluster cannot report the names of servers that are down.
 func (g *NATSGroup) peerID(node string) string {
-	if group := g.fabric.Group([]string{node}); group != nil {
+	if group := g.fabric.Role().Group([]string{node}); group != nil {
 		for _, s := range group.Servers {
 			if s.Peer == node || s.Peer == embedded.PeerID(node) {
 				return s.Peer
@@ -352,7 +352,7 @@ func (g *NATSGroup) tryExpel(ctx context.Context, node string, how embedded.Remo
 	const pause = 300 * time.Millisecond
 	var last error
 	for {
-		err := g.fabric.RemoveServer(ctx, node, how)
+		err := g.fabric.Role().RemoveServer(ctx, node, how)
 		stays := new(embedded.RemovalBlockedError)
 		if err == nil || how.DryRun || errors.As(err, &stays) && !stays.InProgress {
 			return err

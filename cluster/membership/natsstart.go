@@ -1,7 +1,7 @@
 package membership
 
 import (
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/core"
 	"hawser/cluster/ring"
 )
 
@@ -33,14 +33,14 @@ func (s *StartupStatus) HoldsNATS(cfg Config) bool {
 }
 
 // Role returns the role in which the node starts. If it turns out to be outdated, FollowRole changes it.
-func (s *StartupStatus) Role(cfg Config) fabric.Role {
+func (s *StartupStatus) Role(cfg Config) core.Role {
 	switch {
 	case s.Outside || cfg.Record.GetNatsRoute() == "":
-		return fabric.Core // the server is held until the role is known
+		return core.Core // the server is held until the role is known
 	case s.isClient:
-		return fabric.Client
+		return core.Client
 	case len(ring.CoreNodes(s.Last.State)) > int(max(s.Last.State.GetCore().GetSize(), ring.DefaultCoreSize)):
-		return fabric.Mesh
+		return core.Mesh
 	}
-	return fabric.Core
+	return core.Core
 }

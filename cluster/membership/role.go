@@ -7,7 +7,7 @@ import (
 	"net"
 	"time"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/core"
 	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/peer"
 	"hawser/cluster/ring"
@@ -18,7 +18,7 @@ import (
 // roleTimeout limits one attempt to change this node's role.
 const roleTimeout = 2 * time.Minute
 
-var _ fabric.Cluster = (*Member)(nil)
+var _ core.Cluster = (*Member)(nil)
 
 // rankedCores is the result of rankCores for one view of the ring. The view is nil if the list comes from a
 // seed node.
@@ -27,7 +27,7 @@ type rankedCores struct {
 	nodes []string
 }
 
-// Cores implements fabric.Cluster.
+// Cores implements core.Cluster.
 func (m *Member) Cores() []string {
 	view, cached := m.View(), m.cores.Load()
 	if cached != nil && (cached.view == view || cached.view == nil && !m.registered.Load()) {
@@ -38,7 +38,7 @@ func (m *Member) Cores() []string {
 	return ranked.nodes
 }
 
-// DialUplink implements fabric.Cluster.
+// DialUplink implements core.Cluster.
 func (m *Member) DialUplink(ctx context.Context, node string) (net.Conn, error) {
 	return m.dialPeer(ctx, m.Port.Layer(peer.Uplink), node+":0")
 }
@@ -56,10 +56,10 @@ func (m *Member) useCoresOf(ctx context.Context, seed hello) error {
 		hinted.nodes = append(hinted.nodes, core.Node)
 	}
 	m.cores.Store(hinted)
-	if m.fabric.HasRole(true) {
+	if m.fabric.Role().HasRole(true) {
 		return nil
 	}
-	return m.fabric.BecomeClient(ctx)
+	return m.fabric.Role().BecomeClient(ctx)
 }
 
 // FollowRole gives this node the role that the ring assigns to it, until ctx is done.
@@ -78,7 +78,7 @@ func (m *Member) FollowRole(ctx context.Context) {
 			continue
 		}
 		var err error
-		if !m.fabric.HasRole(own.GetNatsClient()) {
+		if !m.fabric.Role().HasRole(own.GetNatsClient()) {
 			hasStore, err = true, m.takeRole(ctx, view)
 		}
 		if err == nil && own.GetNatsClient() && hasStore {
@@ -95,7 +95,7 @@ func (m *Member) takeRole(ctx context.Context, view *ring.View) error {
 	ctx, cancel := context.WithTimeout(ctx, roleTimeout)
 	defer cancel()
 	if view.Node(m.Self).GetNatsClient() {
-		if err := m.fabric.BecomeClient(ctx); err != nil {
+		if err := m.fabric.Role().BecomeClient(ctx); err != nil {
 			return err
 		}
 		m.log.Info("stopped the NATS server, because this node is no longer a core node", "node", m.Self)
@@ -105,7 +105,7 @@ func (m *Member) takeRole(ctx context.Context, view *ring.View) error {
 	if len(cores) == 0 {
 		return errors.New("there is no other core node to join")
 	}
-	if err := m.fabric.BecomeCore(ctx, cores[0], NATSRoutes(view, m.Self)); err != nil {
+	if err := m.fabric.Role().BecomeCore(ctx, cores[0], NATSRoutes(view, m.Self)); err != nil {
 		return err
 	}
 	m.log.Info("started a NATS server, because this node is now a core node", "node", m.Self)

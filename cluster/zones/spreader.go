@@ -32,7 +32,7 @@ const (
 	maxBackoff   = time.Hour
 )
 
-// Replicas reads and changes the location of replicas. *fabric.Fabric implements it.
+// Replicas reads and changes the location of replicas. *core.Manager implements it.
 type Replicas interface {
 	// Placement returns a stream's replicas as reported by the stream's leader.
 	Placement(ctx context.Context, stream string) (embedded.Placement, error)

@@ -108,7 +108,9 @@ var libraries = []struct {
 }{
 	{[]string{"github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb", "github.com/hashicorp/raft-wal"}, []string{"cluster/placement"}},
 	{[]string{"github.com/nats-io"}, []string{"cluster/fabric", "cluster/fabric/internal/bus", "cluster/fabric/embedded", "cluster/fabric/history",
-		"cluster/fabric/journal", "cluster/fabric/leaf", "cluster/fabric/natstest", "cluster/fabric/snapshots", "cluster/fabric/state", "cluster/fabric/status", "cluster/fabric/streams"}},
+		"cluster/fabric/journal", "cluster/fabric/leaf", "cluster/fabric/natstest", "cluster/fabric/snapshots", "cluster/fabric/state", "cluster/fabric/status", "cluster/fabric/streams",
+		"cluster/fabric/core", "cluster/fabric/entry", "cluster/fabric/live", "cluster/fabric/live/catchup", "cluster/fabric/ordered", "cluster/fabric/storage", "cluster/fabric/unnumbered",
+		"cluster/fabric/writes"}},
 	{[]string{"github.com/jackc"}, []string{"edge/backend/pgoutbox"}},
 	{[]string{"filippo.io/age"}, []string{"cluster/backup"}},
 	{[]string{"github.com/asynkron"}, []string{"actors"}},

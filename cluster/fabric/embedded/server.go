@@ -417,16 +417,18 @@ func followsLeader(s *server.Server) bool {
 	return s.Healthz(&server.HealthzOptions{JSMetaOnly: true}).Status == "ok"
 }
 
-// ownInterests is the number of this node's subscriptions that match a message to a user or
-// a session. One subscription delivers the message. The other belongs to the queue group
-// that selects which node responds if the recipient is not connected.
-const ownInterests = 2
-
 // IsAlone reports whether this node is the only subscriber to subject. If so, the node can
 // report immediately that a recipient is not connected ("gone"). IsAlone counts the
 // server's subscriptions, because other nodes may be connected to the server as clients. If
 // another program subscribes with a matching wildcard, IsAlone returns false, and the
 // response is delayed by fabric.Config.GoneDelay.
 func (e *Server) IsAlone(subject string) bool {
-	return e != nil && e.running.Load() && (!e.clustered || e.IsSole()) && e.server.GlobalAccount().Interest(subject) <= ownInterests
+	if e == nil || !e.running.Load() {
+		return false
+	}
+	interests := e.server.GlobalAccount().Interest(subject)
+	if !e.clustered {
+		return interests <= 2 // the node's second subscription is for the queue group of the arbiters
+	}
+	return e.IsSole() && interests <= 1
 }

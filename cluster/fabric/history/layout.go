@@ -46,7 +46,7 @@ func (s *Stream) isDirectIn(c jetstream.StreamConfig) bool {
 }
 
 func (s *Stream) isIndirectIn(c jetstream.StreamConfig) bool {
-	return slices.ContainsFunc(c.Subjects, func(subject string) bool { return IsIndirectSubject(s.prefix, subject) })
+	return slices.ContainsFunc(c.Subjects, func(subject string) bool { return isIndirectSubject(s.prefix, subject) })
 }
 
 func (s *Stream) hasForeignLayout() bool {
@@ -92,10 +92,4 @@ func (h *History) IsExcluded(channel string) bool {
 	}
 	found := s.layout.Load()
 	return found != nil && slices.ContainsFunc(found.excluded, func(pattern string) bool { return names.Match(pattern, channel) })
-}
-
-// IsDirectNow reports whether a subject is the intake of a stream that this node's classes make
-// indirect, but that is currently direct.
-func (h *History) IsDirectNow(subject string) bool {
-	return h != nil && slices.ContainsFunc(h.All(), func(s *Stream) bool { return !s.listensOnIntake() && strings.HasPrefix(subject, s.intake) })
 }

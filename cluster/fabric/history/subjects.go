@@ -44,8 +44,8 @@ func (c Class) IndirectPrefix(prefix string) string {
 	return indirectRoot(prefix) + c.streamToken() + "."
 }
 
-// IsIndirectSubject reports whether a shared indirect stream listens on the subject.
-func IsIndirectSubject(prefix, subject string) bool {
+// isIndirectSubject reports whether a shared indirect stream listens on the subject.
+func isIndirectSubject(prefix, subject string) bool {
 	return strings.HasPrefix(subject, indirectRoot(prefix))
 }
 

@@ -1,53 +1,29 @@
-// Package live delivers publications without history and direct messages once and in their sender's
-// order, although NATS may drop, repeat or delay them. A node that has missed messages fetches them from
-// the node that sent them. If that is impossible, it reports the loss.
+// Package live delivers publications without history and direct messages, which no stream stores.
 //
-// # Terms
-//
-//   - The sender of a message is the process that has accepted it. For a backend on an embedded NATS
-//     server, that is the node of this server; see [Entry].
-//   - A message's number is the sender's uptime in microseconds. Numbers are unique and increase.
-//   - A key identifies the messages whose order is kept. Each channel is a key. The messages to a
-//     tenant's users share one key, and so do those to its sessions, because every node receives them all.
-//   - A stamp contains the sender, the number, and the number of the key's previous message. It is the
-//     message's reply subject.
-//   - A lane is a receiving NATS connection. Each lane has a [Tracker].
-//   - A mark is a message that each [Sender] publishes to all lanes once per second.
-//   - The witness of a lane is the node that runs the lane's NATS server. With external NATS, it is the
-//     lane's own node.
+// Invariant: a subscriber receives each such message once and in its sender's order, unless [Delivery.TakeLosses]
+// selects its channel, or the node that accepted the message has failed before passing it on.
 //
 // # The path of a message
 //
-// [Sender.Send] numbers a message, publishes it and retains it for a minute. NATS takes it to the lanes that
-// subscribe to its subject. There, [Tracker.Receive] decides whether it is delivered.
+//  1. A node accepts it: [Delivery.Publish] for clients and the application API, and [Delivery.Enter] for a backend on
+//     the node's own server. That node is the message's origin, and also passes it to other regions.
+//  2. The origin numbers it, keeps it for a minute, and publishes it on NATS. See package catchup.
+//  3. Each lane that subscribes to its subject passes it to [Delivery.Admit], which drops duplicates and asks the
+//     origin for missing predecessors.
+//  4. [Delivery.Deliver] passes it to the Receiver. If a direct message expects a response, every node that has the
+//     recipient responds. The origin is the arbiter: it responds "gone" after Config.GoneDelay.
 //
-// # Rules
-//
-//  1. A lane delivers a message only after its predecessor, and drops the numbers that it has passed.
-//  2. A lane drops a message whose predecessor is missing, and asks for both. The sender repeats them on the
-//     path of its new messages, so the lane needs no buffer.
-//  3. A lane does not ask for a message that is older than its subscription.
-//  4. No later message reveals the loss of a key's last message. A lane therefore has the sender list its
-//     recent keys whenever the path between them may have dropped something. This is the case if a mark is
-//     missing, the sender or the lane has reconnected, the lane's queue was full, or the witness has replaced a route.
-//  5. A lane forgets what it has delivered only when later marks of the sender and of the witness have shown
-//     that none of these things happened.
-//  6. A loss is reported if the sender no longer has a missing message, or has stopped responding.
-//
-// In a healthy cluster, a node thus does nothing for the messages that it does not receive.
+// A node with a standalone server skips the numbers, because nothing can break between its publishers and its subscribers.
+// The messages of backends on external NATS have no origin, so a queue group selects their arbiter. See also package unnumbered.
 //
 // # Goroutines
 //
-// The owner runs [Sender.Loop], one [Tracker.RequestLoop] per lane and [Entry.Run], and waits for them. The other methods
-// of a Tracker must be called from the lane's dispatch goroutine.
+// [Delivery.Run] starts one goroutine, and one more for each lane. [Delivery.Close] waits for them.
 //
 // # Limits
 //
-//	resource                     limit                   behavior at the limit
-//	retained messages            maxLogBytes, retention  the largest tenant's oldest are dropped; Counters.Lost on a lane that needs them
-//	remembered keys              maxLogKeys              the largest tenant's oldest are forgotten; as above, for all its channels
-//	senders of a lane            maxSources              the one that has been silent longest is forgotten
-//	senders without a mark       maxUnmarked             their messages are dropped, and fetched after their first mark
-//	requests to one sender       maxQueuedRequests       the request is dropped, and the lane repeats it
-//	messages of backends         entryBacklog            the entry stops reading, and NATS slows the backends down
+//	resource                    limit                 behavior at the limit
+//	channels with a loss        maxDroppedChannels    every channel counts as affected
+//	pending verdicts            maxVerdicts           no "gone" is sent, and the requester times out; Stats.VerdictsDropped
+//	wait for another core node  maxSwitchWait         error 503
 package live

@@ -53,7 +53,7 @@ func (t *Table) checkCore() error {
 func (t *Table) findCores() map[string]Core {
 	each := func(yield func(string, Core) bool) {
 		for _, p := range t.peers {
-			if p.linked && !p.last.IsClient && !yield(p.id.Node, Core{Accepting: p.last.Accepting, TurnsAway: p.last.TurnsAway, IsOlder: !p.last.Numbers}) {
+			if p.linked && !p.last.IsClient && !yield(p.id.Node, Core{Accepting: p.last.Accepting, TurnsAway: p.last.TurnsAway}) {
 				return
 			}
 		}

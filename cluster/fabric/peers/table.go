@@ -15,6 +15,8 @@ const (
 	maxExchange = time.Minute
 	// maxBacklogTime is how long after the end of a peer's silence its delayed publications may still arrive.
 	maxBacklogTime = time.Minute
+	// maxPause is how long a paused node is expected to return and catch up.
+	maxPause = 10 * time.Second
 )
 
 // Config configures a Table.
@@ -43,8 +45,8 @@ type Surroundings struct {
 	// Core is the other node whose server this node uses, or "". While a node changes its role, it can
 	// use a core node without being a client.
 	Core string
-	// IsClient and TurnsAway are repeated in the node's heartbeats.
-	IsClient, TurnsAway bool
+	// IsClient, TurnsAway and IsBehind are repeated in the node's heartbeats.
+	IsClient, TurnsAway, IsBehind bool
 }
 
 // State is a Table's verdict.
@@ -72,9 +74,9 @@ type State struct {
 	// LastingLosses counts those of the Losses that a broken link has caused. The missing publications cannot
 	// be fetched over that link.
 	LastingLosses uint64
-	// HasOlderPeer is true if a process that does not number its messages has recently been heard. HasOlderCore
-	// is true if such a process is among the Cores.
-	HasOlderPeer, HasOlderCore bool
+	// AwaitsCatchUp is true while another node is being upgraded in place, and has yet to fetch the messages of its pause.
+	AwaitsCatchUp bool
+	Older         Older
 	// Cores describes the linked peers that are not clients, by node. The map must not be modified.
 	Cores map[string]Core
 	// Delayed holds the processes that have recently missed heartbeats, and whose publications may
@@ -86,7 +88,6 @@ type State struct {
 // Core describes a peer whose server the node could use.
 type Core struct {
 	Accepting, TurnsAway bool
-	IsOlder              bool // see Heartbeat.Numbers
 }
 
 // A peer is a Table's entry for another process. All times are read from the local clock.
@@ -205,7 +206,7 @@ func (t *Table) Announcements() (all map[string][]byte, isNew bool) {
 
 // NextHeartbeat returns a heartbeat, which the caller must send.
 func (t *Table) NextHeartbeat(now time.Time) Heartbeat {
-	h := Heartbeat{Status: t.status(now), RouteLosses: t.routeLosses, TurnsAway: t.around.TurnsAway, Numbers: true}
+	h := Heartbeat{Status: t.status(now), RouteLosses: t.routeLosses, TurnsAway: t.around.TurnsAway, IsBehind: t.around.IsBehind, Numbers: true}
 	if h.IsClient {
 		h.Breaks = t.around.Breaks
 	}
@@ -330,7 +331,7 @@ func (t *Table) Observe(s Surroundings, now time.Time) {
 	if s.Breaks != t.around.Breaks || !t.around.Connected {
 		t.since, t.changed = now, t.changed || s.IsClient && s.Connected
 	}
-	t.changed = t.changed || s.IsClient != t.around.IsClient || s.TurnsAway != t.around.TurnsAway
+	t.changed = t.changed || s.IsClient != t.around.IsClient || s.TurnsAway != t.around.TurnsAway || s.IsBehind != t.around.IsBehind
 	t.around = s
 	for _, p := range t.peers {
 		if s.IsClient || p.last.IsClient { // the route is closed deliberately when a node becomes a client

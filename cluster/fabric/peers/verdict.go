@@ -18,7 +18,8 @@ func (t *Table) evaluate(now time.Time) {
 	t.expire(now)
 	t.state.Delayed = t.findDelayed(now)
 	t.state.Cores = t.findCores()
-	t.findOlder(now)
+	t.state.Older = t.findOlder(now)
+	t.state.AwaitsCatchUp = t.findAwaited(now)
 	t.state.Failed = t.findFailed()
 	t.state.Broken = nil
 	var broken []*peer
@@ -126,15 +127,12 @@ func (t *Table) isHeardByAnyCore(node string) bool {
 	})
 }
 
-// findOlder sets State.HasOlderPeer and State.HasOlderCore.
-func (t *Table) findOlder(now time.Time) {
-	t.state.HasOlderPeer, t.state.HasOlderCore = false, false
-	for _, p := range t.peers {
-		if !p.last.Numbers && !p.heardAt.IsZero() && now.Sub(p.heardAt) <= maxBacklogTime {
-			t.state.HasOlderPeer = true
-			t.state.HasOlderCore = t.state.HasOlderCore || p.linked && !p.last.IsClient
-		}
-	}
+// findAwaited returns the value of State.AwaitsCatchUp.
+func (t *Table) findAwaited(now time.Time) bool {
+	return slices.ContainsFunc(t.peers, func(p *peer) bool {
+		isReplacement := func(other *peer) bool { return other.id.Node == p.id.Node && other.heardAt.After(p.heardAt) }
+		return p.last.IsBehind && now.Sub(p.heardAt) < maxPause && !slices.ContainsFunc(t.peers, isReplacement)
+	})
 }
 
 // loseContact records that a peer is no longer heard. Its last publications may not have arrived.

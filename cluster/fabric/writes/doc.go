@@ -1,7 +1,17 @@
-// Package writes stores publications in replicated streams exactly once and in order, although a stream may be
-// electing a leader or the node may be changing its NATS server.
+// Package writes stores a node's publications in their streams.
 //
-// # Rules
+// Invariant: a publication for which [Writer.Store] returns a position is stored exactly once, and after the earlier
+// publications of this node on the same channel. This holds although a stream may be electing a leader, or the node may be
+// changing its NATS server. An error states whether the publication may have been stored anyway.
+//
+// # The path of a publication
+//
+//  1. [Writer.Check] refuses what the stream or its disks cannot take.
+//  2. In a cluster with tenants, the publication waits in its tenant's outbox (outbox.go).
+//  3. If the stream is replicated, the repeater sends it until it is acknowledged (repeater.go). Otherwise it is sent once.
+//  4. The acknowledgement becomes a position (ack.go). The stream republishes the message for package ordered.
+//
+// # Rules of the repeater
 //
 //  1. Every write has a Nats-Msg-Id, so the stream stores only one of its attempts.
 //  2. A stream is stalled while its oldest write has been unacknowledged for stallAfter, an attempt is known to be
@@ -12,6 +22,14 @@
 //  5. If a write has waited for maxWait, all writes of the stream fail. Further writes get a single attempt until
 //     one of them succeeds, so that a lasting failure is reported at once.
 //
-// The package has one timer for each stream with pending writes, and no goroutine. The pending writes are limited
-// by Config.MaxWrites and Config.MaxBytes. Beyond these limits, a write fails with code 503.
+// # Goroutines
+//
+// The owner runs [Writer.Loop] and waits for it. The repeater has one timer for each stream with pending writes.
+//
+// # Limits
+//
+//	resource            limit                              behavior at the limit
+//	pending writes      Config.MaxWrites, Config.MaxBytes  error 503
+//	outbox of a tenant  Config.MaxBytes, maxOutboxWait     error 503, or 429 for a backend on NATS
+//	purges              maxPurges                          further calls wait until their context ends
 package writes

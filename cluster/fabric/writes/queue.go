@@ -13,7 +13,7 @@ import (
 type write struct {
 	// Immutable.
 	out           bus.Outgoing
-	done          Done
+	done          ackFunc
 	queuedAt, due time.Time
 
 	attempts    int
@@ -32,14 +32,14 @@ func (w *write) failure(otherwise *status.Error) *status.Error {
 	return cmp.Or(w.refusal, otherwise)
 }
 
-// A queue holds the pending writes of one stream. It is guarded by Writer.mu.
+// A queue holds the pending writes of one stream. It is guarded by repeater.mu.
 //
 // Invariant: a write is sent only if each earlier write is finished, or has a recent attempt on the same connection
 // that is not known to be lost.
 type queue struct {
 	// Immutable.
-	writer *Writer
-	stream Stream
+	repeater *repeater
+	stream   destination
 
 	writes    []*write // oldest first; the first is not finished
 	sent      int      // the number of leading writes that are in flight or finished
@@ -54,16 +54,16 @@ type queue struct {
 
 func (q *queue) add(w *write) {
 	q.writes = append(q.writes, w)
-	q.writer.writes++
-	q.writer.bytes += len(w.out.Data)
+	q.repeater.writes++
+	q.repeater.bytes += len(w.out.Data)
 }
 
-// runAndUnlock sends what the rules allow, and makes the calls that are due. The caller must hold Writer.mu.
+// runAndUnlock sends what the rules allow, and makes the calls that are due. The caller must hold repeater.mu.
 func (q *queue) runAndUnlock() {
-	wr := q.writer
-	defer wr.mu.Unlock()
+	r := q.repeater
+	defer r.mu.Unlock()
 	q.sendWaiting(time.Now())
-	if q.timer == nil && !wr.isClosed {
+	if q.timer == nil && !r.isClosed {
 		q.timer = time.AfterFunc(checkInterval, q.check)
 	}
 	if q.isCalling {
@@ -73,17 +73,17 @@ func (q *queue) runAndUnlock() {
 	for len(q.calls) > 0 {
 		calls := q.calls
 		q.calls = nil
-		wr.mu.Unlock()
+		r.mu.Unlock()
 		for _, call := range calls {
 			call()
 		}
-		wr.mu.Lock()
+		r.mu.Lock()
 	}
 	q.isCalling = false
 }
 
 func (q *queue) isStalled(now time.Time) bool {
-	return q.sent > 0 && (q.isBroken || q.dials != q.writer.cfg.Dials() || now.Sub(q.writes[0].sentAt) >= stallAfter)
+	return q.sent > 0 && (q.isBroken || q.dials != q.repeater.cfg.Dials() || now.Sub(q.writes[0].sentAt) >= stallAfter)
 }
 
 // sendWaiting sends the writes that are not in flight, unless the stream is stalled.
@@ -91,7 +91,7 @@ func (q *queue) sendWaiting(now time.Time) {
 	for q.sent < len(q.writes) && !q.isStalled(now) {
 		w := q.writes[q.sent]
 		if q.sent == 0 {
-			q.dials, q.isBroken = q.writer.cfg.Dials(), false
+			q.dials, q.isBroken = q.repeater.cfg.Dials(), false
 		}
 		q.sent++
 		switch {
@@ -106,15 +106,15 @@ func (q *queue) sendWaiting(now time.Time) {
 
 func (q *queue) attempt(w *write, isProbe bool, now time.Time) {
 	if w.attempts > 0 {
-		q.writer.Repeated.Add(1)
+		q.repeater.Repeated.Add(1)
 	}
 	w.attempts++
 	w.sentAt = now
 	o, number := w.out, w.attempts
 	o.Dials = q.dials
 	q.calls = append(q.calls, func() {
-		q.writer.cfg.Send(o, func(ack []byte, err error) {
-			q.writer.mu.Lock()
+		q.repeater.cfg.Send(o, func(ack []byte, err error) {
+			q.repeater.mu.Lock()
 			q.handleResult(w, number, isProbe, ack, err)
 			q.runAndUnlock()
 		})
@@ -130,7 +130,7 @@ func (q *queue) handleResult(w *write, number int, isProbe bool, ack []byte, err
 		q.handleFailure(w, number, err)
 		return
 	}
-	if number > 1 && q.writer.cfg.IsPending(ack) {
+	if number > 1 && q.repeater.cfg.IsPending(ack) {
 		return // the earlier attempt or the next probe has the result
 	}
 	for _, earlier := range q.writes {
@@ -164,8 +164,8 @@ func (q *queue) handleFailure(w *write, number int, err error) {
 // finish reports the result of a write.
 func (q *queue) finish(w *write, ack []byte, why *status.Error) {
 	w.isFinished = true
-	q.writer.writes--
-	q.writer.bytes -= len(w.out.Data)
+	q.repeater.writes--
+	q.repeater.bytes -= len(w.out.Data)
 	q.calls = append(q.calls, func() { w.done(ack, status.OrNil(why)) })
 	for len(q.writes) > 0 && q.writes[0].isFinished {
 		q.writes[0], q.writes = nil, q.writes[1:]
@@ -181,14 +181,14 @@ func (q *queue) failAll(why *status.Error) {
 
 // check applies the deadlines. It runs every checkInterval until the queue is empty.
 func (q *queue) check() {
-	wr, now := q.writer, time.Now()
-	wr.mu.Lock()
+	r, now := q.repeater, time.Now()
+	r.mu.Lock()
 	if len(q.writes) == 0 && !q.isCalling {
 		q.timer = nil
-		if !q.hasFailed && wr.queues[q.stream] == q {
-			delete(wr.queues, q.stream)
+		if !q.hasFailed && r.queues[q.stream] == q {
+			delete(r.queues, q.stream)
 		}
-		wr.mu.Unlock()
+		r.mu.Unlock()
 		return
 	}
 	q.timer.Reset(checkInterval)
@@ -207,15 +207,15 @@ func (q *queue) checkOldest(now time.Time) {
 	case w.isOvertaken:
 		q.finish(w, nil, w.failure(status.ErrAckUnknown))
 	default:
-		q.dials, q.isBroken = q.writer.cfg.Dials(), true
+		q.dials, q.isBroken = q.repeater.cfg.Dials(), true
 		q.attempt(w, true, now)
 	}
 }
 
 // finishSingleAttempt passes on the result of a write to a stream that has failed.
-func (q *queue) finishSingleAttempt(ack []byte, err error, done Done) {
+func (q *queue) finishSingleAttempt(ack []byte, err error, done ackFunc) {
 	if err == nil {
-		q.writer.mu.Lock()
+		q.repeater.mu.Lock()
 		q.hasFailed = false
 		q.runAndUnlock()
 	}

@@ -1,135 +1,148 @@
 package writes
 
 import (
-	"bytes"
-	"maps"
-	"strconv"
-	"sync"
+	"context"
+	"crypto/rand"
 	"sync/atomic"
 	"time"
 
-	"github.com/nats-io/nats.go/jetstream"
-
+	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
+	"hawser/proto/support/ticks"
 )
 
-const (
-	// stallAfter is less than the shortest time in which a stream can replace its leader.
-	stallAfter = 100 * time.Millisecond
-	// probeInterval is the time between two attempts of a stalled stream's oldest write.
-	probeInterval = 250 * time.Millisecond
-	// maxWait is less than the clients' timeout.
-	maxWait = 8 * time.Second
-	// checkInterval is how often a stream with pending writes is checked for these deadlines.
-	checkInterval = 50 * time.Millisecond
-)
+// ackTimeout is how long to wait for a stream to acknowledge one attempt to store a publication.
+const ackTimeout = 5 * time.Second
 
-// A Stream is the destination of writes. Its values must be comparable.
-type Stream interface {
-	// ScheduleCheck is called when an attempt has failed, because the stream may have to be created again.
-	ScheduleCheck()
-	// DuplicateWindow returns for how long the stream recognizes a Nats-Msg-Id.
-	DuplicateWindow() time.Duration
-}
+// idPrefixLength is the number of random characters in the Nats-Msg-Id that a node gives a publication. The ID is
+// stored with the publication, so it is kept short.
+const idPrefixLength = 12
 
-// Done receives a stream's acknowledgement, which can itself report an error, or a *status.Error. It must not block.
-type Done func(ack []byte, err error)
+// pendingPoll is how often AwaitPending checks the writes.
+const pendingPoll = 2 * time.Millisecond
 
 // Config configures a Writer.
 type Config struct {
-	// Send makes one attempt. It must not block, must keep the order of its calls, and must call done once.
-	Send func(o bus.Outgoing, done func(ack []byte, err error))
-	// Dials returns the value of bus.Link.Dials for the connection that Send uses.
-	Dials func() uint64
-	// IsPending reports whether an acknowledgement says that an earlier attempt is still being replicated.
-	IsPending func(ack []byte) bool
-	// IDPrefix must be unique to the process.
-	IDPrefix            string
+	Endpoint            *bus.Endpoint
+	History             *history.History
 	MaxWrites, MaxBytes int
+	// CheckDisk returns an error if a stream's disks cannot take more data of a tenant. It must not block.
+	CheckDisk func(stream, tenant string) *status.Error
+	// Explain may replace the error of a failed write with one that names its cause. It must not block.
+	Explain func(error) error
+	// WakeExpiry requests a call of Expire. It must not block.
+	WakeExpiry func()
 }
 
-// A Writer holds a node's pending writes. It is safe for concurrent use.
+// A Writer holds a node's pending writes. It is safe for concurrent use. Callbacks are called once, on any
+// goroutine, and must not block. Their errors are of type *status.Error.
 type Writer struct {
-	cfg Config // immutable
+	// Immutable after New.
+	cfg      Config
+	endpoint *bus.Endpoint
+	history  *history.History
+	acks     *bus.Requests
+	repeater *repeater
+	outboxes *outboxes
+	purging  chan struct{} // semaphore with one element per running purge; never closed
 
-	// Repeated counts the attempts after the first, and Refused counts the writes beyond the limits.
-	Repeated, Refused atomic.Uint64
-
-	lastID atomic.Uint64
-
-	mu            sync.Mutex
-	queues        map[Stream]*queue // guarded by mu, like their contents
-	writes, bytes int               // in all queues; guarded by mu
-	isClosed      bool              // guarded by mu
+	purges, channelsRefused atomic.Uint64
 }
 
-// New returns a Writer without pending writes.
-func New(cfg Config) *Writer { return &Writer{cfg: cfg, queues: make(map[Stream]*queue)} }
-
-// Store sends o to a stream until it is acknowledged or maxWait has passed. It copies the data, does not block,
-// and calls done once, on any goroutine.
-func (wr *Writer) Store(s Stream, o bus.Outgoing, done Done) {
-	if o.Header.Get(jetstream.MsgIDHeader) == "" {
-		o.Header = maps.Clone(o.Header) // the caller may use it for further writes
-		o.AddHeader(jetstream.MsgIDHeader, wr.cfg.IDPrefix+strconv.FormatUint(wr.lastID.Add(1), 36))
+// New must be called before the links are opened.
+func New(cfg Config) *Writer {
+	e := cfg.Endpoint
+	w := &Writer{
+		cfg:      cfg,
+		endpoint: e,
+		history:  cfg.History,
+		acks:     bus.NewRequests(e.Publisher, cfg.MaxWrites, ackTimeout, cfg.WakeExpiry),
+		outboxes: newOutboxes(cfg.MaxWrites, cfg.MaxBytes),
+		purging:  make(chan struct{}, maxPurges),
 	}
-	o.Data = bytes.Clone(o.Data)
-	now := time.Now()
-	w := &write{out: o, done: done, queuedAt: now, due: now.Add(min(maxWait, s.DuplicateWindow()))}
-
-	wr.mu.Lock()
-	q := wr.queues[s]
-	if q == nil {
-		q = &queue{writer: wr, stream: s}
-		wr.queues[s] = q
-	}
-	var refusal *status.Error
-	switch {
-	case wr.isClosed:
-		refusal = status.ErrStopping
-	case q.hasFailed:
-		wr.mu.Unlock()
-		wr.cfg.Send(o, func(ack []byte, err error) { q.finishSingleAttempt(ack, err, done) })
-		return
-	case wr.writes >= wr.cfg.MaxWrites || wr.writes > 0 && wr.bytes+len(o.Data) > wr.cfg.MaxBytes:
-		wr.Refused.Add(1)
-		refusal = status.ErrPublishFull
-	default:
-		q.add(w)
-	}
-	q.runAndUnlock()
-	if refusal != nil {
-		done(nil, refusal)
-	}
+	w.acks.NoResponders = func(string) *status.Error { return status.ErrNoStream }
+	w.repeater = newRepeater(repeaterConfig{
+		Send:      w.sendOnce,
+		Dials:     e.Control.Dials.Load,
+		IsPending: isDuplicatePending,
+		IDPrefix:  rand.Text()[:idPrefixLength],
+		MaxWrites: cfg.MaxWrites,
+		MaxBytes:  cfg.MaxBytes,
+	})
+	e.Control.OnDown = func() { w.acks.FailAll(status.ErrAckLost) }
+	return w
 }
 
-// HasOlder reports whether a write has been pending since before the given time.
-func (wr *Writer) HasOlder(t time.Time) bool {
-	wr.mu.Lock()
-	defer wr.mu.Unlock()
-	for _, q := range wr.queues {
-		if len(q.writes) > 0 && q.writes[0].queuedAt.Before(t) {
-			return true
-		}
-	}
-	return false
+// Open subscribes to the acknowledgements.
+func (w *Writer) Open() error {
+	control := w.endpoint.Control.Connection
+	inbox := control.NewInbox()
+	w.acks.Inbox = inbox + "."
+	_, err := control.ChanSubscribe(inbox+".*", w.acks.Replies)
+	return err
 }
+
+// Loop handles the acknowledgements until StopLoop is called.
+func (w *Writer) Loop() { w.acks.ReplyLoop() }
 
 // Close fails all pending and later writes.
-func (wr *Writer) Close() {
-	var calls []func()
-	wr.mu.Lock()
-	wr.isClosed = true
-	for _, q := range wr.queues {
-		q.failAll(status.ErrStopping)
-		calls, q.calls = append(calls, q.calls...), nil
-		if q.timer != nil {
-			q.timer.Stop()
+func (w *Writer) Close() {
+	w.repeater.Close()
+	w.acks.Close()
+}
+
+// StopLoop must be called after the control link has been closed.
+func (w *Writer) StopLoop() { w.acks.Replies <- nil }
+
+// Expire fails the attempts that were not acknowledged in time. It returns the next deadline, if there is one.
+func (w *Writer) Expire(now time.Time) (next time.Time, more bool) { return w.acks.Expire(now) }
+
+// AwaitPending waits until the publications that are now in an outbox or in flight have a result.
+func (w *Writer) AwaitPending(ctx context.Context) error {
+	for _, hasOlder := range []func(time.Time) bool{w.outboxes.hasOlder, w.repeater.HasOlder, w.hasOlderAttempt} {
+		since := time.Now()
+		if err := ticks.Await(ctx, pendingPoll, func() bool { return !hasOlder(since) }); err != nil {
+			return err
 		}
 	}
-	wr.mu.Unlock()
-	for _, call := range calls {
-		call()
+	return nil
+}
+
+// hasOlderAttempt reports whether an attempt that was sent before the given time still awaits its acknowledgement.
+func (w *Writer) hasOlderAttempt(t time.Time) bool {
+	due, isPending := w.Expire(time.Now())
+	return isPending && !due.After(t.Add(ackTimeout))
+}
+
+// Drain is like AwaitPending, but gives up if the outboxes do not shrink within the given time.
+func (w *Writer) Drain(ctx context.Context, patience time.Duration) error {
+	for {
+		before := w.outboxes.waitingBytes()
+		round, cancel := context.WithTimeout(ctx, patience)
+		err := w.AwaitPending(round)
+		cancel()
+		if err == nil || ctx.Err() != nil || w.outboxes.waitingBytes() >= before {
+			return err
+		}
+	}
+}
+
+// Stats holds the counters of a Writer. See fabric.Stats.
+type Stats struct {
+	Pending                     int
+	Refused, Repeated, Timeouts uint64
+	Purges, ChannelsRefused     uint64
+}
+
+// Stats returns the current counters.
+func (w *Writer) Stats() Stats {
+	return Stats{
+		Pending:         w.acks.InFlight(),
+		Refused:         w.acks.Refused.Load() + w.repeater.Refused.Load(),
+		Repeated:        w.repeater.Repeated.Load(),
+		Timeouts:        w.acks.Timeouts.Load(),
+		Purges:          w.purges.Load(),
+		ChannelsRefused: w.channelsRefused.Load(),
 	}
 }

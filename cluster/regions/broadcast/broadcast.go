@@ -11,7 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/live"
 	"hawser/cluster/regions"
 	clientv1 "hawser/proto/client/v1"
 	clusterv1 "hawser/proto/cluster/v1"
@@ -40,9 +40,9 @@ const (
 // Deps holds the dependencies of a Service. All fields are required.
 type Deps struct {
 	Links regions.Links
-	// Deliver passes publications to this node's subscribers. See fabric.Fabric.DeliverImports.
-	Deliver func([]fabric.Import) (rejected int)
-	// Lost reports that publications will never arrive. It must not block. See fabric.Fabric.ReportImportLoss.
+	// Deliver passes publications to this node's subscribers. See live.Delivery.DeliverImports.
+	Deliver func([]live.Import) (rejected int)
+	// Lost reports that publications will never arrive. It must not block. See live.Delivery.ReportImportLoss.
 	Lost func(tenant, channel string)
 	// Admits reports whether a tenant's publications may cross a link. It must not block.
 	Admits func(tenant string) bool

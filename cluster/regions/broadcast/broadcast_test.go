@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/live"
 	"hawser/cluster/regions"
 	"hawser/cluster/regions/regionstest"
 	clientv1 "hawser/proto/client/v1"
@@ -61,7 +61,7 @@ func startNode(t *testing.T, w *regionstest.Network, region, id string, beforeOp
 	return n
 }
 
-func (n *node) record(imports []fabric.Import) (rejected int) {
+func (n *node) record(imports []live.Import) (rejected int) {
 	if stall := n.stall.Load(); stall != nil {
 		<-*stall
 	}

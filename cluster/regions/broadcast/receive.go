@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protodelim"
 	"google.golang.org/protobuf/proto"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/live"
 	"hawser/cluster/regions"
 	clientv1 "hawser/proto/client/v1"
 	clusterv1 "hawser/proto/cluster/v1"
@@ -83,14 +83,14 @@ func (s *Service) reportGap(region, tenant, channel string) {
 }
 
 func (s *Service) deliver(region string, batch *clusterv1.BroadcastBatch) {
-	imports, received := make([]fabric.Import, 0, len(batch.Publications)), 0
+	imports, received := make([]live.Import, 0, len(batch.Publications)), 0
 	for _, item := range batch.Publications {
 		age := ageOf(batch, item.SentMs)
 		if s.predatesSubscribers(age) {
 			continue
 		}
 		received++
-		in := fabric.Import{Tenant: item.Tenant, Publication: new(clientv1.Publication)}
+		in := live.Import{Tenant: item.Tenant, Publication: new(clientv1.Publication)}
 		if age >= minDelay {
 			in.Delay = age
 		}

@@ -3,7 +3,7 @@ package homes
 import (
 	"context"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/entry"
 	clientv1 "hawser/proto/client/v1"
 	clusterv1 "hawser/proto/cluster/v1"
 )
@@ -87,7 +87,7 @@ func withPosition(done func(*clientv1.Position, error)) func(*clusterv1.HomeEven
 }
 
 // Divert implements fabric.Config.Divert.
-func (s *Service) Divert(tenant, channel string, p fabric.RawPublication, done func(ack []byte, err error)) bool {
+func (s *Service) Divert(tenant, channel string, p entry.RawPublication, done func(ack []byte, err error)) bool {
 	r, err := s.routeWrite(channel)
 	if err != nil {
 		done(nil, err)

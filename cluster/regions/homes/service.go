@@ -6,7 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/entry"
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/regions"
@@ -29,7 +29,7 @@ type Fabric interface {
 	History(tenant string, q *clientv1.GetHistory, done func(*clientv1.History, error))
 	PublishChannel(tenant string, p *clientv1.Publication, done func(*clientv1.Position, error))
 	Publish(tenant, key string, p *clientv1.Publication, done func(*clientv1.Position, error))
-	StoreRaw(tenant, channel string, p fabric.RawPublication, done func(ack []byte, err error))
+	StoreRaw(tenant, channel string, p entry.RawPublication, done func(ack []byte, err error))
 	Purge(ctx context.Context, tenant, channel string) error
 	Checkpoint(ctx context.Context, tenant, channel string, since *clientv1.Position) (*clusterv1.Checkpoint, error)
 	PublishAfter(tenant, key, stamp string, after *clientv1.Position, p *clientv1.Publication, done func(*clientv1.Position, error))

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/entry"
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
 	clusterv1 "hawser/proto/cluster/v1"
@@ -242,7 +243,7 @@ func (c *session) call(q *clusterv1.HomeRequest, done respond) {
 			done(&clusterv1.HomeEvent{Checkpoint: end}, err)
 		})
 	case q.Method == methodPublishRaw:
-		raw := fabric.RawPublication{Header: map[string][]string{}, Data: q.Publication.GetData()}
+		raw := entry.RawPublication{Header: map[string][]string{}, Data: q.Publication.GetData()}
 		for _, h := range q.Headers {
 			raw.Header[string(h.Name)] = append(raw.Header[string(h.Name)], string(h.Value))
 		}

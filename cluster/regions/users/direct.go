@@ -5,18 +5,18 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/live"
 	"hawser/cluster/regions"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-var _ fabric.DirectRelay = (*Service)(nil)
+var _ live.DirectRelay = (*Service)(nil)
 
 // Send delivers a message in this region and in all linked regions. It does not block or retain
 // d.Data. It calls done once, as soon as one region has delivered the message or no region is left
 // that could deliver it. The unreached regions may have a recipient that did not get the message.
 // The error describes a failure in this region, and is nil if the message was delivered anywhere.
-func (s *Service) Send(d fabric.Direct, done func(delivered bool, unreached []string, err error)) {
+func (s *Service) Send(d live.Direct, done func(delivered bool, unreached []string, err error)) {
 	var (
 		mu        sync.Mutex
 		parts     = 2 // this region and the others
@@ -57,8 +57,8 @@ func (s *Service) Send(d fabric.Direct, done func(delivered bool, unreached []st
 	s.Relay(d, func(sessions int, missed []string) { finish(sessions, missed, nil) })
 }
 
-// Relay implements fabric.DirectRelay. Messages that are sent by the same goroutine arrive in order.
-func (s *Service) Relay(d fabric.Direct, done func(sessions int, unreached []string)) {
+// Relay implements live.DirectRelay. Messages that are sent by the same goroutine arrive in order.
+func (s *Service) Relay(d live.Direct, done func(sessions int, unreached []string)) {
 	up, down := s.splitPeers(d.Tenant)
 	s.counts.directsUnreached.Add(uint64(len(down)))
 	m := &clusterv1.RegionDirect{Tenant: d.Tenant, User: d.User, Session: d.Session, Data: d.Data}
@@ -100,7 +100,7 @@ func (s *Service) handleDirect(message regions.Message) {
 		return
 	}
 	s.counts.directsReceived.Add(1)
-	d := fabric.Direct{Tenant: m.GetTenant(), User: m.GetUser(), Session: m.GetSession(), Data: m.GetData()}
+	d := live.Direct{Tenant: m.GetTenant(), User: m.GetUser(), Session: m.GetSession(), Data: m.GetData()}
 	m.Data = nil // frees the payload, because respond keeps m until the result arrives
 	switch tenant := d.Tenant; {
 	case m.GetId() == 0:

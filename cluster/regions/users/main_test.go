@@ -12,7 +12,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/live"
 	"hawser/cluster/regions/regionstest"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/tests/testkit"
@@ -65,7 +65,7 @@ func (s *site) AdmitsTenant(tenant string) (bool, error) {
 	return tenant != "suspended", nil
 }
 
-func (s *site) SendInRegion(d fabric.Direct, done func(int, error)) {
+func (s *site) SendInRegion(d live.Direct, done func(int, error)) {
 	s.mu.Lock()
 	sessions, stalled := 0, s.stall != nil
 	if s.online[d.User+d.Session] {

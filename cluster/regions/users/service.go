@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/live"
 	"hawser/cluster/regions"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/names"
@@ -34,8 +34,8 @@ type Region interface {
 	// AdmitsTenant returns false if the tenant is suspended or removed, and an error if the
 	// node cannot tell. It must not block.
 	AdmitsTenant(tenant string) (bool, error)
-	// SendInRegion delivers a direct message in this region only. See fabric.Fabric.SendInRegion.
-	SendInRegion(d fabric.Direct, done func(sessions int, err error))
+	// SendInRegion delivers a direct message in this region only. See fabric.Fabric.Live().SendInRegion.
+	SendInRegion(d live.Direct, done func(sessions int, err error))
 	// Execute applies a valid call to all nodes of this region.
 	Execute(ctx context.Context, call *clusterv1.RegionCall) *clusterv1.RegionCallResult
 	// CloseSuperseded verifies the given resume tokens and closes the connections on this node to

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/live"
 	"hawser/cluster/regions"
 	"hawser/cluster/regions/regionstest"
 	clusterv1 "hawser/proto/cluster/v1"
@@ -17,7 +17,7 @@ import (
 )
 
 // send returns the outcome of a direct message and the time that it took.
-func (s *site) send(d fabric.Direct) string {
+func (s *site) send(d live.Direct) string {
 	outcome, began := make(chan string, 1), time.Now()
 	s.Send(d, func(delivered bool, unreached []string, err error) {
 		outcome <- fmt.Sprint(delivered, unreached, err, time.Since(began))
@@ -31,7 +31,7 @@ func TestSend(t *testing.T) {
 		east, west := start(t, &w, "east", "ann", "s1"), start(t, &w, "west", "ann", "bob", "s2")
 		start(t, &w, "south")
 		toUser := func(tenant, user string) string {
-			return east.send(fabric.Direct{Tenant: tenant, User: user, Data: []byte(tenant + "/" + user)})
+			return east.send(live.Direct{Tenant: tenant, User: user, Data: []byte(tenant + "/" + user)})
 		}
 		want(t, "a user in both regions", toUser("demo", "ann"), "true [] <nil> 0s")
 		want(t, "a user in west", toUser("demo", "bob"), "true [] <nil> 0s")
@@ -43,10 +43,10 @@ func TestSend(t *testing.T) {
 
 		w.Cut("east", "south")
 		want(t, "a user, with a link down", toUser("demo", "bob"), "true [south] <nil> 0s")
-		want(t, "a session, with a link down", east.send(fabric.Direct{Tenant: "demo", Session: "s2"}), "true [] <nil> 0s")
+		want(t, "a session, with a link down", east.send(live.Direct{Tenant: "demo", Session: "s2"}), "true [] <nil> 0s")
 
 		west.locked(func() { west.stall = make(chan struct{}) })
-		want(t, "a local session, with a silent region", east.send(fabric.Direct{Tenant: "demo", Session: "s1"}), "true [] <nil> 0s")
+		want(t, "a local session, with a silent region", east.send(live.Direct{Tenant: "demo", Session: "s1"}), "true [] <nil> 0s")
 		want(t, "a silent region", toUser("demo", "cy"), "false [south west] <nil> 3s")
 		want(t, "past the tenant's share", toUser("demo", "bob"), "false [south west] <nil> 0s")
 		want(t, "another tenant", toUser("other", "cy"), "false [south west] <nil> 3s")

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/core"
 	"hawser/cluster/membership"
 	"hawser/cluster/peer"
 	"hawser/cluster/ring"
@@ -46,7 +46,7 @@ func (s Standing) HasSettings() bool { return s.status.HasSettings }
 func (s Standing) HoldsNATS() bool { return s.status.HoldsNATS(s.config) }
 
 // Role returns the role in which the node starts.
-func (s Standing) Role() fabric.Role { return s.status.Role(s.config) }
+func (s Standing) Role() core.Role { return s.status.Role(s.config) }
 
 // IsAlone reports whether the node was the only member when it last ran, or is about to create a cluster by itself.
 func (s Standing) IsAlone() bool { return s.status.IsAlone(s.config) }

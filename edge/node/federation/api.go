@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/live"
 	"hawser/cluster/regions/users"
 	appapi "hawser/edge/backend/api"
 	"hawser/edge/node/directory"
@@ -26,15 +26,15 @@ type directBroker struct {
 
 // SendUser implements appapi.Broker.
 func (b directBroker) SendUser(tenant, user string, data []byte, done func(bool, error)) {
-	b.send(fabric.Direct{Tenant: tenant, User: user, Data: data}, done)
+	b.send(live.Direct{Tenant: tenant, User: user, Data: data}, done)
 }
 
 // SendSession implements appapi.Broker.
 func (b directBroker) SendSession(tenant, session string, data []byte, done func(bool, error)) {
-	b.send(fabric.Direct{Tenant: tenant, Session: session, Data: data}, done)
+	b.send(live.Direct{Tenant: tenant, Session: session, Data: data}, done)
 }
 
-func (b directBroker) send(d fabric.Direct, done func(bool, error)) {
+func (b directBroker) send(d live.Direct, done func(bool, error)) {
 	b.owner.users.Send(d, func(delivered bool, unreached []string, err error) { done(delivered, withUnreached(err, unreached)) })
 }
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"hawser/cluster/admin/checkup"
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/live"
 	"hawser/cluster/presence"
 	"hawser/cluster/regions/broadcast"
 	"hawser/edge/node/config"
@@ -20,18 +20,18 @@ const broadcastFlushTime = 500 * time.Millisecond
 
 // createBroadcast creates the service that exchanges publications without history with other
 // regions, and returns the hooks that the fabric needs for it.
-func (rg *Regions) createBroadcast() *fabric.Export {
+func (rg *Regions) createBroadcast() *live.Export {
 	rg.broadcast = broadcast.New(broadcast.Deps{
 		Links:       rg.identities.Links(),
 		CheckTenant: rg.identities.Check,
-		Deliver:     func(imports []fabric.Import) int { return rg.deps.Broker().Fabric().DeliverImports(imports) },
-		Lost:        func(tenant, channel string) { rg.deps.Broker().Fabric().ReportImportLoss(tenant, channel) },
+		Deliver:     func(imports []live.Import) int { return rg.deps.Broker().Fabric().Live().DeliverImports(imports) },
+		Lost:        func(tenant, channel string) { rg.deps.Broker().Fabric().Live().ReportImportLoss(tenant, channel) },
 		Admits:      func(tenant string) bool { return rg.deps.Credentials.Refusal(tenant) == 0 },
 		Changed:     func() { rg.deps.System().RecheckChannels() },
 		IsNotifying: func() bool { return rg.deps.System().IsNotifying() },
 	})
 	metrics.Register(rg.env.Registry, rg.broadcast.Stats)
-	return &fabric.Export{
+	return &live.Export{
 		Selects: func(channel string) bool { return rg.sharing.Load().IsBroadcast(channel) },
 		Send:    rg.broadcast.Send,
 		Lost: func() {

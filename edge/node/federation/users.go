@@ -7,7 +7,7 @@ import (
 
 	"hawser/actors/ports"
 	"hawser/cluster/admin/api"
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/live"
 	"hawser/cluster/regions"
 	"hawser/cluster/regions/users"
 	"hawser/edge/auth"
@@ -100,8 +100,8 @@ func (rg ownRegion) AdmitsTenant(tenant string) (bool, error) {
 }
 
 // SendInRegion implements users.Region.
-func (rg ownRegion) SendInRegion(d fabric.Direct, done func(int, error)) {
-	rg.deps.Broker().Fabric().SendInRegion(d, done)
+func (rg ownRegion) SendInRegion(d live.Direct, done func(int, error)) {
+	rg.deps.Broker().Fabric().Live().SendInRegion(d, done)
 }
 
 // Execute implements users.Region.

@@ -83,7 +83,7 @@ func Open(ctx context.Context, env component.Env, deps Deps) (br *Broker, err er
 	}
 	br.fabric.ExportOnClose(deps.Inherited != nil) // for a rollback, in case this process fails to start
 	br.history = br.newHistoryMonitor()
-	metrics.Register(env.Registry, br.fabric.Backends)
+	metrics.Register(env.Registry, br.fabric.Role().Backends)
 	metrics.Register(env.Registry, br.fabric.States().Stats)
 	return br, nil
 }
@@ -139,7 +139,7 @@ func (br *Broker) admitBackends(ctx context.Context) {
 func (br *Broker) RunUntilStop(ctx context.Context) {
 	<-ctx.Done()
 	if !br.deps.IsHandingOver() { // an upgrade has done this before it paused the connections
-		br.fabric.HandOffClients(br.env.Life.Killed())
+		br.fabric.Role().HandOffClients(br.env.Life.Killed())
 	}
 }
 

@@ -61,10 +61,10 @@ func (br *Broker) lossLoop(ctx context.Context) {
 			continue
 		}
 		system := br.deps.System()
-		if br.fabric.TakeDirectLosses() {
+		if br.fabric.Live().TakeDirectLosses() {
 			system.ReportInterruption() // no channel has a gap, and the recipients are unknown
 		}
-		isAffected, hasGaps := br.fabric.TakeLosses(), system.TakeGaps()
+		isAffected, hasGaps := br.fabric.Live().TakeLosses(), system.TakeGaps()
 		if isAffected == nil && !hasGaps {
 			continue
 		}
@@ -101,7 +101,7 @@ func (br *Broker) standAsideLoop(ctx context.Context) {
 		}
 		if br.fabric.StandsAside() {
 			stepDown, cancel := context.WithTimeout(ctx, StepDownWait)
-			_ = br.fabric.StepDown(stepDown) // the next tick tries again
+			_ = br.fabric.Role().StepDown(stepDown) // the next tick tries again
 			cancel()
 		}
 	}

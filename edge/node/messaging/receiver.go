@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"hawser/actors"
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/live"
 	"hawser/cluster/regions/homes"
 	"hawser/edge/observe/otlp"
 	clientv1 "hawser/proto/client/v1"
@@ -20,7 +20,7 @@ type receiver struct {
 	system    func() *actors.System
 }
 
-var _ fabric.LateReceiver = (*receiver)(nil)
+var _ live.LateReceiver = (*receiver)(nil)
 
 // privateClaims returns the private claims of a session's user, which are sent to backends.
 func (r *receiver) privateClaims(session string) []byte {
@@ -33,7 +33,7 @@ func (r *receiver) privateClaims(session string) []byte {
 // Deliver implements fabric.Receiver.
 func (r *receiver) Deliver(tenant string, p *clientv1.Publication) { r.DeliverLate(tenant, p, 0) }
 
-// DeliverLate implements fabric.LateReceiver.
+// DeliverLate implements live.LateReceiver.
 func (r *receiver) DeliverLate(tenant string, p *clientv1.Publication, delay time.Duration) {
 	r.homes.Deliver(tenant, p) // first, because the actors take ownership of p
 	if s := r.system(); s != nil {
@@ -74,8 +74,8 @@ func (r *receiver) DeliverSession(tenant, session string, data []byte) bool {
 	return s != nil && s.DeliverSession(tenant, session, data)
 }
 
-// DeliverDirectLate implements fabric.LateReceiver.
-func (r *receiver) DeliverDirectLate(d fabric.Direct, delay time.Duration) (sessions int) {
+// DeliverDirectLate implements live.LateReceiver.
+func (r *receiver) DeliverDirectLate(d live.Direct, delay time.Duration) (sessions int) {
 	switch s := r.system(); {
 	case s == nil:
 	case d.Session == "":

@@ -99,7 +99,7 @@ const subjectReplicasMoved = "replicas.moved"
 
 func (rp *Replicas) newSpreader() *zones.Spreader {
 	return &zones.Spreader{
-		Replicas: rp.deps.Fabric,
+		Replicas: rp.deps.Fabric.Role(),
 		Leads:    rp.deps.Leader.IsLocal,
 		View:     rp.deps.Member.View,
 		NATS:     rp.group.State,
@@ -132,9 +132,9 @@ const serverChangeChecks = 5
 // followServerCount checks the streams when the number of embedded NATS servers changes, so
 // that the leader adjusts their replica counts without waiting for the next periodic check.
 func (rp *Replicas) followServerCount(ctx context.Context) {
-	last, checks := rp.deps.Fabric.CountServers(), 0
+	last, checks := rp.deps.Fabric.Role().CountServers(), 0
 	for range ticks.Each(ctx, time.Second) {
-		if count := rp.deps.Fabric.CountServers(); count != 0 && count != last {
+		if count := rp.deps.Fabric.Role().CountServers(); count != 0 && count != last {
 			last, checks = count, serverChangeChecks
 		}
 		if checks > 0 {

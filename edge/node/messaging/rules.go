@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/rules"
 	"hawser/edge/node/component"
 	"hawser/edge/node/config"
 )
@@ -24,19 +24,19 @@ func (br *Broker) Stage(next config.Config) (component.Change, error) {
 	if next.Version == br.env.Config().Version {
 		return component.Change{}, nil
 	}
-	rules := fabric.Rules{Version: next.Version, Classes: next.Classes(), Activate: func() { br.deps.Reshare(next) }}
-	if err := br.checkRules(rules); err != nil {
+	staged := rules.Rules{Version: next.Version, Classes: next.Classes(), Activate: func() { br.deps.Reshare(next) }}
+	if err := br.checkRules(staged); err != nil {
 		return component.Change{}, fmt.Errorf("channels: %w", err)
 	}
 	before := br.deps.System().Rules()
 	return component.Change{Commit: func() error {
-		br.fabric.SetRules(rules)
+		br.fabric.Rules().Set(staged)
 		br.deps.System().ReviewSubscriptions(before)
 		return nil
 	}}, nil
 }
 
-func (br *Broker) checkRules(next fabric.Rules) error {
+func (br *Broker) checkRules(next rules.Rules) error {
 	if br.env.IsCatchingUp() {
 		return nil // the cluster already uses these rules, and this node's own are no basis for a comparison
 	}
@@ -51,17 +51,17 @@ func (br *Broker) checkRules(next fabric.Rules) error {
 }
 
 // AwaitSettled implements component.Settler.
-func (br *Broker) AwaitSettled(ctx context.Context) error { return br.fabric.AwaitRules(ctx) }
+func (br *Broker) AwaitSettled(ctx context.Context) error { return br.fabric.Rules().Await(ctx) }
 
 // subscribers connects the fabric to the topics of the actors.
 type subscribers struct{ *Broker }
 
-// Suspend implements fabric.Subscribers.
+// Suspend implements rules.Subscribers.
 func (s subscribers) Suspend(selects func(channel string) bool) bool {
 	return s.deps.System().SuspendChannels(selects)
 }
 
-// Resume implements fabric.Subscribers. It bypasses the webhooks, because the channels have stayed occupied.
+// Resume implements rules.Subscribers. It bypasses the webhooks, because the channels have stayed occupied.
 func (s subscribers) Resume() bool {
 	if s.inbox.homes != nil {
 		return s.deps.System().ResumeChannels(s.inbox.homes.Subscribe)

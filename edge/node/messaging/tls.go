@@ -61,7 +61,7 @@ func (br *Broker) natsTLSTroubles() (all []*clusterv1.Trouble) {
 	case !config.IsLocal(nats.ClusterListen):
 		add("NATS routes are not encrypted, because nats.tls is off; this is safe only on a trusted network")
 	}
-	if count := br.fabric.Backends().Plaintext; count > 0 && !config.IsLocal(c.NATS.Listen) {
+	if count := br.fabric.Role().Backends().Plaintext; count > 0 && !config.IsLocal(c.NATS.Listen) {
 		add("backends are connected to NATS without TLS (connections: %d); this is safe only on a trusted network", count)
 	}
 	return all

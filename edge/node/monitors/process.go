@@ -34,7 +34,7 @@ func NewProcess(env component.Env, edge *transport.Server, f *fabric.Fabric, reg
 			Code:  []string{"hawser/cluster/fabric/state."},
 		},
 		host.GoroutineOwner{
-			Needs: func() int { return f.ServerGoroutines() + regionGoroutines() },
+			Needs: func() int { return f.Role().ServerGoroutines() + regionGoroutines() },
 			Code:  []string{"github.com/nats-io/nats-server/", "hawser/cluster/fabric/gate.", "hawser/cluster/fabric/leaf.", "hawser/cluster/regions/"},
 		})
 	env.Registry.MustRegister(budget)

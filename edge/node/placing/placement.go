@@ -177,7 +177,7 @@ func (pl *Placement) newEvacuator() *evacuate.Evacuator {
 		Recovers:            func() bool { return pl.deps.Broker.Fabric().IsRecovering() && pl.isInGoodStanding() },
 		Conns:               func() []*actors.Conn { return pl.deps.System().Snapshot() },
 		Within:              func() time.Duration { return pl.env.Config().Cluster.MoveWithin },
-		ReleaseApplications: pl.deps.Broker.Fabric().ReleaseApplications,
+		ReleaseApplications: pl.deps.Broker.Fabric().Role().ReleaseApplications,
 		RelayHomes:          func() []string { return pl.deps.Edge().RelayHomes() },
 		CloseRelays:         func(node string) { pl.deps.Edge().CloseRelays(node) },
 		Probe: func(ctx context.Context, node, addr string) error {

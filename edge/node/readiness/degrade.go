@@ -38,7 +38,7 @@ func (ck *Checker) degradeLoop(ctx context.Context) {
 			idleAt = at
 		}
 		mayEnd := idleAt.Equal(at) || at.Sub(idleAt) > maxNoticeHold
-		if isAtRisk := ck.deps.Broker.Fabric().AtRisk(); isAtRisk || mayEnd {
+		if isAtRisk := ck.deps.Broker.Fabric().Live().AtRisk(); isAtRisk || mayEnd {
 			ck.deps.System.SetAtRisk(isAtRisk)
 		}
 		why := ck.deps.Broker.Err()

@@ -62,7 +62,7 @@ func New(env component.Env, deps Deps) *Checker {
 			Self:     env.Node,
 			Revision: deps.PodRevision,
 			Ready:    ck.Ready,
-			Current:  deps.Broker.Fabric().ReplicasCurrent,
+			Current:  deps.Broker.Fabric().Role().ReplicasCurrent,
 			Peers:    ck.rolloutPeers,
 			Web:      deps.Web,
 			Log:      env.Conditions,

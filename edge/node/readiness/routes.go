@@ -57,7 +57,7 @@ func (ck *Checker) awaitReady(ctx context.Context) (err error) {
 func (ck *Checker) serveReplicasReady(w http.ResponseWriter, _ *http.Request) {
 	err := ck.Ready()
 	if err == nil {
-		err = ck.deps.Broker.Fabric().ReplicasCurrent()
+		err = ck.deps.Broker.Fabric().Role().ReplicasCurrent()
 	}
 	w.Header().Set(rollout.RevisionHeader, ck.deps.PodRevision)
 	writeHealth(w, err)

@@ -40,7 +40,7 @@ func (up *Upgrader) Adopt(ctx context.Context) error {
 	imported.Finish()
 	up.deps.Access.Gate.Open()
 	up.resumeCluster()
-	if up.state.inherited.GetReplay().GetStandIn() == "" { // nothing would buffer the publications of the node's own clients
+	if replay := up.state.inherited.GetReplay(); replay.GetStandIn() == "" && len(replay.GetLanes()) == 0 { // nothing would buffer the publications of the node's own clients
 		up.awaitSubscriptions(ctx, clusterWait)
 	}
 	sockets.Thaw()

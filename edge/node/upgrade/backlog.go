@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"hawser/cluster/fabric"
+	"hawser/cluster/fabric/live"
 	"hawser/proto/support/ticks"
 )
 
@@ -14,20 +14,20 @@ import (
 // connections are being served meanwhile, but new ones wait.
 const replayTimeout = 5 * time.Second
 
-// startBacklog has another node buffer the messages for the frozen connections.
+// startBacklog makes sure that the next process can get the messages for the frozen connections.
 func (up *Upgrader) startBacklog(d *departure) {
 	defer endStep(d.state, "backlog")
 	ctx, cancel := context.WithTimeout(up.env.Life.Killed(), quiesceTimeout)
 	defer cancel()
-	if err := up.deps.Fabric.StartBacklog(ctx, up.recipients); err != nil {
+	if err := up.deps.Fabric.BeginPause(ctx, d.checked.Fetches, up.recipients); err != nil {
 		up.env.Log.Warn("cannot buffer the messages of the pause on another node", "node", up.env.Node, "err", err)
 	}
 }
 
-func (up *Upgrader) recipients() (sessions []fabric.Direct) {
-	sessions = make([]fabric.Direct, 0, up.system.Conns())
+func (up *Upgrader) recipients() (sessions []live.Direct) {
+	sessions = make([]live.Direct, 0, up.system.Conns())
 	up.system.EachRecipient(func(tenant, session, user string) {
-		sessions = append(sessions, fabric.Direct{Tenant: tenant, Session: session, User: user})
+		sessions = append(sessions, live.Direct{Tenant: tenant, Session: session, User: user})
 	})
 	return sessions
 }
@@ -37,7 +37,7 @@ func (up *Upgrader) replayBacklog(ctx context.Context) {
 	up.awaitSubscriptions(ctx, replayTimeout)
 	ctx, cancel := context.WithTimeout(ctx, replayTimeout)
 	defer cancel()
-	if err := up.deps.Fabric.ReplayBacklog(ctx, up.recipients(), !up.system.IsRestoring()); err != nil {
+	if err := up.deps.Fabric.EndPause(ctx, up.recipients, !up.system.IsRestoring()); err != nil {
 		up.env.Log.Warn("publications without history and direct messages may have been lost during the upgrade; notifying clients", "node", up.env.Node, "err", err)
 		up.system.ReportInterruption()
 	}

@@ -79,10 +79,10 @@ func (up *Upgrader) depart(ctx context.Context, d *departure) (err error) {
 	if err := up.keepForNextProcess(d); err != nil {
 		return err
 	}
-	up.deps.Fabric.HandOffClients(ctx)
+	up.deps.Fabric.Role().HandOffClients(ctx)
 	d.report.Moved = up.moveUncarriable(ctx, d.carrier)
 	up.deps.App.EndKeepAlive(ctx)
-	up.deps.Fabric.HandOffClients(ctx) // some may have returned if the previous steps took minutes
+	up.deps.Fabric.Role().HandOffClients(ctx) // some may have returned if the previous steps took minutes
 	if err := errors.Join(context.Cause(ctx), d.checked.Unchanged()); err != nil {
 		return err
 	}

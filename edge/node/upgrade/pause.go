@@ -44,7 +44,7 @@ func (up *Upgrader) checkPause() error {
 	if task := up.deps.BackupTask(); task != "" {
 		return fmt.Errorf("a %s is running", task)
 	}
-	return cmp.Or(up.member.CheckPause(), up.deps.Fabric.CheckPause())
+	return cmp.Or(up.member.CheckPause(), up.deps.Fabric.Role().CheckPause())
 }
 
 // beginPause gives up the node's leader roles and tells the cluster not to evict the node for

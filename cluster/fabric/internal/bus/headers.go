@@ -5,6 +5,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
 	"hawser/proto/names"
@@ -112,4 +113,16 @@ func ReadSender(h nats.Header, log *conditions.Log) *clientv1.Sender {
 		from.Data = data
 	}
 	return from
+}
+
+// BuildPublication converts p to a NATS message on the channel's hw.fire subject. It
+// returns an error if a name is invalid.
+func (s *Subjects) BuildPublication(tenant string, p *clientv1.Publication) (Outgoing, *status.Error) {
+	subject, bad := s.FireSubject(tenant, p.Channel)
+	from := p.Sender
+	if bad == nil {
+		bad = CheckUser(from.GetUser())
+	}
+	return Outgoing{Subject: subject, Client: from != nil, User: from.GetUser(), Claims: string(from.GetClaims()), Session: from.GetSession(), SenderData: string(from.GetData()),
+		Tags: WriteTags(p.Tags), Event: p.Event, Exclude: p.ExcludeSession, FromClient: p.FromClient, Trace: trace.Join(p.Traceparent, p.Tracestate), Data: p.Data}, bad
 }

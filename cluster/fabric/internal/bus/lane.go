@@ -572,6 +572,19 @@ func (n *Lane) UsedFor(subject string) time.Duration {
 	return 0
 }
 
+// UsedLessThan returns the result of UsedFor for each subject for which it is positive and below the limit.
+func (n *Lane) UsedLessThan(limit time.Duration) map[string]time.Duration {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	recent, now := make(map[string]time.Duration), n.now().Sub(n.start)
+	for subject, it := range n.interests {
+		if it.live && it.refs > 0 && now-it.since < limit {
+			recent[subject] = now - it.since + time.Microsecond
+		}
+	}
+	return recent
+}
+
 // Subjects returns the subjects of the lane's channel subscriptions.
 func (n *Lane) Subjects() []string {
 	n.mu.Lock()

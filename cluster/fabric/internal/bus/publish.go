@@ -148,8 +148,9 @@ type Publisher struct {
 	maxCount, maxBytes int
 	kick               chan struct{} // wakes PublishLoop; capacity 1, never closed
 
-	// Live may be nil. It must be set before the first call to Push.
-	Live LiveRoute
+	// These fields must be set before the first call to Push.
+	Live   LiveRoute                   // may be nil
+	Bypass func(subject string) string // returns the subject on the wire; see Subjects.Bypass
 
 	// Owned by PublishLoop.
 	message nats.Msg // reused for every message
@@ -175,6 +176,7 @@ func NewPublisher(control *Link, maxCount, maxBytes int) *Publisher {
 		maxCount: maxCount,
 		maxBytes: maxBytes,
 		kick:     make(chan struct{}, 1),
+		Bypass:   func(subject string) string { return subject },
 		header:   make(nats.Header, 4),
 		receipts: receipts{kick: make(chan struct{}, 1)},
 	}
@@ -203,6 +205,23 @@ func (p *Publisher) Push(o Outgoing) *status.Error {
 	default:
 	}
 	return nil
+}
+
+// Write sends m on the caller's goroutine, so a flood slows its source down instead of filling the queue. It may
+// block on the socket, and does not use the LiveRoute.
+func (p *Publisher) Write(m *nats.Msg) error {
+	err := p.link.Connection.PublishMsg(&nats.Msg{Subject: p.Bypass(m.Subject), Reply: m.Reply, Header: m.Header, Data: m.Data})
+	p.Count(err)
+	return err
+}
+
+// Count records the result of a write to the link that has not passed the queue.
+func (p *Publisher) Count(err error) {
+	if err != nil {
+		p.Lost.Add(1)
+	} else {
+		p.Published.Add(1)
+	}
 }
 
 func (p *Publisher) append(o Outgoing) *status.Error {
@@ -328,7 +347,7 @@ func (p *Publisher) lose(o *Outgoing, why *status.Error) {
 // buildMsg converts o to a nats.Msg. The same Msg is reused for every call, which is safe
 // because nats.go copies it before PublishMsg returns.
 func (p *Publisher) buildMsg(o *Outgoing) *nats.Msg {
-	p.message = nats.Msg{Subject: o.Subject, Reply: o.Reply, Header: o.Header, Data: o.Data}
+	p.message = nats.Msg{Subject: p.Bypass(o.Subject), Reply: o.Reply, Header: o.Header, Data: o.Data}
 	if o.isPlain() {
 		return &p.message
 	}

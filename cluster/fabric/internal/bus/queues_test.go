@@ -2,7 +2,6 @@ package bus
 
 import (
 	"errors"
-	"strconv"
 	"testing"
 	"time"
 
@@ -36,44 +35,6 @@ func TestPublishQueueIsBounded(t *testing.T) {
 	}
 	if err := push(1); err != status.ErrStopping {
 		t.Errorf("got %v, want %v", err, status.ErrStopping)
-	}
-}
-
-func TestVerdictsAreBounded(t *testing.T) {
-	wakes := 0
-	v := NewPendingDirects(50*time.Millisecond, func() { wakes++ })
-	now := time.Unix(0, 0)
-	for i := range maxPendingDirects + 5 {
-		v.Record(strconv.Itoa(i), now, true, false)
-	}
-	v.Record("0", now, false, true) // already in the table
-	if n := v.Dropped.Load(); n != 5 {
-		t.Errorf("got %d dropped, want 5", n)
-	}
-	if wakes != 1 {
-		t.Errorf("got %d wakes, want 1", wakes)
-	}
-}
-
-func TestVerdictAnsweredHereIsNotGone(t *testing.T) {
-	v := NewPendingDirects(50*time.Millisecond, func() {})
-	now := time.Unix(0, 0)
-	v.Record("arbiter then holder", now, true, false)
-	v.Record("arbiter then holder", now, false, true)
-	v.Record("holder then arbiter", now, false, true)
-	v.Record("holder then arbiter", now, true, false)
-	v.Record("holder only", now, false, true)
-	v.Record("lost", now, true, false)
-	var gone []string
-	send := func(reply string) { gone = append(gone, reply) }
-	if next, more := v.Expire(now, send); !more || next != now.Add(v.delay) {
-		t.Errorf("got %v %v, want the delay", next, more)
-	}
-	if _, more := v.Expire(now.Add(v.delay), send); more {
-		t.Error("verdicts are left")
-	}
-	if len(gone) != 1 || gone[0] != "lost" {
-		t.Errorf("got %q, want only lost", gone)
 	}
 }
 

@@ -15,7 +15,8 @@ type Subjects struct {
 	Fire, In, Rpc, User, Session string // subject prefixes, each with a trailing dot
 	Pub, Live                    string // subject prefixes for messages into and out of a history stream
 	Canary                       string // full subject for the test messages that this node sends to itself
-	Stray                        string // subject prefix for misdirected publications, with a trailing dot; see Fabric.mapStrays
+	Public                       string // the common beginning of the subjects above, such as "hw."
+	Send                         string // an embedded server maps this subject prefix to Public; see Bypass
 	Stream                       string // prefix of the names of hawser's JetStream streams
 }
 
@@ -30,9 +31,24 @@ func NewSubjects(prefix, node string) Subjects {
 		Pub:     prefix + ".pub.",
 		Live:    prefix + ".live.",
 		Canary:  "_" + prefix + ".canary." + node,
-		Stray:   "_" + prefix + ".stray.",
+		Public:  prefix + ".",
+		Send:    "_" + prefix + ".send.",
 		Stream:  streams.Prefix(prefix),
 	}
+}
+
+// IsDirect reports whether a subject addresses a user or a session.
+func (s *Subjects) IsDirect(subject string) bool {
+	return strings.HasPrefix(subject, s.User) || strings.HasPrefix(subject, s.Session)
+}
+
+// Bypass returns the subject on which a node reaches the subscribers of the given one. An embedded server would
+// otherwise take the node for a backend, and pass the message to package entry.
+func (s *Subjects) Bypass(subject string) string {
+	if strings.HasPrefix(subject, s.Fire) || strings.HasPrefix(subject, s.Pub) || s.IsDirect(subject) {
+		return s.Send + subject[len(s.Public):]
+	}
+	return subject
 }
 
 // Kind classifies the subject of an incoming message.
@@ -42,7 +58,7 @@ type Kind uint8
 const (
 	KindForeign Kind = iota // malformed, or not a hawser subject
 	KindFire
-	KindPub // received only when forwarding misdirected publications
+	KindPub // received only by package entry
 	KindUser
 	KindSession
 	KindCanary

@@ -76,3 +76,11 @@ func (n *Lane) EndPosts() {
 		n.History.End()
 	}
 }
+
+// Call runs fn on the lane's dispatch goroutine, and waits for it. It does nothing if the lane has stopped.
+func (n *Lane) Call(fn func()) {
+	done := make(chan struct{})
+	if n.Post(func() { defer close(done); fn() }) {
+		<-done
+	}
+}

@@ -36,7 +36,9 @@ type Mark struct {
 	// All earlier messages have a lower number, and all later messages have a higher one.
 	Number uint64 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`
 	// Counts the times that the sender's NATS server has replaced a route.
-	RouteResets   uint64 `protobuf:"varint,5,opt,name=route_resets,json=routeResets,proto3" json:"route_resets,omitempty"`
+	RouteResets uint64 `protobuf:"varint,5,opt,name=route_resets,json=routeResets,proto3" json:"route_resets,omitempty"`
+	// True if the sender is about to stop.
+	IsLeaving     bool `protobuf:"varint,6,opt,name=is_leaving,json=isLeaving,proto3" json:"is_leaving,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -104,6 +106,13 @@ func (x *Mark) GetRouteResets() uint64 {
 		return x.RouteResets
 	}
 	return 0
+}
+
+func (x *Mark) GetIsLeaving() bool {
+	if x != nil {
+		return x.IsLeaving
+	}
+	return false
 }
 
 // Request asks a sender what a lane has missed.
@@ -411,17 +420,153 @@ func (x *Position) GetNumber() uint64 {
 	return 0
 }
 
+// Progress is what a lane passes on to the node's next process in an in-place upgrade.
+type Progress struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Sources []*Source              `protobuf:"bytes,1,rep,name=sources,proto3" json:"sources,omitempty"`
+	// When the lane stopped, in Unix microseconds.
+	ExportedUs    int64 `protobuf:"varint,2,opt,name=exported_us,json=exportedUs,proto3" json:"exported_us,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Progress) Reset() {
+	*x = Progress{}
+	mi := &file_support_live_v1_live_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Progress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Progress) ProtoMessage() {}
+
+func (x *Progress) ProtoReflect() protoreflect.Message {
+	mi := &file_support_live_v1_live_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Progress.ProtoReflect.Descriptor instead.
+func (*Progress) Descriptor() ([]byte, []int) {
+	return file_support_live_v1_live_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Progress) GetSources() []*Source {
+	if x != nil {
+		return x.Sources
+	}
+	return nil
+}
+
+func (x *Progress) GetExportedUs() int64 {
+	if x != nil {
+		return x.ExportedUs
+	}
+	return 0
+}
+
+// Source is a lane's position in the messages of one sender.
+type Source struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The sender's latest mark.
+	Mark *Mark `protobuf:"bytes,1,opt,name=mark,proto3" json:"mark,omitempty"`
+	// The position of the keys that are in neither list.
+	Through uint64      `protobuf:"varint,2,opt,name=through,proto3" json:"through,omitempty"`
+	Last    []*Position `protobuf:"bytes,3,rep,name=last,proto3" json:"last,omitempty"`
+	Gaps    []*Gap      `protobuf:"bytes,4,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	// True if the sender can be expected to respond after the pause.
+	IsRunning     bool `protobuf:"varint,5,opt,name=is_running,json=isRunning,proto3" json:"is_running,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Source) Reset() {
+	*x = Source{}
+	mi := &file_support_live_v1_live_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Source) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Source) ProtoMessage() {}
+
+func (x *Source) ProtoReflect() protoreflect.Message {
+	mi := &file_support_live_v1_live_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Source.ProtoReflect.Descriptor instead.
+func (*Source) Descriptor() ([]byte, []int) {
+	return file_support_live_v1_live_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Source) GetMark() *Mark {
+	if x != nil {
+		return x.Mark
+	}
+	return nil
+}
+
+func (x *Source) GetThrough() uint64 {
+	if x != nil {
+		return x.Through
+	}
+	return 0
+}
+
+func (x *Source) GetLast() []*Position {
+	if x != nil {
+		return x.Last
+	}
+	return nil
+}
+
+func (x *Source) GetGaps() []*Gap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
+func (x *Source) GetIsRunning() bool {
+	if x != nil {
+		return x.IsRunning
+	}
+	return false
+}
+
 var File_support_live_v1_live_proto protoreflect.FileDescriptor
 
 const file_support_live_v1_live_proto_rawDesc = "" +
 	"\n" +
-	"\x1asupport/live/v1/live.proto\x12\x0ehawser.live.v1\"\x85\x01\n" +
+	"\x1asupport/live/v1/live.proto\x12\x0ehawser.live.v1\"\xa4\x01\n" +
 	"\x04Mark\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
 	"\aprocess\x18\x02 \x01(\tR\aprocess\x12\x14\n" +
 	"\x05count\x18\x03 \x01(\x04R\x05count\x12\x16\n" +
 	"\x06number\x18\x04 \x01(\x04R\x06number\x12!\n" +
-	"\froute_resets\x18\x05 \x01(\x04R\vrouteResets\"\xa1\x01\n" +
+	"\froute_resets\x18\x05 \x01(\x04R\vrouteResets\x12\x1d\n" +
+	"\n" +
+	"is_leaving\x18\x06 \x01(\bR\tisLeaving\"\xa1\x01\n" +
 	"\aRequest\x12\x14\n" +
 	"\x05inbox\x18\x01 \x01(\tR\x05inbox\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\"\n" +
@@ -445,7 +590,18 @@ const file_support_live_v1_live_proto_rawDesc = "" +
 	"\x04gone\x18\b \x03(\v2\x18.hawser.live.v1.PositionR\x04gone\"4\n" +
 	"\bPosition\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x16\n" +
-	"\x06number\x18\x02 \x01(\x04R\x06numberB%Z#hawser/proto/support/live/v1;livev1b\x06proto3"
+	"\x06number\x18\x02 \x01(\x04R\x06number\"]\n" +
+	"\bProgress\x120\n" +
+	"\asources\x18\x01 \x03(\v2\x16.hawser.live.v1.SourceR\asources\x12\x1f\n" +
+	"\vexported_us\x18\x02 \x01(\x03R\n" +
+	"exportedUs\"\xc2\x01\n" +
+	"\x06Source\x12(\n" +
+	"\x04mark\x18\x01 \x01(\v2\x14.hawser.live.v1.MarkR\x04mark\x12\x18\n" +
+	"\athrough\x18\x02 \x01(\x04R\athrough\x12,\n" +
+	"\x04last\x18\x03 \x03(\v2\x18.hawser.live.v1.PositionR\x04last\x12'\n" +
+	"\x04gaps\x18\x04 \x03(\v2\x13.hawser.live.v1.GapR\x04gaps\x12\x1d\n" +
+	"\n" +
+	"is_running\x18\x05 \x01(\bR\tisRunningB%Z#hawser/proto/support/live/v1;livev1b\x06proto3"
 
 var (
 	file_support_live_v1_live_proto_rawDescOnce sync.Once
@@ -459,24 +615,30 @@ func file_support_live_v1_live_proto_rawDescGZIP() []byte {
 	return file_support_live_v1_live_proto_rawDescData
 }
 
-var file_support_live_v1_live_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_support_live_v1_live_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_support_live_v1_live_proto_goTypes = []any{
 	(*Mark)(nil),     // 0: hawser.live.v1.Mark
 	(*Request)(nil),  // 1: hawser.live.v1.Request
 	(*Gap)(nil),      // 2: hawser.live.v1.Gap
 	(*Response)(nil), // 3: hawser.live.v1.Response
 	(*Position)(nil), // 4: hawser.live.v1.Position
+	(*Progress)(nil), // 5: hawser.live.v1.Progress
+	(*Source)(nil),   // 6: hawser.live.v1.Source
 }
 var file_support_live_v1_live_proto_depIdxs = []int32{
 	2, // 0: hawser.live.v1.Request.gaps:type_name -> hawser.live.v1.Gap
 	4, // 1: hawser.live.v1.Response.latest:type_name -> hawser.live.v1.Position
 	4, // 2: hawser.live.v1.Response.forgotten:type_name -> hawser.live.v1.Position
 	4, // 3: hawser.live.v1.Response.gone:type_name -> hawser.live.v1.Position
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	6, // 4: hawser.live.v1.Progress.sources:type_name -> hawser.live.v1.Source
+	0, // 5: hawser.live.v1.Source.mark:type_name -> hawser.live.v1.Mark
+	4, // 6: hawser.live.v1.Source.last:type_name -> hawser.live.v1.Position
+	2, // 7: hawser.live.v1.Source.gaps:type_name -> hawser.live.v1.Gap
+	8, // [8:8] is the sub-list for method output_type
+	8, // [8:8] is the sub-list for method input_type
+	8, // [8:8] is the sub-list for extension type_name
+	8, // [8:8] is the sub-list for extension extendee
+	0, // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_support_live_v1_live_proto_init() }
@@ -491,7 +653,7 @@ func file_support_live_v1_live_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_support_live_v1_live_proto_rawDesc), len(file_support_live_v1_live_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

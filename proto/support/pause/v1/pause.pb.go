@@ -15,6 +15,7 @@ import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	v1 "hawser/proto/cluster/v1"
+	v11 "hawser/proto/support/live/v1"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -799,7 +800,10 @@ type Replay struct {
 	// True if the node has no sessions, or if nothing can be published during the pause.
 	Unneeded bool `protobuf:"varint,4,opt,name=unneeded,proto3" json:"unneeded,omitempty"`
 	// True if the old process has lost messages without notifying its clients.
-	Incomplete    bool `protobuf:"varint,5,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	Incomplete bool `protobuf:"varint,5,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	// The position of each lane. If it is set, the new process fetches the messages from their senders, and
+	// there is no stand-in.
+	Lanes         []*v11.Progress `protobuf:"bytes,6,rep,name=lanes,proto3" json:"lanes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -867,6 +871,13 @@ func (x *Replay) GetIncomplete() bool {
 		return x.Incomplete
 	}
 	return false
+}
+
+func (x *Replay) GetLanes() []*v11.Progress {
+	if x != nil {
+		return x.Lanes
+	}
+	return nil
 }
 
 // BacklogRequest asks another node to start or to complete a recording.
@@ -1121,7 +1132,7 @@ var File_support_pause_v1_pause_proto protoreflect.FileDescriptor
 
 const file_support_pause_v1_pause_proto_rawDesc = "" +
 	"\n" +
-	"\x1csupport/pause/v1/pause.proto\x12\x0fhawser.pause.v1\x1a\x1acluster/v1/broadcast.proto\x1a\x18cluster/v1/journal.proto\x1a\x19cluster/v1/presence.proto\"\xa4\x03\n" +
+	"\x1csupport/pause/v1/pause.proto\x12\x0fhawser.pause.v1\x1a\x1acluster/v1/broadcast.proto\x1a\x18cluster/v1/journal.proto\x1a\x19cluster/v1/presence.proto\x1a\x1asupport/live/v1/live.proto\"\xa4\x03\n" +
 	"\x05State\x12#\n" +
 	"\rheartbeat_seq\x18\x01 \x01(\x04R\fheartbeatSeq\x122\n" +
 	"\ajournal\x18\x02 \x01(\v2\x18.hawser.pause.v1.JournalR\ajournal\x125\n" +
@@ -1182,7 +1193,7 @@ const file_support_pause_v1_pause_proto_rawDesc = "" +
 	"\x06config\x18\x01 \x01(\fR\x06config\x12\x1a\n" +
 	"\bsnapshot\x18\x02 \x01(\fR\bsnapshot\x12\x1d\n" +
 	"\n" +
-	"created_ns\x18\x03 \x01(\x03R\tcreatedNs\"\x97\x01\n" +
+	"created_ns\x18\x03 \x01(\x03R\tcreatedNs\"\xc7\x01\n" +
 	"\x06Replay\x12\x19\n" +
 	"\bstand_in\x18\x01 \x01(\tR\astandIn\x12\x18\n" +
 	"\aprocess\x18\x02 \x01(\tR\aprocess\x12\x1c\n" +
@@ -1190,7 +1201,8 @@ const file_support_pause_v1_pause_proto_rawDesc = "" +
 	"\bunneeded\x18\x04 \x01(\bR\bunneeded\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x05 \x01(\bR\n" +
-	"incomplete\"F\n" +
+	"incomplete\x12.\n" +
+	"\x05lanes\x18\x06 \x03(\v2\x18.hawser.live.v1.ProgressR\x05lanes\"F\n" +
 	"\x0eBacklogRequest\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\tR\aprocess\x12\x1a\n" +
 	"\bsubjects\x18\x02 \x03(\x06R\bsubjects\"\x98\x01\n" +
@@ -1248,6 +1260,7 @@ var file_support_pause_v1_pause_proto_goTypes = []any{
 	(*v1.Claim)(nil),           // 19: hawser.cluster.v1.Claim
 	(*v1.Claims)(nil),          // 20: hawser.cluster.v1.Claims
 	(*v1.RollMember)(nil),      // 21: hawser.cluster.v1.RollMember
+	(*v11.Progress)(nil),       // 22: hawser.live.v1.Progress
 }
 var file_support_pause_v1_pause_proto_depIdxs = []int32{
 	2,  // 0: hawser.pause.v1.State.journal:type_name -> hawser.pause.v1.Journal
@@ -1269,13 +1282,14 @@ var file_support_pause_v1_pause_proto_depIdxs = []int32{
 	21, // 16: hawser.pause.v1.Mirror.users:type_name -> hawser.cluster.v1.RollMember
 	21, // 17: hawser.pause.v1.Absentee.member:type_name -> hawser.cluster.v1.RollMember
 	9,  // 18: hawser.pause.v1.Server.streams:type_name -> hawser.pause.v1.Stream
-	13, // 19: hawser.pause.v1.Backlog.messages:type_name -> hawser.pause.v1.Message
-	14, // 20: hawser.pause.v1.Message.headers:type_name -> hawser.pause.v1.Header
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	22, // 19: hawser.pause.v1.Replay.lanes:type_name -> hawser.live.v1.Progress
+	13, // 20: hawser.pause.v1.Backlog.messages:type_name -> hawser.pause.v1.Message
+	14, // 21: hawser.pause.v1.Message.headers:type_name -> hawser.pause.v1.Header
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_support_pause_v1_pause_proto_init() }

@@ -1,0 +1,117 @@
+package fabric
+
+import (
+	"errors"
+	"strconv"
+	"testing"
+
+	"hawser/cluster/fabric/history"
+	"hawser/cluster/fabric/live"
+	"hawser/cluster/fabric/natstest"
+	"hawser/cluster/fabric/writes"
+	"hawser/proto/support/channelrule"
+	"hawser/tests/testkit"
+)
+
+// pausingPair returns two nodes with embedded servers, of which the first serves a channel and a user.
+func pausingPair(t *testing.T) (c *inside, a, b *Fabric) {
+	t.Parallel()
+	c, a, b = embeddedPair(t)
+	a.receiver.(*recorder).hold("demo", "ann", 1)
+	subscribe(t, a, "demo", "news")
+	natstest.Eventually(t, "the nodes have exchanged marks", func() bool {
+		b.live.HandleConnect()
+		return a.endpoint.FlushLanes(t.Context()) == nil && a.live.RepairsAll()
+	})
+	return c, a, b
+}
+
+func noSessions() []live.Direct { return nil }
+
+// TestPauseNeedsNoStandIn sends messages in each phase of an upgrade. Two of them are always equal.
+func TestPauseNeedsNoStandIn(t *testing.T) {
+	c, a, b := pausingPair(t)
+	backend, r := natstest.Connect(t, b.URL()), a.receiver.(*recorder)
+	for i, step := range []func() error{
+		func() error { return a.BeginPause(t.Context(), true, noSessions) },
+		func() error { return a.Close(t.Context()) },
+		func() error {
+			plan := a.ExportReplay()
+			c.receiver = r
+			a = c.open("n1", func(cfg *Config) { memberOf("n2")(cfg); cfg.Replay = plan })
+			eventuallyReady(t, a)
+			return nil
+		},
+		func() error { return trySubscribe(t, a, "demo", "news") },
+		func() error { return a.EndPause(testkit.Context(t), noSessions, true) },
+	} {
+		if err := step(); err != nil {
+			t.Fatalf("step %d: %v", i, err)
+		}
+		for _, text := range []string{strconv.Itoa(i), "=", "="} {
+			if backend.Publish("hw.fire.demo.news", []byte(text)) != nil || backend.Publish("hw.user.demo.ann", []byte(text)) != nil {
+				t.Fatal("cannot publish")
+			}
+		}
+		natstest.Flush(t, backend)
+		if err := b.entry.Drain(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const all = "0==1==2==3==4=="
+	got := map[string]string{}
+	for range 2 * len(all) {
+		d := natstest.Take(t, "a message", r.got)
+		got[d.name] += d.data
+	}
+	if got["news"] != all || got["ann"] != all || a.live.TakeLosses() != nil || b.Stats().BacklogMessages != 0 {
+		t.Errorf("got %v and %d recorded messages, want %s for each, no loss and no stand-in", got, b.Stats().BacklogMessages, all)
+	}
+}
+
+func TestPausedNodeIsAwaited(t *testing.T) {
+	c, a, b := pausingPair(t)
+	if err := errors.Join(a.BeginPause(t.Context(), true, noSessions), a.Close(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	natstest.Eventually(t, "the other node withholds its verdicts", func() bool { return b.peers.State().AwaitsCatchUp })
+	plan := a.ExportReplay()
+	a = c.open("n1", func(cfg *Config) { memberOf("n2")(cfg); cfg.Replay = plan })
+	eventuallyReady(t, a)
+	if !b.peers.State().AwaitsCatchUp {
+		t.Error("the other node does not wait for the next process")
+	}
+	if err := a.EndPause(testkit.Context(t), noSessions, true); err != nil {
+		t.Fatal(err)
+	}
+	natstest.Eventually(t, "the wait ends", func() bool { return !b.peers.State().AwaitsCatchUp })
+}
+
+// TestOriginNeedsNoOtherNode verifies that the node of a backend's server forwards its strays and decides on its direct messages.
+func TestOriginNeedsNoOtherNode(t *testing.T) {
+	t.Parallel()
+	c := &inside{t: t}
+	open := func(id, other string) *Fabric {
+		return c.open(id, func(cfg *Config) {
+			memberOf(other)(cfg)
+			cfg.Classes, cfg.Forward = history.Classes{{Rule: channelrule.Rule{Pattern: ">"}}}, func() bool { return false }
+		})
+	}
+	a, b := open("n1", "n2"), open("n2", "n1")
+	eventuallyReady(t, a)
+	eventuallyReady(t, b)
+	subscribe(t, a, "demo", "news")
+	backend := natstest.Connect(t, b.URL())
+	const requests = 20
+	for range requests {
+		for subject, want := range map[string]string{"hw.pub.demo.news": writes.AckNotStored, "hw.user.demo.nobody": responseGone} {
+			if m, err := backend.Request(subject, nil, testkit.Patience); err != nil || string(m.Data) != want {
+				t.Fatalf("%s: got %v, %v, want %s", subject, m, err, want)
+			}
+		}
+	}
+	natstest.Eventually(t, "the subscriber has everything", func() bool { return len(received(a)) == 2*requests })
+	if gone := [2]uint64{a.Stats().GoneAnswers, b.Stats().GoneAnswers}; gone != [2]uint64{0, requests} {
+		t.Errorf("the nodes have responded %v times, want only the backend's node to respond", gone)
+	}
+}

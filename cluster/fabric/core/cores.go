@@ -1,0 +1,286 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"time"
+
+	natsgate "hawser/cluster/fabric/gate"
+	"hawser/cluster/fabric/peers"
+	"hawser/cluster/fabric/uplink"
+	"hawser/proto/support/conditions"
+	"hawser/proto/support/ticks"
+)
+
+const (
+	// coreCheck is how often a client checks that it uses the right core node.
+	coreCheck = 100 * time.Millisecond
+	// A client returns to its preferred core node when that node has been available for one to two times
+	// returnDelay. The random part keeps the clients from all subscribing at once.
+	returnDelay = 20 * time.Second
+	// maxCoreOutage is how long a client stays with a server that responds although its node is silent.
+	maxCoreOutage = 10 * time.Second
+	// waitPerChannel makes a client with many channels wait longer before it switches, because that costs more.
+	waitPerChannel = 50 * time.Microsecond
+	// moveTimeout limits one attempt to move all links, and handOffTimeout limits how long a core node
+	// waits for its clients to move.
+	moveTimeout, handOffTimeout = time.Minute, 30 * time.Second
+	// turnAwayTime is how long clients avoid a core node that was about to stop but is still running.
+	turnAwayTime = time.Minute
+)
+
+var errDetached = errors.New("the peer port is not open yet")
+
+// Cluster gives the fabric access to the other nodes through their peer ports.
+type Cluster interface {
+	// Cores returns the other core nodes, starting with the one that this node should use. It must not block.
+	Cores() []string
+	// DialUplink connects to the listener that the given node has passed to Attach.
+	DialUplink(ctx context.Context, node string) (net.Conn, error)
+	// CallPeer sends a request to a handler that the given node has added with HandleCallsFrom.
+	CallPeer(ctx context.Context, node, path string, request []byte) ([]byte, error)
+	HandleCallsFrom(path string, handle func(ctx context.Context, caller string, request []byte) ([]byte, error))
+}
+
+func (m *Manager) newUplink() *uplink.Uplink {
+	return uplink.New(uplink.Config{
+		Cores: m.usableCores,
+		Dial: func(ctx context.Context, core string) (net.Conn, error) {
+			if server := ServerOf(m); core == m.endpoint.Node && server != nil {
+				return server.InProcessConn()
+			}
+			return m.dialCore(ctx, core, uplink.ForNode)
+		},
+		Barrier: uplink.Barrier{
+			Subject: m.endpoint.Barrier.Subject(),
+			Inbox:   "_INBOX." + m.endpoint.Node,
+			Process: m.endpoint.Process,
+			Awaited: m.endpoint.Barrier.Awaited,
+		},
+		OnMove: m.cfg.Peers.Observe, // otherwise, the node would refuse publications when the previous core node stops
+	})
+}
+
+// usableCores returns the nodes whose servers the links may connect to.
+func (m *Manager) usableCores() []string {
+	if m.HasRole(false) {
+		return []string{m.endpoint.Node}
+	}
+	if ServerOf(m) != nil && m.uplink.Core() == m.endpoint.Node {
+		return append([]string{m.endpoint.Node}, m.otherCores()...)
+	}
+	return m.otherCores()
+}
+
+func (m *Manager) otherCores() []string {
+	if cluster := m.cluster.Load(); cluster != nil {
+		return (*cluster).Cores()
+	}
+	return nil
+}
+
+// CoreInUse returns the other node whose server this node uses, or "".
+func (m *Manager) CoreInUse() string {
+	if m.uplink == nil || m.uplink.Core() == m.endpoint.Node {
+		return ""
+	}
+	return m.uplink.Core()
+}
+
+func (m *Manager) dialCore(ctx context.Context, core string, purpose uplink.Purpose) (net.Conn, error) {
+	cluster := m.cluster.Load()
+	if cluster == nil {
+		return nil, errDetached
+	}
+	conn, err := (*cluster).DialUplink(ctx, core)
+	if err != nil {
+		return nil, err
+	}
+	if err := uplink.Greet(ctx, conn, purpose); err != nil {
+		return nil, err
+	}
+	return conn, nil
+}
+
+// dialForBackend connects a backend that uses the NATS port of a client. It avoids a core node that is about
+// to stop, because the connection of a backend is not moved.
+func (m *Manager) dialForBackend(ctx context.Context) (natsgate.ServerConn, error) {
+	core := m.findOpenCore(m.cfg.Peers.State())
+	if core == "" {
+		core = m.CoreInUse()
+	}
+	conn, err := m.dialCore(ctx, core, uplink.ForBackend)
+	if err != nil {
+		return nil, err
+	}
+	if server, ok := conn.(natsgate.ServerConn); ok {
+		return server, nil
+	}
+	return nil, errors.Join(errors.ErrUnsupported, conn.Close())
+}
+
+// Attach connects the Manager to the peer port. It then accepts the connections of clients from the
+// listener, and closes it. It listens only if the servers are embedded and clustered.
+func (m *Manager) Attach(cluster Cluster, listen func() net.Listener) {
+	m.cluster.Store(&cluster)
+	if !m.cfg.IsClustered {
+		return
+	}
+	m.host.Store(uplink.NewHost(listen(), m.connectTunnel))
+	m.serveServerCalls(cluster)
+	if m.IsClient() {
+		m.retryLinks()
+	}
+}
+
+// Cluster returns the argument of Attach, or nil before that call.
+func (m *Manager) Cluster() Cluster {
+	if cluster := m.cluster.Load(); cluster != nil {
+		return *cluster
+	}
+	return nil
+}
+
+// IsHearingCore reports whether the node uses the server of another node, and still receives data from it.
+func (m *Manager) IsHearingCore() bool {
+	return m.CoreInUse() != "" && m.uplink.Silence() < m.cfg.Timeout
+}
+
+// Stats returns the number of nodes that use this node's server, and counts this node's planned and unplanned
+// changes of its core node.
+func (m *Manager) Stats() (clients int, moves, failovers uint64) {
+	if m.uplink == nil {
+		return 0, 0, 0
+	}
+	return m.host.Load().Nodes(), m.uplink.Moves.Load(), m.uplink.Failovers.Load()
+}
+
+// findOpenCore returns the most preferred core node that accepts further clients, or "".
+func (m *Manager) findOpenCore(s *peers.State) string {
+	for _, node := range m.otherCores() {
+		if core := s.Cores[node]; core.Accepting && !core.TurnsAway {
+			return node
+		}
+	}
+	return ""
+}
+
+// TurnsAway reports whether clients should use the server of another node.
+func (m *Manager) TurnsAway() bool {
+	return m.isChanging.Load() || time.Since(m.endpoint.Start) < time.Duration(m.turnsAwayUntil.Load())
+}
+
+// HandOffClients asks the nodes that use this node's server to move to another core node. It returns when
+// they have moved, when no other core node can take them, or after 30s. Call it before the server stops.
+func (m *Manager) HandOffClients(ctx context.Context) {
+	host := m.host.Load()
+	if ServerOf(m) == nil || host == nil {
+		return
+	}
+	m.turnsAwayUntil.Store(int64(time.Since(m.endpoint.Start) + handOffTimeout + turnAwayTime))
+	m.cfg.Peers.Wake()
+	ctx, cancel := context.WithTimeout(ctx, handOffTimeout)
+	defer cancel()
+	_ = ticks.Await(ctx, rolePoll, func() bool { return host.Nodes() == 0 || m.findOpenCore(m.cfg.Peers.State()) == "" })
+	if remaining := host.Nodes(); remaining > 0 && ctx.Err() != nil {
+		m.cfg.Logger.Warn("some nodes have not moved to another core node, and will have to reconnect to NATS", "nodes", remaining)
+	}
+}
+
+// A coreWatch keeps a client on the best available core node.
+type coreWatch struct {
+	*Manager
+	failing   *conditions.Condition
+	core      string    // as of the last check
+	failingAt time.Time // since when that node has not been accepting, or zero
+	better    string    // a more preferred core node that is available
+	returnAt  time.Time // when to move to that node
+	moveAt    time.Time // when to try again after a failed move
+	retryAt   time.Time // when to try again after a failed switch
+}
+
+// coreLoop runs the coreWatch while this node is a client.
+func (m *Manager) coreLoop(ctx context.Context) {
+	w := &coreWatch{Manager: m, failing: m.endpoint.Log.New(conditions.Kind{
+		Began: "this node cannot move its NATS connections to another core node; retrying",
+		Over:  "this node has moved its NATS connections",
+		Grace: conditions.DefaultGrace,
+	})}
+	for interval := coreCheck; ticks.Sleep(ctx, interval); {
+		if interval = ticks.Within(time.Second); m.CoreInUse() != "" && m.changeMu.TryLock() {
+			interval = coreCheck
+			w.check(ctx, time.Now())
+			m.changeMu.Unlock()
+		}
+	}
+}
+
+func (w *coreWatch) check(ctx context.Context, now time.Time) {
+	s, current := w.cfg.Peers.State(), w.CoreInUse()
+	core, isLinked := s.Cores[current]
+	if current != w.core {
+		w.better = "" // the previous core node may have failed, although its last heartbeat is still recent
+	}
+	if current != w.core || core.Accepting {
+		w.core, w.failingAt = current, time.Time{}
+	}
+	if !core.Accepting {
+		w.leaveFailingCore(ctx, isLinked, now)
+		return
+	}
+	target := w.findOpenCore(s)
+	if target != w.better {
+		w.better, w.returnAt = target, now.Add(returnDelay+rand.N(returnDelay))
+	}
+	if target == "" || !core.TurnsAway && now.Before(w.returnAt) {
+		target = current
+	}
+	if w.uplink.IsOn(target) || now.Before(w.moveAt) {
+		return
+	}
+	err := w.move(ctx, target)
+	w.failing.Report(err, "core", target)
+	if err != nil {
+		w.moveAt = time.Now().Add(time.Second)
+		return
+	}
+	w.cfg.Logger.Info("moved the NATS connections to another core node", "node", w.endpoint.Node, "from", current, "core", target)
+}
+
+// move moves the links to the target. It gives up if the current core node fails meanwhile, because the
+// move would then delay the switch.
+func (w *coreWatch) move(ctx context.Context, target string) error {
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
+	defer cancel()
+	watching.Go(func() {
+		defer cancel()
+		_ = ticks.Await(ctx, coreCheck, func() bool { return !w.cfg.Peers.State().Cores[w.CoreInUse()].Accepting })
+	})
+	return w.uplink.Move(ctx, target)
+}
+
+// leaveFailingCore switches to another core node if the failure lasts. An overloaded node can miss heartbeats,
+// and subscribing again would only add to the load, so the client waits longer while data still arrives.
+func (w *coreWatch) leaveFailingCore(ctx context.Context, isLinked bool, now time.Time) {
+	if w.failingAt.IsZero() {
+		w.failingAt = now
+	}
+	patience := maxCoreOutage
+	if isLinked { // the core node itself reports the failure
+		patience = w.cfg.Timeout / 3
+	} else if w.uplink.Silence() >= w.cfg.Timeout*2/3 {
+		patience = 0
+	}
+	patience = min(patience+time.Duration(w.cfg.Interests.Current())*waitPerChannel, maxCoreOutage)
+	if now.Sub(w.failingAt) < patience || now.Before(w.retryAt) || !w.endpoint.Control.IsConnected() {
+		return
+	}
+	if w.uplink.FailOver(ctx) != nil { // Ready reports the failure of the current core node
+		w.retryAt = time.Now().Add(w.cfg.Interval)
+	}
+}

@@ -1,0 +1,230 @@
+package entry
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"hawser/cluster/fabric/internal/bus"
+	"hawser/proto/support/ticks"
+)
+
+const (
+	// ForwarderQueue is the queue group of the nodes that forward unmapped
+	// messages. The group has a single member, except briefly while another node takes
+	// over the forwarding.
+	ForwarderQueue = "hawser-forward"
+	// strayCheck is how often a node checks whether it should forward misdirected
+	// publications.
+	strayCheck = 200 * time.Millisecond
+	strayBatch = 1024 // publications between two looks at the timer
+	// strayLinger is the longest time that a node keeps forwarding after it has lost the
+	// forwarding role. Normally the node stops sooner, as soon as its successor announces
+	// itself.
+	strayLinger = 5 * time.Second
+	// subjectStrayStarted is the internal subject on which a node announces that it is
+	// forwarding misdirected publications. The announcement is repeated every
+	// strayAnnounceInterval.
+	subjectStrayStarted   = "stray.begun"
+	strayAnnounceInterval = time.Second
+	// routesWait limits AwaitRoutes.
+	routesWait = 2 * time.Second
+)
+
+// A forwarder holds the state for the messages that no server has mapped. A single node handles all of them, which preserves
+// each publisher's order. It routes the strays and the publications for indirect streams, and passes messages on to other regions.
+type forwarder struct {
+	// Immutable after New.
+	kick    chan struct{}  // wakes ForwardLoop; capacity 1, never closed
+	in      chan *nats.Msg // separate from the lanes, so that it cannot delay delivery; never closed
+	flushed chan struct{}  // signaled when ForwardLoop reaches bus.FlushMessage; capacity 1, never closed
+
+	unforwarded unforwarded
+
+	// Owned by ForwardLoop.
+	subjects    []string
+	subs        []*nats.Subscription
+	since       time.Time // last time that this node was the designated forwarder
+	announcedAt time.Time // last time that this node announced that it is forwarding
+	exporting   exporterState
+
+	replaced atomic.Bool   // true if another node has started forwarding
+	heardAt  atomic.Int64  // when another node last announced that it is forwarding, in Unix nanoseconds
+	obsolete atomic.Bool   // true if the subjects of earlier classes can be dropped
+	outdated atomic.Bool   // true if subjects must be computed again
+	rounds   atomic.Uint64 // number of calls to updateForwarding that ForwardLoop has completed
+}
+
+// Open makes the forwarding node's subscriptions. It must be called when the links have been opened.
+func (r *Router) Open(ctx context.Context) error {
+	return errors.Join(r.listenForForwarder(), r.updateForwarding(ctx, time.Now()))
+}
+
+// ForwardLoop handles the unmapped messages until ctx is done. It starts and stops the forwarding according to Config.Forward.
+func (r *Router) ForwardLoop(ctx context.Context) {
+	s, ticker := &r.forwarder, ticks.New(strayCheck)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case m := <-s.in:
+			r.forward(m)
+			for range min(len(s.in), strayBatch) { // cheaper than the select statement
+				r.forward(<-s.in)
+			}
+			continue
+		case m := <-s.unforwarded.in:
+			r.reportUnforwarded(m)
+			continue
+		case <-ticker.C:
+			r.sampleUnforwarded()
+		case <-s.kick:
+		}
+		if err := r.updateForwarding(ctx, time.Now()); err != nil {
+			r.endpoint.Log.Warn("cannot subscribe to misdirected publications; any that are sent to the wrong NATS subject for their channel will be lost", "err", err)
+		}
+		s.rounds.Add(1)
+		r.checkExport(time.Now())
+	}
+}
+
+// forward handles a message that the forwarding node has received.
+func (r *Router) forward(m *nats.Msg) {
+	if m == bus.FlushMessage {
+		bus.Signal(r.forwarder.flushed)
+		return
+	}
+	isCopy := m.Header.Get(headerForwarded) == forwardedCopy && strings.HasPrefix(m.Subject, r.subjects.Pub)
+	if isCopy || r.cfg.Live.PassToRegions(m) {
+		return
+	}
+	rest, isMapped := strings.CutPrefix(m.Subject, r.olderStrays())
+	if isMapped {
+		m.Subject = r.subjects.Public + rest
+	}
+	kind, tenant, channel := r.subjects.Parse(m.Subject)
+	if kind != bus.KindFire && kind != bus.KindPub {
+		r.endpoint.Foreign.Add(1)
+		return
+	}
+	r.accept(publication{Msg: m, tenant: tenant, channel: channel, isPub: kind == bus.KindPub, isMapped: isMapped})
+}
+
+// olderStrays returns the prefix to which a server of release 0.4.0 maps some strays. See peers.Older.
+func (r *Router) olderStrays() string { return "_" + r.endpoint.Prefix + ".stray." }
+
+// updateForwarding subscribes to misdirected publications when this node gains the
+// forwarding role, and unsubscribes after it loses the role.
+func (r *Router) updateForwarding(ctx context.Context, now time.Time) error {
+	s := &r.forwarder
+	mine := (r.cfg.Forward == nil || r.cfg.Forward()) && !r.cfg.Rules.IsCatchingUp()
+	if mine {
+		s.since = now
+		s.replaced.Store(false)
+	}
+	if !r.cfg.Rules.IsHolding() && !r.cfg.Rules.Differ() && s.obsolete.Swap(false) {
+		s.subjects = r.straySubjects()
+		s.subs = slices.DeleteFunc(s.subs, func(sub *nats.Subscription) bool {
+			return !slices.Contains(s.subjects, sub.Subject) && sub.Drain() == nil
+		})
+	}
+	if s.outdated.Swap(false) {
+		s.subjects = slices.Compact(slices.Sorted(slices.Values(append(r.straySubjects(), s.subjects...))))
+	}
+	switch {
+	case mine && len(s.subs) < len(s.subjects):
+		for _, subject := range s.subjects {
+			if slices.ContainsFunc(s.subs, func(sub *nats.Subscription) bool { return sub.Subject == subject }) {
+				continue
+			}
+			sub, err := r.endpoint.Lanes[0].Link.Connection.ChanQueueSubscribe(subject, ForwarderQueue, s.in)
+			if err != nil {
+				return err
+			}
+			s.subs = append(s.subs, sub)
+		}
+	case !mine && len(s.subs) > 0 && (s.replaced.Load() || now.Sub(s.since) >= strayLinger):
+		for _, sub := range s.subs {
+			// Unsubscribe would discard the messages that the server has already sent to
+			// this node. Drain fails only if the link is closed.
+			_ = sub.Drain()
+		}
+		s.subs = nil
+	}
+	if mine && r.cfg.Forward != nil && len(s.subs) > 0 && now.Sub(s.announcedAt) >= strayAnnounceInterval {
+		s.announcedAt = now
+		if r.endpoint.Lanes[0].Link.Flush(ctx) == nil { // announce only after NATS has registered the subscriptions
+			_ = r.endpoint.Nodes.Tell(subjectStrayStarted, []byte(r.endpoint.Node))
+		}
+	}
+	return nil
+}
+
+// listenForForwarder subscribes to the announcements that other nodes send when they start
+// forwarding misdirected publications.
+func (r *Router) listenForForwarder() error {
+	if r.cfg.Forward == nil {
+		return nil
+	}
+	_, err := r.endpoint.Nodes.Listen(subjectStrayStarted, "", func(_ string, node []byte, _ func([]byte)) {
+		if string(node) == r.endpoint.Node {
+			return
+		}
+		r.forwarder.replaced.Store(true)
+		r.forwarder.heardAt.Store(time.Now().UnixNano())
+		bus.Signal(r.forwarder.kick)
+	})
+	return err
+}
+
+// AwaitRoutes waits until all servers know the subscriptions that this node needs for forwarding.
+func (r *Router) AwaitRoutes(ctx context.Context) {
+	s := &r.forwarder
+	limited, cancel := context.WithTimeout(ctx, routesWait)
+	defer cancel()
+	s.outdated.Store(true)
+	goal := s.rounds.Load() + 2 // the current round may have begun too early
+	err := ticks.Await(limited, bus.FlushPoll, func() bool {
+		bus.Signal(s.kick)
+		return s.rounds.Load() >= goal
+	})
+	if err != nil && ctx.Err() == nil {
+		r.endpoint.Log.Warn("misdirected publications may be lost, because this node was too busy to subscribe to them in time", "err", err)
+	}
+	_ = r.endpoint.Sync(limited, r.endpoint.Lanes[0].Link) // a node that does not answer is reported as a broken link
+}
+
+// exporterState changes whenever the forwarding node may have missed publications. It is the zero
+// value on the other nodes.
+type exporterState struct {
+	active     bool
+	reconnects uint64
+	dropped    int
+}
+
+// checkExport tells the other regions if this node may have missed publications of backends since the last
+// check. Taking over from a node that has recently announced itself is not a loss, because that node
+// keeps forwarding until the takeover is complete.
+func (r *Router) checkExport(now time.Time) {
+	s := &r.forwarder
+	before := s.exporting
+	if s.exporting = (exporterState{}); len(s.subs) == 0 {
+		return
+	}
+	s.exporting = exporterState{active: true, reconnects: r.endpoint.Lanes[0].Link.Connection.Stats().Reconnects}
+	for _, sub := range s.subs {
+		if n, err := sub.Dropped(); err == nil {
+			s.exporting.dropped += n
+		}
+	}
+	hasPredecessor := now.Sub(time.Unix(0, s.heardAt.Load())) < 2*strayAnnounceInterval
+	if s.exporting != before && (before.active || !hasPredecessor) {
+		r.cfg.Live.ReportMissedExports()
+	}
+}

@@ -1,0 +1,132 @@
+package catchup
+
+import (
+	"strconv"
+	"strings"
+)
+
+// Subjects builds and parses the subjects and stamps under one prefix. It is immutable.
+type Subjects struct {
+	fire, user, session string // the released subject prefixes
+	internal            string // for example, "_hw."
+	plainStamp          string // begins a stamp that expects no response
+	inboxStamp          string // begins a stamp that contains a reply subject
+}
+
+// NewSubjects returns the subjects for a prefix such as "hw".
+func NewSubjects(prefix string) *Subjects {
+	return &Subjects{
+		fire:       prefix + ".fire.",
+		user:       prefix + ".user.",
+		session:    prefix + ".session.",
+		internal:   "_" + prefix + ".",
+		plainStamp: "_" + prefix + ".sent.",
+		inboxStamp: "_INBOX._" + prefix + ".",
+	}
+}
+
+// Marks returns the subject to which every lane must subscribe.
+func (s *Subjects) Marks() string { return s.internal + "latest" }
+
+func (s *Subjects) requests(process string) string { return s.internal + "missed." + process }
+
+// Carries reports whether a subject is that of a publication without history or of a direct message.
+func (s *Subjects) Carries(subject string) bool {
+	return strings.HasPrefix(subject, s.fire) || strings.HasPrefix(subject, s.user) || strings.HasPrefix(subject, s.session)
+}
+
+// keyOf returns the tenant and the key of a subject for which Carries is true.
+func (s *Subjects) keyOf(subject string) (tenant, key string) {
+	prefix := s.fire
+	if strings.HasPrefix(subject, s.user) {
+		prefix = s.user
+	} else if strings.HasPrefix(subject, s.session) {
+		prefix = s.session
+	}
+	tenant, _, _ = strings.Cut(strings.TrimPrefix(subject, prefix), ".")
+	if prefix == s.fire {
+		return tenant, subject
+	}
+	return tenant, subject[:len(prefix)+len(tenant)]
+}
+
+// A stamp is sent as the reply subject of a message. A header would be slower to parse, would count toward
+// max_payload, and would be copied by a backend that forwards the message.
+type stamp struct {
+	process          string
+	number, previous uint64 // previous is 0 if the sender remembers no earlier message of the key
+	inbox            string // the message's own reply subject, or ""
+}
+
+// format returns the reply subject for a stamp. If the stamp has an inbox, the result is an inbox too, and the
+// sender passes on what arrives there. Subscribers that know nothing of stamps can therefore respond.
+func (s *Subjects) format(st stamp) string {
+	var buffer [160]byte
+	text := append(buffer[:0], s.plainStamp...)
+	if st.inbox != "" {
+		text = append(buffer[:0], s.inboxStamp...)
+	}
+	text = append(text, st.process...)
+	text = strconv.AppendUint(append(text, '.'), st.number, 10)
+	text = strconv.AppendUint(append(text, '.'), st.previous, 10)
+	if st.inbox != "" {
+		text = append(append(text, '.'), st.inbox...)
+	}
+	return string(text)
+}
+
+// parse reverses format. It fails for the stamps of release 0.4.0, which have no predecessor.
+func (s *Subjects) parse(reply string) (st stamp, ok bool) {
+	rest, ok := s.cutStampPrefix(reply)
+	if !ok {
+		return stamp{}, false
+	}
+	st.process, rest, _ = strings.Cut(rest, ".")
+	number, rest, _ := strings.Cut(rest, ".")
+	previous, inbox, _ := strings.Cut(rest, ".")
+	var errNumber, errPrevious error
+	st.number, errNumber = strconv.ParseUint(number, 10, 63)
+	st.previous, errPrevious = strconv.ParseUint(previous, 10, 63)
+	st.inbox = inbox
+	return st, errNumber == nil && errPrevious == nil && st.previous < st.number
+}
+
+func (s *Subjects) cutStampPrefix(reply string) (rest string, ok bool) {
+	if rest, ok = strings.CutPrefix(reply, s.plainStamp); ok {
+		return rest, true
+	}
+	return strings.CutPrefix(reply, s.inboxStamp)
+}
+
+// IsStamp reports whether a reply subject was written by a node of this release or of release 0.4.0.
+func (s *Subjects) IsStamp(reply string) bool {
+	_, ok := s.cutStampPrefix(reply)
+	return ok
+}
+
+// IsNumbered reports whether the message with the given reply subject can be fetched again.
+func (s *Subjects) IsNumbered(reply string) bool {
+	_, ok := s.parse(reply)
+	return ok
+}
+
+// ReplyOf returns the reply subject that a message had before it was stamped.
+func (s *Subjects) ReplyOf(reply string) string {
+	if st, ok := s.parse(reply); ok {
+		return st.inbox
+	}
+	return reply
+}
+
+// OriginOf returns the process that has stamped a message, and its uptime in microseconds at that moment.
+// The process is empty if the message has no stamp.
+func (s *Subjects) OriginOf(reply string) (process string, uptime uint64) {
+	rest, isStamp := s.cutStampPrefix(reply)
+	process, rest, _ = strings.Cut(rest, ".")
+	number, _, _ := strings.Cut(rest, ".")
+	uptime, err := strconv.ParseUint(number, 10, 63)
+	if !isStamp || err != nil {
+		return "", 0
+	}
+	return process, uptime
+}

@@ -1,0 +1,257 @@
+package catchup
+
+import (
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+)
+
+const news, chat, otherTenant = "hw.fire.a.news", "hw.fire.a.chat", "hw.fire.b.news"
+
+func TestHealthyLaneAsksNothing(t *testing.T) {
+	w := newWorld(t)
+	w.send(news, chat)
+	w.subscribe(news)
+	before := w.requests
+	for range 200 {
+		w.send(news, chat)
+		w.wait(1)
+	}
+	if got := w.delivered[news]; len(got) != 200 || got[0] != 2 || w.requests != before {
+		t.Errorf("got %v after %d requests, want the messages from 2 and no request", got, w.requests-before)
+	}
+}
+
+func TestNextMessageRevealsAGap(t *testing.T) {
+	w := newWorld(t)
+	w.send(news)
+	w.subscribe(news)
+	w.drop(news, news)
+	w.send(news)
+	w.flush()
+	w.expect(news, 2, 3, 4)
+}
+
+func TestLastMessageIsFetched(t *testing.T) {
+	for name, leaveSign := range map[string]func(*world){
+		"the sender has reconnected": func(w *world) { w.dials++ },
+		"the lane has reconnected":   func(w *world) { w.breaks++ },
+		"a route was replaced":       func(w *world) { w.resets++ },
+		"a mark is missing":          func(w *world) { w.sender.mark(w.now); w.drop() },
+		"the witness reports late": func(w *world) {
+			w.witness.mark(w.now)
+			for range 5 {
+				w.sender.mark(w.now)
+			}
+			w.resets++
+		},
+		"the sender reports late": func(w *world) {
+			w.sender.mark(w.now) // written on the new connection
+			w.isMuted = true
+			w.wait(5)
+			w.isMuted = false
+			w.dials++
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.subscribe(news)
+			w.drop(news, chat)
+			leaveSign(w)
+			w.wait(1)
+			w.expect(news, 1)
+			w.expect(chat)
+			w.expectLost()
+		})
+	}
+}
+
+func TestFetchedMessageHasItsAge(t *testing.T) {
+	w := newWorld(t)
+	w.subscribe(news)
+	w.drop(news)
+	w.now = w.now.Add(3 * time.Second)
+	w.send(news)
+	w.receive()
+	w.serve()
+	if deliver, age := w.tracker.Receive(w.inFlight[0], w.now); !deliver || age.Round(time.Second) != 3*time.Second {
+		t.Errorf("got %v and the age %v, want a delivery after 3s", deliver, age)
+	}
+}
+
+func TestLossNamesItsChannel(t *testing.T) {
+	w := newWorld(t)
+	w.subscribe(news, chat, otherTenant)
+	w.drop(otherTenant, news)
+	for range 40 {
+		w.sendPadded("hw.fire.a.flood", 1<<20)
+	}
+	w.drop(chat)
+	w.breaks++
+	w.wait(1)
+	w.expectLost(news)
+	w.send(news)
+	w.flush()
+	w.expect(news, 2)
+	w.expect(chat, 1)
+	w.expect(otherTenant, 1)
+	if got := w.sender.Retained(); got > maxLogBytes || got < maxLogBytes/2 {
+		t.Errorf("the log holds %d bytes", got)
+	}
+}
+
+func TestForgottenKeysAffectOnlyTheirTenant(t *testing.T) {
+	w := newWorld(t)
+	w.sender.log = newLog(maxLogBytes, 64)
+	w.subscribe(news, otherTenant)
+	w.drop(otherTenant, news)
+	for i := range 1000 {
+		w.send("hw.fire.a.c" + strconv.Itoa(i))
+	}
+	w.breaks++
+	w.wait(1)
+	w.expectLost("tenant a")
+	w.expect(otherTenant, 1)
+	if keys := w.sender.log.keys; keys > 64 {
+		t.Errorf("the log has %d keys", keys)
+	}
+}
+
+func TestLongAbsenceOfTheLaneIsALoss(t *testing.T) {
+	w := newWorld(t)
+	w.subscribe(news)
+	w.isDown = true
+	w.send(news)
+	w.wait(300)
+	w.isDown = false
+	w.wait(1)
+	w.expectLost("tenant ")
+	if l := w.sender.log; l.bytes != 0 || l.keys != 0 || len(l.tenants) != 0 {
+		t.Errorf("the log is not empty: %+v", l)
+	}
+}
+
+// Otherwise, one node's return from a partition would be a gap for every subscriber in the cluster.
+func TestLongAbsenceOfTheSenderAffectsOnlyItsChannels(t *testing.T) {
+	w := newWorld(t)
+	w.subscribe(news, chat)
+	w.send(chat)
+	w.flush()
+	w.accepts, w.isDown = false, true
+	w.send(news)
+	w.wait(1000)
+	w.accepts, w.isDown = true, false
+	w.wait(1)
+	w.expectLost(news)
+}
+
+func TestSilentSenderIsGivenUp(t *testing.T) {
+	w := newWorld(t)
+	w.subscribe(news, chat)
+	w.drop(news)
+	w.send(news, chat)
+	w.isMuted = true
+	w.breaks++
+	w.wait(patience - 1)
+	w.expectLost()
+	w.wait(1)
+	w.expectLost(news)
+}
+
+func TestLargeBacklogArrivesInPages(t *testing.T) {
+	w := newWorld(t)
+	w.subscribe(news)
+	for range 8 {
+		w.sendPadded(news, maxKeyBytes)
+	}
+	w.drop()
+	w.send(news)
+	w.receive()
+	w.serve()
+	if len(w.inFlight) != 2 {
+		t.Errorf("the first page has %d messages, want one publication and the response", len(w.inFlight))
+	}
+	w.flush()
+	w.expect(news, 1, 2, 3, 4, 5, 6, 7, 8, 9)
+}
+
+func TestIncompleteListIsRequestedAgain(t *testing.T) {
+	w := newWorld(t)
+	var all []string
+	for i := range 2000 {
+		all = append(all, "hw.fire.a.c"+strconv.Itoa(i))
+	}
+	w.subscribe(all...)
+	w.drop(all...)
+	w.breaks++
+	w.tracker.CheckPath(w.now)
+	w.serve()
+	for i, m := range w.inFlight {
+		if len(m.Data) > maxPartBytes {
+			t.Errorf("a part has %d bytes", len(m.Data))
+		}
+		if len(m.Data) > maxPartBytes/4 {
+			w.inFlight = append(w.inFlight[:i], w.inFlight[i+1:]...)
+			break
+		}
+	}
+	w.flush()
+	if len(w.delivered) != len(all) {
+		t.Errorf("got messages on %d of %d channels", len(w.delivered), len(all))
+	}
+}
+
+func TestForgedStampsAreContained(t *testing.T) {
+	w := newWorld(t)
+	w.subscribe("hw.user.b.ann")
+	forge := func(process string) {
+		reply := w.subjects.format(stamp{process: process, number: 1 << 60})
+		w.tracker.Receive(&nats.Msg{Subject: "hw.user.a.bob", Reply: reply}, w.now)
+	}
+	forge(w.sender.cfg.Process)
+	for i := range 2 * maxSources {
+		forge("forged-" + strconv.Itoa(i))
+	}
+	if got := len(w.tracker.sources); got != maxUnmarked+2 {
+		t.Errorf("the lane tracks %d senders", got)
+	}
+	w.send("hw.user.b.ann")
+	w.wait(patience)
+	w.expect("hw.user.b.ann", 1)
+	if got := len(w.tracker.sources); got != 2 {
+		t.Errorf("the lane still tracks %d senders", got)
+	}
+}
+
+func TestStamps(t *testing.T) {
+	s := NewSubjects("hw")
+	for _, want := range []stamp{{"p", 7, 0, ""}, {"p", 7, 6, "_INBOX.x.1"}} {
+		reply := s.format(want)
+		if got, ok := s.parse(reply); !ok || got != want || s.ReplyOf(reply) != want.inbox {
+			t.Errorf("%s: got %+v, want %+v", reply, got, want)
+		}
+	}
+	const older = "_hw.sent.p.7" // as written by release 0.4.0
+	if process, uptime := s.OriginOf(older); s.IsNumbered(older) || !s.IsStamp(older) || process != "p" || uptime != 7 {
+		t.Errorf("got the origin %q at %d", process, uptime)
+	}
+	for _, reply := range []string{"", "_INBOX.x.1.0", "_hw.sent.p.7.7", "_hw.sent.p.x.1"} {
+		if s.IsNumbered(reply) {
+			t.Errorf("%q counts as numbered", reply)
+		}
+	}
+}
+
+func TestSkippedMessagesAreNotFetched(t *testing.T) {
+	w := newWorld(t)
+	w.subscribe(news)
+	w.send(news, news, news)
+	recorded := w.inFlight[1]
+	w.drop()
+	w.tracker.Skip(recorded.Subject, recorded.Reply, w.now)
+	w.breaks++
+	w.wait(1)
+	w.expect(news, 3)
+}

@@ -1,0 +1,206 @@
+package live
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"hawser/cluster/fabric/internal/bus"
+	"hawser/cluster/fabric/live/catchup"
+	"hawser/cluster/fabric/peers"
+	clientv1 "hawser/proto/client/v1"
+)
+
+const (
+	// maxSwitchWait is how long a message waits while a client changes its core node. It is less than the clients' timeout.
+	maxSwitchWait = 8 * time.Second
+	// unnumberedMemory is how long a node expects further messages without a number after it has received one.
+	unnumberedMemory = time.Minute
+)
+
+// A Receiver handles the messages. See fabric.Receiver.
+type Receiver interface {
+	Deliver(tenant string, p *clientv1.Publication)
+	DeliverUser(tenant, user string, data []byte) (sessions int)
+	DeliverSession(tenant, session string, data []byte) bool
+}
+
+// Peers reports on the node's contact with the other nodes. Its methods must not block.
+type Peers interface {
+	State() *peers.State
+	// Err returns nil while the node accepts publications without history.
+	Err() error
+}
+
+// Server describes the NATS server that the node uses. Its methods must not block.
+type Server interface {
+	// IsClient reports whether the node has no server of its own.
+	IsClient() bool
+	// CoreInUse returns the other node whose server the node uses, or "".
+	CoreInUse() string
+	// RouteResets counts the routes that the node's own server has replaced.
+	RouteResets() uint64
+	// IsAlone reports whether nothing but this node subscribes to a subject.
+	IsAlone(subject string) bool
+}
+
+// Config configures a Delivery.
+type Config struct {
+	Endpoint *bus.Endpoint
+	Receiver Receiver
+	Peers    Peers
+	Server   Server
+	Export   *Export // may be nil
+	// IsExternal is true if NATS is external, and IsNumbered is false if the server is standalone.
+	IsExternal, IsNumbered bool
+	// Start is the time from which the heartbeats count the uptime.
+	Start time.Time
+	// Interval and Timeout are those of the heartbeats.
+	Interval, Timeout time.Duration
+	GoneDelay         time.Duration
+	// WakeExpiry requests a call of Expire. It must not block.
+	WakeExpiry func()
+}
+
+// A Delivery sends and receives a node's messages. It is safe for concurrent use.
+type Delivery struct {
+	// Immutable after New.
+	ctx      context.Context // ends when the node begins to stop
+	cfg      Config
+	endpoint *bus.Endpoint
+	stamps   *catchup.Subjects
+	sender   *catchup.Sender // nil unless Config.IsNumbered
+	lanes    []*lane         // in the order of Endpoint.Lanes; nil unless Config.IsNumbered
+	verdicts *verdicts
+
+	counters catchup.Counters
+	losses   losses
+	relay    atomic.Pointer[DirectRelay]
+	stop     func() // stops the loops and waits for them; set by Run
+
+	isBehind     atomic.Bool  // see IsBehind
+	acceptedAt   atomic.Int64 // when the node was last accepting, in nanoseconds since Endpoint.Start
+	unnumberedAt atomic.Int64 // when a message without a number last arrived, likewise; 0 if none has
+}
+
+// New must be called before the links are opened. No message waits for a recovery after ctx has ended.
+func New(ctx context.Context, cfg Config) *Delivery {
+	e := cfg.Endpoint
+	d := &Delivery{ctx: ctx, cfg: cfg, endpoint: e, stamps: catchup.NewSubjects(e.Prefix), verdicts: newVerdicts(cfg.GoneDelay, cfg.WakeExpiry)}
+	for _, n := range e.Lanes {
+		n.OnDrop = d.handleOverflow
+	}
+	if !cfg.IsNumbered {
+		return d
+	}
+	numbering := catchup.Config{
+		Subjects: d.stamps,
+		Node:     e.Node,
+		Process:  e.Process,
+		Start:    cfg.Start,
+		Interval: cfg.Interval,
+		Counters: &d.counters,
+	}
+	d.sender, e.Publisher.Live = catchup.NewSender(numbering, route{d}), route{d}
+	for i, n := range e.Lanes {
+		l := &lane{Lane: n, delivery: d}
+		l.tracker = catchup.NewTracker(numbering, l, i, cap(n.In))
+		n.OnReconnect = func() { l.tracker.CheckPath(time.Now()) }
+		d.lanes = append(d.lanes, l)
+	}
+	return d
+}
+
+// Open subscribes to the direct messages, and to the marks, requests and responses of package catchup.
+func (d *Delivery) Open() (err error) {
+	if d.sender != nil {
+		err = d.sender.Open(d.endpoint.Control.Connection)
+	}
+	for _, l := range d.lanes {
+		for _, subject := range l.tracker.Subjects() {
+			_, e := l.Link.Connection.ChanSubscribe(subject, l.In)
+			err = errors.Join(err, e)
+		}
+	}
+	users, sessions := d.directLanes()
+	return errors.Join(err, d.subscribeDirect(users, d.endpoint.Subjects.User), d.subscribeDirect(sessions, d.endpoint.Subjects.Session))
+}
+
+// Run starts the loops. They last until Close, so that a stopping node still serves its last messages.
+func (d *Delivery) Run() {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(d.ctx))
+	var loops sync.WaitGroup
+	if d.sender != nil {
+		loops.Go(func() { d.sender.Loop(ctx) })
+	}
+	for _, l := range d.lanes {
+		loops.Go(func() { l.tracker.RequestLoop(ctx, l.Link.Connection) })
+	}
+	d.stop = func() {
+		cancel()
+		loops.Wait()
+	}
+}
+
+// Leave tells the other nodes that the process has sent its last message.
+func (d *Delivery) Leave() {
+	if d.sender != nil {
+		d.sender.Leave()
+	}
+}
+
+// Close stops the loops. It must be called after Run, when the links have been closed.
+func (d *Delivery) Close() { d.stop() }
+
+// HandleConnect must be called when the control link has connected, so that the other nodes need not wait for the next mark.
+func (d *Delivery) HandleConnect() {
+	if d.sender != nil {
+		d.sender.MarkSoon()
+	}
+}
+
+// HandlePeers must be called after each update of Config.Peers, with the states before and after it.
+func (d *Delivery) HandlePeers(before, after *peers.State) {
+	if after.Err == nil {
+		d.acceptedAt.Store(int64(time.Since(d.endpoint.Start)))
+	}
+	if before.LastingLosses != after.LastingLosses || before.Losses != after.Losses && !d.RepairsAll() {
+		d.RecordLossOfAll()
+	}
+}
+
+// RepairsAll reports whether every message that may have been sent to this node can be fetched again.
+func (d *Delivery) RepairsAll() bool {
+	if d.sender == nil || d.cfg.IsExternal || d.cfg.Peers.State().Older.HasPeer {
+		return false
+	}
+	last := time.Duration(d.unnumberedAt.Load())
+	return last == 0 || time.Since(d.endpoint.Start)-last > unnumberedMemory
+}
+
+// Stats holds the counters of a Delivery. See fabric.Stats.
+type Stats struct {
+	Fetched, Resent, Duplicates, Lost uint64
+	RetainedBytes                     int64
+	Gone, VerdictsDropped             uint64
+	VerdictsOpen                      int
+}
+
+// Stats returns the current counters.
+func (d *Delivery) Stats() Stats {
+	s := Stats{
+		Fetched:         d.counters.Fetched.Load(),
+		Resent:          d.counters.Resent.Load(),
+		Duplicates:      d.counters.Duplicates.Load(),
+		Lost:            d.counters.Lost.Load(),
+		Gone:            d.verdicts.gone.Load(),
+		VerdictsDropped: d.verdicts.dropped.Load(),
+		VerdictsOpen:    d.verdicts.size(),
+	}
+	if d.sender != nil {
+		s.RetainedBytes = d.sender.Retained()
+	}
+	return s
+}

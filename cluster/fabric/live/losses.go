@@ -1,0 +1,128 @@
+package live
+
+import (
+	"sync"
+	"time"
+
+	"hawser/cluster/fabric/internal/bus"
+)
+
+// maxDroppedChannels limits the channels that are remembered between two calls of TakeLosses. Beyond
+// it, every channel counts as affected.
+const maxDroppedChannels = 4096
+
+// A channelName without a channel stands for all channels of its tenant.
+type channelName struct{ tenant, channel string }
+
+// losses records the messages that have failed to reach this node, and cannot be fetched.
+type losses struct {
+	mu            sync.Mutex
+	channels      map[channelName]bool // guarded by mu
+	imports       map[channelName]bool // the arguments of ReportImportLoss, where the zero key stands for all tenants; guarded by mu
+	affectsAll    bool                 // guarded by mu
+	hasDirects    bool                 // guarded by mu
+	last          time.Time            // guarded by mu
+	reportedUntil time.Time            // the end of the latest risk that AtRisk has returned; guarded by mu
+}
+
+func (l *losses) record(name channelName) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.last = time.Now()
+	if l.channels == nil {
+		l.channels = make(map[channelName]bool)
+	}
+	if len(l.channels) <= maxDroppedChannels {
+		l.channels[name] = true
+	}
+}
+
+func (l *losses) recordDirects() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.hasDirects = true
+}
+
+// handleOverflow is called when a full lane drops messages on a subject.
+func (d *Delivery) handleOverflow(subject string) {
+	if !d.RepairsAll() {
+		d.RecordLoss(subject)
+	}
+}
+
+// RecordLoss records that the channel with the given subject has lost publications.
+func (d *Delivery) RecordLoss(subject string) {
+	if kind, tenant, channel := d.endpoint.Subjects.Parse(subject); kind == bus.KindFire {
+		d.losses.record(channelName{tenant, channel})
+	}
+}
+
+// RecordLossOfAll records that every channel without history may have lost publications.
+func (d *Delivery) RecordLossOfAll() {
+	l := &d.losses
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.last, l.affectsAll = time.Now(), true
+}
+
+// ReportImportLoss records that publications of another cluster have failed to reach this node, so that
+// TakeLosses selects their channel. An empty channel stands for all exported channels of the tenant, and an
+// empty tenant for those of all tenants. It does not affect AtRisk, and does not block.
+func (d *Delivery) ReportImportLoss(tenant, channel string) {
+	l := &d.losses
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.imports == nil {
+		l.imports = make(map[channelName]bool)
+	}
+	if tenant == "" || len(l.imports) >= maxDroppedChannels {
+		tenant, channel = "", ""
+	}
+	l.imports[channelName{tenant, channel}] = true
+}
+
+// AtRisk reports whether publications without history may be failing to reach this node. It stays
+// true for Config.Timeout after the cause has ended, and in any case until it has been returned once.
+func (d *Delivery) AtRisk() bool {
+	l := &d.losses
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	until := d.cfg.Peers.State().AtRiskUntil
+	if !l.last.IsZero() && l.last.Add(d.cfg.Timeout).After(until) {
+		until = l.last.Add(d.cfg.Timeout)
+	}
+	isNew := until.After(l.reportedUntil)
+	l.reportedUntil = until
+	return isNew || time.Until(until) > 0
+}
+
+// TakeLosses returns a function that selects the channels without history whose publications have
+// failed to reach this node since the last call, and could not be fetched. It returns nil if there are none.
+// Unlike AtRisk, it ignores the failure of another node, which can lose only the publications that the failed
+// node confirmed in its last moments.
+func (d *Delivery) TakeLosses() (isAffected func(tenant, channel string) bool) {
+	l := &d.losses
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	channels, imports := l.channels, l.imports
+	affectsAll := l.affectsAll || len(channels) > maxDroppedChannels
+	l.channels, l.imports, l.affectsAll = nil, nil, false
+	if !affectsAll && len(channels) == 0 && len(imports) == 0 {
+		return nil
+	}
+	return func(tenant, channel string) bool {
+		name, wholeTenant := channelName{tenant, channel}, channelName{tenant: tenant}
+		lacksImports := (imports[name] || imports[wholeTenant] || imports[channelName{}]) && d.IsExported(channel)
+		return affectsAll || channels[name] || channels[wholeTenant] || lacksImports
+	}
+}
+
+// TakeDirectLosses reports whether direct messages have failed to reach this node since the last call, and could not be fetched.
+func (d *Delivery) TakeDirectLosses() bool {
+	l := &d.losses
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	hasDirects := l.hasDirects
+	l.hasDirects = false
+	return hasDirects
+}

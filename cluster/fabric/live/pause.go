@@ -1,0 +1,89 @@
+package live
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	livev1 "hawser/proto/support/live/v1"
+	pausev1 "hawser/proto/support/pause/v1"
+	"hawser/proto/support/ticks"
+)
+
+// This file carries a node's positions through an in-place upgrade, so that the next process can fetch the
+// messages of the pause from their origins.
+
+// catchUpPoll is how often CatchUp checks the lanes.
+const catchUpPoll = 2 * time.Millisecond
+
+var (
+	errLanesChanged = errors.New("the number of NATS connections has changed")
+	errSilentOrigin = errors.New("a node that may have accepted some of them has not responded in time")
+)
+
+// IsBehind reports whether the node is between BeginPause and the end of CatchUp in its next process. Its heartbeats
+// must announce this, so that no other node responds "gone" for one of its sessions.
+func (d *Delivery) IsBehind() bool { return d.isBehind.Load() }
+
+// BeginPause makes Finish return the positions. It requires RepairsAll.
+func (d *Delivery) BeginPause() { d.isBehind.Store(true) }
+
+// Finish must be called after the lanes have stopped. After BeginPause, it returns their positions. Otherwise,
+// it records the messages that are still missing as losses.
+func (d *Delivery) Finish() (positions []*livev1.Progress) {
+	for _, l := range d.lanes {
+		if d.IsBehind() {
+			positions = append(positions, l.tracker.Export(l.UsedLessThan, time.Now()))
+		} else {
+			l.tracker.Abandon()
+		}
+	}
+	return positions
+}
+
+// Import continues from the positions of the previous process. It must be called before the links are opened, and
+// be followed by CatchUp. No numbered message is delivered in between.
+func (d *Delivery) Import(positions []*livev1.Progress) {
+	if len(positions) != len(d.lanes) {
+		return
+	}
+	for i, l := range d.lanes {
+		l.tracker.Import(positions[i])
+		d.isBehind.Store(true)
+	}
+}
+
+// CatchUp fetches the messages of the pause. The subscriptions of the previous process must have been restored. If ctx
+// ends first, the lanes continue in the background. An error explains why messages may be missing.
+func (d *Delivery) CatchUp(ctx context.Context) error {
+	if !d.IsBehind() {
+		d.RecordLossOfAll()
+		return errLanesChanged
+	}
+	defer d.isBehind.Store(false)
+	for _, l := range d.lanes {
+		l.Call(func() { l.tracker.Resume(time.Now()) })
+	}
+	for _, l := range d.lanes {
+		err := ticks.Await(ctx, catchUpPoll, func() (hasCaughtUp bool) {
+			l.Call(func() { hasCaughtUp = l.tracker.HasCaughtUp() })
+			return hasCaughtUp
+		})
+		if err != nil {
+			return errSilentOrigin
+		}
+	}
+	return nil
+}
+
+// Skip keeps the lanes from fetching messages that are delivered in another way. It returns when they will not.
+func (d *Delivery) Skip(messages []*pausev1.Message) {
+	for _, l := range d.lanes {
+		l.Call(func() {
+			now := time.Now()
+			for _, m := range messages {
+				l.tracker.Skip(string(m.GetSubject()), string(m.GetReply()), now)
+			}
+		})
+	}
+}

@@ -1,0 +1,136 @@
+package live
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// maxVerdicts is the maximum number of messages to users or sessions that can wait
+// for GoneDelay to elapse. With the default GoneDelay, a node can handle 80,000 such
+// messages per second.
+const maxVerdicts = 16384
+
+// While another node catches up after a pause, a verdict waits for up to maxVerdictHold longer, which is
+// less than the default timeout of a request. It checks for the end of the pause every verdictPoll.
+const maxVerdictHold, verdictPoll = 4 * time.Second, 20 * time.Millisecond
+
+// verdicts tracks the messages to users or sessions that may need a "gone" (recipient
+// not connected) response. The messages are keyed by reply subject.
+//
+// A node responds immediately if the target user or session is connected to it. One
+// designated node, the arbiter, responds "gone" after GoneDelay unless it has already sent
+// a response. The requester uses the first response that it receives.
+type verdicts struct {
+	// Immutable after newVerdicts.
+	delay time.Duration
+	wake  func() // called when the first deadline is added to an empty table
+
+	gone, dropped atomic.Uint64
+
+	mu    sync.Mutex
+	open  map[string]*verdict
+	order []*verdict // oldest first
+}
+
+// A verdict is a message to a user or a session whose sender expects a response.
+type verdict struct {
+	reply    string
+	due      time.Time
+	arbiter  bool                // true if this node must respond when the recipient is not connected
+	answered bool                // true if this node has already responded
+	notify   func(answered bool) // see await; may be nil
+}
+
+// newVerdicts returns an empty table whose entries expire after the given delay. The
+// wake function is called when an entry is added to an empty table, and must not block.
+func newVerdicts(delay time.Duration, wake func()) *verdicts {
+	return &verdicts{delay: delay, wake: wake, open: make(map[string]*verdict)}
+}
+
+// record updates the entry for the request with the given reply subject. It records whether
+// this node is the request's arbiter and whether this node has responded. If the table is
+// full, no "gone" response is sent and the requester times out.
+func (v *verdicts) record(reply string, now time.Time, arbiter, answered bool) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if d := v.entryFor(reply, now); d != nil {
+		d.arbiter = d.arbiter || arbiter
+		d.answered = d.answered || answered
+	}
+}
+
+// await lets the caller decide how to respond to a request, for example after it has asked other
+// regions. When the request's entry expires, notify is called and no "gone" response is sent. Its
+// argument is true if this node has already responded. If the table is full, notify is never called.
+func (v *verdicts) await(reply string, now time.Time, notify func(answered bool)) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if d := v.entryFor(reply, now); d != nil {
+		d.notify = notify
+	}
+}
+
+// entryFor returns the entry for a reply subject, and adds it if necessary. It returns nil if the
+// table is full. The caller holds mu.
+func (v *verdicts) entryFor(reply string, now time.Time) *verdict {
+	d := v.open[reply]
+	if d == nil {
+		if len(v.order) >= maxVerdicts {
+			v.dropped.Add(1)
+			return nil
+		}
+		d = &verdict{reply: reply, due: now.Add(v.delay)}
+		v.open[reply] = d
+		v.order = append(v.order, d)
+		if len(v.order) == 1 {
+			v.wake()
+		}
+	}
+	return d
+}
+
+// expire removes the expired entries and calls the send function for each entry that
+// requires a "gone" (recipient not connected) response. It returns the next deadline, if
+// any. isHeld states whether a node that may have the recipient is catching up.
+func (v *verdicts) expire(now time.Time, isHeld bool, send func(reply string)) (next time.Time, more bool) {
+	for {
+		d, next, more := v.popExpired(now, isHeld)
+		if d == nil {
+			return next, more
+		}
+		if d.notify != nil {
+			d.notify(d.answered)
+		} else if d.arbiter && !d.answered {
+			v.gone.Add(1)
+			send(d.reply)
+		}
+	}
+}
+
+func (v *verdicts) popExpired(now time.Time, isHeld bool) (due *verdict, next time.Time, more bool) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if len(v.order) == 0 {
+		v.order = nil // release the backing array
+		return nil, time.Time{}, false
+	}
+	d := v.order[0]
+	if d.due.After(now) {
+		return nil, d.due, true
+	}
+	if isHeld && now.Sub(d.due) < maxVerdictHold {
+		return nil, now.Add(verdictPoll), true
+	}
+	v.order[0] = nil
+	v.order = v.order[1:]
+	delete(v.open, d.reply)
+	return d, time.Time{}, false
+}
+
+// size returns the number of entries in the table.
+func (v *verdicts) size() int {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return len(v.order)
+}

@@ -1,0 +1,55 @@
+package live
+
+import (
+	"strconv"
+	"testing"
+	"time"
+)
+
+func TestVerdictsAreBounded(t *testing.T) {
+	wakes := 0
+	v := newVerdicts(50*time.Millisecond, func() { wakes++ })
+	now := time.Unix(0, 0)
+	for i := range maxVerdicts + 5 {
+		v.record(strconv.Itoa(i), now, true, false)
+	}
+	v.record("0", now, false, true) // already in the table
+	if n := v.dropped.Load(); n != 5 {
+		t.Errorf("got %d dropped, want 5", n)
+	}
+	if wakes != 1 {
+		t.Errorf("got %d wakes, want 1", wakes)
+	}
+}
+
+func TestVerdictAnsweredHereIsNotGone(t *testing.T) {
+	v := newVerdicts(50*time.Millisecond, func() {})
+	now := time.Unix(0, 0)
+	v.record("arbiter then holder", now, true, false)
+	v.record("arbiter then holder", now, false, true)
+	v.record("holder then arbiter", now, false, true)
+	v.record("holder then arbiter", now, true, false)
+	v.record("holder only", now, false, true)
+	v.record("lost", now, true, false)
+	var gone []string
+	send := func(reply string) { gone = append(gone, reply) }
+	if next, more := v.expire(now, false, send); !more || next != now.Add(v.delay) {
+		t.Errorf("got %v %v, want the delay", next, more)
+	}
+	if _, more := v.expire(now.Add(v.delay), false, send); more {
+		t.Error("verdicts are left")
+	}
+	if len(gone) != 1 || gone[0] != "lost" {
+		t.Errorf("got %q, want only lost", gone)
+	}
+}
+
+func TestVerdictWaitsForAPausedNode(t *testing.T) {
+	v, now, gone := newVerdicts(time.Millisecond, func() {}), time.Unix(0, 0), 0
+	v.record("request", now, true, false)
+	for elapsed, want := range []int{0, 0, 0, 0, 0, 1} {
+		if v.expire(now.Add(time.Duration(elapsed)*time.Second), true, func(string) { gone++ }); gone != want {
+			t.Errorf("after %d s: got %d responses, want %d", elapsed, gone, want)
+		}
+	}
+}

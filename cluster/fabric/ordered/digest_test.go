@@ -1,0 +1,84 @@
+package ordered
+
+import (
+	"fmt"
+	"strconv"
+	"testing"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"hawser/cluster/fabric/history"
+	"hawser/cluster/fabric/natstest"
+	"hawser/cluster/fabric/status"
+)
+
+// TestSmallBurstOnALargeLaneNeedsNoDigest verifies that the cost of a subscription does not grow with the
+// number of channels, all of which a digest visits.
+func TestSmallBurstOnALargeLaneNeedsNoDigest(t *testing.T) {
+	const channels = 100_000
+	l := &tracker{channels: make(map[string]*channel, channels), digestThreshold: defaultDigestThreshold}
+	for i := range channels {
+		l.channels[strconv.Itoa(i)] = nil
+	}
+	if l.isWorthADigest(4*defaultDigestThreshold) || !l.isWorthADigest(channels/2) {
+		t.Errorf("with %d channels, want a digest only for a large part of them", channels)
+	}
+}
+
+// BenchmarkIdleChannels measures one verification of a node's 40,000 channels, including the work of NATS
+// and of the leader node. The stream has stored 210,000 messages since the previous verification, one for each of
+// these channels and the others elsewhere. Run it with -cpu 1, so that the time is CPU time.
+func BenchmarkIdleChannels(b *testing.B) {
+	const channels, messages = 40_000, 210_000
+	r := newRig(b, func(cfg *history.Config) { cfg.Classes[0].HistoryBytes = 256 << 20 })
+	s := r.stream()
+	readDigest := func(from history.Cursor) *history.Digest {
+		result := make(chan *history.Digest)
+		r.history.Reader.Do(func() {
+			r.history.Reader.ReadDigest(s, from, func(d *history.Digest, _ *status.Error) { result <- d })
+		})
+		return <-result
+	}
+	from := readDigest(history.Cursor{}).To
+	storeIdle(b, r.js, messages)
+	r.subscribeMany(0, channels)
+	natstest.Poll(func() bool { return r.isSettled() })
+
+	b.Run("digest", func(b *testing.B) {
+		for b.Loop() {
+			d := readDigest(from)
+			if !d.IsComplete {
+				b.Fatal("the digest is incomplete")
+			}
+			r.onTracker(func(l *tracker) { l.applyDigest(s, d, l.now, 0) })
+		}
+	})
+	b.Run("checks", func(b *testing.B) {
+		for b.Loop() {
+			r.onTracker(func(l *tracker) {
+				for _, c := range l.channels {
+					l.checkChannel(c)
+				}
+			})
+			last := make(chan struct{}) // lookups complete in order
+			r.history.Reader.Do(func() {
+				r.history.Reader.Last(s, "hw.pub.acme.h.idle.0", func(history.End, *status.Error) { close(last) })
+			})
+			<-last
+			r.onTracker(func(*tracker) {})
+		}
+	})
+}
+
+// storeIdle stores one message of 128 bytes for each of the first n channels of subscribeMany.
+func storeIdle(b *testing.B, js jetstream.JetStream, n int) {
+	data := make([]byte, 128)
+	for i := range n {
+		if _, err := js.PublishAsync(fmt.Sprintf("hw.pub.acme.h.idle.%d", i), data); err != nil {
+			b.Fatal(err)
+		}
+		if i%1000 == 999 || i == n-1 {
+			<-js.PublishAsyncComplete()
+		}
+	}
+}

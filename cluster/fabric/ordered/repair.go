@@ -1,0 +1,204 @@
+package ordered
+
+import (
+	"cmp"
+	"time"
+
+	"hawser/cluster/fabric/history"
+	"hawser/cluster/fabric/status"
+)
+
+// fetchMissing starts a gap repair by reading the missing messages from the stream, at
+// least up to the sequence number target.
+func (l *tracker) fetchMissing(c *channel, target uint64) {
+	c.state = stateRepairing
+	c.target = max(c.target, target)
+	l.count.Repairs.Add(1)
+	request := c.nextRequest()
+	since, sinceTime := c.chain.resumePoint()
+	q := &history.FetchRequest{
+		Stream: c.stream, Subject: c.storedSubject, Channel: c.name, Epoch: c.epoch,
+		Since: since, SinceTime: sinceTime, Through: c.chain.through, Target: c.target, Splice: c.splicePoint(),
+		Done: func(a history.FetchResult) {
+			l.lane.Post(func() {
+				if c.request == request {
+					l.handleMissing(c, a)
+				}
+			})
+		},
+	}
+	l.reader.Do(func() { l.reader.Fetch(q) })
+}
+
+// splicePoint returns the sequence number at which a gap repair can stop reading and switch
+// to the buffered messages. Only the messages up to that point were missed, because all
+// later messages arrived on the live subscription.
+func (c *channel) splicePoint() uint64 {
+	if len(c.held.list) == 0 {
+		return c.target
+	}
+	first := &c.held.list[0]
+	return cmp.Or(first.Prev, first.Seq)
+}
+
+// handleMissing processes the result of fetchMissing. If the read failed, handleMissing
+// retries it instead of reporting the messages as lost.
+func (l *tracker) handleMissing(c *channel, a history.FetchResult) {
+	switch {
+	case a.Err != nil:
+		l.retryAfter(c, repairRetry, l.continueRepair)
+	case a.Rewound:
+		l.handleRewind(c)
+	case a.Trimmed && !a.Short && len(a.Pubs) > 0 && a.Pubs[0].Seq <= c.clientSeq:
+		l.skipTrimmed(c, a)
+	case !a.Recovered || a.Short && c.shortReads == maxShortReads:
+		l.skipGap(c)
+	case a.Short: // the replica lags far behind, for example after a restart
+		c.shortReads++
+		l.deliverMissing(c, a)
+		l.retryAfter(c, repairRetry, l.continueRepair)
+	default:
+		c.shortReads = 0
+		l.deliverMissing(c, a)
+		l.resumeDelivery(c)
+	}
+}
+
+// continueRepair continues a gap repair by reading all messages that are known to be
+// missing.
+func (l *tracker) continueRepair(c *channel) { l.fetchMissing(c, 0) }
+
+// deliverMissing delivers the messages that a gap repair has read.
+func (l *tracker) deliverMissing(c *channel, a history.FetchResult) {
+	for i := range a.Messages {
+		if p := &a.Messages[i]; p.Seq > c.chain.last {
+			l.count.Repaired.Add(1)
+			l.deliver(c, p)
+		}
+	}
+}
+
+// skipTrimmed handles a gap whose first messages have been removed from the stream. It
+// reports all publications up to and including the oldest remaining one as lost. It then
+// delivers the later publications, so a client whose position is among those publications
+// does not see a gap.
+func (l *tracker) skipTrimmed(c *channel, a history.FetchResult) {
+	oldest := history.End{Epoch: c.epoch, Seq: a.Messages[0].Seq, Time: a.Messages[0].Time}
+	c.shortReads = 0
+	l.resetChain(c, oldest)
+	l.deliverMissing(c, a)
+	l.resumeDelivery(c)
+}
+
+// skipGap gives up on the missing messages and requests a new position. startAt then
+// reports those messages as lost.
+func (l *tracker) skipGap(c *channel) {
+	c.state, c.target, c.shortReads = stateSkipping, 0, 0
+	l.requestPosition(c)
+}
+
+// handleRewind records that the stream has reused sequence numbers. The channel then waits
+// for the stream's new epoch, which triggers handleEpochChange.
+func (l *tracker) handleRewind(c *channel) {
+	c.state = stateVerifying
+	c.stream.MarkRewound()
+	l.retryAfter(c, repairRetry, l.verifyStream)
+}
+
+// verifyStream pauses the channel and requests a check of its stream. The stream may have
+// been recreated or may have lost its latest messages.
+func (l *tracker) verifyStream(c *channel) {
+	c.state = stateVerifying
+	request := c.nextRequest()
+	c.stream.AfterCheck(func(v history.CheckResult, err *status.Error) {
+		l.lane.Post(func() {
+			if c.request == request {
+				l.handleVerification(c, v, err)
+			}
+		})
+	})
+}
+
+// handleVerification processes the result of verifyStream. If the epoch has changed,
+// handleEpochChange is called instead.
+func (l *tracker) handleVerification(c *channel, v history.CheckResult, err *status.Error) {
+	wasAhead := c.isAhead
+	c.isAhead = err == nil && v.State.LastSeq < c.chain.last
+	switch {
+	case err != nil, c.isAhead && !wasAhead: // one response may come from a leader that is about to learn of its successor
+		l.retryAfter(c, repairRetry, l.verifyStream)
+	case c.isAhead:
+		l.handleRewind(c)
+	default:
+		// The stream may have been rewound and then grown past this node's position. The
+		// repair detects this by comparing the timestamp of the last known message.
+		kept := l.takeBuffered(c)
+		for _, p := range kept {
+			if p.Seq > c.chain.last {
+				l.bufferMessage(c, p)
+			}
+		}
+		l.continueRepair(c)
+	}
+}
+
+// handleEpochChange is called when the epoch of a stream changes. It requests a new
+// position for every channel in that stream.
+func (l *tracker) handleEpochChange(s *history.Stream) {
+	epoch, created := s.Current()
+	for _, c := range l.sortedChannels() {
+		if c.stream != s || c.state == stateIdle || c.hasPosition && c.epoch == epoch {
+			continue
+		}
+		for _, p := range l.takeBuffered(c) {
+			stored, err := time.Parse(time.RFC3339Nano, p.Time)
+			if err == nil && !stored.Before(created) {
+				l.bufferMessage(c, p) // the message comes from the new stream
+			}
+		}
+		c.target = 0
+		if c.hasPosition {
+			c.state = stateSkipping
+		}
+		l.requestPosition(c)
+	}
+}
+
+// fetch completes a request immediately if the channel does not contain any messages after
+// the requested position. Otherwise it passes the request to the stream reader.
+func (l *tracker) fetch(subject string, q *history.FetchRequest) {
+	c := l.channels[subject]
+	if c != nil && c.hasPosition && c.epoch == q.Epoch {
+		if c.state == stateLive && c.chain.isEnd(q.Since) {
+			q.Done(history.FetchResult{Recovered: true})
+			return
+		}
+		q.Target = c.chain.last
+		if q.Since == c.chain.last {
+			q.SinceTime = c.chain.lastTime
+		}
+		l.trackClientPosition(c, q)
+		if q.Since > c.position().GetSeq() {
+			q.AllowAhead()
+		}
+	}
+	if !l.reader.Do(func() { l.reader.Fetch(q) }) {
+		q.Done(history.FetchResult{Err: status.ErrStopping})
+	}
+}
+
+// trackClientPosition wraps the q.Done callback. If recovery takes the client past this
+// node's position, the wrapper records the client's position in c.clientSeq.
+func (l *tracker) trackClientPosition(c *channel, q *history.FetchRequest) {
+	done, known := q.Done, c.chain.last
+	q.Done = func(a history.FetchResult) {
+		reached := q.Since
+		if n := len(a.Pubs); n > 0 {
+			reached = a.Pubs[n-1].Seq
+		}
+		if a.Recovered && reached > known {
+			l.lane.Post(func() { c.clientSeq = max(c.clientSeq, reached) })
+		}
+		done(a)
+	}
+}

@@ -1,0 +1,137 @@
+package writes
+
+import (
+	"bytes"
+	"maps"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"hawser/cluster/fabric/internal/bus"
+	"hawser/cluster/fabric/status"
+)
+
+const (
+	// stallAfter is less than the shortest time in which a stream can replace its leader.
+	stallAfter = 100 * time.Millisecond
+	// probeInterval is the time between two attempts of a stalled stream's oldest write.
+	probeInterval = 250 * time.Millisecond
+	// maxWait is less than the clients' timeout.
+	maxWait = 8 * time.Second
+	// checkInterval is how often a stream with pending writes is checked for these deadlines.
+	checkInterval = 50 * time.Millisecond
+)
+
+// A destination is the destination of writes. Its values must be comparable.
+type destination interface {
+	// ScheduleCheck is called when an attempt has failed, because the stream may have to be created again.
+	ScheduleCheck()
+	// DuplicateWindow returns for how long the stream recognizes a Nats-Msg-Id.
+	DuplicateWindow() time.Duration
+}
+
+// ackFunc receives a stream's acknowledgement, which can itself report an error, or a *status.Error. It must not block.
+type ackFunc func(ack []byte, err error)
+
+// repeaterConfig configures a repeater.
+type repeaterConfig struct {
+	// Send makes one attempt. It must not block, must keep the order of its calls, and must call done once.
+	Send func(o bus.Outgoing, done func(ack []byte, err error))
+	// Dials returns the value of bus.Link.Dials for the connection that Send uses.
+	Dials func() uint64
+	// IsPending reports whether an acknowledgement says that an earlier attempt is still being replicated.
+	IsPending func(ack []byte) bool
+	// IDPrefix must be unique to the process.
+	IDPrefix            string
+	MaxWrites, MaxBytes int
+}
+
+// A repeater holds a node's pending writes. It is safe for concurrent use.
+type repeater struct {
+	cfg repeaterConfig // immutable
+
+	// Repeated counts the attempts after the first, and Refused counts the writes beyond the limits.
+	Repeated, Refused atomic.Uint64
+
+	lastID atomic.Uint64
+
+	mu            sync.Mutex
+	queues        map[destination]*queue // guarded by mu, like their contents
+	writes, bytes int                    // in all queues; guarded by mu
+	isClosed      bool                   // guarded by mu
+}
+
+// newRepeater returns a repeater without pending writes.
+func newRepeater(cfg repeaterConfig) *repeater {
+	return &repeater{cfg: cfg, queues: make(map[destination]*queue)}
+}
+
+// Store sends o to a stream until it is acknowledged or maxWait has passed. It copies the data, does not block,
+// and calls done once, on any goroutine.
+func (r *repeater) Store(s destination, o bus.Outgoing, done ackFunc) {
+	if o.Header.Get(jetstream.MsgIDHeader) == "" {
+		o.Header = maps.Clone(o.Header) // the caller may use it for further writes
+		o.AddHeader(jetstream.MsgIDHeader, r.cfg.IDPrefix+strconv.FormatUint(r.lastID.Add(1), 36))
+	}
+	o.Data = bytes.Clone(o.Data)
+	now := time.Now()
+	w := &write{out: o, done: done, queuedAt: now, due: now.Add(min(maxWait, s.DuplicateWindow()))}
+
+	r.mu.Lock()
+	q := r.queues[s]
+	if q == nil {
+		q = &queue{repeater: r, stream: s}
+		r.queues[s] = q
+	}
+	var refusal *status.Error
+	switch {
+	case r.isClosed:
+		refusal = status.ErrStopping
+	case q.hasFailed:
+		r.mu.Unlock()
+		r.cfg.Send(o, func(ack []byte, err error) { q.finishSingleAttempt(ack, err, done) })
+		return
+	case r.writes >= r.cfg.MaxWrites || r.writes > 0 && r.bytes+len(o.Data) > r.cfg.MaxBytes:
+		r.Refused.Add(1)
+		refusal = status.ErrPublishFull
+	default:
+		q.add(w)
+	}
+	q.runAndUnlock()
+	if refusal != nil {
+		done(nil, refusal)
+	}
+}
+
+// HasOlder reports whether a write has been pending since before the given time.
+func (r *repeater) HasOlder(t time.Time) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, q := range r.queues {
+		if len(q.writes) > 0 && q.writes[0].queuedAt.Before(t) {
+			return true
+		}
+	}
+	return false
+}
+
+// Close fails all pending and later writes.
+func (r *repeater) Close() {
+	var calls []func()
+	r.mu.Lock()
+	r.isClosed = true
+	for _, q := range r.queues {
+		q.failAll(status.ErrStopping)
+		calls, q.calls = append(calls, q.calls...), nil
+		if q.timer != nil {
+			q.timer.Stop()
+		}
+	}
+	r.mu.Unlock()
+	for _, call := range calls {
+		call()
+	}
+}

@@ -1,0 +1,219 @@
+package writes
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"hawser/cluster/fabric/internal/bus"
+	"hawser/cluster/fabric/status"
+)
+
+// A fate is what happens to an attempt.
+type fate int
+
+const (
+	acknowledged fate = iota
+	refused           // the stream has no leader
+	dropped           // the attempt does not arrive
+	unanswered        // the attempt is stored, but its acknowledgement does not arrive
+)
+
+// A bench is a repeater with a stream that deduplicates like JetStream.
+type bench struct {
+	*repeater
+	dials atomic.Uint64
+
+	mu      sync.Mutex
+	fate    fate
+	ids     map[string]bool
+	stored  []int
+	results map[int]error
+	next    int
+}
+
+func newBench() *bench {
+	b := &bench{ids: map[string]bool{}, results: map[int]error{}}
+	b.dials.Store(1)
+	b.repeater = newRepeater(repeaterConfig{Send: b.send, Dials: b.dials.Load, IsPending: func([]byte) bool { return false }, IDPrefix: "p", MaxWrites: 1000, MaxBytes: 1 << 20})
+	return b
+}
+
+func (*bench) ScheduleCheck()                 {}
+func (*bench) DuplicateWindow() time.Duration { return time.Minute }
+
+func (b *bench) set(f fate) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.fate = f
+}
+
+func (b *bench) send(o bus.Outgoing, done func([]byte, error)) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if id := o.Header.Get(jetstream.MsgIDHeader); (b.fate == acknowledged || b.fate == unanswered) && !b.ids[id] {
+		n, _ := strconv.Atoi(string(o.Data))
+		b.ids[id], b.stored = true, append(b.stored, n)
+	}
+	switch b.fate {
+	case acknowledged: // the delay grows, so that the acknowledgements keep their order
+		b.next++
+		time.AfterFunc(time.Millisecond+time.Duration(b.next), func() { done(nil, nil) })
+	case refused:
+		time.AfterFunc(time.Millisecond, func() { done(nil, status.ErrNoStream) })
+	default:
+		time.AfterFunc(5*time.Second, func() { done(nil, status.TimedOut("no response")) })
+	}
+}
+
+func (b *bench) store(n int) {
+	b.Store(b, bus.Outgoing{Subject: "room", Data: []byte(strconv.Itoa(n))}, func(_ []byte, err error) {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		if _, isRepeated := b.results[n]; isRepeated {
+			panic("a write has two results")
+		}
+		b.results[n] = err
+	})
+}
+
+func (b *bench) expect(t *testing.T, stored []int, results ...error) {
+	t.Helper()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !slices.Equal(b.stored, stored) || len(b.results) != len(results) {
+		t.Fatalf("got the writes %v and the results %v, want %v and %v", b.stored, b.results, stored, results)
+	}
+	for n, want := range results {
+		if b.results[n] != want {
+			t.Errorf("write %d: got %v, want %v", n, b.results[n], want)
+		}
+	}
+}
+
+func runBench(t *testing.T, test func(*testing.T, *bench)) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench()
+		test(t, b)
+		time.Sleep(time.Minute)
+		b.repeater.mu.Lock()
+		defer b.repeater.mu.Unlock()
+		if b.writes != 0 || b.bytes != 0 || len(b.queues) != 0 {
+			t.Errorf("%d writes, %d bytes and %d queues remain", b.writes, b.bytes, len(b.queues))
+		}
+	})
+}
+
+func TestWritesOutlastAnElection(t *testing.T) {
+	for seed := range uint64(200) {
+		runBench(t, func(t *testing.T, b *bench) {
+			rng := rand.New(rand.NewPCG(seed, 0))
+			var all []int
+			writeFor := func(f fate, length time.Duration) {
+				b.set(f)
+				for end := time.Now().Add(length); time.Now().Before(end); time.Sleep(time.Duration(1+rng.IntN(40)) * time.Millisecond) {
+					b.store(len(all))
+					all = append(all, len(all))
+				}
+			}
+			for range 3 {
+				writeFor(acknowledged, time.Second)
+				writeFor(unanswered, time.Duration(rng.IntN(50))*time.Millisecond)
+				writeFor(dropped, stallAfter+40*time.Millisecond+time.Duration(rng.IntN(5000))*time.Millisecond)
+				writeFor(refused, time.Duration(rng.IntN(2000))*time.Millisecond)
+			}
+			b.set(acknowledged)
+			time.Sleep(time.Second)
+			b.expect(t, all, make([]error, len(all))...)
+		})
+	}
+}
+
+// The new leader arrives before the first probe, and all writes must follow that probe at once.
+func TestShortElection(t *testing.T) {
+	runBench(t, func(t *testing.T, b *bench) {
+		const lost = 20
+		var all []int
+		b.set(dropped)
+		for n := range lost {
+			b.store(n)
+			all = append(all, n)
+		}
+		time.Sleep(stallAfter)
+		b.set(acknowledged)
+		b.store(lost)
+		time.Sleep(probeInterval)
+		b.expect(t, append(all, lost), make([]error, lost+1)...)
+	})
+}
+
+func TestNewConnectionDoesNotReorder(t *testing.T) {
+	runBench(t, func(t *testing.T, b *bench) {
+		b.set(dropped)
+		b.store(0)
+		b.dials.Add(1)
+		b.set(acknowledged)
+		b.store(1)
+		time.Sleep(time.Second)
+		b.expect(t, []int{0, 1}, nil, nil)
+	})
+}
+
+func TestOvertakenWriteFails(t *testing.T) {
+	runBench(t, func(t *testing.T, b *bench) {
+		b.set(dropped)
+		b.store(0)
+		b.set(acknowledged)
+		b.store(1)
+		time.Sleep(time.Second)
+		b.expect(t, []int{1}, status.ErrAckUnknown, nil)
+	})
+}
+
+func TestLastingFailureIsReportedAtOnce(t *testing.T) {
+	runBench(t, func(t *testing.T, b *bench) {
+		b.set(refused)
+		b.store(0)
+		time.Sleep(maxWait - time.Second)
+		b.store(1)
+		b.expect(t, nil)
+		time.Sleep(time.Second + 2*checkInterval)
+		b.store(2)
+		time.Sleep(2 * time.Millisecond)
+		b.expect(t, nil, status.ErrNoStream, status.ErrNoStream, status.ErrNoStream)
+
+		b.set(acknowledged)
+		b.store(3)
+		time.Sleep(time.Second)
+		b.set(refused)
+		b.store(4)
+		time.Sleep(time.Second)
+		b.set(acknowledged)
+		time.Sleep(time.Second)
+		b.expect(t, []int{3, 4}, status.ErrNoStream, status.ErrNoStream, status.ErrNoStream, nil, nil)
+	})
+}
+
+func TestLimitAndClose(t *testing.T) {
+	runBench(t, func(t *testing.T, b *bench) {
+		b.cfg.MaxWrites = 2
+		b.set(dropped)
+		b.store(0)
+		time.Sleep(stallAfter)
+		b.store(1)
+		b.store(2)
+		b.Close()
+		b.store(3)
+		b.expect(t, nil, status.ErrAckUnknown, status.ErrStopping, status.ErrPublishFull, status.ErrStopping)
+		b.repeater.mu.Lock()
+		defer b.repeater.mu.Unlock()
+		clear(b.queues)
+	})
+}
