@@ -90,11 +90,12 @@ func (f *Fabric) newRules() *rules.Book {
 func (f *Fabric) openStreams() {
 	cfg, e := &f.cfg, f.endpoint
 	f.history = history.New(f.historyConfig(), history.Node{
-		Log:       e.Log,
-		Outage:    f.outage,
-		Replicas:  f.replicaPolicy,
-		OnChange:  f.handleEpochChange,
-		OnRouting: f.rules.HandleLayout,
+		Log:             e.Log,
+		Outage:          f.outage,
+		Replicas:        f.replicaPolicy,
+		OnChange:        f.handleEpochChange,
+		OnRouting:       f.rules.HandleLayout,
+		HasStalledRoute: func() bool { return f.peers.State().HasStalledRoute },
 	})
 	f.disks = storage.NewDisks(storage.Config{
 		Endpoint: e,

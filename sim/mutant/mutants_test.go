@@ -599,6 +599,15 @@ var mutants = []mutant{
 		tries:  []try{schedules},
 	},
 	{
+		name:   "read-wait",
+		breaks: "a history read fails while its stream elects a leader or the node changes its core node",
+		file:   "cluster/fabric/history/patience.go",
+		old:    "case !isOutage(err) || ",
+		new:    "case isOutage(err) || ",
+		wants:  "availability",
+		tries:  []try{schedules},
+	},
+	{
 		name:   "pause-hold",
 		breaks: "a new process passes over numbered messages before its subscriptions are restored",
 		file:   "cluster/fabric/live/catchup/tracker.go",

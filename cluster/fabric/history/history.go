@@ -68,6 +68,8 @@ type Node struct {
 	// OnRouting is called when the result of HasTenants, HasForeignLayout or Stream.IsIndirect
 	// has changed. It must not block.
 	OnRouting func()
+	// HasStalledRoute, if set, reports whether NATS may pass reads to a replica that cannot respond. It must not block.
+	HasStalledRoute func() bool
 }
 
 // New returns a History for cfg, or nil if history is disabled for all classes and cannot be enabled.
@@ -81,6 +83,7 @@ func New(cfg Config, f Node) *History {
 	h.Link = &bus.Link{Name: "history", Log: f.Log, Outage: f.Outage, InOrder: true, OnConnect: h.handleConnect}
 	h.Link.OnSlow = h.handleSlow
 	h.Reader = newReader(cfg, h.Link)
+	h.Reader.hasStalledRoute = f.HasStalledRoute
 	h.retirer, h.indexer = NewRetirer(cfg, func() Classes { return h.table.Load().classes }, f.Log), newIndexer(h)
 	t := &classTable{cfg.Classes, make([]*Stream, len(cfg.Classes))}
 	for i, class := range t.classes {

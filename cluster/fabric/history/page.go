@@ -41,8 +41,17 @@ func (h *History) Page(s *Stream, subject string, asked *clientv1.GetHistory, do
 		h.ReleaseSlot()
 		done(p, status.OrNil(err))
 	}
-	if !h.Reader.Do(func() { h.Reader.pages.add(h.Reader, s, q, finish) }) {
-		finish(nil, status.ErrStopping)
+	fail, began := func(err *status.Error) { finish(nil, err) }, h.Reader.Now()
+	var attempt func()
+	attempt = func() {
+		h.Reader.pages.add(h.Reader, s, q, func(p *clientv1.History, err *status.Error) {
+			if !h.Reader.Repeat(s, began, err, attempt, fail) {
+				finish(p, err)
+			}
+		})
+	}
+	if !h.Reader.Do(attempt) {
+		fail(status.ErrStopping)
 	}
 }
 

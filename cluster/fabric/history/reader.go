@@ -42,6 +42,8 @@ type Reader struct {
 	limit   func() readLimit
 	index   indexNames
 
+	hasStalledRoute func() bool // see Node.HasStalledRoute; may be nil
+
 	Gets, Failures atomic.Uint64
 
 	// Owned by readLoop.
@@ -77,13 +79,15 @@ func (c Config) currentLimit() readLimit {
 
 // A get holds one JetStream direct get request and the response received so far.
 type get struct {
-	id      uint64
-	stream  *Stream
-	request streams.Query
-	subject string // replaces the stream's subject for direct gets, unless it is empty
-	plain   []byte // replaces the request, unless it is nil; the response is then a single message
-	due     time.Time
-	ended   bool
+	id         uint64
+	stream     *Stream
+	request    streams.Query
+	subject    string // replaces the stream's subject for direct gets, unless it is empty
+	plain      []byte // replaces the request, unless it is nil; the response is then a single message
+	due        time.Time
+	ended      bool
+	copies     []uint64 // the IDs of earlier requests that may still be answered; see hedge
+	isAnswered bool     // a response to the request with the ID id has begun
 
 	reply streams.ResponseBuilder
 	done  func(streams.Response)
@@ -277,6 +281,8 @@ func (r *Reader) startGet(g *get, now time.Time) {
 	r.started = append(r.started, g)
 	if err := r.request(g); err != nil {
 		r.finishGet(g, streams.Response{Err: status.OfPublish(err)})
+	} else if g.plain == nil && r.hasStalledRoute != nil && r.hasStalledRoute() {
+		r.hedge(g, firstHedge)
 	}
 }
 
@@ -299,6 +305,11 @@ func (r *Reader) handleReply(m *nats.Msg) {
 	if err != nil || g == nil {
 		return // the request has already timed out
 	}
+	if !g.isAnswered {
+		r.dropCopies(g)
+		delete(r.inFlight, g.id)
+		g.id, g.isAnswered, r.inFlight[id] = id, true, g
+	}
 	if g.plain != nil && len(m.Header) == 0 {
 		r.finishGet(g, streams.Response{Messages: []streams.Message{{Data: m.Data}}})
 	} else if a, whole := g.reply.Add(m); whole {
@@ -311,6 +322,7 @@ func (r *Reader) finishGet(g *get, a streams.Response) {
 		return
 	}
 	g.ended = true
+	r.dropCopies(g)
 	delete(r.inFlight, g.id)
 	g.reply = streams.ResponseBuilder{}
 	if a.Err != nil && (g.subject == "" || a.Err != status.ErrNoStream) { // the index is created on demand

@@ -27,6 +27,8 @@ const metadataEpoch = "hawser.epoch"
 // A Stream is this node's view of the JetStream stream for one channel class, which is either
 // shared or belongs to one tenant. It runs one goroutine, streamLoop, which History.Stop waits for.
 type Stream struct {
+	isUnreadable atomic.Bool // see Reader.Repeat
+
 	// Immutable after newStream.
 	Name        string
 	rule        *atomic.Pointer[rule] // common to all streams of the class

@@ -149,25 +149,32 @@ func (cs *Channels) Fetch(s *history.Stream, tenant, name string, since *clientv
 	c := cs.newChannel(s, tenant, name)
 	cs.Counters.Fetches.Add(1)
 	epoch := history.StreamEpoch(since.GetIncarnation())
-	q := &history.FetchRequest{
-		Stream: c.stream, Subject: c.storedSubject, Channel: c.name,
-		Epoch: epoch, Since: since.GetSeq(),
-		Done: func(a history.FetchResult) {
-			defer cs.history.ReleaseSlot()
-			switch {
-			case a.Err != nil:
-				done(nil, false, a.Err)
-			case !a.Recovered || a.CrossesPurge() || s.ChannelEpoch(epoch, name) != since.GetIncarnation():
-				cs.Counters.Unproven.Add(1)
-				done(nil, false, nil)
-			case a.Short:
-				done(nil, false, status.ErrReadBroken)
-			default:
-				done(a.Pubs, true, nil)
+	finish := func(a history.FetchResult) {
+		defer cs.history.ReleaseSlot()
+		switch {
+		case a.Err != nil:
+			done(nil, false, a.Err)
+		case !a.Recovered || a.CrossesPurge() || s.ChannelEpoch(epoch, name) != since.GetIncarnation():
+			cs.Counters.Unproven.Add(1)
+			done(nil, false, nil)
+		case a.Short:
+			done(nil, false, status.ErrReadBroken)
+		default:
+			done(a.Pubs, true, nil)
+		}
+	}
+	fail, began := func(err *status.Error) { finish(history.FetchResult{Err: err}) }, cs.history.Reader.Now()
+	var attempt func()
+	attempt = func() {
+		q := &history.FetchRequest{Stream: s, Subject: c.storedSubject, Channel: name, Epoch: epoch, Since: since.GetSeq()}
+		q.Done = func(a history.FetchResult) {
+			if !cs.history.Reader.Repeat(s, began, a.Err, attempt, fail) {
+				finish(a)
 			}
-		},
+		}
+		if !c.tracker.lane.Post(func() { c.tracker.fetch(c.subject, q) }) {
+			fail(status.ErrStopping)
+		}
 	}
-	if !c.tracker.lane.Post(func() { c.tracker.fetch(c.subject, q) }) {
-		q.Done(history.FetchResult{Err: status.ErrStopping})
-	}
+	attempt()
 }

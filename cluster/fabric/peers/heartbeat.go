@@ -62,6 +62,8 @@ type Heartbeat struct {
 	RouteLosses uint64 `json:"route_losses,omitempty"`
 	// TurnsAway is true if clients should use the server of another node.
 	TurnsAway bool `json:"turns_away,omitempty"`
+	// HasStalledRoute repeats State.HasStalledRoute for the clients of the sender.
+	HasStalledRoute bool `json:"stalled_route,omitempty"`
 	// IsBehind is true from the start of the node's pause until its next process has fetched the messages of the pause.
 	IsBehind bool `json:"behind,omitempty"`
 	// Numbers is true if the sender numbers its messages and fetches those that it has missed. Release 0.4.0 does neither.

@@ -74,6 +74,9 @@ type State struct {
 	// LastingLosses counts those of the Losses that a broken link has caused. The missing publications cannot
 	// be fetched over that link.
 	LastingLosses uint64
+	// HasStalledRoute is true while the server that this node uses has a route to a core node that has fallen silent. NATS
+	// keeps passing requests to such a server until the route times out.
+	HasStalledRoute bool
 	// AwaitsCatchUp is true while another node is being upgraded in place, and has yet to fetch the messages of its pause.
 	AwaitsCatchUp bool
 	Older         Older
@@ -209,6 +212,8 @@ func (t *Table) NextHeartbeat(now time.Time) Heartbeat {
 	h := Heartbeat{Status: t.status(now), RouteLosses: t.routeLosses, TurnsAway: t.around.TurnsAway, IsBehind: t.around.IsBehind, Numbers: true}
 	if h.IsClient {
 		h.Breaks = t.around.Breaks
+	} else {
+		h.HasStalledRoute = t.state.HasStalledRoute
 	}
 	if h.Accepting {
 		t.number++

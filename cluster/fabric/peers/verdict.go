@@ -18,6 +18,7 @@ func (t *Table) evaluate(now time.Time) {
 	t.expire(now)
 	t.state.Delayed = t.findDelayed(now)
 	t.state.Cores = t.findCores()
+	t.state.HasStalledRoute = t.findStalledRoute()
 	t.state.Older = t.findOlder(now)
 	t.state.AwaitsCatchUp = t.findAwaited(now)
 	t.state.Failed = t.findFailed()
@@ -124,6 +125,16 @@ func (t *Table) findFailed() (nodes []string) {
 func (t *Table) isHeardByAnyCore(node string) bool {
 	return node == t.cfg.Self.Node || slices.ContainsFunc(t.peers, func(p *peer) bool {
 		return p.heard && (p.id.Node == node || slices.ContainsFunc(p.hears, func(h Heard) bool { return h.Node == node }))
+	})
+}
+
+// findStalledRoute returns the value of State.HasStalledRoute.
+func (t *Table) findStalledRoute() bool {
+	return slices.ContainsFunc(t.peers, func(p *peer) bool {
+		if t.around.IsClient {
+			return p.heard && p.id.Node == t.around.Core && p.last.HasStalledRoute
+		}
+		return p.everLinked && !p.heard && p.route != 0 && !p.interrupted && !p.last.Leaving
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -198,7 +199,19 @@ func (r *run) publish(ctx context.Context, m *member, f *feed, n uint64, isPatie
 		return err
 	}
 	method, request := f.request(n)
-	return api.Call(ctx, method, request, nil)
+	if f.Class != ledger.History || !isPatient {
+		return api.Call(ctx, method, request, nil)
+	}
+	var reading sync.WaitGroup // the read must meet the same phase of the failure as the write
+	var readErr error
+	reading.Go(func() {
+		readErr = api.Call(ctx, "history", &appv1.HistoryRequest{Tenant: tenant, Channel: f.Name, Newest: true, Limit: 2}, nil)
+	})
+	err = api.Call(ctx, method, request, nil)
+	if reading.Wait(); err == nil && readErr != nil {
+		return fmt.Errorf("reading the history: %w", readErr)
+	}
+	return err
 }
 
 // publishOnNATS publishes as a backend does, and waits until the server has received the publication.

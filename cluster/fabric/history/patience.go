@@ -1,0 +1,67 @@
+package history
+
+import (
+	"slices"
+	"time"
+
+	"hawser/cluster/fabric/status"
+)
+
+const (
+	// maxReadWait is how long after its start a client's read may be repeated. It leaves time for the last
+	// attempt within the clients' timeout.
+	maxReadWait = 7 * time.Second
+	// readPause is the time between two attempts.
+	readPause = 100 * time.Millisecond
+	// firstHedge is how long a request waits before its first copy is sent. The time doubles with each copy.
+	firstHedge = 50 * time.Millisecond
+)
+
+// Repeat is called with the result of each attempt of a client's read, which began at the given time. If the stream is
+// replicated and has failed, it can be expected to elect a leader, or the node to change its NATS server. Repeat then
+// schedules the next attempt and returns true.
+//
+// After one read has waited in vain, reads are not repeated until one succeeds, so that a lasting failure is reported at once.
+func (r *Reader) Repeat(s *Stream, began time.Time, err *status.Error, attempt func(), fail func(*status.Error)) bool {
+	switch {
+	case err == nil:
+		s.isUnreadable.Store(false)
+		return false
+	case !isOutage(err) || !s.IsReplicated() || s.isUnreadable.Load():
+		return false
+	case r.Now().Sub(began) >= maxReadWait:
+		s.isUnreadable.Store(true)
+		return false
+	}
+	time.AfterFunc(readPause, func() {
+		if !r.Do(attempt) {
+			fail(status.ErrStopping)
+		}
+	})
+	return true
+}
+
+func isOutage(err *status.Error) bool {
+	return slices.Contains([]*status.Error{status.ErrDown, status.ErrNoStream, status.ErrUnusable, status.ErrReadTimeout, status.ErrReadBroken}, err)
+}
+
+// hedge sends copies of a request until a response begins or the request times out. NATS chooses a replica at random, so
+// a copy is likely to reach one that responds. The first response is used.
+func (r *Reader) hedge(g *get, wait time.Duration) {
+	r.After(wait, func() {
+		if g.ended || g.isAnswered {
+			return
+		}
+		r.next++
+		g.copies, g.id, r.inFlight[r.next] = append(g.copies, g.id), r.next, g
+		_ = r.request(g) // otherwise the request times out
+		r.hedge(g, 2*wait)
+	})
+}
+
+func (r *Reader) dropCopies(g *get) {
+	for _, id := range g.copies {
+		delete(r.inFlight, id)
+	}
+	g.copies = nil
+}
