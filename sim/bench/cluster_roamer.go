@@ -51,6 +51,14 @@ func (v *visit) address(s *swarm) netip.AddrPort {
 	return v.to
 }
 
+// request returns the HTTP upgrade request that the peer should send.
+func (v *visit) request(s *swarm) []byte {
+	if v == nil || v.client.audit == nil || !v.client.audit.isCentrifugo {
+		return s.request
+	}
+	return v.client.audit.population.centrifugoRequest
+}
+
 // resumeToken returns the token to send in the connect command.
 func (v *visit) resumeToken() string {
 	if v == nil {
@@ -114,6 +122,7 @@ func (v *visit) handleEnded(p *peer, err error) {
 	switch p {
 	case r.active:
 		r.recordDisconnect()
+		r.audit.recordCut(v.to, err)
 		r.all.countCut(err)
 	case r.next:
 		r.next = nil

@@ -33,6 +33,9 @@ type centrifugal struct{}
 
 var _ dialect = centrifugal{}
 
+// centrifugoPath is the URL path of Centrifugo's WebSocket endpoint.
+const centrifugoPath = "/connection/websocket"
+
 // Field numbers from client.proto in github.com/centrifugal/protocol.
 const (
 	centrifugoID              = 1 // field of the Command message
@@ -45,7 +48,17 @@ const (
 	centrifugoPush            = 4
 	centrifugoSubscribeResult = 6
 	centrifugoPub             = 4 // field of the Push message
+	centrifugoPushChannel     = 2
+	centrifugoUnsubscribe     = 7
 	centrifugoData            = 4 // field of the Publication message
+	centrifugoOffset          = 6
+	centrifugoToken           = 1 // field of the ConnectRequest message
+	centrifugoRecover         = 3 // field of the SubscribeRequest message
+	centrifugoSinceOffset     = 7
+	centrifugoEpoch           = 6 // field of the SubscribeRequest and SubscribeResult messages
+	centrifugoRecovered       = 8 // field of the SubscribeResult message
+	centrifugoResultOffset    = 9
+	centrifugoUnsubscribeCode = 2 // field of the Unsubscribe message
 )
 
 // appendCentrifugoCommand appends a length-prefixed command to b.
@@ -75,8 +88,30 @@ func (centrifugal) appendPublish(b []byte, channel string, data []byte) []byte {
 	return appendCentrifugoCommand(b, 3, centrifugoPublish, appendBytesField(request, centrifugoPublishData, data))
 }
 
-func (centrifugal) handleMessage(p *peer, payload []byte) error {
-	for len(payload) > 0 {
+func (d centrifugal) handleMessage(p *peer, payload []byte) error {
+	return forEachCentrifugoReply(p, payload, d.handleReply)
+}
+
+func (centrifugal) handleReply(p *peer, reply []byte) error {
+	if push, ok := findField(reply, centrifugoPush); ok {
+		if publication, ok := findField(push, centrifugoPub); ok {
+			data, _ := findField(publication, centrifugoData)
+			p.loop.handlePublication(p, data)
+		}
+		return nil
+	}
+	if refusal, ok := findField(reply, centrifugoError); ok {
+		return fmt.Errorf("rejected by the server: %q", refusal)
+	}
+	if _, ok := findField(reply, centrifugoSubscribeResult); ok && p.phase != ready {
+		p.handleSubscribed()
+	}
+	return nil
+}
+
+// forEachCentrifugoReply responds to the pings in a message, and passes the other replies to handle.
+func forEachCentrifugoReply(p *peer, payload []byte, handle func(*peer, []byte) error) error {
+	for len(payload) > 0 && p.phase != gone {
 		length, n := binary.Uvarint(payload)
 		if n <= 0 || length > uint64(len(payload)-n) {
 			return errors.New("truncated reply")
@@ -85,20 +120,8 @@ func (centrifugal) handleMessage(p *peer, payload []byte) error {
 		payload = payload[n+int(length):]
 		if length == 0 { // an empty reply is a ping; send an empty command as the pong
 			p.loop.send(p, frame.Binary, []byte{0})
-			continue
-		}
-		if push, ok := findField(reply, centrifugoPush); ok {
-			if publication, ok := findField(push, centrifugoPub); ok {
-				data, _ := findField(publication, centrifugoData)
-				p.loop.handlePublication(p, data)
-			}
-			continue
-		}
-		if refusal, ok := findField(reply, centrifugoError); ok {
-			return fmt.Errorf("rejected by the server: %q", refusal)
-		}
-		if _, ok := findField(reply, centrifugoSubscribeResult); ok && p.phase != ready {
-			p.handleSubscribed()
+		} else if err := handle(p, reply); err != nil {
+			return err
 		}
 	}
 	return nil

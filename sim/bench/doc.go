@@ -18,7 +18,8 @@
 //     requests. A visit is one connection of a roamer.
 //   - The scale benchmark forms a cluster of any size and checks it through failures and an
 //     upgrade (scale.go). Each of its worker processes has a population: roamers, their
-//     publishers and their ledger. An audit connects one roamer to that ledger.
+//     publishers and their ledger. An audit connects one roamer to that ledger, in hawser's
+//     protocol (scale_audit.go) or in Centrifugo's (scale_centrifugo.go).
 //   - A dialect is the client protocol of another product: Centrifugo (dialect.go and
 //     dialect_json.go), Pusher (dialect_json.go) or the Bun server (product_bun.go). With
 //     --dialects, the same clients also measure hawser (target_dialects.go).

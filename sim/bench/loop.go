@@ -93,7 +93,7 @@ func (l *loop) open(p *peer) {
 // The caller must hold mu.
 func (l *loop) handleOpened(p *peer) {
 	if l.swarm.tls == nil {
-		l.write(p, l.swarm.request)
+		l.write(p, p.visit.request(l.swarm))
 	} else if err := l.startTLS(p); err != nil {
 		l.fail(p, err)
 	}

@@ -46,6 +46,8 @@ type scaleOptions struct {
 	phases       []string
 	nodeSettings []string
 	log          string
+
+	centrifugoShare float64
 }
 
 // newScaleCommand returns `hawser bench scale`.
@@ -57,11 +59,13 @@ func newScaleCommand(shared *options, launch server.Launcher) *cobra.Command {
 		Long: "Form a cluster on loopback addresses with \"hawser cluster init\" and \"hawser cluster join\", and connect\n" +
 			"--conns clients with TLS. Each client has a personal channel with history and a shared room without history.\n" +
 			"Under steady traffic, kill and restart a non-core node and a core node, and then upgrade all nodes in place.\n" +
-			"After each step, check that every confirmed publication has arrived or that its subscriber was notified.\n\n" +
+			"After each step, check that every confirmed publication has arrived or that its subscriber was notified.\n" +
+			"Also report how many clients of the surviving nodes were disconnected, separately for each protocol.\n\n" +
 			"--window and --rate pace the connection attempts. The command requires Linux, and stops every process that\n" +
 			"it starts. The exit code is 1 if a step fails or a delivery guarantee is violated.",
 		Example: "  hawser bench scale\n" +
 			"  hawser bench scale --nodes 32 --conns 320000\n" +
+			"  hawser bench scale --nodes 32 --conns 320000 --centrifugo-share 0.3334\n" +
 			"  hawser bench scale --nodes 32 --conns 12700 --channels 99",
 		Args: cobra.NoArgs,
 		PreRunE: func(*cobra.Command, []string) error {
@@ -75,6 +79,7 @@ func newScaleCommand(shared *options, launch server.Launcher) *cobra.Command {
 	f := cmd.Flags()
 	f.IntVar(&o.nodes, "nodes", 5, "number of nodes")
 	f.IntVar(&o.conns, "conns", 5000, "total number of clients")
+	f.Float64Var(&o.centrifugoShare, "centrifugo-share", 0, "share of the clients that use the Centrifugo protocol, from 0 to 1")
 	f.IntVar(&o.channels, "channels", 0, "number of additional idle channels with history for each client")
 	f.IntVar(&o.roomSize, "room-size", 100, "number of clients that share a room")
 	f.IntVar(&o.workerConns, "worker-conns", 16_000, "maximum number of clients in one worker process")
@@ -99,6 +104,7 @@ func (o scaleOptions) validate() error {
 	}{
 		{"nodes", float64(o.nodes), minScaleNodes, maxScaleNodes},
 		{"conns", float64(o.conns), 1, maxScaleConns},
+		{"centrifugo-share", o.centrifugoShare, 0, 1},
 		{"channels", float64(o.channels), 0, maxPrivateChannels},
 		{"room-size", float64(o.roomSize), 1, maxConns},
 		{"worker-conns", float64(o.workerConns), 1, maxConns},
@@ -115,7 +121,7 @@ func (o scaleOptions) validate() error {
 	case o.timeout <= 0:
 		return fmt.Errorf("--timeout %v: must be greater than 0", o.timeout)
 	case o.protocol != "proto" || o.other != "":
-		return errors.New("--protocol and --compare are not supported by the scale command")
+		return errors.New("--protocol and --compare are not supported by the scale command; for Centrifugo clients, use --centrifugo-share")
 	}
 	for _, name := range o.phases {
 		if !slices.Contains(scalePhases, name) {

@@ -3,6 +3,7 @@ package bench
 import (
 	"bytes"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strconv"
 	"time"
@@ -18,6 +19,7 @@ type audit struct {
 	// Immutable.
 	population     *population
 	personal, room *ledger.Account
+	isCentrifugo   bool // the client uses the Centrifugo protocol
 
 	// Guarded by loop.mu.
 	session  string
@@ -41,7 +43,7 @@ type subscriptions struct {
 }
 
 // audited implements hawser's protobuf protocol for clients that have an audit. Like an SDK, they recover
-// their personal channel from its position.
+// their personal channel from its position. For Centrifugo clients, it delegates to scale_centrifugo.go.
 type audited struct{}
 
 var _ dialect = audited{}
@@ -70,6 +72,10 @@ func (audited) encodeHello(p *peer) []byte {
 		p.loop.fail(p, fmt.Errorf("sign a token: %w", err))
 		return nil
 	}
+	p.visit.subscriptions.seq = a.position.GetSeq()
+	if a.isCentrifugo {
+		return a.encodeCentrifugoHello(p, token)
+	}
 	connect := &clientv1.Connect{Token: token, ResumeToken: p.visit.resumeToken(), ClientName: "hawser-bench"}
 	b := codec.AppendClient(nil, codec.Proto, &clientv1.ClientMessage{Id: 1, Body: &clientv1.ClientMessage_Connect{Connect: connect}})
 	b = appendSubscribe(b, &clientv1.Subscribe{Channel: p.channel, Since: a.position})
@@ -77,16 +83,18 @@ func (audited) encodeHello(p *peer) []byte {
 	for i := range a.population.plan.Channels {
 		b = appendSubscribe(b, &clientv1.Subscribe{Channel: p.channel + "." + strconv.Itoa(i)})
 	}
-	p.visit.subscriptions.seq = a.position.GetSeq()
 	return b
 }
 
 func (audited) handleMessage(p *peer, payload []byte) error {
+	a := p.visit.client.audit
+	if a.isCentrifugo {
+		return forEachCentrifugoReply(p, payload, a.handleCentrifugoReply)
+	}
 	messages, err := codec.DecodeServer(codec.Proto, payload)
 	if err != nil {
 		return err
 	}
-	a := p.visit.client.audit
 	for _, m := range messages {
 		p.visit.handleMessage(m)
 		switch body := m.Body.(type) {
@@ -208,6 +216,15 @@ func (a *audit) setDegraded(on bool) {
 		a.degraded = time.Time{}
 		a.population.count(func(c *scaleCounts) { c.LongestDegraded = max(c.LongestDegraded, time.Since(began)) })
 	}
+}
+
+// recordCut counts an established connection to the given node that has ended. It does nothing if a is nil.
+func (a *audit) recordCut(node netip.AddrPort, err error) {
+	if a == nil {
+		return
+	}
+	cut := cutGroup{Node: node, IsCentrifugo: a.isCentrifugo, Count: 1, FirstError: fmt.Sprint(err)}
+	a.population.count(func(c *scaleCounts) { c.addCuts(cut) })
 }
 
 // recordInterruption records that the client's current connection has ended. It does nothing if a is nil.

@@ -87,6 +87,9 @@ func (s *scaleRun) clusterConfig() (cfg testbed.Config, err error) {
 		cfg.Settings["cluster.placement"] = "accept" // a node must not relay a part of its series
 		s.report.addNote("the machine has few CPUs, so all processes use SCHED_BATCH, and non-core nodes and workers have a lower priority and GOMAXPROCS=1")
 	}
+	if s.options.centrifugoShare > 0 {
+		cfg.Settings["centrifugo.tenant"] = scaleTenant
+	}
 	for _, entry := range s.options.nodeSettings {
 		key, value, _ := strings.Cut(entry, "=")
 		cfg.Settings[key] = value
@@ -95,6 +98,9 @@ func (s *scaleRun) clusterConfig() (cfg testbed.Config, err error) {
 		if value, ok := cfg.Settings[key]; ok {
 			s.report.addNote(fmt.Sprintf("%s is %v", key, value))
 		}
+	}
+	if placement := cfg.Settings["cluster.placement"]; placement == nil || placement == "relay" {
+		s.report.addNote("a client that was relayed to a killed node counts as a disconnected survivor; use --set cluster.placement=accept to prevent relaying")
 	}
 	if s.options.log != "" {
 		cfg.OnLog = func(node string, line []byte) { fmt.Fprintf(s.log, "%s %s\n", node, line) }

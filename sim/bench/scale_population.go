@@ -34,9 +34,10 @@ type populationPlan struct {
 	ConfigDir  string // the directory of a node, which contains the cluster's secrets
 	Engine     string
 
-	First, Clients int // the number of the first client, and how many there are
-	RoomSize       int
-	Channels       int // additional channels per client
+	First, Clients  int // the number of the first client, and how many there are
+	RoomSize        int
+	Channels        int     // additional channels per client
+	CentrifugoShare float64 // see usesCentrifugo
 	// Window limits the concurrent connection attempts, and ReconnectWindow replaces it when the traffic starts.
 	Window, ReconnectWindow int
 	InSeries                bool // see roamers.nextNode
@@ -60,6 +61,8 @@ type population struct {
 	clients *roamers
 	traffic *scaleTraffic
 
+	centrifugoRequest []byte // replaces swarm.request for Centrifugo clients
+
 	// Owned by the goroutine that calls follow.
 	deliveries ledger.Deliveries // the totals at the previous check
 	violations int
@@ -77,6 +80,7 @@ func newPopulation(plan populationPlan) (*population, error) {
 		return nil, err
 	}
 	p := &population{plan: plan, secret: strings.TrimSpace(secret)}
+	p.centrifugoRequest = upgradeRequest(&url.URL{Host: u.Host, Path: centrifugoPath}, centrifugal{}.subprotocol())
 	var err error
 	if p.traffic, err = newScaleTraffic(plan); err != nil {
 		return nil, err
@@ -120,9 +124,10 @@ func (p *population) openAccounts() {
 		}
 		personal := &scaleFeed{Feed: p.ledger.AddFeed(ledger.Feed{Name: client.channel, Class: ledger.History}), owner: client}
 		p.traffic.personal = append(p.traffic.personal, personal)
-		owner := ledger.Client{Name: client.channel, Recovers: true, Warned: true, NoticeWithin: p.plan.NoticeWithin}
+		isCentrifugo := usesCentrifugo(p.plan.First+i, p.plan.CentrifugoShare)
+		owner := ledger.Client{Name: client.channel, Recovers: true, Warned: !isCentrifugo, NoticeWithin: p.plan.NoticeWithin}
 		client.loop.mu.Lock()
-		client.audit = &audit{population: p, personal: personal.Open(owner), room: room.Open(owner)}
+		client.audit = &audit{population: p, personal: personal.Open(owner), room: room.Open(owner), isCentrifugo: isCentrifugo}
 		client.loop.mu.Unlock()
 	}
 }
@@ -167,7 +172,7 @@ func (p *population) check(ctx context.Context) scaleCounts {
 	var counts scaleCounts
 	p.count(func(c *scaleCounts) { counts, *c = *c, scaleCounts{} })
 	connections, clients := p.swarm.takeCounts(), p.clients.takeCounts()
-	counts.Up, counts.Moves, counts.Cuts = clients.up, clients.moves, clients.cuts
+	counts.Up, counts.Moves = clients.up, clients.moves
 	counts.Failed, counts.LongestReconnect = connections.failed, clients.back.Max()
 	if connections.firstError != nil {
 		counts.FirstError = connections.firstError.Error()

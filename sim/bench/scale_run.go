@@ -38,7 +38,8 @@ type scaleRun struct {
 	cluster *testbed.Cluster
 	plan    populationPlan // the fields that all workers share
 	workers scaleWorkers
-	broken  error // describes the violated guarantees
+	killed  string // the client address of the node that is down, or ""
+	broken  error  // describes the violated guarantees
 }
 
 // run performs all phases. A violated guarantee does not stop the later phases.
@@ -122,11 +123,21 @@ func (s *scaleRun) connect(ctx context.Context, empty []nodeUsage) error {
 	r.add("connect_seconds", took.Seconds())
 	r.add("connections_per_second", float64(o.conns)/took.Seconds())
 	r.add("failed_attempts_count", float64(counts.Failed))
+	r.add("centrifugo_clients_count", float64(o.countCentrifugoClients()))
 	if counts.FirstError != "" {
 		s.progress("first connection error: %s", counts.FirstError)
 	}
 	s.record("connect", r)
 	return s.recordMemory(ctx, empty)
+}
+
+func (o scaleOptions) countCentrifugoClients() (count int) {
+	for number := range o.conns {
+		if usesCentrifugo(number, o.centrifugoShare) {
+			count++
+		}
+	}
+	return count
 }
 
 func (s *scaleRun) startWorker(plan populationPlan) error {
@@ -151,7 +162,7 @@ func (s *scaleRun) workerPlans() (plans []populationPlan) {
 		p.Window, p.ReconnectWindow = o.window, (o.window+count-1)/count
 		p.ConnectRate, p.PublishRate, p.RoomRate = float64(o.rate), share*o.publishRate, share*o.roomRate
 		p.InSeries = o.isCrowded()
-		p.Channels = o.channels
+		p.Channels, p.CentrifugoShare = o.channels, o.centrifugoShare
 		plans = append(plans, p)
 	}
 	return plans

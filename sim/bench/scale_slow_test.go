@@ -3,8 +3,15 @@
 package bench
 
 import (
+	"io"
+	"net/netip"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/centrifugal/protocol"
+
+	"hawser/sim/testbed/ledger"
 )
 
 func TestScaleRefusals(t *testing.T) {
@@ -17,9 +24,104 @@ func TestScaleRefusals(t *testing.T) {
 		"--phases":       {"--phases", "soak"},
 		"KEY=VALUE":      {"--set", "edge.ping_interval"},
 		"--protocol":     {"--protocol", "json"},
+
+		"--centrifugo-share 33": {"--centrifugo-share", "33"},
+		"--centrifugo-share -1": {"--centrifugo-share", "-1"},
 	} {
 		if _, err := runBench(t, append([]string{"scale"}, args...)...); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: got %v, want an error about %s", args, err, want)
+		}
+	}
+}
+
+func TestCentrifugoShareReachesEveryNode(t *testing.T) {
+	const each = 3000
+	for share, want := range map[float64]int{0: 0, 0.3334: each / 3, 1: each} {
+		for _, nodes := range []int{3, 4, 6, 31} {
+			counts := make([]int, nodes)
+			for number := range nodes * each {
+				if usesCentrifugo(number, share) {
+					counts[number%nodes]++
+				}
+			}
+			if slack := want / 50; slices.Min(counts) < want-slack || slices.Max(counts) > want+slack {
+				t.Errorf("share %v: got %v clients per node, want about %d", share, counts, want)
+			}
+		}
+	}
+}
+
+// TestCentrifugoAudit checks the client's encoding against Centrifugo's own, through a reconnect that skips a publication.
+func TestCentrifugoAudit(t *testing.T) {
+	r, a := newAudited(t)
+	first := r.dialed(1, "127.0.0.1:1")
+	a.isCentrifugo = true
+	feed := a.personal.Feed()
+	says := func(p *peer, replies ...*protocol.Reply) {
+		r.loop.mu.Lock()
+		defer r.loop.mu.Unlock()
+		for _, reply := range replies {
+			b, err := protocol.NewProtobufReplyEncoder().Encode(reply)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := a.handleCentrifugoReply(p, b); err != nil {
+				r.loop.fail(p, err)
+			}
+		}
+	}
+	personal := func(offset uint64) *protocol.Reply {
+		return &protocol.Reply{Id: personalID, Subscribe: &protocol.SubscribeResult{Epoch: "e", Offset: offset, Recovered: offset > 0}}
+	}
+	room := &protocol.Reply{Id: roomID, Subscribe: new(protocol.SubscribeResult)}
+	publication := func(n uint64) *protocol.Reply {
+		return &protocol.Reply{Push: &protocol.Push{Channel: "c", Pub: &protocol.Publication{Offset: 10 * n, Data: feed.Payload(n)}}}
+	}
+	says(first, personal(0), room)
+	r.used(first)
+	feed.BeginMany(4)
+	feed.Confirm("")
+	says(first, publication(1))
+	says(first, &protocol.Reply{Push: &protocol.Push{Channel: "c", Unsubscribe: &protocol.Unsubscribe{Code: 2500}}})
+
+	second := r.dialed(2, "127.0.0.1:2")
+	hello := protocol.NewProtobufCommandDecoder(a.encodeCentrifugoHello(second, "token"))
+	connect, _ := hello.Decode()
+	subscribe, _ := hello.Decode()
+	if s := subscribe.GetSubscribe(); connect.GetConnect().GetToken() != "token" || !s.GetRecover() || s.GetEpoch() != "e" || s.GetOffset() != 10 {
+		t.Errorf("got the commands %v and %v, want a token and recovery from offset 10 of epoch e", connect, subscribe)
+	}
+	says(second, personal(10), room, publication(2), publication(4))
+	if got, want := a.personal.Deliveries(), (ledger.Deliveries{Received: 3, Lost: 1}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	want := []cutGroup{{Node: first.visit.to, IsCentrifugo: true, Count: 1, FirstError: "unsubscribed from c by the server: code 2500"}}
+	if got := a.population.counts.Cuts; !slices.Equal(got, want) {
+		t.Errorf("got the disconnects %+v, want %+v", got, want)
+	}
+}
+
+func TestSurvivorsAreCountedByProtocol(t *testing.T) {
+	killed, other := netip.MustParseAddrPort("127.0.0.1:1"), netip.MustParseAddrPort("127.0.0.1:2")
+	var sum scaleCounts
+	for range 2 {
+		sum.add(scaleCounts{Cuts: []cutGroup{
+			{Node: killed, Count: 100},
+			{Node: killed, IsCentrifugo: true, Count: 50},
+			{Node: other, Count: 1},
+			{Node: other, IsCentrifugo: true, Count: 2},
+		}})
+	}
+	var r Run
+	s := &scaleRun{output: io.Discard, killed: killed.String()}
+	s.addCuts(&r, sum)
+	for name, want := range map[string]float64{
+		"disconnected_count":                      306,
+		"survivors_disconnected_hawser_count":     2,
+		"survivors_disconnected_centrifugo_count": 4,
+	} {
+		if got, _ := r.value(name); got != want {
+			t.Errorf("%s: got %v, want %v", name, got, want)
 		}
 	}
 }

@@ -67,8 +67,9 @@ func (s *scaleRun) streamLeader(ctx context.Context) (*testbed.Node, error) {
 }
 
 func (s *scaleRun) killAndRestart(ctx context.Context, role string, n *testbed.Node) error {
-	s.progress("killing %s", n.ID)
+	s.progress("killing %s, which has clients at %s and its API at %s", n.ID, n.Edge, n.API)
 	err := s.step(ctx, "kill "+role, func(*Run) error {
+		s.killed = n.Edge
 		n.Kill()
 		return nil
 	})
@@ -76,6 +77,7 @@ func (s *scaleRun) killAndRestart(ctx context.Context, role string, n *testbed.N
 		return err
 	}
 	return s.step(ctx, "restart "+role, func(r *Run) error {
+		s.killed = ""
 		began := time.Now()
 		if err := s.startNode(ctx, n); err != nil {
 			return err
@@ -119,6 +121,7 @@ func (s *scaleRun) step(ctx context.Context, name string, action func(*Run) erro
 	}
 	r := Run{Case: name}
 	r.addCounts(counts)
+	s.addCuts(&r, counts)
 	r.Values = append(r.Values, own.Values...)
 	s.record("traffic", r)
 	if counts.FirstError != "" {
@@ -154,6 +157,25 @@ func (r *Run) addCounts(c scaleCounts) {
 	r.add("degraded_count", float64(c.Degraded))
 	r.add("degraded_max_seconds", c.LongestDegraded.Seconds())
 	r.add("moved_count", float64(c.Moves))
-	r.add("disconnected_count", float64(c.Cuts))
+}
+
+// addCuts adds the disconnects of one step. It also prints the causes for the nodes that were not killed.
+func (s *scaleRun) addCuts(r *Run, c scaleCounts) {
+	all, survivors := 0, map[string]int{}
+	for _, group := range c.Cuts {
+		all += group.Count
+		if group.Node.String() == s.killed {
+			continue
+		}
+		protocol := "hawser"
+		if group.IsCentrifugo {
+			protocol = "centrifugo"
+		}
+		survivors[protocol] += group.Count
+		s.progress("%d %s clients of the surviving node at %v were disconnected; first error: %s", group.Count, protocol, group.Node, group.FirstError)
+	}
+	r.add("disconnected_count", float64(all))
+	r.add("survivors_disconnected_hawser_count", float64(survivors["hawser"]))
+	r.add("survivors_disconnected_centrifugo_count", float64(survivors["centrifugo"]))
 	r.add("reconnect_max_seconds", c.LongestReconnect.Seconds())
 }

@@ -36,6 +36,7 @@ type scaleFeed struct {
 type scaleTraffic struct {
 	// Immutable after start.
 	apis            []*app.Client
+	urls            []string // of the apis
 	transport       *http.Transport
 	personal, rooms []*scaleFeed
 	stop            context.CancelFunc
@@ -50,7 +51,7 @@ func newScaleTraffic(plan populationPlan) (*scaleTraffic, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &scaleTraffic{transport: &http.Transport{MaxIdleConnsPerHost: storeBatches}, stop: func() {}}
+	t := &scaleTraffic{urls: plan.APIs, transport: &http.Transport{MaxIdleConnsPerHost: storeBatches}, stop: func() {}}
 	t.turns.Store(uint64(rand.IntN(len(plan.APIs))))
 	for _, url := range plan.APIs {
 		api, err := app.New(app.Config{URLs: []string{url}, Key: key, Transport: t.transport})
@@ -75,7 +76,9 @@ func (t *scaleTraffic) close() {
 	t.transport.CloseIdleConnections()
 }
 
-func (t *scaleTraffic) nextAPI() *app.Client { return t.apis[t.turns.Add(1)%uint64(len(t.apis))] }
+func (t *scaleTraffic) nextNode() int { return int(t.turns.Add(1) % uint64(len(t.apis))) }
+
+func (t *scaleTraffic) nextAPI() *app.Client { return t.apis[t.nextNode()] }
 
 // publishLoop starts publications at a fixed rate, without waiting for earlier ones.
 func (t *scaleTraffic) publishLoop(ctx context.Context, feeds []*scaleFeed, rate float64) {
@@ -106,10 +109,11 @@ func (t *scaleTraffic) publish(ctx context.Context, f *scaleFeed) {
 	}
 	for {
 		attempt, cancel := context.WithTimeout(ctx, publishTimeout)
-		err := t.nextAPI().Call(attempt, "publish", request, nil)
+		node := t.nextNode()
+		err := t.apis[node].Call(attempt, "publish", request, nil)
 		cancel()
 		if err == nil {
-			f.Confirm("")
+			f.Confirm(t.urls[node])
 			t.confirmed.Add(1)
 			return
 		}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -34,9 +35,9 @@ type scaleCounts struct {
 	Failed     int // connections that ended or never subscribed
 	FirstError string
 	Moves      int
-	Cuts       int // established connections that ended
-	Gaps       int // notices that publications with history cannot be recovered
-	Degraded   int // "degraded" notices
+	Cuts       []cutGroup // at most one for each node and protocol
+	Gaps       int        // notices that publications with history cannot be recovered
+	Degraded   int        // "degraded" notices
 
 	LongestReconnect time.Duration
 	LongestDegraded  time.Duration
@@ -50,13 +51,34 @@ type scaleCounts struct {
 	Examples   []string
 }
 
+// cutGroup counts the established connections of one node and one protocol that ended.
+type cutGroup struct {
+	Node         netip.AddrPort // the address that the clients had dialed
+	IsCentrifugo bool
+	Count        int
+	FirstError   string
+}
+
+// addCuts merges a group into c.Cuts.
+func (c *scaleCounts) addCuts(group cutGroup) {
+	for i, known := range c.Cuts {
+		if known.Node == group.Node && known.IsCentrifugo == group.IsCentrifugo {
+			c.Cuts[i].Count += group.Count
+			return
+		}
+	}
+	c.Cuts = append(c.Cuts, group)
+}
+
 // add merges the counts of another worker into c.
 func (c *scaleCounts) add(other scaleCounts) {
 	c.Up += other.Up
 	c.Failed += other.Failed
 	c.FirstError = cmp.Or(c.FirstError, other.FirstError)
 	c.Moves += other.Moves
-	c.Cuts += other.Cuts
+	for _, group := range other.Cuts {
+		c.addCuts(group)
+	}
 	c.Gaps += other.Gaps
 	c.Degraded += other.Degraded
 	c.LongestReconnect = max(c.LongestReconnect, other.LongestReconnect)

@@ -32,9 +32,9 @@ func (o options) validateDialects() error {
 // of --protocol.
 func (o options) centrifugoEndpoint() (path string, d dialect) {
 	if o.codec().Text() {
-		return "/connection/websocket", centrifugalJSON{}
+		return centrifugoPath, centrifugalJSON{}
 	}
-	return "/connection/websocket", centrifugal{}
+	return centrifugoPath, centrifugal{}
 }
 
 // openDialects starts one hawser server for each value of --dialects, and appends it to targets.

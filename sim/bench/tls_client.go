@@ -45,7 +45,7 @@ func (l *loop) startTLS(p *peer) error {
 	h := &tlsHandshake{socket: p.socket}
 	h.resume, h.stop = iter.Pull(func(suspend func(struct{}) bool) {
 		h.suspend = suspend
-		h.err = h.run(l.swarm.tls, l.swarm.request, l)
+		h.err = h.run(l.swarm.tls, p.visit.request(l.swarm), l)
 	})
 	p.tls = &tlsClient{handshake: h}
 	h.resume()
