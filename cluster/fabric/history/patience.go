@@ -52,9 +52,11 @@ func (r *Reader) hedge(g *get, wait time.Duration) {
 		if g.ended || g.isAnswered {
 			return
 		}
-		r.next++
-		g.copies, g.id, r.inFlight[r.next] = append(g.copies, g.id), r.next, g
-		_ = r.request(g) // otherwise the request times out
+		if r.limiter.AllowN(r.Now(), 1) {
+			r.next++
+			g.copies, g.id, r.inFlight[r.next] = append(g.copies, g.id), r.next, g
+			_ = r.request(g) // otherwise the request times out
+		}
 		r.hedge(g, 2*wait)
 	})
 }

@@ -62,7 +62,11 @@ func (d *Delivery) buildDirect(direct Direct) (bus.Outgoing, error) {
 }
 
 func (d *Delivery) request(o bus.Outgoing, done func(sessions int, err error)) {
-	d.endpoint.Requests.SendTo(o.Subject, o, "the cluster", time.Now(), func(answer []byte, err error) {
+	sentAt := time.Now()
+	o.IsDelayed = func() bool { // the message may have waited for another core node
+		return d.cfg.Server.IsClient() && (d.Err() != nil || d.cfg.Peers.State().Since.After(sentAt))
+	}
+	d.endpoint.Requests.SendTo(o.Subject, o, "the cluster", sentAt, func(answer []byte, err error) {
 		if err != nil {
 			done(0, err)
 			return

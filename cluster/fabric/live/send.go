@@ -59,6 +59,12 @@ func (d *Delivery) Err() *status.Error {
 	return nil
 }
 
+// MayRecover reports whether the node can expect a failure of its NATS server to end soon. Only a client can, through another core node.
+func (d *Delivery) MayRecover() bool {
+	last := time.Duration(d.acceptedAt.Load())
+	return d.cfg.Server.IsClient() && d.ctx.Err() == nil && last != 0 && time.Since(d.endpoint.Start)-last < maxSwitchWait
+}
+
 func setHeader(m *nats.Msg, name, value string) {
 	if m.Header == nil {
 		m.Header = nats.Header{}
@@ -84,11 +90,8 @@ func (r route) Bypass(subject string) string { return r.endpoint.Publisher.Bypas
 // Carries implements bus.LiveRoute.
 func (r route) Carries(subject string) bool { return r.stamps.Carries(subject) }
 
-// MayWait implements bus.LiveRoute. Only a client can expect to recover soon, through another core node.
-func (r route) MayWait() bool {
-	last := time.Duration(r.acceptedAt.Load())
-	return r.cfg.Server.IsClient() && r.ctx.Err() == nil && last != 0 && time.Since(r.endpoint.Start)-last < maxSwitchWait
-}
+// MayWait implements bus.LiveRoute.
+func (r route) MayWait() bool { return r.MayRecover() }
 
 // IsFetched implements bus.LiveRoute.
 func (r route) IsFetched() bool { return !r.cfg.Peers.State().Older.HasPeer }

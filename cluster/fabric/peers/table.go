@@ -7,8 +7,9 @@ import (
 )
 
 const (
-	// forgetAfter is how long a peer is remembered after the last news of it. It exceeds the 90s for
-	// which nats-server keeps an unresponsive route.
+	// routeTimeout is how long nats-server keeps an unresponsive route.
+	routeTimeout = 90 * time.Second
+	// forgetAfter is how long a peer is remembered after the last news of it. It exceeds routeTimeout.
 	forgetAfter = 10 * time.Minute
 	// maxExchange is how long a starting node may take to learn the subscriptions of a peer before
 	// the link counts as broken.
@@ -74,7 +75,7 @@ type State struct {
 	// LastingLosses counts those of the Losses that a broken link has caused. The missing publications cannot
 	// be fetched over that link.
 	LastingLosses uint64
-	// HasStalledRoute is true while the server that this node uses has a route to a core node that has fallen silent. NATS
+	// HasStalledRoute is true while the server that this node uses may have a route to a core node that has fallen silent. NATS
 	// keeps passing requests to such a server until the route times out.
 	HasStalledRoute bool
 	// AwaitsCatchUp is true while another node is being upgraded in place, and has yet to fetch the messages of its pause.
@@ -134,6 +135,7 @@ type Table struct {
 	routeLosses uint64        // see Heartbeat.RouteLosses
 	returned    time.Duration // Uptime of this node's latest heartbeat that has come back, or 0
 	since       time.Time     // when the node last connected to NATS
+	stalledAt   time.Time     // when a route last led to a silent peer
 	changed     bool
 
 	announcements map[string][]byte // nil if outdated

@@ -18,7 +18,7 @@ func (t *Table) evaluate(now time.Time) {
 	t.expire(now)
 	t.state.Delayed = t.findDelayed(now)
 	t.state.Cores = t.findCores()
-	t.state.HasStalledRoute = t.findStalledRoute()
+	t.state.HasStalledRoute = t.findStalledRoute(now)
 	t.state.Older = t.findOlder(now)
 	t.state.AwaitsCatchUp = t.findAwaited(now)
 	t.state.Failed = t.findFailed()
@@ -128,14 +128,18 @@ func (t *Table) isHeardByAnyCore(node string) bool {
 	})
 }
 
-// findStalledRoute returns the value of State.HasStalledRoute.
-func (t *Table) findStalledRoute() bool {
-	return slices.ContainsFunc(t.peers, func(p *peer) bool {
-		if t.around.IsClient {
-			return p.heard && p.id.Node == t.around.Core && p.last.HasStalledRoute
-		}
+// findStalledRoute returns the value of State.HasStalledRoute. The route can outlast the silence, because a node
+// that has restarted connects new ones.
+func (t *Table) findStalledRoute(now time.Time) bool {
+	if t.around.IsClient {
+		return slices.ContainsFunc(t.peers, func(p *peer) bool { return p.heard && p.id.Node == t.around.Core && p.last.HasStalledRoute })
+	}
+	if slices.ContainsFunc(t.peers, func(p *peer) bool {
 		return p.everLinked && !p.heard && p.route != 0 && !p.interrupted && !p.last.Leaving
-	})
+	}) {
+		t.stalledAt = now
+	}
+	return now.Sub(t.stalledAt) < routeTimeout
 }
 
 // findAwaited returns the value of State.AwaitsCatchUp.

@@ -61,7 +61,7 @@ func (s *Store) submit(tenant, name string, r *request) {
 func (s *Store) enqueue(tenant, name string, r *request) error {
 	r.arrived, r.bytes = time.Now(), requestBytes+statemap.UpdateBytes(r.update)+operationBytes*len(r.update.GetOps())
 	session := r.writer.Session
-	if !s.Link.IsConnected() {
+	if !s.Link.IsConnected() && (s.cfg.MayReconnect == nil || !s.cfg.MayReconnect()) {
 		return status.ErrDown
 	}
 	if check := s.cfg.CheckRoute; check != nil && r.kind == kindUpdate {

@@ -26,6 +26,9 @@ const (
 
 // Config holds the settings and dependencies of a Store.
 type Config struct {
+	// MayReconnect, if set, reports whether a broken connection can be expected to return soon. Requests then wait for it.
+	MayReconnect func() bool
+
 	History         *history.History // maintains the streams
 	JetStreamDomain string
 	Embedded        bool // the NATS servers run inside the nodes, so there are no leaf nodes

@@ -41,7 +41,7 @@ const settings = `
 edge: {listen: "127.0.0.1:8080", engine: goroutine, shards: 2}
 admin: {listen: "127.0.0.1:8090", tokens: ["sim:admin:%[2]x"]}
 applications: {listen: "127.0.0.1:8060", keys: ["sim:*:publish+read+users:%[2]x"]}
-cluster: {listen: "127.0.0.1:8070"}
+cluster: {placement: accept, listen: "127.0.0.1:8070"}
 auth: {allow_anonymous: true, hmac_secret: %[1]s, resume_secret: %[1]s-for-resuming}
 nats: {user: sim, password: %[1]s}
 centrifugo: {tenant: sim}

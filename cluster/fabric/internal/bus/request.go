@@ -61,6 +61,8 @@ type call struct {
 	done     func([]byte, error)
 	fallback []byte // response to use if the deadline passes; guarded by Requests.mu
 
+	isDelayed func() bool // see Outgoing.IsDelayed; nil after it has been called
+
 	delivery bool // true if the call was made by Deliver
 }
 
@@ -93,7 +95,7 @@ func (r *Requests) Send(o Outgoing, method string, now time.Time, done func([]by
 // SendTo is like Send, but for a subject that may also be stored in a backend's JetStream
 // stream. It does not mistake that stream's acknowledgement for the response.
 func (r *Requests) SendTo(subject string, o Outgoing, method string, now time.Time, done func([]byte, error)) uint64 {
-	id, refused := r.register(&call{method: method, subject: subject, done: done}, now)
+	id, refused := r.register(&call{method: method, subject: subject, done: done, isDelayed: o.IsDelayed}, now)
 	if refused != nil {
 		done(nil, refused)
 		return 0
@@ -267,6 +269,11 @@ func (r *Requests) popExpired(now time.Time) (due *call, next time.Time, more bo
 	c := front.Value.(*call)
 	if c.due.After(now) {
 		return nil, c.due, true
+	}
+	if isDelayed := c.isDelayed; isDelayed != nil && isDelayed() {
+		c.due, c.isDelayed = now.Add(r.timeout), nil
+		r.order.MoveToBack(front)
+		return nil, r.order.Front().Value.(*call).due, true
 	}
 	return r.remove(front), time.Time{}, false
 }
