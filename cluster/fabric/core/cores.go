@@ -282,5 +282,7 @@ func (w *coreWatch) leaveFailingCore(ctx context.Context, isLinked bool, now tim
 	}
 	if w.uplink.FailOver(ctx) != nil { // Ready reports the failure of the current core node
 		w.retryAt = time.Now().Add(w.cfg.Interval)
+		return
 	}
+	w.cfg.Logger.Warn("switching to another core node because the current one has failed", "node", w.endpoint.Node, "from", w.core, "core", w.uplink.Core())
 }

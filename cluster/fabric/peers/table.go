@@ -250,10 +250,13 @@ func (t *Table) Start() time.Time { return t.start }
 func (t *Table) Receive(h Heartbeat, now time.Time) {
 	defer t.evaluate(now)
 	if h.ID == t.cfg.Self {
-		t.returned = h.Uptime
+		t.returned = max(t.returned, h.Uptime)
 		return
 	}
 	p := t.find(h.ID, now)
+	if h.Uptime < p.last.Uptime && !p.heardAt.IsZero() {
+		return // a core node that was suspended has passed it on late
+	}
 	t.noteSilence(p, now) // this process may have been suspended since the last evaluation
 	// A peer that returns without accepting has noticed the failure, and it was reported when the
 	// peer fell silent.
