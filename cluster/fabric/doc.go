@@ -76,9 +76,8 @@
 //
 // # Goroutines
 //
-// The number of goroutines does not depend on the number of channels. A Fabric with K data
-// links runs 3K+6 of them, and the documentation of each part lists its own. History adds two, plus one per history stream, and JetStream in
-// the embedded server adds one or two. Close waits for all of them.
+// The number of goroutines does not depend on the number of channels. This package runs the following ones,
+// and the documentation of each part lists its own. Close waits for all of them.
 //
 //   - InterestLoop (one per lane) creates and removes NATS subscriptions. It owns the list
 //     of unconfirmed subscriptions. The lane's mutex guards the interests.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -54,10 +53,11 @@ type Peers interface {
 
 // Users are the other parts of the fabric that depend on the node's own server.
 type Users interface {
-	// OwnerOf and Measure are the arguments of embedded.Server.StorageLoop. ForgetLocal is called when the server has stopped.
-	ForgetLocal()
+	// OwnerOf and Measure are the arguments of embedded.Server.StorageLoop.
 	OwnerOf(stream string) string
 	Measure(*embedded.Storage, time.Time)
+	// ForgetLocal is called when the server has stopped.
+	ForgetLocal()
 	// Serve runs from the moment when a server is running until ctx is done.
 	Serve(ctx context.Context)
 	// Drain completes the work of the backends, which have been disconnected from a server that is about to stop.
@@ -175,8 +175,8 @@ func (m *Manager) mapBypass() error {
 
 // Bypass returns the subject on which this node must publish a message. See bus.Subjects.Bypass.
 func (m *Manager) Bypass(subject string) string {
-	if m.uplink == nil || slices.Contains(m.cfg.Peers.State().Older.Cores, m.CoreInUse()) {
-		return subject // the server has no mappings
+	if m.uplink == nil || !m.isDirect.Load() && len(m.cfg.Peers.State().Older.Cores) > 0 {
+		return subject // the control link may be on a server without the mapping
 	}
 	return m.endpoint.Subjects.Bypass(subject)
 }

@@ -48,7 +48,7 @@ type RemovalOptions struct {
 
 // RemoveServer removes a former node's server from the JetStream cluster and from every
 // stream. The given connection must belong to the NATS account that owns the streams. See
-// fabric.Fabric.RemoveServer for details.
+// core.Manager.RemoveServer for details.
 func (e *Server) RemoveServer(ctx context.Context, user *nats.Conn, node string, how RemovalOptions) error {
 	group, peer := e.Group([]string{node}), cmp.Or(how.Peer, PeerID(node))
 	if group == nil {

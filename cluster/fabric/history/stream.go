@@ -27,8 +27,6 @@ const metadataEpoch = "hawser.epoch"
 // A Stream is this node's view of the JetStream stream for one channel class, which is either
 // shared or belongs to one tenant. It runs one goroutine, streamLoop, which History.Stop waits for.
 type Stream struct {
-	isUnreadable atomic.Bool // see Reader.Repeat
-
 	// Immutable after newStream.
 	Name        string
 	rule        *atomic.Pointer[rule] // common to all streams of the class
@@ -63,6 +61,8 @@ type Stream struct {
 	absences        atomic.Pointer[[]absence] // nil until the stream has been checked
 	applied         atomic.Pointer[rule]      // differs from rule until a check has found a change in effect; nil if the class is new
 	removed         atomic.Bool               // no class uses the shared stream any longer
+
+	isUnreadable atomic.Bool // see Reader.Repeat
 
 	term term
 

@@ -7,7 +7,7 @@ import "time"
 type Older struct {
 	// HasPeer is true if such a process has recently been heard.
 	HasPeer bool
-	// Cores lists the linked nodes that run such a process and have a NATS server.
+	// Cores lists the nodes that run such a process and have a NATS server.
 	Cores []string
 }
 
@@ -18,7 +18,7 @@ func (t *Table) findOlder(now time.Time) (older Older) {
 			continue
 		}
 		older.HasPeer = true
-		if p.linked && !p.last.IsClient {
+		if !p.last.IsClient && !p.last.Leaving {
 			older.Cores = append(older.Cores, p.id.Node)
 		}
 	}

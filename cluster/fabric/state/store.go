@@ -26,9 +26,6 @@ const (
 
 // Config holds the settings and dependencies of a Store.
 type Config struct {
-	// MayReconnect, if set, reports whether a broken connection can be expected to return soon. Requests then wait for it.
-	MayReconnect func() bool
-
 	History         *history.History // maintains the streams
 	JetStreamDomain string
 	Embedded        bool // the NATS servers run inside the nodes, so there are no leaf nodes
@@ -39,6 +36,8 @@ type Config struct {
 	OnChange func(tenant string, change *clientv1.State)
 	// OnTenantLimit, if set, is called when an update is refused because of its tenant's limit.
 	OnTenantLimit func(tenant string)
+	// MayReconnect, if set, reports whether a broken connection can be expected to return soon. Requests then wait for it.
+	MayReconnect func() bool
 	// CheckRoute, if set, returns an error if the updates of a channel must be refused. It must not block.
 	CheckRoute func(channel string) error
 	// Hold is nil unless the classes can change. While IsChanging is true for a channel, its updates

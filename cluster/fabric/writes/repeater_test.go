@@ -7,13 +7,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
+	"hawser/tests/testkit"
 )
 
 // A fate is what happens to an attempt.
@@ -99,10 +99,10 @@ func (b *bench) expect(t *testing.T, stored []int, results ...error) {
 }
 
 func runBench(t *testing.T, test func(*testing.T, *bench)) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		b := newBench()
 		test(t, b)
-		time.Sleep(time.Minute)
+		advance(time.Minute)
 		b.repeater.mu.Lock()
 		defer b.repeater.mu.Unlock()
 		if b.writes != 0 || b.bytes != 0 || len(b.queues) != 0 {
@@ -118,7 +118,7 @@ func TestWritesOutlastAnElection(t *testing.T) {
 			var all []int
 			writeFor := func(f fate, length time.Duration) {
 				b.set(f)
-				for end := time.Now().Add(length); time.Now().Before(end); time.Sleep(time.Duration(1+rng.IntN(40)) * time.Millisecond) {
+				for end := time.Now().Add(length); time.Now().Before(end); advance(time.Duration(1+rng.IntN(40)) * time.Millisecond) {
 					b.store(len(all))
 					all = append(all, len(all))
 				}
@@ -130,7 +130,7 @@ func TestWritesOutlastAnElection(t *testing.T) {
 				writeFor(refused, time.Duration(rng.IntN(2000))*time.Millisecond)
 			}
 			b.set(acknowledged)
-			time.Sleep(time.Second)
+			advance(time.Second)
 			b.expect(t, all, make([]error, len(all))...)
 		})
 	}
@@ -146,10 +146,10 @@ func TestShortElection(t *testing.T) {
 			b.store(n)
 			all = append(all, n)
 		}
-		time.Sleep(stallAfter)
+		advance(stallAfter)
 		b.set(acknowledged)
 		b.store(lost)
-		time.Sleep(probeInterval)
+		advance(probeInterval)
 		b.expect(t, append(all, lost), make([]error, lost+1)...)
 	})
 }
@@ -161,7 +161,7 @@ func TestNewConnectionDoesNotReorder(t *testing.T) {
 		b.dials.Add(1)
 		b.set(acknowledged)
 		b.store(1)
-		time.Sleep(time.Second)
+		advance(time.Second)
 		b.expect(t, []int{0, 1}, nil, nil)
 	})
 }
@@ -172,7 +172,7 @@ func TestOvertakenWriteFails(t *testing.T) {
 		b.store(0)
 		b.set(acknowledged)
 		b.store(1)
-		time.Sleep(time.Second)
+		advance(time.Second)
 		b.expect(t, []int{1}, status.ErrAckUnknown, nil)
 	})
 }
@@ -181,22 +181,22 @@ func TestLastingFailureIsReportedAtOnce(t *testing.T) {
 	runBench(t, func(t *testing.T, b *bench) {
 		b.set(refused)
 		b.store(0)
-		time.Sleep(maxWait - time.Second)
+		advance(maxWait - time.Second)
 		b.store(1)
 		b.expect(t, nil)
-		time.Sleep(time.Second + 2*checkInterval)
+		advance(time.Second + 2*checkInterval)
 		b.store(2)
-		time.Sleep(2 * time.Millisecond)
+		advance(2 * time.Millisecond)
 		b.expect(t, nil, status.ErrNoStream, status.ErrNoStream, status.ErrNoStream)
 
 		b.set(acknowledged)
 		b.store(3)
-		time.Sleep(time.Second)
+		advance(time.Second)
 		b.set(refused)
 		b.store(4)
-		time.Sleep(time.Second)
+		advance(time.Second)
 		b.set(acknowledged)
-		time.Sleep(time.Second)
+		advance(time.Second)
 		b.expect(t, []int{3, 4}, status.ErrNoStream, status.ErrNoStream, status.ErrNoStream, nil, nil)
 	})
 }
@@ -206,7 +206,7 @@ func TestLimitAndClose(t *testing.T) {
 		b.cfg.MaxWrites = 2
 		b.set(dropped)
 		b.store(0)
-		time.Sleep(stallAfter)
+		advance(stallAfter)
 		b.store(1)
 		b.store(2)
 		b.Close()
@@ -217,3 +217,6 @@ func TestLimitAndClose(t *testing.T) {
 		clear(b.queues)
 	})
 }
+
+// advance lets virtual time pass.
+func advance(d time.Duration) { <-time.After(d) }
