@@ -3,6 +3,7 @@ package fabric
 import (
 	"errors"
 	"strconv"
+	"sync"
 	"testing"
 
 	"hawser/cluster/fabric/history"
@@ -85,6 +86,31 @@ func TestPausedNodeIsAwaited(t *testing.T) {
 		t.Fatal(err)
 	}
 	natstest.Eventually(t, "the wait ends", func() bool { return !b.peers.State().AwaitsCatchUp })
+}
+
+func TestClosingNodeServesAPausedOne(t *testing.T) {
+	c, a, b := pausingPair(t)
+	other := c.open("n3", memberOf("n1", "n2")) // keeps a majority
+	eventuallyReady(t, other)
+	if err := errors.Join(a.BeginPause(t.Context(), true, noSessions), a.Close(t.Context()), publish(b, "demo", "news", []byte("last"))); err != nil {
+		t.Fatal(err)
+	}
+	natstest.Eventually(t, "the node knows of the pause", func() bool { return b.peers.State().AwaitsCatchUp })
+	var closing sync.WaitGroup
+	defer closing.Wait()
+	closing.Go(func() { closeFabric(t, b) })
+	natstest.Eventually(t, "the node has left", func() bool { _, isLinked := other.peers.State().Cores["n2"]; return !isLinked })
+
+	plan := a.ExportReplay()
+	a = c.open("n1", func(cfg *Config) { memberOf("n3")(cfg); cfg.Replay = plan })
+	eventuallyReady(t, a)
+	subscribe(t, a, "demo", "news")
+	if err := a.EndPause(testkit.Context(t), noSessions, true); err != nil {
+		t.Fatal(err)
+	}
+	if got := natstest.Take(t, "the publication", received(a)); got.data != "last" {
+		t.Errorf("got %q", got.data)
+	}
 }
 
 // TestOriginNeedsNoOtherNode verifies that the node of a backend's server forwards its strays and decides on its direct messages.

@@ -324,6 +324,7 @@ func (f *Fabric) shutdown(ctx context.Context) {
 	if e.Control.IsConnected() {
 		f.live.Leave()
 		f.peers.leave(ctx)
+		f.servePausedPeers(ctx)
 		if err := e.Control.Flush(ctx); err != nil {
 			f.closeErr = fmt.Errorf("fabric: close: final flush failed, so recent publications may be lost: %w", err)
 		} else if f.pause.exportsOnClose.Load() {

@@ -4,16 +4,21 @@ import (
 	"context"
 	"errors"
 	"sync/atomic"
+	"time"
 
 	"hawser/cluster/fabric/core"
 	"hawser/cluster/fabric/live"
 	"hawser/cluster/fabric/unnumbered"
 	livev1 "hawser/proto/support/live/v1"
 	pausev1 "hawser/proto/support/pause/v1"
+	"hawser/proto/support/ticks"
 )
 
 // This file carries a node's messages through an in-place upgrade. The next process fetches the messages of the pause
-// from their origins. Only if some messages have none, another node records them instead; see package unnumbered.
+// from their origins. If some messages have no origin, or an origin may be paused too, another node records them instead. See package unnumbered.
+
+// pausePoll is how often a closing node checks the paused nodes.
+const pausePoll = 10 * time.Millisecond
 
 // The reasons why messages of a pause can be missing, apart from those of the parts.
 var (
@@ -36,8 +41,8 @@ func (f *Fabric) ExportOnClose(on bool) { f.pause.exportsOnClose.Store(on) }
 func (f *Fabric) Export() *pausev1.Server { return f.pause.server.Load() }
 
 // BeginPause prepares for the node's next process to call EndPause. It must be called before Close, when the node's
-// subscriptions and sessions no longer change. canFetch is false if the next process is of release 0.4.0. Each element of
-// the list names one session and its user, if any. After an error, the next process reports a loss.
+// subscriptions and sessions no longer change. canFetch must be false if the next process is of release 0.4.0, or if
+// another node is paused too, because each would then wait for the other. Each element of the list names one session and its user, if any. After an error, the next process reports a loss.
 func (f *Fabric) BeginPause(ctx context.Context, canFetch bool, list func() []live.Direct) error {
 	plan := &pausev1.Replay{Process: f.endpoint.Process, Unneeded: f.isAlone()}
 	defer f.pause.plan.Store(plan)
@@ -59,6 +64,19 @@ func (f *Fabric) BeginPause(ctx context.Context, canFetch bool, list func() []li
 // isAlone reports whether nothing can be published while this node is not running.
 func (f *Fabric) isAlone() bool {
 	return core.ServerOf(f.role) != nil && len(core.ServerOf(f.role).Routes()) == 0 && (f.cfg.Members == nil || len(f.cfg.Members()) == 0)
+}
+
+// servePausedPeers keeps a closing node available until the paused nodes have fetched its last messages.
+func (f *Fabric) servePausedPeers(ctx context.Context) {
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-2*leaveWait)) // for the rest of the shutdown
+		defer cancel()
+	}
+	_ = ticks.Await(ctx, pausePoll, func() bool { // otherwise, those nodes warn their clients
+		f.peers.Observe()
+		return f.live.IsBehind() || !f.peers.State().AwaitsCatchUp
+	})
 }
 
 // completePlan is called at the end of the shutdown.

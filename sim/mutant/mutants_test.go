@@ -644,6 +644,15 @@ var mutants = []mutant{
 		tries:  on(testsTier, "cluster/fabric/live/catchup"),
 	},
 	{
+		name:   "pause-origin",
+		breaks: "a node stops although a paused node has yet to fetch its last messages",
+		file:   "cluster/fabric/pause.go",
+		old:    "return f.live.IsBehind() || !f.peers.State().AwaitsCatchUp",
+		new:    "return true",
+		wants:  "TestClosingNodeServesAPausedOne",
+		tries:  on(testsTier, "cluster/fabric"),
+	},
+	{
 		name:   "pause-verdict",
 		breaks: "a direct message for a paused node is answered with \"gone\" at once",
 		file:   "cluster/fabric/live/verdicts.go",

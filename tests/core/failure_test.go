@@ -37,7 +37,7 @@ func TestFailureStaysLocal(t *testing.T) {
 func checkFailureStaysLocal(t *testing.T, fail func(*harness.Cluster, *harness.Node)) {
 	hook := httptest.NewServer(http.HandlerFunc(subscriber.ServeRawHook))
 	t.Cleanup(hook.Close)
-	raw := "hooks: {url: " + hook.URL + ", secret: " + harness.Secret + "}\npaths: [{path: " + subscriber.RawPath + ", raw: text}]\n"
+	raw := "hooks: {url: " + hook.URL + "}\npaths: [{path: " + subscriber.RawPath + ", raw: text}]\n"
 	c := startClusterWith(t, config+raw, harness.EvictionErrors...)
 	victim := busiestCore(c)
 	survivors := harness.Without(c.Nodes, victim)

@@ -16,8 +16,8 @@ const (
 	maxExchange = time.Minute
 	// maxBacklogTime is how long after the end of a peer's silence its delayed publications may still arrive.
 	maxBacklogTime = time.Minute
-	// maxPause is how long a paused node is expected to return and catch up.
-	maxPause = 10 * time.Second
+	// pauseTimeouts is the time in which a paused node is expected to return and catch up, as a multiple of Config.Timeout.
+	pauseTimeouts = 4
 )
 
 // Config configures a Table.

@@ -146,7 +146,7 @@ func (t *Table) findStalledRoute(now time.Time) bool {
 func (t *Table) findAwaited(now time.Time) bool {
 	return slices.ContainsFunc(t.peers, func(p *peer) bool {
 		isReplacement := func(other *peer) bool { return other.id.Node == p.id.Node && other.heardAt.After(p.heardAt) }
-		return p.last.IsBehind && now.Sub(p.heardAt) < maxPause && !slices.ContainsFunc(t.peers, isReplacement)
+		return p.last.IsBehind && now.Sub(p.heardAt) < pauseTimeouts*t.cfg.Timeout && !slices.ContainsFunc(t.peers, isReplacement)
 	})
 }
 

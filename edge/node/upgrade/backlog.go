@@ -2,9 +2,12 @@ package upgrade
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"hawser/cluster/fabric/live"
+	"hawser/cluster/ring"
+	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/ticks"
 )
 
@@ -19,7 +22,9 @@ func (up *Upgrader) startBacklog(d *departure) {
 	defer endStep(d.state, "backlog")
 	ctx, cancel := context.WithTimeout(up.env.Life.Killed(), quiesceTimeout)
 	defer cancel()
-	if err := up.deps.Fabric.BeginPause(ctx, d.checked.Fetches, up.recipients); err != nil {
+	isOtherPause := func(n *clusterv1.Node) bool { return n.GetId() != up.env.Node && ring.IsPaused(n, time.Now()) }
+	canFetch := d.checked.Fetches && !slices.ContainsFunc(up.member.View().State.GetNodes(), isOtherPause)
+	if err := up.deps.Fabric.BeginPause(ctx, canFetch, up.recipients); err != nil {
 		up.env.Log.Warn("cannot buffer the messages of the pause on another node", "node", up.env.Node, "err", err)
 	}
 }
