@@ -6,9 +6,12 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/nats-io/nats.go"
+
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/live"
 	"hawser/cluster/fabric/natstest"
+	"hawser/cluster/fabric/peers"
 	"hawser/cluster/fabric/writes"
 	"hawser/proto/support/channelrule"
 	"hawser/tests/testkit"
@@ -89,6 +92,11 @@ func TestPausedNodeIsAwaited(t *testing.T) {
 }
 
 func TestClosingNodeServesAPausedOne(t *testing.T) {
+	t.Run("stop", func(t *testing.T) { checkClosingNodeServes(t, false) })
+	t.Run("upgrade", func(t *testing.T) { checkClosingNodeServes(t, true) })
+}
+
+func checkClosingNodeServes(t *testing.T, isUpgraded bool) {
 	c, a, b := pausingPair(t)
 	other := c.open("n3", memberOf("n1", "n2")) // keeps a majority
 	eventuallyReady(t, other)
@@ -96,6 +104,9 @@ func TestClosingNodeServesAPausedOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	natstest.Eventually(t, "the node knows of the pause", func() bool { return b.peers.State().AwaitsCatchUp })
+	if isUpgraded && b.BeginPause(t.Context(), true, noSessions) != nil {
+		t.Fatal("cannot pause the second node")
+	}
 	var closing sync.WaitGroup
 	defer closing.Wait()
 	closing.Go(func() { closeFabric(t, b) })
@@ -111,6 +122,8 @@ func TestClosingNodeServesAPausedOne(t *testing.T) {
 	if got := natstest.Take(t, "the publication", received(a)); got.data != "last" {
 		t.Errorf("got %q", got.data)
 	}
+	closing.Wait()
+	eventuallyReady(t, c.open("n2", memberOf("n1", "n3"))) // otherwise, the others would wait for it when they close
 }
 
 // TestOriginNeedsNoOtherNode verifies that the node of a backend's server forwards its strays and decides on its direct messages.
@@ -139,5 +152,20 @@ func TestOriginNeedsNoOtherNode(t *testing.T) {
 	natstest.Eventually(t, "the subscriber has everything", func() bool { return len(received(a)) == 2*requests })
 	if gone := [2]uint64{a.Stats().GoneAnswers, b.Stats().GoneAnswers}; gone != [2]uint64{0, requests} {
 		t.Errorf("the nodes have responded %v times, want only the backend's node to respond", gone)
+	}
+}
+
+// A backend's own stream can republish on hw.fire, and no node numbers those messages.
+func TestUnnumberedMessagesAffectOnlyTheirChannels(t *testing.T) {
+	_, a, b := pausingPair(t)
+	subscribe(t, a, "demo", "republished")
+	if err := b.endpoint.Publisher.Write(&nats.Msg{Subject: "hw.fire.demo.republished"}); err != nil {
+		t.Fatal(err)
+	}
+	natstest.Take(t, "the publication", received(a))
+	state := a.peers.State()
+	a.live.HandlePeers(state, &peers.State{Losses: state.Losses + 1})
+	if isAffected := a.live.TakeLosses(); isAffected == nil || !isAffected("demo", "republished") || isAffected("demo", "news") {
+		t.Error("want a loss only on the channel with the unnumbered message")
 	}
 }

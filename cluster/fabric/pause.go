@@ -75,7 +75,7 @@ func (f *Fabric) servePausedPeers(ctx context.Context) {
 	}
 	_ = ticks.Await(ctx, pausePoll, func() bool { // otherwise, those nodes warn their clients
 		f.peers.Observe()
-		return f.live.IsBehind() || !f.peers.State().AwaitsCatchUp
+		return !f.peers.State().AwaitsCatchUp
 	})
 }
 

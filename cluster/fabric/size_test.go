@@ -67,3 +67,16 @@ func TestPublicationLargerThanStream(t *testing.T) {
 		})
 	}
 }
+
+func TestEmptyChannelBesideALargePublication(t *testing.T) {
+	t.Parallel()
+	s := newStory(t)
+	f := openFabric(t, storedConfig(t), s)
+	eventuallyStored(t, f)
+	say(t, f, "h.large", strings.Repeat("x", int(f.endpoint.Control.Connection.MaxPayload())-100))
+	for _, channel := range []string{"h.empty", "h.large", "h.other"} {
+		if p := follow(t, f, s, channel); p.Seq != 1 {
+			t.Errorf("%s: got the position %d, want 1", channel, p.Seq)
+		}
+	}
+}

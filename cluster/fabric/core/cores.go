@@ -284,5 +284,8 @@ func (w *coreWatch) leaveFailingCore(ctx context.Context, isLinked bool, now tim
 		w.retryAt = time.Now().Add(w.cfg.Interval)
 		return
 	}
+	if front := w.front.Load(); front != nil {
+		front.Release() // the backends would otherwise wait for the failed node until their pings time out
+	}
 	w.cfg.Logger.Warn("switching to another core node because the current one has failed", "node", w.endpoint.Node, "from", w.core, "core", w.uplink.Core())
 }

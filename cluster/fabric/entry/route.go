@@ -239,9 +239,11 @@ func (r *Router) deliver(p publication, header nats.Header) {
 	}
 }
 
-// check reports whether a publication has been passed on. After an error, the backend gets no response, so that it retries.
+// check reports whether a publication has been passed on. After a temporary error, the backend gets no response, so that it retries.
 func (r *Router) check(p publication, err error) bool {
-	if err != nil {
+	if errors.Is(err, nats.ErrMaxPayload) { // the added header does not fit
+		r.refuse(p.tenant, p.Reply, status.OfPublish(err))
+	} else if err != nil {
 		r.endpoint.Log.Warn("publication lost while forwarding it to the correct subject", "tenant", p.tenant, "channel", p.channel, "err", err)
 	}
 	return err == nil

@@ -49,6 +49,9 @@ type lastBatcher struct {
 	// because the server reports the stream's last sequence number only if the response
 	// contains a message.
 	knownSubject string
+	// knownBytes is the size of that message. A request allows for it, because a response that the message fills
+	// by itself counts as incomplete, and would be repeated forever.
+	knownBytes int
 }
 
 // Last looks up the last message of a channel and calls done on readLoop. Failed requests
@@ -96,7 +99,7 @@ func (q *lastBatcher) send(batch []lastRequest, epoch string, repeated bool, err
 		q.retryBatch(batch, err)
 		return
 	}
-	request := streams.Query{Batch: lastBatch + 1, MaxBytes: streams.PageBytes}
+	request := streams.Query{Batch: lastBatch + 1, MaxBytes: streams.PageBytes + q.knownBytes}
 	asked := make(map[string]bool, len(batch))
 	for _, w := range batch {
 		if !asked[w.subject] {
@@ -126,11 +129,11 @@ func (q *lastBatcher) handleResponse(batch []lastRequest, epoch string, repeated
 		q.completeEmpty(batch, epoch, repeated)
 		return
 	}
-	q.knownSubject = ""
+	q.knownSubject, q.knownBytes = "", 0
 	found := make(map[string]*streams.Message, len(a.Messages))
 	for i := range a.Messages {
 		m := &a.Messages[i]
-		found[m.Subject], q.knownSubject = m, m.Subject
+		found[m.Subject], q.knownSubject, q.knownBytes = m, m.Subject, len(m.Data)
 	}
 	var again []lastRequest // requests that did not fit in the response
 	for _, w := range batch {
@@ -179,7 +182,7 @@ func (q *lastBatcher) completeEmpty(batch []lastRequest, epoch string, repeated 
 func (q *lastBatcher) repeatWithSubjectAt(batch []lastRequest, epoch string, seq uint64) {
 	q.reader.queueGet(q.stream, streams.Query{Seq: seq, Batch: 1}, func(a streams.Response) {
 		if len(a.Messages) > 0 {
-			q.knownSubject = a.Messages[0].Subject
+			q.knownSubject, q.knownBytes = a.Messages[0].Subject, len(a.Messages[0].Data)
 		}
 		q.send(batch, epoch, true, a.Err)
 	})

@@ -13,12 +13,8 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-const (
-	// maxSwitchWait is how long a message waits while a client changes its core node. It is less than the clients' timeout.
-	maxSwitchWait = 8 * time.Second
-	// unnumberedMemory is how long a node expects further messages without a number after it has received one.
-	unnumberedMemory = time.Minute
-)
+// maxSwitchWait is how long a message waits while a client changes its core node. It is less than the clients' timeout.
+const maxSwitchWait = 8 * time.Second
 
 // A Receiver handles the messages. See fabric.Receiver.
 type Receiver interface {
@@ -75,14 +71,14 @@ type Delivery struct {
 	lanes    []*lane         // in the order of Endpoint.Lanes; nil unless Config.IsNumbered
 	verdicts *verdicts
 
-	counters catchup.Counters
-	losses   losses
-	relay    atomic.Pointer[DirectRelay]
-	stop     func() // stops the loops and waits for them; set by Run
+	counters   catchup.Counters
+	losses     losses
+	unnumbered unnumberedSubjects
+	relay      atomic.Pointer[DirectRelay]
+	stop       func() // stops the loops and waits for them; set by Run
 
-	isBehind     atomic.Bool  // see IsBehind
-	acceptedAt   atomic.Int64 // when the node was last accepting, in nanoseconds since Endpoint.Start
-	unnumberedAt atomic.Int64 // when a message without a number last arrived, likewise; 0 if none has
+	isBehind   atomic.Bool  // see IsBehind
+	acceptedAt atomic.Int64 // when the node was last accepting, in nanoseconds since Endpoint.Start
 }
 
 // New must be called before the links are opened. No message waits for a recovery after ctx has ended.
@@ -166,18 +162,11 @@ func (d *Delivery) HandlePeers(before, after *peers.State) {
 	if after.Err == nil {
 		d.acceptedAt.Store(int64(time.Since(d.endpoint.Start)))
 	}
-	if before.LastingLosses != after.LastingLosses || before.Losses != after.Losses && !d.RepairsAll() {
+	if before.LastingLosses != after.LastingLosses {
 		d.RecordLossOfAll()
+	} else if before.Losses != after.Losses {
+		d.handleBreak()
 	}
-}
-
-// RepairsAll reports whether every message that may have been sent to this node can be fetched again.
-func (d *Delivery) RepairsAll() bool {
-	if d.sender == nil || d.cfg.IsExternal || d.cfg.Peers.State().Older.HasPeer {
-		return false
-	}
-	last := time.Duration(d.unnumberedAt.Load())
-	return last == 0 || time.Since(d.endpoint.Start)-last > unnumberedMemory
 }
 
 // Stats holds the counters of a Delivery. See fabric.Stats.

@@ -43,17 +43,12 @@ func (l *losses) recordDirects() {
 	l.hasDirects = true
 }
 
-// handleOverflow is called when a full lane drops messages on a subject.
-func (d *Delivery) handleOverflow(subject string) {
-	if !d.RepairsAll() {
-		d.RecordLoss(subject)
-	}
-}
-
-// RecordLoss records that the channel with the given subject has lost publications.
+// RecordLoss records that messages on a subject have been lost.
 func (d *Delivery) RecordLoss(subject string) {
 	if kind, tenant, channel := d.endpoint.Subjects.Parse(subject); kind == bus.KindFire {
 		d.losses.record(channelName{tenant, channel})
+	} else if d.endpoint.Subjects.IsDirect(subject) {
+		d.losses.recordDirects()
 	}
 }
 

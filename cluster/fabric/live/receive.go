@@ -120,18 +120,14 @@ func (l *lane) Witness() string {
 }
 
 // Unnumbered implements catchup.Lane.
-func (l *lane) Unnumbered() {
-	l.delivery.unnumberedAt.Store(int64(time.Since(l.delivery.endpoint.Start)))
+func (l *lane) Unnumbered(subject string) {
+	if d := l.delivery; !d.cfg.IsExternal { // otherwise, every channel counts as having such messages
+		d.unnumbered.record(subject, time.Now())
+	}
 }
 
 // Lost implements catchup.Lane.
-func (l *lane) Lost(key string) {
-	if d := l.delivery; strings.HasPrefix(key, d.endpoint.Subjects.Fire) {
-		d.RecordLoss(key)
-	} else {
-		d.losses.recordDirects()
-	}
-}
+func (l *lane) Lost(key string) { l.delivery.RecordLoss(key) }
 
 // LostAny implements catchup.Lane.
 func (l *lane) LostAny(tenant string) {

@@ -116,7 +116,7 @@ func (r *run) watchBystanders(s step) (report func()) {
 	}
 	before, isBystander := map[*client]int{}, map[key]bool{}
 	for _, c := range r.clients {
-		if c.node.Load() != r.nodes[s.node] {
+		if failed := r.nodes[s.node]; c.node.Load() != failed && c.subscribedAt.Load() != failed {
 			before[c], isBystander[key{c.name, c.Account.Feed()}] = c.Disconnects(), true
 		}
 	}

@@ -76,6 +76,8 @@ type client struct {
 	name string
 	home *member
 	node atomic.Pointer[member] // the node of the newest connection
+	// subscribedAt differs from node while the client moves, and after a move that has failed.
+	subscribedAt atomic.Pointer[member]
 }
 
 // startTraffic starts the clients and publishers of all feeds. They run until ctx is done.
@@ -128,6 +130,7 @@ func (r *run) startClient(ctx context.Context, f *feed, kind subscriber.Kind, ho
 		Front:   &testbed.Balancer{Through: balance, DialNode: dial},
 		Token:   func() string { return token },
 		OnOnline: func() {
+			c.subscribedAt.Store(c.node.Load())
 			r.log.Info("client subscribed", "client", owner.Name, "feed", f.Name, "node", c.node.Load().id)
 		},
 		OnOffline: func(dropped bool) {
