@@ -1,7 +1,6 @@
 package embedded
 
 import (
-	"slices"
 	"sync"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -17,9 +16,9 @@ func (e *Server) Routes() map[string]uint64 {
 	return routes
 }
 
-// usedRoutes returns the routes that carry hawser's messages. Two servers have a pool of routes, of which
-// an account always uses the same. Only the system account has a dedicated route.
-func (e *Server) usedRoutes() []*server.RouteInfo {
+// usedRoutes returns the routes that carry hawser's messages, by the other server's name. Two servers have a pool
+// of routes, of which an account always uses the same. Only the system account has a dedicated route.
+func (e *Server) usedRoutes() map[string]*server.RouteInfo {
 	if e == nil || !e.clustered || !e.running.Load() {
 		return nil
 	}
@@ -27,7 +26,22 @@ func (e *Server) usedRoutes() []*server.RouteInfo {
 	if err != nil {
 		return nil
 	}
-	return slices.DeleteFunc(all.Routes, func(r *server.RouteInfo) bool { return r.Account != "" || r.NumSubs == 0 })
+	return selectUsed(all.Routes)
+}
+
+// selectUsed returns one route for each server name. The route to a machine that has lost power remains
+// until it times out, so a restarted node has two for a while. Only the newer one works.
+func selectUsed(all []*server.RouteInfo) map[string]*server.RouteInfo {
+	used := make(map[string]*server.RouteInfo)
+	for _, r := range all {
+		if r.Account != "" || r.NumSubs == 0 {
+			continue
+		}
+		if other := used[r.RemoteName]; other == nil || other.Rid < r.Rid {
+			used[r.RemoteName] = r
+		}
+	}
+	return used
 }
 
 // routeResets counts the routes that have been replaced. The zero value is ready for use.
