@@ -10,8 +10,8 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// This file carries a node's positions through an in-place upgrade, so that the next process can fetch the
-// messages of the pause from their origins.
+// This file passes a node's positions to its next process, so that it can fetch the
+// messages of an in-place upgrade's pause from their origins.
 
 // catchUpPoll is how often CatchUp checks the lanes.
 const catchUpPoll = 2 * time.Millisecond

@@ -31,7 +31,7 @@ func Eventually(t *testing.T, what string, condition func() bool) {
 }
 
 // Take receives a value from c. It fails the test if a value does not arrive in time.
-func Take[T any](t *testing.T, what string, c <-chan T) T {
+func Take[T any](t testing.TB, what string, c <-chan T) T {
 	t.Helper()
 	select {
 	case v := <-c:
@@ -73,7 +73,7 @@ func Service(t *testing.T, connection *nats.Conn, subject string, answer func(*n
 
 // RunServer starts an external NATS server on the address reserved for the test. If port is
 // -1, a free port is chosen. The port can be reused once the server has stopped.
-func RunServer(t *testing.T, port int, change func(*server.Options)) *server.Server {
+func RunServer(t testing.TB, port int, change func(*server.Options)) *server.Server {
 	t.Helper()
 	options := &server.Options{Host: testkit.Host(t), Port: port, NoSigs: true, NoLog: true, ServerName: "external"}
 	if change != nil {

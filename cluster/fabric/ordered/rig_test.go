@@ -46,17 +46,10 @@ func newRig(t testing.TB, change func(*history.Config)) *rig {
 	return openNode(t, bus.Access{NodeID: "n1", URL: startServer(t)}, change)
 }
 
-// startServer returns the URL of a new server with JetStream. Unlike natstest.RunServer, it accepts a benchmark.
+// startServer returns the URL of a new server with JetStream.
 func startServer(t testing.TB) string {
 	t.Helper()
-	s, err := server.NewServer(&server.Options{Host: testkit.Host(t), Port: -1, NoSigs: true, NoLog: true, JetStream: true, StoreDir: t.TempDir()})
-	must(t, err)
-	s.Start()
-	t.Cleanup(func() { natstest.StopServer(s) })
-	if !s.ReadyForConnections(natstest.Patience) {
-		t.Fatal("the NATS server did not start listening")
-	}
-	return s.ClientURL()
+	return natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() }).ClientURL()
 }
 
 // openNode starts a node and waits until its stream is usable.
@@ -166,7 +159,7 @@ func (r *rig) follow(name string) (at *clientv1.Position) {
 		at = p
 		ready <- err
 	})
-	must(r.t, take(r.t, ready))
+	must(r.t, natstest.Take(r.t, "the subscription", ready))
 	if at == nil {
 		r.t.Fatalf("subscribe %s: got no position", name)
 	}
@@ -181,7 +174,7 @@ func (r *rig) subscribeMany(from, to int) {
 		r.Subscribe(r.stream(), "acme", fmt.Sprintf("h.idle.%d", i), func(_ *clientv1.Position, err error) { ready <- err })
 	}
 	for range to - from {
-		must(r.t, take(r.t, ready))
+		must(r.t, natstest.Take(r.t, "the subscription", ready))
 	}
 }
 
@@ -206,7 +199,7 @@ func (r *rig) catchUp(name string, since *clientv1.Position) fetched {
 	r.t.Helper()
 	done := make(chan fetched, 1)
 	r.Fetch(r.stream(), "acme", name, since, func(_ []*clientv1.Publication, recovered bool, err error) { done <- fetched{recovered, err} })
-	return take(r.t, done)
+	return natstest.Take(r.t, "the history", done)
 }
 
 // stopChecks marks a channel as being checked, which prevents further checks. Only a live message
@@ -299,18 +292,6 @@ func numbers(from, to int) (texts []string) {
 		texts = append(texts, strconv.Itoa(i))
 	}
 	return texts
-}
-
-// take is like natstest.Take, but accepts a benchmark.
-func take[T any](t testing.TB, c <-chan T) T {
-	t.Helper()
-	select {
-	case v := <-c:
-		return v
-	case <-time.After(natstest.Patience):
-		t.Fatal("timed out waiting for a callback")
-		panic("unreachable")
-	}
 }
 
 func must(t testing.TB, err error) {

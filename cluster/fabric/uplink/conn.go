@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"hawser/cluster/fabric/internal/bus"
 )
 
 const (
@@ -93,7 +95,7 @@ func (c *Conn) receive(l *leg, data []byte) (used int, err error) {
 	if l == c.current && len(data) > 0 {
 		c.onData(l.core)
 	}
-	defer signal(c.readable)
+	defer bus.Signal(c.readable)
 	for c.err == nil {
 		o, err := cutOperation(data[used:])
 		if o.raw == nil {
@@ -238,7 +240,7 @@ func (c *Conn) failLocked(err error) {
 		c.next.abort()
 	}
 	c.room.Broadcast()
-	signal(c.readable)
+	bus.Signal(c.readable)
 }
 
 // core returns the node whose server the Conn uses, or "" if the Conn has ended.

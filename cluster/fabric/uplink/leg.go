@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"hawser/cluster/fabric/internal/bus"
 )
 
 const (
@@ -191,13 +193,6 @@ func (l *leg) recordAnswer(subject, process []byte) {
 	defer l.mu.Unlock()
 	if number == l.number && l.answered != nil {
 		l.answered[string(process)] = true
-		signal(l.answer)
-	}
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
+		bus.Signal(l.answer)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"hawser/cluster/fabric/internal/bus"
 )
 
 // These timeouts limit the two barriers during which a move holds the client's writes, because nats.go gives
@@ -200,7 +202,7 @@ func (c *Conn) adopt(old, next *leg) error {
 	}
 	c.overlap.buffered = nil
 	c.room.Broadcast()
-	signal(c.readable)
+	bus.Signal(c.readable)
 	return nil
 }
 

@@ -15,7 +15,7 @@ import (
 
 const (
 	// maxSources limits the senders that a lane remembers, and maxUnmarked limits those that have sent no mark.
-	// Anyone who can publish can invent a stamp, but only nodes can publish marks.
+	// Anyone who can publish can forge a stamp, but only nodes can publish marks.
 	maxSources, maxUnmarked = 4096, 64
 	// requestTimeout is how long a request must have been unanswered before the sender's next mark repeats it.
 	requestTimeout = 250 * time.Millisecond
