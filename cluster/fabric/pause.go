@@ -14,15 +14,16 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// This file carries a node's messages through an in-place upgrade. The next process fetches the messages of the pause
-// from their origins. If some messages have no origin, or an origin may be paused too, another node records them instead. See package unnumbered.
+// This file ensures that a node misses no messages during an in-place upgrade. The next process fetches the messages
+// of the pause from their origins. If some messages have no origin, or an origin may be paused too, another node
+// records them instead. See package unnumbered.
 
 // pausePoll is how often a closing node checks the paused nodes.
 const pausePoll = 10 * time.Millisecond
 
 // The reasons why messages of a pause can be missing, apart from those of the parts.
 var (
-	errNoBacklog   = errors.New("the previous process did not buffer them")
+	errNoBacklog   = errors.New("the previous process did not prepare for the pause")
 	errNotRestored = errors.New("the subscriptions were not restored in time")
 )
 
@@ -48,6 +49,9 @@ func (f *Fabric) BeginPause(ctx context.Context, canFetch bool, list func() []li
 	defer f.pause.plan.Store(plan)
 	if plan.Unneeded {
 		return nil
+	}
+	if err := f.entry.HandOver(ctx); err != nil {
+		f.cfg.Logger.Warn("no other node has taken over the forwarding; NATS messages that need it are lost during the upgrade", "err", err)
 	}
 	if canFetch && f.live.RepairsAll() {
 		f.live.BeginPause()

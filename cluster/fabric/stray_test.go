@@ -205,6 +205,41 @@ func TestStraysOfTwoNodes(t *testing.T) {
 	})
 }
 
+// TestStraysDuringUpgrade verifies that another node forwards the strays while the forwarding node is upgraded in place.
+func TestStraysDuringUpgrade(t *testing.T) {
+	url := natstest.RunServer(t, -1, func(o *server.Options) { o.JetStream, o.StoreDir = true, t.TempDir() }).ClientURL()
+	open := func(node string, r Receiver) *Fabric {
+		cfg := testConfig()
+		cfg.NodeID, cfg.URL = node, url
+		cfg.Classes = history.Classes{historyClass("h.>"), {Rule: channelrule.Rule{Pattern: "fire.>"}}}
+		cfg.Forward = func() bool { return node == "first" }
+		f := openFabric(t, cfg, r)
+		eventuallyStored(t, f)
+		return f
+	}
+	h, nc := newHearer(), natstest.Connect(t, url)
+	first, other := open("first", newHearer()), open("other", h)
+	subscribe(t, other, "acme", "h.room")
+	subscribe(t, other, "acme", "fire.x")
+	if err := errors.Join(first.BeginPause(t.Context(), true, noSessions), first.Close(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	heardInOrder(t, h, nc, "hw.fire.acme.h.room")
+	heardInOrder(t, h, nc, "hw.pub.acme.fire.x")
+
+	open("first", newHearer())
+	natstest.Eventually(t, "the substitute stops", func() bool {
+		before := other.Stats().StrayMessages
+		for range 50 {
+			if err := nc.Publish("hw.fire.acme.h.room", []byte("x")); err != nil {
+				t.Fatal(err)
+			}
+			h.wait(t, "each while they change")
+		}
+		return other.Stats().StrayMessages == before
+	})
+}
+
 // TestStraysWithoutMappings covers an external NATS cluster, which has no subject mappings.
 // To avoid a cost for regular traffic, strays on overlapping patterns are not forwarded
 // there. A publisher that expects a response gets an error.

@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"hawser/cluster/fabric/internal/bus"
+	"hawser/cluster/fabric/status"
 	"hawser/proto/support/ticks"
 )
 
@@ -32,6 +33,10 @@ const (
 	// strayAnnounceInterval.
 	subjectStrayStarted   = "stray.begun"
 	strayAnnounceInterval = time.Second
+	// subjectSubstitute is the internal subject on which the forwarding node asks any other node to replace it for a pause.
+	subjectSubstitute = "stray.wanted"
+	// substituteWait limits HandOver.
+	substituteWait = time.Second
 	// routesWait limits AwaitRoutes.
 	routesWait = 2 * time.Second
 )
@@ -46,12 +51,18 @@ type forwarder struct {
 
 	unforwarded unforwarded
 
+	stopOffer func() // stops listening on subjectSubstitute; set by Open unless Config.Forward is nil
+
 	// Owned by ForwardLoop.
 	subjects    []string
 	subs        []*nats.Subscription
 	since       time.Time // last time that this node was the designated forwarder
 	announcedAt time.Time // last time that this node announced that it is forwarding
 	exporting   exporterState
+
+	isActive     atomic.Bool // true while subs is not empty
+	isPausing    atomic.Bool // see HandOver
+	isSubstitute atomic.Bool // true from the request of a pausing node until another node announces itself
 
 	replaced atomic.Bool   // true if another node has started forwarding
 	heardAt  atomic.Int64  // when another node last announced that it is forwarding, in Unix nanoseconds
@@ -89,6 +100,7 @@ func (r *Router) ForwardLoop(ctx context.Context) {
 		if err := r.updateForwarding(ctx, time.Now()); err != nil {
 			r.endpoint.Log.Warn("cannot subscribe to misdirected publications; any that are sent to the wrong NATS subject for their channel will be lost", "err", err)
 		}
+		s.isActive.Store(len(s.subs) > 0)
 		s.rounds.Add(1)
 		r.checkExport(time.Now())
 	}
@@ -123,7 +135,8 @@ func (r *Router) olderStrays() string { return "_" + r.endpoint.Prefix + ".stray
 // forwarding role, and unsubscribes after it loses the role.
 func (r *Router) updateForwarding(ctx context.Context, now time.Time) error {
 	s := &r.forwarder
-	mine := (r.cfg.Forward == nil || r.cfg.Forward()) && !r.cfg.Rules.IsCatchingUp()
+	isChosen := r.cfg.Forward == nil || r.cfg.Forward() || s.isSubstitute.Load()
+	mine := isChosen && !s.isPausing.Load() && !r.cfg.Rules.IsCatchingUp()
 	if mine {
 		s.since = now
 		s.replaced.Store(false)
@@ -167,8 +180,9 @@ func (r *Router) updateForwarding(ctx context.Context, now time.Time) error {
 }
 
 // listenForForwarder subscribes to the announcements that other nodes send when they start
-// forwarding misdirected publications.
+// forwarding misdirected publications, and to their requests for a substitute.
 func (r *Router) listenForForwarder() error {
+	s := &r.forwarder
 	if r.cfg.Forward == nil {
 		return nil
 	}
@@ -176,25 +190,62 @@ func (r *Router) listenForForwarder() error {
 		if string(node) == r.endpoint.Node {
 			return
 		}
-		r.forwarder.replaced.Store(true)
-		r.forwarder.heardAt.Store(time.Now().UnixNano())
-		bus.Signal(r.forwarder.kick)
+		s.isSubstitute.Store(false)
+		s.replaced.Store(true)
+		s.heardAt.Store(time.Now().UnixNano())
+		bus.Signal(s.kick)
+	})
+	if err != nil {
+		return err
+	}
+	s.stopOffer, err = r.endpoint.Nodes.Listen(subjectSubstitute, ForwarderQueue, func(_ string, _ []byte, reply func([]byte)) {
+		s.isSubstitute.Store(true)
+		bus.Signal(s.kick)
+		reply(nil)
 	})
 	return err
 }
 
-// AwaitRoutes waits until all servers know the subscriptions that this node needs for forwarding.
-func (r *Router) AwaitRoutes(ctx context.Context) {
+// HandOver must be called before an in-place upgrade, during which the ring chooses no other forwarding node. If this node
+// forwards, it returns when a substitute has taken over. The substitute stops when the next process announces itself.
+func (r *Router) HandOver(ctx context.Context) error {
 	s := &r.forwarder
-	limited, cancel := context.WithTimeout(ctx, routesWait)
+	if s.stopOffer == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, substituteWait)
 	defer cancel()
-	s.outdated.Store(true)
+	s.stopOffer()
+	s.isPausing.Store(true)
+	if err := r.awaitUpdate(ctx); err != nil || !s.isActive.Load() { // a later announcement of this node would stop the substitute
+		return err
+	}
+	_, err := r.endpoint.Nodes.Ask(ctx, subjectSubstitute, nil)
+	if why, ok := errors.AsType[*status.Error](err); ok && why.NoResponders {
+		return nil // the node is alone, or the others run release 0.4.0
+	}
+	if err != nil {
+		return err
+	}
+	return ticks.Await(ctx, bus.FlushPoll, func() bool { return !s.isActive.Load() })
+}
+
+// awaitUpdate waits until ForwardLoop has applied the current state.
+func (r *Router) awaitUpdate(ctx context.Context) error {
+	s := &r.forwarder
 	goal := s.rounds.Load() + 2 // the current round may have begun too early
-	err := ticks.Await(limited, bus.FlushPoll, func() bool {
+	return ticks.Await(ctx, bus.FlushPoll, func() bool {
 		bus.Signal(s.kick)
 		return s.rounds.Load() >= goal
 	})
-	if err != nil && ctx.Err() == nil {
+}
+
+// AwaitRoutes waits until all servers know the subscriptions that this node needs for forwarding.
+func (r *Router) AwaitRoutes(ctx context.Context) {
+	limited, cancel := context.WithTimeout(ctx, routesWait)
+	defer cancel()
+	r.forwarder.outdated.Store(true)
+	if err := r.awaitUpdate(limited); err != nil && ctx.Err() == nil {
 		r.endpoint.Log.Warn("misdirected publications may be lost, because this node was too busy to subscribe to them in time", "err", err)
 	}
 	_ = r.endpoint.Sync(limited, r.endpoint.Lanes[0].Link) // a node that does not answer is reported as a broken link
