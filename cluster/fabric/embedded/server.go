@@ -430,5 +430,5 @@ func (e *Server) IsAlone(subject string) bool {
 	if !e.clustered {
 		return interests <= 2 // the node's second subscription is for the queue group of the arbiters
 	}
-	return e.IsSole() && interests <= 1
+	return interests <= 1 && e.IsSole() // IsSole is slow, and another node normally subscribes
 }
