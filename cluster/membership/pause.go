@@ -109,17 +109,26 @@ func (m *Member) earlierPause() *clusterv1.Node {
 			earlier = append(earlier, n)
 		}
 	}
-	if len(earlier) == 0 {
-		return nil
-	}
-	var voters []string
-	if m.Group != nil {
-		voters = raftPlacement{m.Group}.Voters()
-	}
-	if mayPauseTogether(view.State, append(earlier, self), voters) {
+	if len(earlier) == 0 || mayPauseTogether(view.State, append(earlier, self), m.knownVoters()) {
 		return nil
 	}
 	return earlier[0]
+}
+
+// MayOverlapPause reports whether Pause would allow another node to be paused at the same time as this one.
+func (m *Member) MayOverlapPause() bool {
+	view, voters := m.View(), m.knownVoters()
+	return slices.ContainsFunc(view.State.GetNodes(), func(n *clusterv1.Node) bool {
+		isOther := n.GetId() != m.Self && !HasGone(n)
+		return isOther && mayPauseTogether(view.State, []*clusterv1.Node{view.Node(m.Self), n}, voters)
+	})
+}
+
+func (m *Member) knownVoters() []string {
+	if m.Group == nil {
+		return nil
+	}
+	return raftPlacement{m.Group}.Voters()
 }
 
 // mayPauseTogether reports whether the cluster can spare all the given nodes, because none of them counts

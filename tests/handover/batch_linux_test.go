@@ -41,6 +41,20 @@ func TestBatch(t *testing.T) {
 		s.delayStart(batch[1], "sleep 7") // presence on the other node would stop waiting for a silent node by then
 		s.restartBatch(func(n *clusterv1.Node) bool { return ring.IsPaused(n, time.Now()) }, "--upgrade")
 		awaitTraffic()
+
+		// When n5 pauses, it cannot know that n4 will follow.
+		const paused = "starting the new binary"
+		earlier, hasFollowed := batch[1].Log.Count(paused), false
+		s.runCommand(func() {
+			if !hasFollowed && batch[1].Log.Count(paused) > earlier {
+				hasFollowed = true
+				s.upgrade(batch[0])
+			}
+		}, "node", "upgrade", "n5")
+		if !hasFollowed {
+			t.Error("n4 was not upgraded during the pause of n5")
+		}
+		awaitTraffic()
 	})
 
 	channels := []string{"room.drained"}

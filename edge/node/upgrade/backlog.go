@@ -2,12 +2,9 @@ package upgrade
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"hawser/cluster/fabric/live"
-	"hawser/cluster/ring"
-	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/ticks"
 )
 
@@ -22,8 +19,7 @@ func (up *Upgrader) startBacklog(d *departure) {
 	defer endStep(d.state, "backlog")
 	ctx, cancel := context.WithTimeout(up.env.Life.Killed(), quiesceTimeout)
 	defer cancel()
-	isOtherPause := func(n *clusterv1.Node) bool { return n.GetId() != up.env.Node && ring.IsPaused(n, time.Now()) }
-	canFetch := d.checked.Fetches && !slices.ContainsFunc(up.member.View().State.GetNodes(), isOtherPause)
+	canFetch := d.checked.Fetches && !up.member.MayOverlapPause()
 	if err := up.deps.Fabric.BeginPause(ctx, canFetch, up.recipients); err != nil {
 		up.env.Log.Warn("cannot buffer the messages of the pause on another node", "node", up.env.Node, "err", err)
 	}
