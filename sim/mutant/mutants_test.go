@@ -473,6 +473,15 @@ var mutants = []mutant{
 		tries:  []try{schedules},
 	},
 	{
+		name:   "false-loss",
+		breaks: "an overloaded client node disconnects its Pusher and Centrifugo clients although it can catch up",
+		file:   "cluster/fabric/peers/verdict.go",
+		old:    "if p.linked || !t.around.IsClient {",
+		new:    "if p.linked || t.around.IsClient {",
+		wants:  "TestOverloadedClientCanCatchUp",
+		tries:  on(testsTier, "cluster/fabric/peers"),
+	},
+	{
 		name:   "silent-risk",
 		breaks: "clients are not notified that publications of another node may be lost",
 		file:   "cluster/fabric/live/losses.go",

@@ -77,9 +77,24 @@ func TestClientFollowsItsCoreNode(t *testing.T) {
 	m.run(4 * timeout)
 	m.wantAccepting("n1", "n2", "n4", "n5")
 	m.want("with a broken link", m.where(func(s State) bool { return s.Broken != nil }), "n2", "n3")
+	m.wantLastingLosses("n2", "n3", "n5", "n6")
 	m.failOver("n6", "n1")
 	m.run(interval)
 	m.wantAccepting("n1", "n2", "n4", "n5", "n6")
+}
+
+// TestOverloadedClientCanCatchUp covers a client that receives heartbeats, but is too busy to send its own.
+func TestOverloadedClientCanCatchUp(t *testing.T) {
+	m := newCoreMesh(t)
+	m.muted = "n4"
+	m.run(4 * timeout)
+	m.muted = ""
+	m.run(timeout)
+	m.wantAccepting(m.names...)
+	if m.tables["n4"].State().Losses == 0 {
+		t.Error("the client has not noticed the loss of its links")
+	}
+	m.wantLastingLosses()
 }
 
 func TestClientLearnsOfAResetRoute(t *testing.T) {

@@ -30,6 +30,7 @@ type mesh struct {
 
 	coreOf map[string]string // the server that each client uses
 	breaks map[string]uint64
+	muted  string // a node whose heartbeats are dropped
 
 	hasNoRoutes bool                 // the nodes cannot see the routes, as with external NATS
 	lateness    func() time.Duration // if it is set, it delays each heartbeat, as a busy machine does
@@ -104,6 +105,9 @@ func (m *mesh) heal(a, b string) {
 func (m *mesh) serverOf(name string) string { return cmp.Or(m.coreOf[name], name) }
 
 func (m *mesh) send(h Heartbeat) {
+	if h.Node == m.muted {
+		return
+	}
 	for _, to := range m.names {
 		if link := pair(m.serverOf(h.Node), m.serverOf(to)); m.routes[link] != 0 && !m.cut[link] {
 			m.flight = append(m.flight, message{to, h})
@@ -186,6 +190,11 @@ func (m *mesh) wantLosses(want ...string) {
 	m.want("with losses", m.where(func(s State) bool { return s.Losses > 0 }), want...)
 }
 
+func (m *mesh) wantLastingLosses(want ...string) {
+	m.t.Helper()
+	m.want("with lasting losses", m.where(func(s State) bool { return s.LastingLosses > 0 }), want...)
+}
+
 func TestPlannedRestartIsNotReported(t *testing.T) {
 	m := newMesh(t, 3)
 	m.stop("n3")
@@ -261,6 +270,7 @@ func TestBrokenLink(t *testing.T) {
 	m.run(6 * time.Second)
 	m.wantAccepting("n1", "n2")
 	m.wantLosses("n2", "n3")
+	m.wantLastingLosses("n2", "n3")
 	if err := m.tables["n3"].State().Err; !strings.Contains(err.Error(), "between n2 and n3") {
 		t.Errorf("got %v, want both ends of the link", err)
 	}

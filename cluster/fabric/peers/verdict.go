@@ -228,7 +228,8 @@ func (t *Table) checkLink(p *peer, now time.Time) (broken bool) {
 	p.hasAccepted = p.hasAccepted && !broken
 	if !p.lossDue.IsZero() && (!isLosing || !now.Before(p.lossDue)) {
 		p.lossDue = time.Time{}
-		if t.recordLoss(now); t.state.Started {
+		t.recordLoss(now)
+		if t.state.Started && t.isOutOfReach(p) {
 			t.state.LastingLosses++
 		}
 	}
@@ -236,6 +237,17 @@ func (t *Table) checkLink(p *peer, now time.Time) (broken bool) {
 		p.lossDue = now.Add(t.cfg.Timeout)
 	}
 	return broken
+}
+
+// isOutOfReach reports whether the server that this node uses has no link with a peer, so that missed messages cannot be
+// fetched from it. An overloaded client loses its links too, but its core node does not, and the client can catch up.
+func (t *Table) isOutOfReach(p *peer) bool {
+	if p.linked || !t.around.IsClient {
+		return !p.linked
+	}
+	return slices.ContainsFunc(t.peers, func(core *peer) bool {
+		return core.heard && core.id.Node == t.around.Core && slices.Contains(core.last.Unlinked, p.id.Node)
+	})
 }
 
 // needsLease reports whether the node must stop accepting when its own heartbeats stop returning. By
