@@ -9,6 +9,7 @@ import (
 
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
+	"hawser/proto/support/ticks"
 	"hawser/tests/testkit"
 )
 
@@ -78,7 +79,7 @@ func TestRequestIsHedged(t *testing.T) {
 			}
 			r.hedge(&get{plain: []byte{}, done: func(a streams.Response) { responses <- a }}, firstHedge)
 		})
-		time.Sleep(4 * firstHedge)
+		ticks.Sleep(t.Context(), 4*firstHedge)
 		if len(copies) != 2 {
 			t.Fatalf("got %d copies, want 2", len(copies))
 		}
@@ -86,7 +87,8 @@ func TestRequestIsHedged(t *testing.T) {
 		if a := <-responses; len(a.Messages) != 1 || string(a.Messages[0].Data) != "first copy" {
 			t.Errorf("got %+v, want the response to the first copy", a)
 		}
-		if time.Sleep(time.Minute); len(copies) != 1 {
+		ticks.Sleep(t.Context(), time.Minute)
+		if len(copies) != 1 {
 			t.Errorf("%d copies followed the response", len(copies)-1)
 		}
 	})
