@@ -43,7 +43,7 @@ func (f *Fabric) Export() *pausev1.Server { return f.pause.server.Load() }
 
 // BeginPause prepares for the node's next process to call EndPause. It must be called before Close, when the node's
 // subscriptions and sessions no longer change. canFetch must be false if the next process is of release 0.4.0, or if
-// another node may be paused at the same time, because that node's retained messages end with its process. Each element
+// another node may be paused at the same time, because its retained messages are discarded when it exits. Each element
 // of the list names one session and its user, if any. After an error, the next process reports a loss.
 func (f *Fabric) BeginPause(ctx context.Context, canFetch bool, list func() []live.Direct) error {
 	plan := &pausev1.Replay{Process: f.endpoint.Process, Unneeded: f.isAlone()}

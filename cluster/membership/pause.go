@@ -115,7 +115,7 @@ func (m *Member) earlierPause() *clusterv1.Node {
 	return earlier[0]
 }
 
-// MayOverlapPause reports whether Pause would allow another node to be paused at the same time as this one.
+// MayOverlapPause reports whether this node and any other node are allowed to pause concurrently.
 func (m *Member) MayOverlapPause() bool {
 	view, voters := m.View(), m.knownVoters()
 	return slices.ContainsFunc(view.State.GetNodes(), func(n *clusterv1.Node) bool {

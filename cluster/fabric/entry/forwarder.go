@@ -33,9 +33,9 @@ const (
 	// strayAnnounceInterval.
 	subjectStrayStarted   = "stray.begun"
 	strayAnnounceInterval = time.Second
-	// subjectSubstitute is the internal subject on which the forwarding node asks any other node to replace it for a pause.
+	// subjectSubstitute is the internal subject on which the forwarding node requests a substitute before an upgrade.
 	subjectSubstitute = "stray.wanted"
-	// substituteWait limits HandOver.
+	// substituteWait is the timeout of HandOver.
 	substituteWait = time.Second
 	// routesWait limits AwaitRoutes.
 	routesWait = 2 * time.Second
@@ -206,8 +206,9 @@ func (r *Router) listenForForwarder() error {
 	return err
 }
 
-// HandOver must be called before an in-place upgrade, during which the ring chooses no other forwarding node. If this node
-// forwards, it returns when a substitute has taken over. The substitute stops when the next process announces itself.
+// HandOver asks another node to forward in place of this one, and waits until it has started. Call it before an
+// in-place upgrade, because an upgrade does not change which node the ring selects. The substitute stops forwarding
+// when the upgraded node announces that it has resumed. If this node is not forwarding, no substitute is requested.
 func (r *Router) HandOver(ctx context.Context) error {
 	s := &r.forwarder
 	if s.stopOffer == nil {
@@ -240,7 +241,7 @@ func (r *Router) awaitUpdate(ctx context.Context) error {
 	})
 }
 
-// AwaitRoutes waits until all servers know the subscriptions that this node needs for forwarding.
+// AwaitRoutes waits until this node's forwarding subscriptions have propagated to all NATS servers.
 func (r *Router) AwaitRoutes(ctx context.Context) {
 	limited, cancel := context.WithTimeout(ctx, routesWait)
 	defer cancel()

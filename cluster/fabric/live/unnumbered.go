@@ -38,7 +38,7 @@ func (u *unnumberedSubjects) recent(now time.Time) (subjects []string, isComplet
 	return slices.Collect(maps.Keys(u.seenAt)), now.Sub(u.overflowedAt) > unnumberedMemory
 }
 
-// unrepairable returns the subjects on which a missed message could not be fetched. If isAll is true, that applies to all subjects.
+// unrepairable returns the subjects whose missed messages cannot be fetched. isAll is true if no subject can be repaired.
 func (d *Delivery) unrepairable() (subjects []string, isAll bool) {
 	if d.sender == nil || d.cfg.IsExternal || d.cfg.Peers.State().Older.HasPeer {
 		return nil, true

@@ -72,8 +72,8 @@ type State struct {
 	// accepting. It does not count the failure of another node, which can lose only the
 	// publications that the failed node accepted in its last moments.
 	Losses uint64
-	// LastingLosses counts those of the Losses that a link between two servers has caused, if it is still
-	// broken. The missing publications cannot be fetched over that link.
+	// LastingLosses counts the Losses caused by a link between two servers that is still broken.
+	// The node cannot fetch the missed publications, because it cannot reach their sender.
 	LastingLosses uint64
 	// HasStalledRoute is true while the server that this node uses may have a route to a core node that has fallen silent. NATS
 	// keeps passing requests to such a server until the route times out.

@@ -239,8 +239,9 @@ func (t *Table) checkLink(p *peer, now time.Time) (broken bool) {
 	return broken
 }
 
-// isOutOfReach reports whether the server that this node uses has no link with a peer, so that missed messages cannot be
-// fetched from it. An overloaded client loses its links too, but its core node does not, and the client can catch up.
+// isOutOfReach reports whether the server that this node uses has no link with a peer, which prevents fetching missed
+// messages from that peer. A client node relies on its core node's links, because its own links also time out when it
+// is merely overloaded.
 func (t *Table) isOutOfReach(p *peer) bool {
 	if p.linked || !t.around.IsClient {
 		return !p.linked

@@ -43,7 +43,7 @@ type Parts interface {
 	// Reroute makes the backends' messages follow the current classes and streams. It must not block. isSettled
 	// is true at the end of a change, when the routes of earlier classes can be dropped.
 	Reroute(isSettled bool)
-	// AwaitRoutes waits until all servers know the subscriptions that Reroute has made.
+	// AwaitRoutes waits until the subscriptions made by Reroute have propagated to all NATS servers.
 	AwaitRoutes(context.Context)
 	// AwaitWrites waits until the writes that are in flight have a result.
 	AwaitWrites(context.Context) error
