@@ -38,9 +38,21 @@ func (u *unnumberedSubjects) recent(now time.Time) (subjects []string, isComplet
 	return slices.Collect(maps.Keys(u.seenAt)), now.Sub(u.overflowedAt) > unnumberedMemory
 }
 
+// mayInclude reports whether a subject may have had such a message recently.
+func (u *unnumberedSubjects) mayInclude(subject string, now time.Time) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return now.Sub(u.seenAt[subject]) <= unnumberedMemory || now.Sub(u.overflowedAt) <= unnumberedMemory
+}
+
+// repairsNothing reports whether any subject can have messages without a number.
+func (d *Delivery) repairsNothing() bool {
+	return d.sender == nil || d.cfg.IsExternal || d.cfg.Peers.State().Older.HasPeer
+}
+
 // unrepairable returns the subjects whose missed messages cannot be fetched. isAll is true if no subject can be repaired.
 func (d *Delivery) unrepairable() (subjects []string, isAll bool) {
-	if d.sender == nil || d.cfg.IsExternal || d.cfg.Peers.State().Older.HasPeer {
+	if d.repairsNothing() {
 		return nil, true
 	}
 	subjects, isComplete := d.unnumbered.recent(time.Now())
@@ -66,7 +78,7 @@ func (d *Delivery) handleBreak() {
 
 // handleOverflow is called when a full lane drops messages on a subject.
 func (d *Delivery) handleOverflow(subject string) {
-	if subjects, isAll := d.unrepairable(); isAll || slices.Contains(subjects, subject) {
+	if d.repairsNothing() || d.unnumbered.mayInclude(subject, time.Now()) {
 		d.RecordLoss(subject)
 	}
 }
