@@ -14,6 +14,7 @@ import (
 	"hawser/cluster/fabric/peers"
 	"hawser/cluster/fabric/writes"
 	"hawser/proto/support/channelrule"
+	pausev1 "hawser/proto/support/pause/v1"
 	"hawser/tests/testkit"
 )
 
@@ -92,11 +93,6 @@ func TestPausedNodeIsAwaited(t *testing.T) {
 }
 
 func TestClosingNodeServesAPausedOne(t *testing.T) {
-	t.Run("stop", func(t *testing.T) { checkClosingNodeServes(t, false) })
-	t.Run("upgrade", func(t *testing.T) { checkClosingNodeServes(t, true) })
-}
-
-func checkClosingNodeServes(t *testing.T, isUpgraded bool) {
 	c, a, b := pausingPair(t)
 	other := c.open("n3", memberOf("n1", "n2")) // keeps a majority
 	eventuallyReady(t, other)
@@ -104,9 +100,6 @@ func checkClosingNodeServes(t *testing.T, isUpgraded bool) {
 		t.Fatal(err)
 	}
 	natstest.Eventually(t, "the node knows of the pause", func() bool { return b.peers.State().AwaitsCatchUp })
-	if isUpgraded && b.BeginPause(t.Context(), true, noSessions) != nil {
-		t.Fatal("cannot pause the second node")
-	}
 	var closing sync.WaitGroup
 	defer closing.Wait()
 	closing.Go(func() { closeFabric(t, b) })
@@ -124,6 +117,49 @@ func checkClosingNodeServes(t *testing.T, isUpgraded bool) {
 	}
 	closing.Wait()
 	eventuallyReady(t, c.open("n2", memberOf("n1", "n3"))) // otherwise, the others would wait for it when they close
+}
+
+// TestPausesOverlap upgrades the origin of a message while the node that needs the message is paused.
+func TestPausesOverlap(t *testing.T) {
+	c, a, b := pausingPair(t)
+	other := c.open("n3", memberOf("n1", "n2"))
+	eventuallyReady(t, other)
+	pause := func(f *Fabric) *pausev1.Replay {
+		t.Helper()
+		if err := errors.Join(f.BeginPause(t.Context(), true, noSessions), f.Close(t.Context())); err != nil {
+			t.Fatal(err)
+		}
+		return f.ExportReplay()
+	}
+	planA := pause(a)
+	if err := publish(b, "demo", "news", []byte("before")); err != nil {
+		t.Fatal(err)
+	}
+	planB := pause(b)
+	a = c.open("n1", func(cfg *Config) { memberOf("n2", "n3")(cfg); cfg.Replay = planA })
+	b = c.open("n2", func(cfg *Config) { memberOf("n1", "n3")(cfg); cfg.Replay = planB })
+	eventuallyReady(t, a)
+	eventuallyReady(t, b)
+	subscribe(t, a, "demo", "news")
+	if err := errors.Join(b.EndPause(testkit.Context(t), noSessions, true), publish(b, "demo", "news", []byte("after"))); err != nil {
+		t.Fatal(err)
+	}
+	if err := a.EndPause(testkit.Context(t), noSessions, true); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"before", "after"} {
+		if got := natstest.Take(t, "a publication", received(a)); got.data != want {
+			t.Errorf("got %q, want %q", got.data, want)
+		}
+	}
+	if a.live.TakeLosses() != nil || other.Stats().BacklogMessages != 0 {
+		t.Error("want no loss and no stand-in")
+	}
+
+	m, err := natstest.Connect(t, b.URL()).Request("hw.user.demo.nobody", nil, testkit.Patience)
+	if err != nil || string(m.Data) != responseGone {
+		t.Errorf("got %v, %v, want the upgraded node to be the arbiter of its messages", m, err)
+	}
 }
 
 // TestOriginNeedsNoOtherNode verifies that the node of a backend's server forwards its strays and decides on its direct messages.

@@ -322,9 +322,7 @@ func (f *Fabric) shutdown(ctx context.Context) {
 	e.Nodes.Close()
 	f.publishing.Wait()
 	if e.Control.IsConnected() {
-		f.live.Leave()
-		f.peers.leave(ctx)
-		f.servePausedPeers(ctx)
+		f.leave(ctx)
 		if err := e.Control.Flush(ctx); err != nil {
 			f.closeErr = fmt.Errorf("fabric: close: final flush failed, so recent publications may be lost: %w", err)
 		} else if f.pause.exportsOnClose.Load() {

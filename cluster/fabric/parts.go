@@ -151,6 +151,7 @@ func (f *Fabric) newLive() *live.Delivery {
 		Peers:      f.peers,
 		Server:     f.role,
 		Export:     cfg.Export,
+		Sender:     cfg.Replay.GetSender(),
 		IsExternal: f.isExternal(),
 		IsNumbered: f.isExternal() || cfg.isClustered(),
 		Start:      f.peers.table.Start(),

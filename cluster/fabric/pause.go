@@ -15,8 +15,8 @@ import (
 )
 
 // This file ensures that a node misses no messages during an in-place upgrade. The next process fetches the messages
-// of the pause from their origins. If some messages have no origin, or an origin may be paused too, another node
-// records them instead. See package unnumbered.
+// of the pause from their origins. If some messages have no origin, another node records them
+// instead. See package unnumbered.
 
 // pausePoll is how often a closing node checks the paused nodes.
 const pausePoll = 10 * time.Millisecond
@@ -30,6 +30,7 @@ var (
 // A pause holds what the fabric passes to the node's next process.
 type pause struct {
 	exportsOnClose atomic.Bool
+	keepsSender    atomic.Bool // the next process continues as the origin of this node's messages
 	server         atomic.Pointer[pausev1.Server] // set by shutdown if exportsOnClose is true
 	plan           atomic.Pointer[pausev1.Replay] // set by BeginPause, and completed by shutdown
 }
@@ -42,15 +43,15 @@ func (f *Fabric) ExportOnClose(on bool) { f.pause.exportsOnClose.Store(on) }
 func (f *Fabric) Export() *pausev1.Server { return f.pause.server.Load() }
 
 // BeginPause prepares for the node's next process to call EndPause. It must be called before Close, when the node's
-// subscriptions and sessions no longer change. canFetch must be false if the next process is of release 0.4.0, or if
-// another node may be paused at the same time, because its retained messages are discarded when it exits. Each element
-// of the list names one session and its user, if any. After an error, the next process reports a loss.
+// subscriptions and sessions no longer change. canFetch must be false if the next process is of release 0.4.0. Each
+// element of the list names one session and its user, if any. After an error, the next process reports a loss.
 func (f *Fabric) BeginPause(ctx context.Context, canFetch bool, list func() []live.Direct) error {
 	plan := &pausev1.Replay{Process: f.endpoint.Process, Unneeded: f.isAlone()}
 	defer f.pause.plan.Store(plan)
 	if plan.Unneeded {
 		return nil
 	}
+	f.pause.keepsSender.Store(canFetch)
 	if err := f.entry.HandOver(ctx); err != nil {
 		f.cfg.Logger.Warn("no other node has taken over the forwarding; NATS messages that need it are lost during the upgrade", "err", err)
 	}
@@ -71,6 +72,17 @@ func (f *Fabric) isAlone() bool {
 	return core.ServerOf(f.role) != nil && len(core.ServerOf(f.role).Routes()) == 0 && (f.cfg.Members == nil || len(f.cfg.Members()) == 0)
 }
 
+// leave tells the other nodes that the process is ending.
+func (f *Fabric) leave(ctx context.Context) {
+	if f.pause.keepsSender.Load() {
+		f.peers.leave(ctx)
+		return
+	}
+	f.live.Leave()
+	f.peers.leave(ctx)
+	f.servePausedPeers(ctx)
+}
+
 // servePausedPeers keeps a closing node available until the paused nodes have fetched its last messages.
 func (f *Fabric) servePausedPeers(ctx context.Context) {
 	if deadline, ok := ctx.Deadline(); ok {
@@ -88,6 +100,9 @@ func (f *Fabric) servePausedPeers(ctx context.Context) {
 func (f *Fabric) completePlan(positions []*livev1.Progress) {
 	if plan := f.pause.plan.Load(); plan != nil {
 		plan.Lanes = positions
+		if f.pause.keepsSender.Load() {
+			plan.Sender = f.live.ExportSender()
+		}
 		plan.Incomplete = plan.Incomplete || f.live.TakeLosses() != nil
 	}
 }
@@ -101,6 +116,7 @@ func (f *Fabric) importPause() {
 	if plan == nil {
 		return
 	}
+	f.pause.keepsSender.Store(plan.Sender != nil) // a rollback passes it on again
 	f.holdsBackends.Store(true)
 	if len(plan.Lanes) > 0 {
 		f.live.Import(plan.Lanes)
@@ -116,13 +132,15 @@ func (f *Fabric) importPause() {
 // An error explains why messages may be missing. If they are known to be, live.Delivery.TakeLosses reports that too.
 func (f *Fabric) EndPause(ctx context.Context, list func() []live.Direct, isRestored bool) (err error) {
 	plan := f.cfg.Replay
-	switch {
-	case plan == nil:
+	if plan == nil {
 		return errNoBacklog
-	case len(plan.Lanes) > 0:
+	}
+	f.pause.keepsSender.Store(false)
+	plan.Sender = nil // releases the memory
+	if len(plan.Lanes) > 0 {
 		err = f.live.CatchUp(ctx)
 		f.peers.Wake()
-	default:
+	} else {
 		err = f.replay.Finish(ctx, f.role.Cluster(), plan, list())
 	}
 	switch {

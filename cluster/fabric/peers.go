@@ -138,6 +138,7 @@ func (w *peerWatch) Observe() {
 		TurnsAway: f.role.TurnsAway(),
 		IsBehind:  f.live.IsBehind(),
 	}
+	s.Origin, s.Inherited = f.live.Origin()
 	if f.cfg.Members != nil {
 		s.Members = f.cfg.Members()
 	}

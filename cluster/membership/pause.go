@@ -115,15 +115,6 @@ func (m *Member) earlierPause() *clusterv1.Node {
 	return earlier[0]
 }
 
-// MayOverlapPause reports whether this node and any other node are allowed to pause concurrently.
-func (m *Member) MayOverlapPause() bool {
-	view, voters := m.View(), m.knownVoters()
-	return slices.ContainsFunc(view.State.GetNodes(), func(n *clusterv1.Node) bool {
-		isOther := n.GetId() != m.Self && !HasGone(n)
-		return isOther && mayPauseTogether(view.State, []*clusterv1.Node{view.Node(m.Self), n}, voters)
-	})
-}
-
 func (m *Member) knownVoters() []string {
 	if m.Group == nil {
 		return nil

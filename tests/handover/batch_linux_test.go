@@ -56,6 +56,11 @@ func TestBatch(t *testing.T) {
 		}
 		awaitTraffic()
 	})
+	for _, n := range s.Nodes[:3] {
+		if buffered := n.Metric("hawser_fabric_backlog_messages_total"); buffered != 0 {
+			t.Errorf("%s has buffered %v messages, want the paused nodes to fetch them", n.ID, buffered)
+		}
+	}
 
 	channels := []string{"room.drained"}
 	crowd := s.Gather(25, channels)

@@ -11,6 +11,7 @@ import (
 	"hawser/cluster/fabric/live/catchup"
 	"hawser/cluster/fabric/peers"
 	clientv1 "hawser/proto/client/v1"
+	pausev1 "hawser/proto/support/pause/v1"
 )
 
 // maxSwitchWait is how long a message waits while a client changes its core node. It is less than the clients' timeout.
@@ -49,6 +50,8 @@ type Config struct {
 	Peers    Peers
 	Server   Server
 	Export   *Export // may be nil
+	// Sender is the result of ExportSender in the previous process, or nil.
+	Sender *pausev1.Sender
 	// IsExternal is true if NATS is external, and IsNumbered is false if the server is standalone.
 	IsExternal, IsNumbered bool
 	// Start is the time from which the heartbeats count the uptime.
@@ -67,6 +70,7 @@ type Delivery struct {
 	cfg      Config
 	endpoint *bus.Endpoint
 	stamps   *catchup.Subjects
+	origin   string // the name in this node's stamps
 	sender   *catchup.Sender // nil unless Config.IsNumbered
 	lanes    []*lane         // in the order of Endpoint.Lanes; nil unless Config.IsNumbered
 	verdicts *verdicts
@@ -85,6 +89,7 @@ type Delivery struct {
 func New(ctx context.Context, cfg Config) *Delivery {
 	e := cfg.Endpoint
 	d := &Delivery{ctx: ctx, cfg: cfg, endpoint: e, stamps: catchup.NewSubjects(e.Prefix), verdicts: newVerdicts(cfg.GoneDelay, cfg.WakeExpiry)}
+	d.origin = e.Process
 	for _, n := range e.Lanes {
 		n.OnDrop = d.handleOverflow
 	}
@@ -100,6 +105,11 @@ func New(ctx context.Context, cfg Config) *Delivery {
 		Counters: &d.counters,
 	}
 	d.sender, e.Publisher.Live = catchup.NewSender(numbering, route{d}), route{d}
+	if cfg.Sender != nil {
+		d.sender.Import(cfg.Sender, time.Now())
+		d.origin, _ = d.sender.Origin()
+		d.cfg.Sender = nil // releases the memory
+	}
 	for i, n := range e.Lanes {
 		l := &lane{Lane: n, delivery: d}
 		l.tracker = catchup.NewTracker(numbering, l, i, cap(n.In))
@@ -140,7 +150,7 @@ func (d *Delivery) Run() {
 	}
 }
 
-// Leave tells the other nodes that the process has sent its last message.
+// Leave tells the other nodes that the node has sent its last message.
 func (d *Delivery) Leave() {
 	if d.sender != nil {
 		d.sender.Leave()

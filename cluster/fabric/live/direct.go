@@ -112,7 +112,7 @@ func IsForArbiter(m *nats.Msg) bool { return m.Sub != nil && m.Sub.Queue != "" }
 func (d *Delivery) isArbiter(m *nats.Msg) bool {
 	if d.stamps.IsNumbered(m.Reply) {
 		origin, _ := d.stamps.OriginOf(m.Reply)
-		return origin == d.endpoint.Process && !IsForArbiter(m)
+		return origin == d.origin && !IsForArbiter(m)
 	}
 	if d.usesQueueGroup() {
 		return IsForArbiter(m)

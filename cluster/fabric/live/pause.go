@@ -10,8 +10,8 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// This file passes a node's positions to its next process, so that it can fetch the
-// messages of an in-place upgrade's pause from their origins.
+// This file passes a node's positions to its next process, so that it can fetch the messages of an in-place upgrade's
+// pause from their origins. It also passes the node's retained messages, which other paused nodes may need.
 
 // catchUpPoll is how often CatchUp checks the lanes.
 const catchUpPoll = 2 * time.Millisecond
@@ -39,6 +39,25 @@ func (d *Delivery) Finish() (positions []*livev1.Progress) {
 		}
 	}
 	return positions
+}
+
+// ExportSender returns the retained messages for Config.Sender, or nil if the node numbers no messages. It must be
+// called after Close, and Leave must not have been called.
+func (d *Delivery) ExportSender() *pausev1.Sender {
+	if d.sender == nil {
+		return nil
+	}
+	return d.sender.Export(time.Now())
+}
+
+// Origin returns the name in the node's stamps, and for how long earlier processes have used that name. It returns
+// zero values unless the name was inherited through an upgrade.
+func (d *Delivery) Origin() (name string, inherited time.Duration) {
+	if d.origin == d.endpoint.Process {
+		return "", 0
+	}
+	_, start := d.sender.Origin()
+	return d.origin, d.cfg.Start.Sub(start)
 }
 
 // Import continues from the positions of the previous process. It must be called before the links are opened, and

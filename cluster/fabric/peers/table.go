@@ -48,6 +48,9 @@ type Surroundings struct {
 	Core string
 	// IsClient, TurnsAway and IsBehind are repeated in the node's heartbeats.
 	IsClient, TurnsAway, IsBehind bool
+	// Origin and Inherited are repeated there too.
+	Origin    string
+	Inherited time.Duration
 }
 
 // State is a Table's verdict.
@@ -83,8 +86,8 @@ type State struct {
 	Older         Older
 	// Cores describes the linked peers that are not clients, by node. The map must not be modified.
 	Cores map[string]Core
-	// Delayed holds the processes that have recently missed heartbeats, and whose publications may
-	// therefore arrive late. Each value is an upper bound for the process's start time on the local clock.
+	// Delayed holds the origins that have recently missed heartbeats, and whose publications may therefore
+	// arrive late. Each value is an upper bound for the time from which the origin's numbers count, on the local clock.
 	// The map must not be modified.
 	Delayed map[string]time.Time
 }
@@ -212,6 +215,7 @@ func (t *Table) Announcements() (all map[string][]byte, isNew bool) {
 // NextHeartbeat returns a heartbeat, which the caller must send.
 func (t *Table) NextHeartbeat(now time.Time) Heartbeat {
 	h := Heartbeat{Status: t.status(now), RouteLosses: t.routeLosses, TurnsAway: t.around.TurnsAway, IsBehind: t.around.IsBehind, Numbers: true}
+	h.Origin, h.Inherited = t.around.Origin, t.around.Inherited
 	if h.IsClient {
 		h.Breaks = t.around.Breaks
 	} else {

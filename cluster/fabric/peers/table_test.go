@@ -453,6 +453,22 @@ func TestDelayedPeer(t *testing.T) {
 	}
 }
 
+func TestDelayedPeerAfterUpgrade(t *testing.T) {
+	m := newMesh(t, 3)
+	m.run(2 * interval)
+	sender, receiver := m.tables["n1"], m.tables["n2"]
+	around := sender.around
+	around.Origin, around.Inherited = "first", time.Hour
+	sender.Observe(around, m.now)
+	receiver.Receive(sender.NextHeartbeat(m.now), m.now)
+	m.cut[pair("n1", "n2")], m.cut[pair("n1", "n3")] = true, true
+	m.run(2 * timeout)
+	got, want := receiver.State().Delayed, sender.Start().Add(-time.Hour)
+	if late := got["first"].Sub(want); len(got) != 1 || late < -time.Nanosecond || late > step {
+		t.Errorf("got %v, want only the inherited origin with the start %v", got, want)
+	}
+}
+
 // TestBothEndsCountTheLoss varies the times of the heartbeats, so that one end can stop accepting before
 // the other end has found the link broken. It had confirmed publications until then.
 func TestBothEndsCountTheLoss(t *testing.T) {

@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -96,7 +97,7 @@ func (t *Table) findDelayed(now time.Time) (starts map[string]time.Time) {
 			if starts == nil {
 				starts = make(map[string]time.Time)
 			}
-			starts[p.id.Process] = p.startedBy
+			starts[cmp.Or(p.last.Origin, p.id.Process)] = p.startedBy.Add(-p.last.Inherited)
 		}
 	}
 	return starts

@@ -58,23 +58,9 @@ func (b *backlog) isAbandoned() bool { return len(b.overflowed) > maxOverflowed 
 func (b *backlog) encode() *pausev1.Backlog {
 	encoded := &pausev1.Backlog{Overflowed: slices.Collect(maps.Keys(b.overflowed)), Incomplete: b.isAbandoned()}
 	for _, m := range b.messages {
-		e := &pausev1.Message{Subject: []byte(m.Subject), Reply: []byte(m.Reply), Data: m.Data}
-		for name, values := range m.Header {
-			for _, value := range values {
-				e.Headers = append(e.Headers, &pausev1.Header{Name: []byte(name), Value: []byte(value)})
-			}
-		}
-		encoded.Messages = append(encoded.Messages, e)
+		encoded.Messages = append(encoded.Messages, bus.EncodeMessage(m))
 	}
 	return encoded
-}
-
-func decodeMessage(e *pausev1.Message) *nats.Msg {
-	m := &nats.Msg{Subject: string(e.GetSubject()), Reply: string(e.GetReply()), Header: nats.Header{}, Data: e.GetData()}
-	for _, h := range e.GetHeaders() {
-		m.Header.Add(string(h.GetName()), string(h.GetValue()))
-	}
-	return m
 }
 
 // shortHash returns the same value in every release. It is cryptographic, so that a tenant cannot make

@@ -190,7 +190,7 @@ func (r *Replay) deliverBacklog(ctx context.Context, recorded *pausev1.Backlog, 
 	earlier, replayed := countHashes(delivered), fingerprints{}
 	pace := rate.NewLimiter(replayRate, replayBurst)
 	for _, encoded := range recorded.GetMessages() {
-		m := decodeMessage(encoded)
+		m := bus.DecodeMessage(encoded)
 		id := fingerprint(m)
 		if earlier.take(id) {
 			continue

@@ -10,17 +10,20 @@ import (
 
 // This file deals with the publications without history and the direct messages that are sent during the pause.
 
-// replayTimeout limits both the wait for the imported subscriptions and the transfer of the backlog. The carried
-// connections are being served meanwhile, but new ones wait.
-const replayTimeout = 5 * time.Second
+// The carried connections are being served during these waits, but new ones are not accepted.
+const (
+	// restoreTimeout limits the wait for the imported subscriptions.
+	restoreTimeout = 5 * time.Second
+	// replayTimeout limits the transfer of the messages. It allows for the pause of another node in the same batch.
+	replayTimeout = 10 * time.Second
+)
 
 // startBacklog makes sure that the next process can get the messages for the frozen connections.
 func (up *Upgrader) startBacklog(d *departure) {
 	defer endStep(d.state, "backlog")
 	ctx, cancel := context.WithTimeout(up.env.Life.Killed(), quiesceTimeout)
 	defer cancel()
-	canFetch := d.checked.Fetches && !up.member.MayOverlapPause()
-	if err := up.deps.Fabric.BeginPause(ctx, canFetch, up.recipients); err != nil {
+	if err := up.deps.Fabric.BeginPause(ctx, d.checked.Fetches, up.recipients); err != nil {
 		up.env.Log.Warn("cannot buffer the messages of the pause on another node", "node", up.env.Node, "err", err)
 	}
 }
@@ -35,7 +38,7 @@ func (up *Upgrader) recipients() (sessions []live.Direct) {
 
 // replayBacklog delivers the messages of the pause, and notifies the clients if some may be missing.
 func (up *Upgrader) replayBacklog(ctx context.Context) {
-	up.awaitSubscriptions(ctx, replayTimeout)
+	up.awaitSubscriptions(ctx, restoreTimeout)
 	ctx, cancel := context.WithTimeout(ctx, replayTimeout)
 	defer cancel()
 	if err := up.deps.Fabric.EndPause(ctx, up.recipients, !up.system.IsRestoring()); err != nil {

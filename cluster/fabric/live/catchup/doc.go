@@ -4,7 +4,8 @@
 //
 // # Terms
 //
-//   - The sender of a message is the process that has accepted it. Package live calls it the origin.
+//   - The sender of a message is the node that has accepted it. Package live calls it the origin. A restart
+//     makes the node a new sender, but an in-place upgrade does not.
 //   - A message's number is the sender's uptime in microseconds. Numbers are unique and increase.
 //   - A key identifies the messages whose order is kept. Each channel is a key. The messages to a
 //     tenant's users share one key, and so do those to its sessions, because every node receives them all.
@@ -33,7 +34,8 @@
 //     that none of these things happened.
 //  6. A loss is reported if the sender no longer has a missing message, or has stopped responding.
 //
-// An in-place upgrade is one more cause under rule 4, because [Tracker.Export] passes the positions to the next process.
+// An in-place upgrade is one more cause under rule 4, because [Tracker.Export] passes the positions to the next process,
+// and [Sender.Export] passes the retained messages.
 // In a healthy cluster, a node thus does nothing for the messages that it does not receive.
 //
 // # Goroutines

@@ -103,21 +103,38 @@ func (l *log) forgottenOf(tenant string) uint64 {
 	return l.forgotten
 }
 
-func (l *log) add(tenant string, m message) {
-	t := l.tenants[tenant]
+// tenant returns a tenant's part of the log, which it creates if necessary.
+func (l *log) tenant(name string) *tenantLog {
+	t := l.tenants[name]
 	if t == nil {
 		t = new(tenantLog)
-		l.tenants[tenant] = t
+		l.tenants[name] = t
 	}
+	return t
+}
+
+// remember sets the latest number of a key.
+func (l *log) remember(t *tenantLog, key string, number uint64) {
 	if t.newer.numbers == nil {
 		t.newer.numbers = make(map[string]uint64)
 	}
-	known, size := t.keys(), m.size()
-	t.newer.numbers[m.key], t.newer.top = m.number, m.number
+	known := t.keys()
+	t.newer.numbers[key], t.newer.top = number, max(t.newer.top, number)
+	l.keys += t.keys() - known
+}
+
+func (l *log) retain(t *tenantLog, m message) {
+	size := m.size()
 	t.messages = append(t.messages, m)
 	t.bytes += size
 	l.bytes += size
-	l.keys += t.keys() - known
+}
+
+// add appends a new message, and applies the limits.
+func (l *log) add(tenant string, m message) {
+	t := l.tenant(tenant)
+	l.remember(t, m.key, m.number)
+	l.retain(t, m)
 
 	if len(t.newer.numbers) >= l.maxKeys/4 {
 		l.rotate(tenant, t)

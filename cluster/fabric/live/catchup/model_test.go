@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	pausev1 "hawser/proto/support/pause/v1"
 )
 
 // A world is one sender, one lane and the lane's witness, connected by a path that a test controls.
@@ -190,7 +192,7 @@ func (w *world) expectLost(want ...string) {
 // disturb causes a random fault, and the sign that the fault leaves in reality.
 func (w *world) disturb(rng *rand.Rand) {
 	from := rng.IntN(len(w.inFlight) + 1)
-	switch rng.IntN(5) {
+	switch rng.IntN(6) {
 	case 0: // the sender reconnects
 		w.dials++
 	case 1: // the lane reconnects, or its queue is full
@@ -209,8 +211,26 @@ func (w *world) disturb(rng *rand.Rand) {
 			w.inFlight = append(w.inFlight, &nats.Msg{Subject: m.Subject, Reply: m.Reply, Data: m.Data})
 		}
 		return
+	case 5:
+		w.upgradeSender(time.Second)
 	}
 	w.inFlight = w.inFlight[:from]
+}
+
+// upgradeSender replaces the sender's process after a pause.
+func (w *world) upgradeSender(pause time.Duration) {
+	w.importSender(w.sender.Export(w.now), pause)
+}
+
+func (w *world) importSender(exported *pausev1.Sender, pause time.Duration) {
+	w.now = w.now.Add(pause)
+	previous := w.sender
+	cfg := previous.cfg
+	cfg.Process, cfg.Start = "sender-2", w.now
+	w.sender = NewSender(cfg, previous.link)
+	w.sender.conn, w.sender.dials = w, previous.dials
+	w.sender.log = newLog(previous.log.maxBytes, previous.log.maxKeys)
+	w.sender.Import(exported, w.now)
 }
 
 // TestModel checks that random faults cause no repetition, no reordering and no silent loss. If the log is large

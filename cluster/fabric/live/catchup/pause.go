@@ -22,7 +22,7 @@ func (t *Tracker) Export(recent func(limit time.Duration) map[string]time.Durati
 	progress := &livev1.Progress{ExportedUs: now.UnixMicro()}
 	ages := recent(retention)
 	for _, s := range t.sources {
-		if s.mark == nil || s.process == t.cfg.Process || s.mark.GetIsLeaving() || now.Sub(s.markedAt) > maxExportedSilence {
+		if s.mark == nil || s.mark.GetIsLeaving() || now.Sub(s.markedAt) > maxExportedSilence {
 			t.abandon(s)
 			continue
 		}

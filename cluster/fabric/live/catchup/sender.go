@@ -132,9 +132,12 @@ func micros(d time.Duration) uint64 { return uint64(max(d, 0).Microseconds()) }
 
 // write publishes a message with its stamp. The caller must hold mu.
 func (s *Sender) write(subject string, m *message) error {
-	st := stamp{process: s.cfg.Process, number: m.number, previous: m.previous, inbox: m.inbox}
-	s.wire = nats.Msg{Subject: subject, Reply: s.cfg.Subjects.format(st), Header: m.header, Data: m.data}
+	s.wire = nats.Msg{Subject: subject, Reply: s.stampOf(m), Header: m.header, Data: m.data}
 	return s.conn.PublishMsg(&s.wire)
+}
+
+func (s *Sender) stampOf(m *message) string {
+	return s.cfg.Subjects.format(stamp{process: s.cfg.Process, number: m.number, previous: m.previous, inbox: m.inbox})
 }
 
 // ReportLoss tells all lanes that messages on unknown channels were lost before they could be numbered.
@@ -149,7 +152,7 @@ func (s *Sender) ReportLoss() {
 // MarkSoon requests an early mark. Call it after a reconnect, so that the lanes need not wait for the next one.
 func (s *Sender) MarkSoon() { bus.Signal(s.kick) }
 
-// Leave publishes a mark that announces the end of the process, so that no paused lane waits for it.
+// Leave publishes a mark that announces the end of the sender, so that no paused lane waits for it.
 func (s *Sender) Leave() {
 	s.mu.Lock()
 	s.hasLeft = true

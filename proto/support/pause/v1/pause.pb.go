@@ -803,7 +803,9 @@ type Replay struct {
 	Incomplete bool `protobuf:"varint,5,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
 	// The position of each lane. If it is set, the new process fetches the messages from their senders, and
 	// there is no stand-in.
-	Lanes         []*v11.Progress `protobuf:"bytes,6,rep,name=lanes,proto3" json:"lanes,omitempty"`
+	Lanes []*v11.Progress `protobuf:"bytes,6,rep,name=lanes,proto3" json:"lanes,omitempty"`
+	// The messages that the node has accepted and still retains. It is missing if the node numbers no messages.
+	Sender        *Sender `protobuf:"bytes,7,opt,name=sender,proto3" json:"sender,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -880,6 +882,156 @@ func (x *Replay) GetLanes() []*v11.Progress {
 	return nil
 }
 
+func (x *Replay) GetSender() *Sender {
+	if x != nil {
+		return x.Sender
+	}
+	return nil
+}
+
+// Sender lets the new process continue the numbers of the old one, and repeat its messages.
+type Sender struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name in the stamps, which is that of the node's first process.
+	Process string `protobuf:"bytes,1,opt,name=process,proto3" json:"process,omitempty"`
+	// The number that the sender had reached at the time exported_us, which is in Unix microseconds.
+	Number     uint64 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	ExportedUs int64  `protobuf:"varint,3,opt,name=exported_us,json=exportedUs,proto3" json:"exported_us,omitempty"`
+	// The retained messages with their stamps. Those of each tenant are in ascending order.
+	Messages []*Message `protobuf:"bytes,4,rep,name=messages,proto3" json:"messages,omitempty"`
+	// The latest number of each key.
+	Keys []*Numbered `protobuf:"bytes,5,rep,name=keys,proto3" json:"keys,omitempty"`
+	// The latest number that each tenant's keys no longer cover. An empty name stands for all tenants.
+	Forgotten     []*Numbered `protobuf:"bytes,6,rep,name=forgotten,proto3" json:"forgotten,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Sender) Reset() {
+	*x = Sender{}
+	mi := &file_support_pause_v1_pause_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Sender) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Sender) ProtoMessage() {}
+
+func (x *Sender) ProtoReflect() protoreflect.Message {
+	mi := &file_support_pause_v1_pause_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Sender.ProtoReflect.Descriptor instead.
+func (*Sender) Descriptor() ([]byte, []int) {
+	return file_support_pause_v1_pause_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Sender) GetProcess() string {
+	if x != nil {
+		return x.Process
+	}
+	return ""
+}
+
+func (x *Sender) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *Sender) GetExportedUs() int64 {
+	if x != nil {
+		return x.ExportedUs
+	}
+	return 0
+}
+
+func (x *Sender) GetMessages() []*Message {
+	if x != nil {
+		return x.Messages
+	}
+	return nil
+}
+
+func (x *Sender) GetKeys() []*Numbered {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *Sender) GetForgotten() []*Numbered {
+	if x != nil {
+		return x.Forgotten
+	}
+	return nil
+}
+
+// Numbered is a key or a tenant with a number.
+type Numbered struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          []byte                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Number        uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Numbered) Reset() {
+	*x = Numbered{}
+	mi := &file_support_pause_v1_pause_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Numbered) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Numbered) ProtoMessage() {}
+
+func (x *Numbered) ProtoReflect() protoreflect.Message {
+	mi := &file_support_pause_v1_pause_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Numbered.ProtoReflect.Descriptor instead.
+func (*Numbered) Descriptor() ([]byte, []int) {
+	return file_support_pause_v1_pause_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Numbered) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *Numbered) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
 // BacklogRequest asks another node to start or to complete a recording.
 type BacklogRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -892,7 +1044,7 @@ type BacklogRequest struct {
 
 func (x *BacklogRequest) Reset() {
 	*x = BacklogRequest{}
-	mi := &file_support_pause_v1_pause_proto_msgTypes[11]
+	mi := &file_support_pause_v1_pause_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -904,7 +1056,7 @@ func (x *BacklogRequest) String() string {
 func (*BacklogRequest) ProtoMessage() {}
 
 func (x *BacklogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_support_pause_v1_pause_proto_msgTypes[11]
+	mi := &file_support_pause_v1_pause_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -917,7 +1069,7 @@ func (x *BacklogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacklogRequest.ProtoReflect.Descriptor instead.
 func (*BacklogRequest) Descriptor() ([]byte, []int) {
-	return file_support_pause_v1_pause_proto_rawDescGZIP(), []int{11}
+	return file_support_pause_v1_pause_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *BacklogRequest) GetProcess() string {
@@ -950,7 +1102,7 @@ type Backlog struct {
 
 func (x *Backlog) Reset() {
 	*x = Backlog{}
-	mi := &file_support_pause_v1_pause_proto_msgTypes[12]
+	mi := &file_support_pause_v1_pause_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -962,7 +1114,7 @@ func (x *Backlog) String() string {
 func (*Backlog) ProtoMessage() {}
 
 func (x *Backlog) ProtoReflect() protoreflect.Message {
-	mi := &file_support_pause_v1_pause_proto_msgTypes[12]
+	mi := &file_support_pause_v1_pause_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -975,7 +1127,7 @@ func (x *Backlog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backlog.ProtoReflect.Descriptor instead.
 func (*Backlog) Descriptor() ([]byte, []int) {
-	return file_support_pause_v1_pause_proto_rawDescGZIP(), []int{12}
+	return file_support_pause_v1_pause_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Backlog) GetMessages() []*Message {
@@ -1019,7 +1171,7 @@ type Message struct {
 
 func (x *Message) Reset() {
 	*x = Message{}
-	mi := &file_support_pause_v1_pause_proto_msgTypes[13]
+	mi := &file_support_pause_v1_pause_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1031,7 +1183,7 @@ func (x *Message) String() string {
 func (*Message) ProtoMessage() {}
 
 func (x *Message) ProtoReflect() protoreflect.Message {
-	mi := &file_support_pause_v1_pause_proto_msgTypes[13]
+	mi := &file_support_pause_v1_pause_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1044,7 +1196,7 @@ func (x *Message) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Message.ProtoReflect.Descriptor instead.
 func (*Message) Descriptor() ([]byte, []int) {
-	return file_support_pause_v1_pause_proto_rawDescGZIP(), []int{13}
+	return file_support_pause_v1_pause_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Message) GetSubject() []byte {
@@ -1086,7 +1238,7 @@ type Header struct {
 
 func (x *Header) Reset() {
 	*x = Header{}
-	mi := &file_support_pause_v1_pause_proto_msgTypes[14]
+	mi := &file_support_pause_v1_pause_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1098,7 +1250,7 @@ func (x *Header) String() string {
 func (*Header) ProtoMessage() {}
 
 func (x *Header) ProtoReflect() protoreflect.Message {
-	mi := &file_support_pause_v1_pause_proto_msgTypes[14]
+	mi := &file_support_pause_v1_pause_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1111,7 +1263,7 @@ func (x *Header) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Header.ProtoReflect.Descriptor instead.
 func (*Header) Descriptor() ([]byte, []int) {
-	return file_support_pause_v1_pause_proto_rawDescGZIP(), []int{14}
+	return file_support_pause_v1_pause_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Header) GetName() []byte {
@@ -1193,7 +1345,7 @@ const file_support_pause_v1_pause_proto_rawDesc = "" +
 	"\x06config\x18\x01 \x01(\fR\x06config\x12\x1a\n" +
 	"\bsnapshot\x18\x02 \x01(\fR\bsnapshot\x12\x1d\n" +
 	"\n" +
-	"created_ns\x18\x03 \x01(\x03R\tcreatedNs\"\xc7\x01\n" +
+	"created_ns\x18\x03 \x01(\x03R\tcreatedNs\"\xf8\x01\n" +
 	"\x06Replay\x12\x19\n" +
 	"\bstand_in\x18\x01 \x01(\tR\astandIn\x12\x18\n" +
 	"\aprocess\x18\x02 \x01(\tR\aprocess\x12\x1c\n" +
@@ -1202,7 +1354,19 @@ const file_support_pause_v1_pause_proto_rawDesc = "" +
 	"\n" +
 	"incomplete\x18\x05 \x01(\bR\n" +
 	"incomplete\x12.\n" +
-	"\x05lanes\x18\x06 \x03(\v2\x18.hawser.live.v1.ProgressR\x05lanes\"F\n" +
+	"\x05lanes\x18\x06 \x03(\v2\x18.hawser.live.v1.ProgressR\x05lanes\x12/\n" +
+	"\x06sender\x18\a \x01(\v2\x17.hawser.pause.v1.SenderR\x06sender\"\xf9\x01\n" +
+	"\x06Sender\x12\x18\n" +
+	"\aprocess\x18\x01 \x01(\tR\aprocess\x12\x16\n" +
+	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1f\n" +
+	"\vexported_us\x18\x03 \x01(\x03R\n" +
+	"exportedUs\x124\n" +
+	"\bmessages\x18\x04 \x03(\v2\x18.hawser.pause.v1.MessageR\bmessages\x12-\n" +
+	"\x04keys\x18\x05 \x03(\v2\x19.hawser.pause.v1.NumberedR\x04keys\x127\n" +
+	"\tforgotten\x18\x06 \x03(\v2\x19.hawser.pause.v1.NumberedR\tforgotten\"6\n" +
+	"\bNumbered\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\fR\x04name\x12\x16\n" +
+	"\x06number\x18\x02 \x01(\x04R\x06number\"F\n" +
 	"\x0eBacklogRequest\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\tR\aprocess\x12\x1a\n" +
 	"\bsubjects\x18\x02 \x03(\x06R\bsubjects\"\x98\x01\n" +
@@ -1236,7 +1400,7 @@ func file_support_pause_v1_pause_proto_rawDescGZIP() []byte {
 	return file_support_pause_v1_pause_proto_rawDescData
 }
 
-var file_support_pause_v1_pause_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_support_pause_v1_pause_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_support_pause_v1_pause_proto_goTypes = []any{
 	(*State)(nil),              // 0: hawser.pause.v1.State
 	(*Handle)(nil),             // 1: hawser.pause.v1.Handle
@@ -1249,47 +1413,53 @@ var file_support_pause_v1_pause_proto_goTypes = []any{
 	(*Server)(nil),             // 8: hawser.pause.v1.Server
 	(*Stream)(nil),             // 9: hawser.pause.v1.Stream
 	(*Replay)(nil),             // 10: hawser.pause.v1.Replay
-	(*BacklogRequest)(nil),     // 11: hawser.pause.v1.BacklogRequest
-	(*Backlog)(nil),            // 12: hawser.pause.v1.Backlog
-	(*Message)(nil),            // 13: hawser.pause.v1.Message
-	(*Header)(nil),             // 14: hawser.pause.v1.Header
-	(*v1.BroadcastCursor)(nil), // 15: hawser.cluster.v1.BroadcastCursor
-	(*v1.JournalHold)(nil),     // 16: hawser.cluster.v1.JournalHold
-	(*v1.JournalRecord)(nil),   // 17: hawser.cluster.v1.JournalRecord
-	(*v1.JournalMember)(nil),   // 18: hawser.cluster.v1.JournalMember
-	(*v1.Claim)(nil),           // 19: hawser.cluster.v1.Claim
-	(*v1.Claims)(nil),          // 20: hawser.cluster.v1.Claims
-	(*v1.RollMember)(nil),      // 21: hawser.cluster.v1.RollMember
-	(*v11.Progress)(nil),       // 22: hawser.live.v1.Progress
+	(*Sender)(nil),             // 11: hawser.pause.v1.Sender
+	(*Numbered)(nil),           // 12: hawser.pause.v1.Numbered
+	(*BacklogRequest)(nil),     // 13: hawser.pause.v1.BacklogRequest
+	(*Backlog)(nil),            // 14: hawser.pause.v1.Backlog
+	(*Message)(nil),            // 15: hawser.pause.v1.Message
+	(*Header)(nil),             // 16: hawser.pause.v1.Header
+	(*v1.BroadcastCursor)(nil), // 17: hawser.cluster.v1.BroadcastCursor
+	(*v1.JournalHold)(nil),     // 18: hawser.cluster.v1.JournalHold
+	(*v1.JournalRecord)(nil),   // 19: hawser.cluster.v1.JournalRecord
+	(*v1.JournalMember)(nil),   // 20: hawser.cluster.v1.JournalMember
+	(*v1.Claim)(nil),           // 21: hawser.cluster.v1.Claim
+	(*v1.Claims)(nil),          // 22: hawser.cluster.v1.Claims
+	(*v1.RollMember)(nil),      // 23: hawser.cluster.v1.RollMember
+	(*v11.Progress)(nil),       // 24: hawser.live.v1.Progress
 }
 var file_support_pause_v1_pause_proto_depIdxs = []int32{
 	2,  // 0: hawser.pause.v1.State.journal:type_name -> hawser.pause.v1.Journal
 	5,  // 1: hawser.pause.v1.State.presence:type_name -> hawser.pause.v1.Presence
 	8,  // 2: hawser.pause.v1.State.server:type_name -> hawser.pause.v1.Server
 	10, // 3: hawser.pause.v1.State.replay:type_name -> hawser.pause.v1.Replay
-	15, // 4: hawser.pause.v1.State.broadcast_cursors:type_name -> hawser.cluster.v1.BroadcastCursor
+	17, // 4: hawser.pause.v1.State.broadcast_cursors:type_name -> hawser.cluster.v1.BroadcastCursor
 	3,  // 5: hawser.pause.v1.Journal.closes:type_name -> hawser.pause.v1.Close
-	16, // 6: hawser.pause.v1.Journal.holds:type_name -> hawser.cluster.v1.JournalHold
+	18, // 6: hawser.pause.v1.Journal.holds:type_name -> hawser.cluster.v1.JournalHold
 	4,  // 7: hawser.pause.v1.Journal.members:type_name -> hawser.pause.v1.Member
-	17, // 8: hawser.pause.v1.Close.record:type_name -> hawser.cluster.v1.JournalRecord
-	18, // 9: hawser.pause.v1.Member.latest:type_name -> hawser.cluster.v1.JournalMember
-	19, // 10: hawser.pause.v1.Presence.claims:type_name -> hawser.cluster.v1.Claim
+	19, // 8: hawser.pause.v1.Close.record:type_name -> hawser.cluster.v1.JournalRecord
+	20, // 9: hawser.pause.v1.Member.latest:type_name -> hawser.cluster.v1.JournalMember
+	21, // 10: hawser.pause.v1.Presence.claims:type_name -> hawser.cluster.v1.Claim
 	6,  // 11: hawser.pause.v1.Presence.mirrors:type_name -> hawser.pause.v1.Mirror
-	19, // 12: hawser.pause.v1.Presence.lost:type_name -> hawser.cluster.v1.Claim
-	20, // 13: hawser.pause.v1.Presence.remote:type_name -> hawser.cluster.v1.Claims
-	21, // 14: hawser.pause.v1.Mirror.members:type_name -> hawser.cluster.v1.RollMember
+	21, // 12: hawser.pause.v1.Presence.lost:type_name -> hawser.cluster.v1.Claim
+	22, // 13: hawser.pause.v1.Presence.remote:type_name -> hawser.cluster.v1.Claims
+	23, // 14: hawser.pause.v1.Mirror.members:type_name -> hawser.cluster.v1.RollMember
 	7,  // 15: hawser.pause.v1.Mirror.absentees:type_name -> hawser.pause.v1.Absentee
-	21, // 16: hawser.pause.v1.Mirror.users:type_name -> hawser.cluster.v1.RollMember
-	21, // 17: hawser.pause.v1.Absentee.member:type_name -> hawser.cluster.v1.RollMember
+	23, // 16: hawser.pause.v1.Mirror.users:type_name -> hawser.cluster.v1.RollMember
+	23, // 17: hawser.pause.v1.Absentee.member:type_name -> hawser.cluster.v1.RollMember
 	9,  // 18: hawser.pause.v1.Server.streams:type_name -> hawser.pause.v1.Stream
-	22, // 19: hawser.pause.v1.Replay.lanes:type_name -> hawser.live.v1.Progress
-	13, // 20: hawser.pause.v1.Backlog.messages:type_name -> hawser.pause.v1.Message
-	14, // 21: hawser.pause.v1.Message.headers:type_name -> hawser.pause.v1.Header
-	22, // [22:22] is the sub-list for method output_type
-	22, // [22:22] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	24, // 19: hawser.pause.v1.Replay.lanes:type_name -> hawser.live.v1.Progress
+	11, // 20: hawser.pause.v1.Replay.sender:type_name -> hawser.pause.v1.Sender
+	15, // 21: hawser.pause.v1.Sender.messages:type_name -> hawser.pause.v1.Message
+	12, // 22: hawser.pause.v1.Sender.keys:type_name -> hawser.pause.v1.Numbered
+	12, // 23: hawser.pause.v1.Sender.forgotten:type_name -> hawser.pause.v1.Numbered
+	15, // 24: hawser.pause.v1.Backlog.messages:type_name -> hawser.pause.v1.Message
+	16, // 25: hawser.pause.v1.Message.headers:type_name -> hawser.pause.v1.Header
+	26, // [26:26] is the sub-list for method output_type
+	26, // [26:26] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_support_pause_v1_pause_proto_init() }
@@ -1303,7 +1473,7 @@ func file_support_pause_v1_pause_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_support_pause_v1_pause_proto_rawDesc), len(file_support_pause_v1_pause_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
