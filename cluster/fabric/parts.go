@@ -175,6 +175,7 @@ func (f *Fabric) newEntry() *entry.Router {
 		OnOpen:     f.peers.Observe,
 		MaxPending: f.cfg.PendingMessages,
 	}
+	cfg.HasSubstitute = f.cfg.Replay.GetHasSubstitute()
 	if !f.isExternal() {
 		cfg.Server = f.role.OwnServer()
 	}

@@ -52,7 +52,8 @@ func (f *Fabric) BeginPause(ctx context.Context, canFetch bool, list func() []li
 		return nil
 	}
 	f.pause.keepsSender.Store(canFetch)
-	if err := f.entry.HandOver(ctx); err != nil {
+	var err error
+	if plan.HasSubstitute, err = f.entry.HandOver(ctx); err != nil {
 		f.cfg.Logger.Warn("no other node has taken over the forwarding; NATS messages that need it are lost during the upgrade", "err", err)
 	}
 	if canFetch && f.live.RepairsAll() {

@@ -16,10 +16,12 @@ import (
 	"hawser/cluster/fabric/core"
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/internal/bus"
+	"hawser/cluster/fabric/live"
 	"hawser/cluster/fabric/natstest"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
 	"hawser/proto/support/channelrule"
+	pausev1 "hawser/proto/support/pause/v1"
 )
 
 // mixedClasses returns classes whose patterns overlap in every possible way. The patterns
@@ -238,6 +240,46 @@ func TestStraysDuringUpgrade(t *testing.T) {
 		}
 		return other.Stats().StrayMessages == before
 	})
+}
+
+// TestExportDuringUpgrade verifies that the other regions get every publication, and no gap, while the forwarding node is upgraded.
+func TestExportDuringUpgrade(t *testing.T) {
+	url, exported := natstest.RunServer(t, -1, nil).ClientURL(), make(chan string, 1)
+	var losses atomic.Int64
+	open := func(node string, plan *pausev1.Replay) *Fabric {
+		cfg := testConfig()
+		cfg.NodeID, cfg.URL, cfg.Replay = node, url, plan
+		cfg.Classes = history.Classes{{Rule: channelrule.Rule{Pattern: "room"}, Broadcast: true}}
+		cfg.Forward = func() bool { return node == "first" }
+		cfg.Export = &live.Export{
+			Selects: func(string) bool { return true },
+			Send:    func(string, *clientv1.Publication) { exported <- node },
+			Lost:    func() { losses.Add(1) },
+		}
+		return openFabric(t, cfg, newHearer())
+	}
+	backend := natstest.Connect(t, url)
+	exporter := func() string {
+		if err := backend.Publish("hw.fire.acme.room", nil); err != nil {
+			t.Fatal(err)
+		}
+		return natstest.Take(t, "the export", exported)
+	}
+	other, first := open("other", nil), open("first", nil)
+	natstest.Eventually(t, "the first node reports that it has no predecessor", func() bool { return losses.Load() == 1 })
+	if err := errors.Join(first.BeginPause(t.Context(), true, noSessions), first.Close(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	if got := exporter(); got != "other" {
+		t.Errorf("the node %s has exported during the pause", got)
+	}
+	first = open("first", first.ExportReplay())
+	natstest.Eventually(t, "the upgraded node exports again", func() bool { return exporter() == "first" })
+	first.entry.AwaitRoutes(t.Context()) // the nodes check for a loss in each round of their loops
+	other.entry.AwaitRoutes(t.Context())
+	if got := losses.Load() - 1; got != 0 {
+		t.Errorf("the upgrade has caused %d reports of a loss", got)
+	}
 }
 
 // TestStraysWithoutMappings covers an external NATS cluster, which has no subject mappings.

@@ -33,6 +33,8 @@ const (
 	// strayAnnounceInterval.
 	subjectStrayStarted   = "stray.begun"
 	strayAnnounceInterval = time.Second
+	// announcementAge is how long an announcement shows that its sender is forwarding.
+	announcementAge = 2 * strayAnnounceInterval
 	// subjectSubstitute is the internal subject on which the forwarding node requests a substitute before an upgrade.
 	subjectSubstitute = "stray.wanted"
 	// substituteWait is the timeout of HandOver.
@@ -58,6 +60,7 @@ type forwarder struct {
 	subs        []*nats.Subscription
 	since       time.Time // last time that this node was the designated forwarder
 	announcedAt time.Time // last time that this node announced that it is forwarding
+	yieldsUntil time.Time // see awaitsSubstitute
 	exporting   exporterState
 
 	isActive     atomic.Bool // true while subs is not empty
@@ -73,6 +76,9 @@ type forwarder struct {
 
 // Open makes the forwarding node's subscriptions. It must be called when the links have been opened.
 func (r *Router) Open(ctx context.Context) error {
+	if r.cfg.HasSubstitute {
+		r.forwarder.yieldsUntil = time.Now().Add(announcementAge)
+	}
 	return errors.Join(r.listenForForwarder(), r.updateForwarding(ctx, time.Now()))
 }
 
@@ -136,7 +142,7 @@ func (r *Router) olderStrays() string { return "_" + r.endpoint.Prefix + ".stray
 func (r *Router) updateForwarding(ctx context.Context, now time.Time) error {
 	s := &r.forwarder
 	isChosen := r.cfg.Forward == nil || r.cfg.Forward() || s.isSubstitute.Load()
-	mine := isChosen && !s.isPausing.Load() && !r.cfg.Rules.IsCatchingUp()
+	mine := isChosen && !s.isPausing.Load() && !s.awaitsSubstitute(now) && !r.cfg.Rules.IsCatchingUp()
 	if mine {
 		s.since = now
 		s.replaced.Store(false)
@@ -179,6 +185,12 @@ func (r *Router) updateForwarding(ctx context.Context, now time.Time) error {
 	return nil
 }
 
+// awaitsSubstitute reports whether an upgraded node has yet to hear from its substitute. If the node took over
+// before that, it could not rule out that the substitute had failed, and would have to report a loss.
+func (s *forwarder) awaitsSubstitute(now time.Time) bool {
+	return s.heardAt.Load() == 0 && now.Before(s.yieldsUntil)
+}
+
 // listenForForwarder subscribes to the announcements that other nodes send when they start
 // forwarding misdirected publications, and to their requests for a substitute.
 func (r *Router) listenForForwarder() error {
@@ -209,26 +221,26 @@ func (r *Router) listenForForwarder() error {
 // HandOver asks another node to forward in place of this one, and waits until it has started. Call it before an
 // in-place upgrade, because an upgrade does not change which node the ring selects. The substitute stops forwarding
 // when the upgraded node announces that it has resumed. If this node is not forwarding, no substitute is requested.
-func (r *Router) HandOver(ctx context.Context) error {
+func (r *Router) HandOver(ctx context.Context) (hasSubstitute bool, err error) {
 	s := &r.forwarder
 	if s.stopOffer == nil {
-		return nil
+		return false, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, substituteWait)
 	defer cancel()
 	s.stopOffer()
 	s.isPausing.Store(true)
 	if err := r.awaitUpdate(ctx); err != nil || !s.isActive.Load() { // a later announcement of this node would stop the substitute
-		return err
+		return false, err
 	}
-	_, err := r.endpoint.Nodes.Ask(ctx, subjectSubstitute, nil)
+	_, err = r.endpoint.Nodes.Ask(ctx, subjectSubstitute, nil)
 	if why, ok := errors.AsType[*status.Error](err); ok && why.NoResponders {
-		return nil // the node is alone, or the others run release 0.4.0
+		return false, nil // the node is alone, or the others run release 0.4.0
 	}
-	if err != nil {
-		return err
+	if err == nil {
+		err = ticks.Await(ctx, bus.FlushPoll, func() bool { return !s.isActive.Load() })
 	}
-	return ticks.Await(ctx, bus.FlushPoll, func() bool { return !s.isActive.Load() })
+	return err == nil, err
 }
 
 // awaitUpdate waits until ForwardLoop has applied the current state.
@@ -275,7 +287,7 @@ func (r *Router) checkExport(now time.Time) {
 			s.exporting.dropped += n
 		}
 	}
-	hasPredecessor := now.Sub(time.Unix(0, s.heardAt.Load())) < 2*strayAnnounceInterval
+	hasPredecessor := now.Sub(time.Unix(0, s.heardAt.Load())) < announcementAge
 	if s.exporting != before && (before.active || !hasPredecessor) {
 		r.cfg.Live.ReportMissedExports()
 	}

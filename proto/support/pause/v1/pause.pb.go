@@ -805,7 +805,9 @@ type Replay struct {
 	// there is no stand-in.
 	Lanes []*v11.Progress `protobuf:"bytes,6,rep,name=lanes,proto3" json:"lanes,omitempty"`
 	// The messages that the node has accepted and still retains. It is missing if the node numbers no messages.
-	Sender        *Sender `protobuf:"bytes,7,opt,name=sender,proto3" json:"sender,omitempty"`
+	Sender *Sender `protobuf:"bytes,7,opt,name=sender,proto3" json:"sender,omitempty"`
+	// True if another node forwards the messages of backends during the pause, in place of this one.
+	HasSubstitute bool `protobuf:"varint,8,opt,name=has_substitute,json=hasSubstitute,proto3" json:"has_substitute,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -887,6 +889,13 @@ func (x *Replay) GetSender() *Sender {
 		return x.Sender
 	}
 	return nil
+}
+
+func (x *Replay) GetHasSubstitute() bool {
+	if x != nil {
+		return x.HasSubstitute
+	}
+	return false
 }
 
 // Sender lets the new process continue the numbers of the old one, and repeat its messages.
@@ -1345,7 +1354,7 @@ const file_support_pause_v1_pause_proto_rawDesc = "" +
 	"\x06config\x18\x01 \x01(\fR\x06config\x12\x1a\n" +
 	"\bsnapshot\x18\x02 \x01(\fR\bsnapshot\x12\x1d\n" +
 	"\n" +
-	"created_ns\x18\x03 \x01(\x03R\tcreatedNs\"\xf8\x01\n" +
+	"created_ns\x18\x03 \x01(\x03R\tcreatedNs\"\x9f\x02\n" +
 	"\x06Replay\x12\x19\n" +
 	"\bstand_in\x18\x01 \x01(\tR\astandIn\x12\x18\n" +
 	"\aprocess\x18\x02 \x01(\tR\aprocess\x12\x1c\n" +
@@ -1355,7 +1364,8 @@ const file_support_pause_v1_pause_proto_rawDesc = "" +
 	"incomplete\x18\x05 \x01(\bR\n" +
 	"incomplete\x12.\n" +
 	"\x05lanes\x18\x06 \x03(\v2\x18.hawser.live.v1.ProgressR\x05lanes\x12/\n" +
-	"\x06sender\x18\a \x01(\v2\x17.hawser.pause.v1.SenderR\x06sender\"\xf9\x01\n" +
+	"\x06sender\x18\a \x01(\v2\x17.hawser.pause.v1.SenderR\x06sender\x12%\n" +
+	"\x0ehas_substitute\x18\b \x01(\bR\rhasSubstitute\"\xf9\x01\n" +
 	"\x06Sender\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\tR\aprocess\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1f\n" +
