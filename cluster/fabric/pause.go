@@ -30,7 +30,7 @@ var (
 // A pause holds what the fabric passes to the node's next process.
 type pause struct {
 	exportsOnClose atomic.Bool
-	keepsSender    atomic.Bool // the next process continues as the origin of this node's messages
+	keepsSender    atomic.Bool                    // the next process continues as the origin of this node's messages
 	server         atomic.Pointer[pausev1.Server] // set by shutdown if exportsOnClose is true
 	plan           atomic.Pointer[pausev1.Replay] // set by BeginPause, and completed by shutdown
 }

@@ -70,7 +70,7 @@ type Delivery struct {
 	cfg      Config
 	endpoint *bus.Endpoint
 	stamps   *catchup.Subjects
-	origin   string // the name in this node's stamps
+	origin   string          // the name in this node's stamps
 	sender   *catchup.Sender // nil unless Config.IsNumbered
 	lanes    []*lane         // in the order of Endpoint.Lanes; nil unless Config.IsNumbered
 	verdicts *verdicts
