@@ -158,6 +158,7 @@ func (f *Fabric) newLive() *live.Delivery {
 		Interval:   cfg.CanaryInterval,
 		Timeout:    cfg.CanaryTimeout,
 		GoneDelay:  cfg.GoneDelay,
+		Dispatch:   f.dispatch,
 		WakeExpiry: f.wakeExpiry,
 	})
 }

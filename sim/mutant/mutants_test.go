@@ -689,6 +689,15 @@ var mutants = []mutant{
 		tries:  on(testsTier, "cluster/fabric/live/catchup"),
 	},
 	{
+		name:   "pause-merge",
+		breaks: "the messages of a pause arrive grouped by the nodes that accepted them",
+		file:   "cluster/fabric/live/merge.go",
+		old:    "a.sentAt.Compare(b.sentAt)",
+		new:    "a.heldAt.Compare(b.heldAt)",
+		wants:  "TestMergeIsPaced",
+		tries:  on(testsTier, "cluster/fabric/live"),
+	},
+	{
 		name:   "pause-verdict",
 		breaks: "a direct message for a paused node is answered with \"gone\" at once",
 		file:   "cluster/fabric/live/verdicts.go",

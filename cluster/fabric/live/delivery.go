@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/nats-io/nats.go"
+
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/live/catchup"
 	"hawser/cluster/fabric/peers"
@@ -59,6 +61,8 @@ type Config struct {
 	// Interval and Timeout are those of the heartbeats.
 	Interval, Timeout time.Duration
 	GoneDelay         time.Duration
+	// Dispatch handles a message that Admit has delayed, as if Admit had just accepted it.
+	Dispatch func(n *bus.Lane, m *nats.Msg, age time.Duration)
 	// WakeExpiry requests a call of Expire. It must not block.
 	WakeExpiry func()
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/nats-io/nats.go"
+
 	livev1 "hawser/proto/support/live/v1"
 	pausev1 "hawser/proto/support/pause/v1"
 	"hawser/proto/support/ticks"
@@ -13,8 +15,12 @@ import (
 // This file passes a node's positions to its next process, so that it can fetch the messages of an in-place upgrade's
 // pause from their origins. It also passes the node's retained messages, which other paused nodes may need.
 
-// catchUpPoll is how often CatchUp checks the lanes.
-const catchUpPoll = 2 * time.Millisecond
+const (
+	// catchUpPoll is how often CatchUp checks the lanes.
+	catchUpPoll = 2 * time.Millisecond
+	// mergeWait is how long a silent origin can delay the messages of the others.
+	mergeWait = 2 * time.Second
+)
 
 var (
 	errLanesChanged = errors.New("the number of NATS connections has changed")
@@ -81,18 +87,54 @@ func (d *Delivery) CatchUp(ctx context.Context) error {
 	}
 	defer d.isBehind.Store(false)
 	for _, l := range d.lanes {
-		l.Call(func() { l.tracker.Resume(time.Now()) })
+		l.Call(l.resume)
 	}
-	for _, l := range d.lanes {
-		err := ticks.Await(ctx, catchUpPoll, func() (hasCaughtUp bool) {
-			l.Call(func() { hasCaughtUp = l.tracker.HasCaughtUp() })
-			return hasCaughtUp
-		})
-		if err != nil {
-			return errSilentOrigin
+	mergeEnds := time.Now().Add(mergeWait)
+	_ = ticks.Await(ctx, catchUpPoll, func() bool { // the lanes are asked again below
+		isDone := true
+		for _, l := range d.lanes {
+			l.Call(func() { isDone = l.advance(mergeEnds) && isDone })
 		}
+		return isDone
+	})
+	hasCaughtUp := true
+	for _, l := range d.lanes {
+		l.Call(func() {
+			l.endMerge()
+			hasCaughtUp = l.tracker.HasCaughtUp() && hasCaughtUp
+		})
+	}
+	if !hasCaughtUp {
+		return errSilentOrigin
 	}
 	return nil
+}
+
+// resume asks for the messages of the pause, and begins to merge them. Like the next two methods, it must be
+// called on the lane's dispatch goroutine.
+func (l *lane) resume() {
+	l.merge = &merge{
+		sentAt:  l.tracker.SentAt,
+		deliver: func(m *nats.Msg, age time.Duration) { l.delivery.cfg.Dispatch(l.Lane, m, age) },
+	}
+	l.tracker.Resume(time.Now())
+}
+
+// advance delivers the merged messages that are due, and reports whether the lane has delivered all messages of the pause.
+func (l *lane) advance(mergeEnds time.Time) bool {
+	now, hasCaughtUp := time.Now(), l.tracker.HasCaughtUp()
+	isDue := l.merge != nil && (hasCaughtUp || now.After(mergeEnds))
+	if isDue && l.merge.release(now) {
+		l.merge = nil
+	}
+	return hasCaughtUp && l.merge == nil
+}
+
+func (l *lane) endMerge() {
+	if l.merge != nil {
+		l.merge.flush(time.Now())
+		l.merge = nil
+	}
 }
 
 // Skip keeps the lanes from fetching messages that are delivered in another way. It returns when they will not.

@@ -40,10 +40,17 @@ func (d *Delivery) Admit(index int, m *nats.Msg) (isNext bool, age time.Duration
 	if d.lanes == nil || IsForArbiter(m) {
 		return true, 0
 	}
-	if t := d.lanes[index].tracker; d.stamps.Carries(m.Subject) || t.Handles(m.Subject) {
-		return t.Receive(m, time.Now())
+	l := d.lanes[index]
+	if !d.stamps.Carries(m.Subject) && !l.tracker.Handles(m.Subject) {
+		return true, 0
 	}
-	return true, 0
+	now := time.Now()
+	isNext, age = l.tracker.Receive(m, now)
+	if isNext && l.merge != nil {
+		l.merge.hold(m, age, now)
+		return false, 0
+	}
+	return isNext, age
 }
 
 // Deliver passes an admitted message to the Receiver. The other arguments are the parts of its subject, and its age.
@@ -94,7 +101,9 @@ type lane struct {
 	delivery *Delivery
 	tracker  *catchup.Tracker
 
-	overflows uint64 // owned by the dispatch goroutine
+	// Owned by the dispatch goroutine.
+	overflows uint64
+	merge     *merge // nil except during CatchUp
 }
 
 // Age implements catchup.Lane.

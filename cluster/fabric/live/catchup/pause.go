@@ -4,6 +4,8 @@ import (
 	"maps"
 	"time"
 
+	"github.com/nats-io/nats.go"
+
 	livev1 "hawser/proto/support/live/v1"
 )
 
@@ -29,6 +31,7 @@ func (t *Tracker) Export(recent func(limit time.Duration) map[string]time.Durati
 		exported := &livev1.Source{
 			Mark:      s.mark,
 			Through:   s.through,
+			StartUs:   s.start.UnixMicro(),
 			IsRunning: now.Sub(s.markedAt) < awaitedMarks*t.cfg.Interval,
 		}
 		last := maps.Clone(s.last)
@@ -56,6 +59,7 @@ func (t *Tracker) Import(progress *livev1.Progress) {
 	for _, exported := range progress.GetSources() {
 		s := newSource(exported.GetMark().GetProcess(), exported.GetThrough())
 		s.mark, s.isAwaited = exported.GetMark(), exported.GetIsRunning()
+		s.start = time.UnixMicro(exported.GetStartUs())
 		if !s.isAwaited {
 			s.heardAt = -patience
 		}
@@ -84,4 +88,15 @@ func (t *Tracker) HasCaughtUp() bool {
 		hasCaughtUp = hasCaughtUp && !s.isAwaited
 	}
 	return hasCaughtUp
+}
+
+// SentAt estimates when a message would have arrived if nothing had delayed it. It returns the zero time if the
+// message has no number, or if its sender has sent no mark.
+func (t *Tracker) SentAt(m *nats.Msg) time.Time {
+	st, isNumbered := t.cfg.Subjects.parse(m.Reply)
+	s := t.sources[st.process]
+	if !isNumbered || s == nil || s.mark == nil {
+		return time.Time{}
+	}
+	return s.start.Add(time.Duration(st.number) * time.Microsecond)
 }

@@ -19,6 +19,7 @@ type source struct {
 
 	mark      *livev1.Mark // the latest one; nil if none has arrived
 	markedAt  time.Time    // when it arrived
+	start     time.Time    // when the numbers began, on the local clock and including the shortest delay of a mark
 	isAwaited bool         // see Tracker.HasCaughtUp
 	heardAt   int          // the value of Tracker.ticks when the sender was last heard
 	candidate uint64       // the number of the mark that becomes through unless a doubt arises, or 0
@@ -58,6 +59,18 @@ func (s *source) position(key string) uint64 {
 		return g.after
 	}
 	return max(s.last[key], s.through)
+}
+
+// maxDrift is the largest expected difference between the rates of two clocks, as a divisor.
+const maxDrift = 10_000
+
+// recordMark stores a mark, and improves the estimate of the sender's start.
+func (s *source) recordMark(m *livev1.Mark, now time.Time) {
+	start := now.Add(-time.Duration(m.GetNumber()) * time.Microsecond)
+	if drifted := s.start.Add(now.Sub(s.markedAt) / maxDrift); s.mark != nil && drifted.Before(start) {
+		start = drifted
+	}
+	s.mark, s.markedAt, s.start = m, now, start
 }
 
 // advance moves a key to a later position, and closes its gap if nothing else is known to be missing.

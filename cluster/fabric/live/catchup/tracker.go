@@ -242,7 +242,8 @@ func (t *Tracker) receiveMark(m *livev1.Mark, now time.Time) {
 	} else if m.GetCount() <= previous.GetCount() { // a stalled route has delivered it late
 		return
 	}
-	s.mark, s.markedAt, s.heardAt = m, now, t.ticks
+	s.recordMark(m, now)
+	s.heardAt = t.ticks
 
 	t.CheckPath(now)
 	if previous == nil || m.GetCount() != previous.GetCount()+1 {

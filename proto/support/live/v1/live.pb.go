@@ -484,7 +484,9 @@ type Source struct {
 	Last    []*Position `protobuf:"bytes,3,rep,name=last,proto3" json:"last,omitempty"`
 	Gaps    []*Gap      `protobuf:"bytes,4,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	// True if the sender can be expected to respond after the pause.
-	IsRunning     bool `protobuf:"varint,5,opt,name=is_running,json=isRunning,proto3" json:"is_running,omitempty"`
+	IsRunning bool `protobuf:"varint,5,opt,name=is_running,json=isRunning,proto3" json:"is_running,omitempty"`
+	// When the sender's numbers began, in Unix microseconds on the clock of the lane's node.
+	StartUs       int64 `protobuf:"varint,6,opt,name=start_us,json=startUs,proto3" json:"start_us,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -554,6 +556,13 @@ func (x *Source) GetIsRunning() bool {
 	return false
 }
 
+func (x *Source) GetStartUs() int64 {
+	if x != nil {
+		return x.StartUs
+	}
+	return 0
+}
+
 var File_support_live_v1_live_proto protoreflect.FileDescriptor
 
 const file_support_live_v1_live_proto_rawDesc = "" +
@@ -594,14 +603,15 @@ const file_support_live_v1_live_proto_rawDesc = "" +
 	"\bProgress\x120\n" +
 	"\asources\x18\x01 \x03(\v2\x16.hawser.live.v1.SourceR\asources\x12\x1f\n" +
 	"\vexported_us\x18\x02 \x01(\x03R\n" +
-	"exportedUs\"\xc2\x01\n" +
+	"exportedUs\"\xdd\x01\n" +
 	"\x06Source\x12(\n" +
 	"\x04mark\x18\x01 \x01(\v2\x14.hawser.live.v1.MarkR\x04mark\x12\x18\n" +
 	"\athrough\x18\x02 \x01(\x04R\athrough\x12,\n" +
 	"\x04last\x18\x03 \x03(\v2\x18.hawser.live.v1.PositionR\x04last\x12'\n" +
 	"\x04gaps\x18\x04 \x03(\v2\x13.hawser.live.v1.GapR\x04gaps\x12\x1d\n" +
 	"\n" +
-	"is_running\x18\x05 \x01(\bR\tisRunningB%Z#hawser/proto/support/live/v1;livev1b\x06proto3"
+	"is_running\x18\x05 \x01(\bR\tisRunning\x12\x19\n" +
+	"\bstart_us\x18\x06 \x01(\x03R\astartUsB%Z#hawser/proto/support/live/v1;livev1b\x06proto3"
 
 var (
 	file_support_live_v1_live_proto_rawDescOnce sync.Once

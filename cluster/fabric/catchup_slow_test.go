@@ -1,0 +1,51 @@
+//go:build slow
+
+package fabric
+
+import (
+	"errors"
+	"strconv"
+	"testing"
+	"time"
+
+	"hawser/cluster/fabric/natstest"
+	"hawser/proto/support/ticks"
+	"hawser/tests/testkit"
+)
+
+// TestPauseKeepsOrderAcrossOrigins publishes through two nodes in turn, as a backend behind a load balancer does.
+func TestPauseKeepsOrderAcrossOrigins(t *testing.T) {
+	c, a, b := pausingPair(t)
+	origins := []*Fabric{b, c.open("n3", memberOf("n1", "n2"))}
+	eventuallyReady(t, origins[1])
+	for range 20 { // the shortest delay of these marks relates the clocks
+		for _, origin := range origins {
+			origin.live.HandleConnect()
+		}
+		if err := a.endpoint.SyncLanes(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := errors.Join(a.BeginPause(t.Context(), true, noSessions), a.Close(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	const count = 6
+	for i := range count {
+		ticks.Sleep(t.Context(), 100*time.Millisecond) // more than the delay of a mark, also on a busy machine
+		if err := publish(origins[i%2], "demo", "news", []byte(strconv.Itoa(i))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	plan := a.ExportReplay()
+	a = c.open("n1", func(cfg *Config) { memberOf("n2", "n3")(cfg); cfg.Replay = plan })
+	eventuallyReady(t, a)
+	subscribe(t, a, "demo", "news")
+	if err := a.EndPause(testkit.Context(t), noSessions, true); err != nil {
+		t.Fatal(err)
+	}
+	for i := range count {
+		if got := natstest.Take(t, "a publication", received(a)); got.data != strconv.Itoa(i) {
+			t.Errorf("got publication %s, want %d", got.data, i)
+		}
+	}
+}
