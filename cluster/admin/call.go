@@ -265,9 +265,13 @@ func (c *call) write(status int, value any) {
 	if status == http.StatusOK && c.source.ModifyIndex > 0 && h.Get("ETag") == "" {
 		h.Set("ETag", `"`+strconv.FormatUint(c.source.ModifyIndex, 10)+`"`)
 	}
+	body = append(body, '\n')
+	h.Set("Content-Length", strconv.Itoa(len(body)))
 	c.wrote = true
 	c.w.WriteHeader(status)
-	_, _ = c.w.Write(append(body, '\n')) // the caller may have disconnected
+	_, _ = c.w.Write(body) // the caller may have disconnected
+	// An upgrade closes the server when the request's context ends, which is before net/http would flush.
+	_ = http.NewResponseController(c.w).Flush()
 }
 
 // recover turns a panic into a 500 response, so that a bug in one operation does not crash

@@ -1,6 +1,9 @@
 package admin_test
 
 import (
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"hawser/cluster/admin"
@@ -38,4 +41,22 @@ func TestRestartBeforeRegistration(t *testing.T) {
 func TestRestartUnreachable(t *testing.T) {
 	g := newRig(t, func(c *admin.Config, d *admin.Deps) { d.Forward = unreachable{} }, "n1", "n2")
 	wantReason(t, g.ask("n1", "POST", "/v1/nodes/n2/restart", nil), api.ReasonForwardFailed)
+}
+
+// An upgrade closes the admin server as soon as the handler has returned.
+func TestResponsePrecedesUpgrade(t *testing.T) {
+	g := newRig(t, nil, "n1")
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		g.servers["n1"].ServeHTTP(w, r)
+		panic(http.ErrAbortHandler)
+	}))
+	defer front.Close()
+	response, err := front.Client().Post(front.URL+"/v1/nodes/n1/upgrade", "", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if body, err := io.ReadAll(response.Body); err != nil || response.StatusCode != http.StatusOK {
+		t.Errorf("got status %d and %q, %v, want a complete response", response.StatusCode, body, err)
+	}
 }
