@@ -109,17 +109,14 @@ func (m *Member) earlierPause() *clusterv1.Node {
 			earlier = append(earlier, n)
 		}
 	}
-	if len(earlier) == 0 || mayPauseTogether(view.State, append(earlier, self), m.knownVoters()) {
+	var voters []string
+	if m.Group != nil {
+		voters = raftPlacement{m.Group}.Voters()
+	}
+	if len(earlier) == 0 || mayPauseTogether(view.State, append(earlier, self), voters) {
 		return nil
 	}
 	return earlier[0]
-}
-
-func (m *Member) knownVoters() []string {
-	if m.Group == nil {
-		return nil
-	}
-	return raftPlacement{m.Group}.Voters()
 }
 
 // mayPauseTogether reports whether the cluster can spare all the given nodes, because none of them counts
