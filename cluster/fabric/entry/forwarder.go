@@ -33,7 +33,7 @@ const (
 	// strayAnnounceInterval.
 	subjectStrayStarted   = "stray.begun"
 	strayAnnounceInterval = time.Second
-	// announcementAge is how long an announcement shows that its sender is forwarding.
+	// announcementAge is how long a node is assumed to be forwarding after its latest announcement.
 	announcementAge = 2 * strayAnnounceInterval
 	// subjectSubstitute is the internal subject on which the forwarding node requests a substitute before an upgrade.
 	subjectSubstitute = "stray.wanted"
@@ -218,7 +218,7 @@ func (r *Router) listenForForwarder() error {
 	return err
 }
 
-// HandOver asks another node to forward in place of this one, and waits until it has started. Call it before an
+// HandOver asks another node to take over message forwarding, and waits until that node is forwarding. Call it before an
 // in-place upgrade, because an upgrade does not change which node the ring selects. The substitute stops forwarding
 // when the upgraded node announces that it has resumed. If this node is not forwarding, no substitute is requested.
 func (r *Router) HandOver(ctx context.Context) (hasSubstitute bool, err error) {

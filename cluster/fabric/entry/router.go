@@ -47,7 +47,7 @@ type Config struct {
 	// Forward and Divert are described by fabric.Config, and may be nil.
 	Forward func() bool
 	Divert  func(tenant, channel string, p RawPublication, done func(ack []byte, err error)) bool
-	// HasSubstitute is the result of HandOver in the node's previous process.
+	// HasSubstitute is true if another node took over forwarding for this node's in-place upgrade.
 	HasSubstitute bool
 	// OnOpen is called when IsOpen has become true.
 	OnOpen     func()

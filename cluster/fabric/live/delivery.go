@@ -52,7 +52,7 @@ type Config struct {
 	Peers    Peers
 	Server   Server
 	Export   *Export // may be nil
-	// Sender is the result of ExportSender in the previous process, or nil.
+	// Sender holds the retained messages from before an in-place upgrade. It is nil after a normal start.
 	Sender *pausev1.Sender
 	// IsExternal is true if NATS is external, and IsNumbered is false if the server is standalone.
 	IsExternal, IsNumbered bool
@@ -74,7 +74,7 @@ type Delivery struct {
 	cfg      Config
 	endpoint *bus.Endpoint
 	stamps   *catchup.Subjects
-	origin   string          // the name in this node's stamps
+	origin   string          // the sender ID in this node's stamps
 	sender   *catchup.Sender // nil unless Config.IsNumbered
 	lanes    []*lane         // in the order of Endpoint.Lanes; nil unless Config.IsNumbered
 	verdicts *verdicts

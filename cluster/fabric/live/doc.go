@@ -25,6 +25,6 @@
 //	resource                    limit                 behavior at the limit
 //	channels with a loss        maxDroppedChannels    every channel counts as affected
 //	pending verdicts            maxVerdicts           no "gone" is sent, and the requester times out; Stats.VerdictsDropped
-//	merged messages of a pause  maxMergeBytes         later ones are not sorted among them
+//	merged messages of a pause  maxMergeBytes         further messages are delivered in order of arrival
 //	wait for another core node  maxSwitchWait         error 503
 package live

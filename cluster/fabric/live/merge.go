@@ -15,7 +15,7 @@ const (
 	mergeRate, maxMergeBurst = 16 << 20, 16 * time.Millisecond
 )
 
-// A merge sorts the messages of a pause by the time at which they were sent. Each origin repeats its messages
+// A merge sorts the messages missed during an upgrade by send time. Each origin repeats its messages
 // separately, so the publications of a backend behind a load balancer would otherwise arrive grouped by node.
 // The order within one origin never changes. A merge is not safe for concurrent use.
 type merge struct {

@@ -56,8 +56,8 @@ func (d *Delivery) ExportSender() *pausev1.Sender {
 	return d.sender.Export(time.Now())
 }
 
-// Origin returns the name in the node's stamps, and for how long earlier processes have used that name. It returns
-// zero values unless the name was inherited through an upgrade.
+// Origin returns the sender ID that this process has inherited through an in-place upgrade, and the sender's uptime
+// when this process started. It returns zero values after a normal start.
 func (d *Delivery) Origin() (name string, inherited time.Duration) {
 	if d.origin == d.endpoint.Process {
 		return "", 0

@@ -45,7 +45,7 @@ func (u *unnumberedSubjects) mayInclude(subject string, now time.Time) bool {
 	return now.Sub(u.seenAt[subject]) <= unnumberedMemory || now.Sub(u.overflowedAt) <= unnumberedMemory
 }
 
-// repairsNothing reports whether any subject can have messages without a number.
+// repairsNothing reports whether unnumbered messages, which cannot be fetched again, may arrive on every subject.
 func (d *Delivery) repairsNothing() bool {
 	return d.sender == nil || d.cfg.IsExternal || d.cfg.Peers.State().Older.HasPeer
 }

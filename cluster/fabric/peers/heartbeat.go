@@ -66,8 +66,8 @@ type Heartbeat struct {
 	HasStalledRoute bool `json:"stalled_route,omitempty"`
 	// IsBehind is true from the start of the node's pause until its next process has fetched the messages of the pause.
 	IsBehind bool `json:"behind,omitempty"`
-	// Origin is the name in the sender's stamps if the process has inherited it through an upgrade. The
-	// numbers in those stamps then exceed Uptime by Inherited.
+	// Origin is the sender ID that the process has inherited through an in-place upgrade, if any.
+	// Inherited is that sender's uptime when this process started.
 	Origin    string        `json:"origin,omitempty"`
 	Inherited time.Duration `json:"inherited,omitempty"`
 	// Numbers is true if the sender numbers its messages and fetches those that it has missed. Release 0.4.0 does neither.

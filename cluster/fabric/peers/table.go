@@ -75,7 +75,7 @@ type State struct {
 	// accepting. It does not count the failure of another node, which can lose only the
 	// publications that the failed node accepted in its last moments.
 	Losses uint64
-	// LastingLosses counts the Losses caused by a link between two servers that is still broken.
+	// LastingLosses is the part of Losses that is due to a server-to-server link that has not recovered.
 	// The node cannot fetch the missed publications, because it cannot reach their sender.
 	LastingLosses uint64
 	// HasStalledRoute is true while the server that this node uses may have a route to a core node that has fallen silent. NATS
@@ -87,7 +87,7 @@ type State struct {
 	// Cores describes the linked peers that are not clients, by node. The map must not be modified.
 	Cores map[string]Core
 	// Delayed holds the origins that have recently missed heartbeats, and whose publications may therefore
-	// arrive late. Each value is an upper bound for the time from which the origin's numbers count, on the local clock.
+	// arrive late. Each value is the origin's latest possible start time on the local clock.
 	// The map must not be modified.
 	Delayed map[string]time.Time
 }

@@ -9,8 +9,8 @@ import (
 	pausev1 "hawser/proto/support/pause/v1"
 )
 
-// This file carries a Sender through an in-place upgrade. The next process keeps the sender's name and continues its
-// numbers, so the lanes see only a sender that was silent for a while. Several nodes can therefore pause at once.
+// This file saves and restores a Sender's state during an in-place upgrade. The new process keeps the sender's ID and
+// continues its numbering, so the lanes see only a sender that was silent for a while. Several nodes can therefore pause at once.
 
 // Export returns the state for Import. It must be called instead of Leave, after the last message has been sent.
 func (s *Sender) Export(now time.Time) *pausev1.Sender {
@@ -46,7 +46,7 @@ func (s *Sender) Import(exported *pausev1.Sender, now time.Time) {
 	s.number = exported.GetNumber()
 	s.cfg.Process = exported.GetProcess()
 	s.cfg.Start = now.Add(-pause - time.Duration(s.number)*time.Microsecond)
-	// The count must exceed that of all earlier marks, including those of a process whose upgrade was rolled back.
+	// Lanes ignore a mark unless its count has increased. A time-based count also increases after a rollback.
 	s.count = s.nextNumber(now)
 
 	for _, key := range exported.GetKeys() {
@@ -79,5 +79,5 @@ func (s *Sender) Import(exported *pausev1.Sender, now time.Time) {
 	}
 }
 
-// Origin returns the name in the sender's stamps, and the time from which its numbers count.
+// Origin returns the sender's ID and its start time. A message's number is the time since that start.
 func (s *Sender) Origin() (process string, start time.Time) { return s.cfg.Process, s.cfg.Start }

@@ -19,7 +19,7 @@ type source struct {
 
 	mark      *livev1.Mark // the latest one; nil if none has arrived
 	markedAt  time.Time    // when it arrived
-	start     time.Time    // when the numbers began, on the local clock and including the shortest delay of a mark
+	start     time.Time    // the sender's estimated start time on the local clock
 	isAwaited bool         // see Tracker.HasCaughtUp
 	heardAt   int          // the value of Tracker.ticks when the sender was last heard
 	candidate uint64       // the number of the mark that becomes through unless a doubt arises, or 0
@@ -61,7 +61,7 @@ func (s *source) position(key string) uint64 {
 	return max(s.last[key], s.through)
 }
 
-// maxDrift is the largest expected difference between the rates of two clocks, as a divisor.
+// maxDrift is the assumed limit on clock drift between two nodes: one part in 10,000, or 100 ppm.
 const maxDrift = 10_000
 
 // recordMark stores a mark, and improves the estimate of the sender's start.
