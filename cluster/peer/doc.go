@@ -38,8 +38,8 @@
 //
 // Each Port runs acceptLoop and one goroutine per incoming handshake, which lasts at most
 // HandshakeTimeout. For a probe connection, the same goroutine then responds to probes
-// until the prober disconnects or is idle for probeIdle. Close waits for all of these
-// goroutines.
+// until the prober disconnects or is idle for probeIdle. Each outgoing probe has a goroutine
+// for at most maxProbeTime. Close waits for all of these goroutines.
 //
 // Layers do not start any goroutines. Certificates are reloaded on demand when a connection
 // is made.

@@ -40,12 +40,13 @@ type Port struct {
 	listener  net.Listener
 	certs     *certStore // nil in plaintext mode
 	counters  counters
-	done      chan struct{} // closed by Close
+	ctx       context.Context // canceled by Close
+	cancel    context.CancelFunc
 
 	incarnation atomic.Uint64 // incarnation number reported in probe responses
 
 	number atomic.Uint64  // sequence number of the last probe sent
-	tasks  sync.WaitGroup // tracks acceptLoop and the handshake goroutines
+	tasks  sync.WaitGroup // tracks acceptLoop, the handshakes and the outgoing probes
 
 	mu         sync.Mutex
 	closed     bool                    // guarded by mu
@@ -63,7 +64,7 @@ func Open(c Config, d Deps) (*Port, error) {
 	}
 	log, endLog := conditions.Of(d.Conditions, d.Logger)
 	p := &Port{config: c, log: log, endLog: endLog, now: d.Now, dial: d.Dial, listener: d.Listener,
-		done: make(chan struct{}), layers: make(map[string]*Layer), probers: make(map[net.Conn]struct{}),
+		layers: make(map[string]*Layer), probers: make(map[net.Conn]struct{}),
 		idleProbes: make(map[target][]*probeConn)}
 	p.transient = log.New(conditions.Kind{Began: refusedLine, Grace: conditions.DefaultGrace, Quiet: time.Minute})
 	p.counters.init()
@@ -85,6 +86,7 @@ func Open(c Config, d Deps) (*Port, error) {
 			return nil, fmt.Errorf("peer: listen on %s: %w", c.Listen, err)
 		}
 	}
+	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.tasks.Go(p.acceptLoop)
 	return p, nil
 }
@@ -161,7 +163,7 @@ func (p *Port) markClosed() (closers []interface{ Close() error }) {
 		return nil
 	}
 	p.closed = true
-	close(p.done)
+	p.cancel()
 	closers = append(closers, p.listener)
 	for _, l := range p.layers {
 		closers = append(closers, l)
@@ -210,7 +212,7 @@ func (p *Port) backOff(delay time.Duration) bool {
 	select {
 	case <-timer.C:
 		return true
-	case <-p.done:
+	case <-p.ctx.Done():
 		return false
 	}
 }

@@ -13,6 +13,8 @@ import (
 const (
 	// probeIdle is how long an incoming probe connection may be idle before it is closed.
 	probeIdle = 2 * time.Minute
+	// maxProbeTime is how long a probe waits for its response, even if the caller has given up.
+	maxProbeTime = 5 * time.Second
 	// maxIdleProbes is the maximum number of idle probe connections retained per node.
 	// Multiple connections are needed only if probes overlap.
 	maxIdleProbes = 2
@@ -31,7 +33,46 @@ type probeConn struct{ conn *Conn }
 // Port responds without involving the rest of the node, so a response shows only that the
 // process is running, not that it is healthy. The returned round-trip time does not include
 // the handshake.
-func (p *Port) Probe(ctx context.Context, node, addr string) (answer *clusterv1.Probe, rtt time.Duration, err error) {
+//
+// The probe itself continues for up to maxProbeTime, so that a late response leaves a connection
+// for the next probe. An overloaded node would otherwise have to perform a handshake for every
+// probe, and would never complete one in time.
+func (p *Port) Probe(ctx context.Context, node, addr string) (*clusterv1.Probe, time.Duration, error) {
+	var (
+		answer *clusterv1.Probe
+		rtt    time.Duration
+		ended  = make(chan error, 1)
+	)
+	isStarted := p.startTask(func() {
+		ctx, cancel := context.WithTimeout(p.ctx, maxProbeTime)
+		defer cancel()
+		var err error
+		answer, rtt, err = p.runProbe(ctx, node, addr)
+		ended <- err
+	})
+	if !isStarted {
+		return nil, 0, fmt.Errorf("peer: probe %s at %s: %w", node, addr, net.ErrClosed)
+	}
+	select {
+	case err := <-ended:
+		return answer, rtt, err
+	case <-ctx.Done():
+		return nil, 0, fmt.Errorf("peer: probe %s at %s: %w", node, addr, context.Cause(ctx))
+	}
+}
+
+// startTask runs fn on a goroutine that Close waits for. It returns false if the Port is closed.
+func (p *Port) startTask(fn func()) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.closed {
+		p.tasks.Go(fn)
+	}
+	return !p.closed
+}
+
+// runProbe sends a probe over an idle connection, or else over a new one.
+func (p *Port) runProbe(ctx context.Context, node, addr string) (answer *clusterv1.Probe, rtt time.Duration, err error) {
 	if line := p.getIdleConn(target{node, addr}); line != nil {
 		if answer, rtt, err = p.sendProbe(ctx, line, target{node, addr}); err == nil || ctx.Err() != nil {
 			return answer, rtt, err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -85,6 +86,46 @@ func TestProbeOfTheSilent(t *testing.T) {
 		defer cancel()
 		if _, _, err := a.Probe(ctx, "n2", mute.Addr().String()); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("got %v, want the deadline", err)
+		}
+	})
+}
+
+// A heldConn delays reads until a channel is closed, like the connection of an overloaded node.
+type heldConn struct {
+	net.Conn
+	hold *atomic.Pointer[chan struct{}]
+}
+
+func (c heldConn) Read(p []byte) (int, error) {
+	<-*c.hold.Load()
+	return c.Conn.Read(p)
+}
+
+// TestLateProbeKeepsItsConnection covers a timeout during the handshake, and then one on the open connection.
+func TestLateProbeKeepsItsConnection(t *testing.T) {
+	modes(t, func(t *testing.T, files func(string) *peer.Files) {
+		var hold atomic.Pointer[chan struct{}]
+		dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+			return heldConn{conn, &hold}, err
+		}
+		a := peertest.Open(t, peertest.Config("n1", files("n1")), peer.Deps{Dial: dial})
+		b := open(t, "n2", files("n2"))
+		for range 2 {
+			release := make(chan struct{})
+			hold.Store(&release)
+			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+			_, _, err := a.Probe(ctx, "n2", b.Addr())
+			cancel()
+			testkit.Eventually(t, "the probe has taken the connection", func() bool { return a.IdleProbes() == 0 })
+			close(release)
+			if !errors.Is(err, context.DeadlineExceeded) {
+				t.Fatalf("got %v, want the deadline", err)
+			}
+			testkit.Eventually(t, "the connection is kept", func() bool { return a.IdleProbes() == 1 })
+		}
+		if _, _, err := a.Probe(t.Context(), "n2", b.Addr()); err != nil || a.Stats().Dialed != 1 {
+			t.Errorf("got %v after %d handshakes, want a response after one", err, a.Stats().Dialed)
 		}
 	})
 }
