@@ -17,6 +17,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"hawser/cluster/fabric/gate"
 	"hawser/proto/names"
 	"hawser/proto/support/conditions"
 )
@@ -195,6 +196,8 @@ func serverOptions(cfg Options, st *store) (*server.Options, error) {
 		// Each connection has its own cache of matched subjects. The shared cache behind it
 		// holds only 1,024 subjects, and every unique reply subject evicts one of them.
 		NoSublistCache: true,
+		// The default of 2s is too short for a TLS handshake at the gate, and for an overloaded node.
+		AuthTimeout: gate.HandshakeTimeout.Seconds(),
 	}
 	if options.ServerName == "" {
 		options.ServerName = cfg.NodeID

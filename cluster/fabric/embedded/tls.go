@@ -47,7 +47,6 @@ func (e *Server) openGates(ctx context.Context, options *server.Options) error {
 		e.gates.clients = gate.NewClients(socket, clients, e.log)
 		options.Host, options.Port = loopback, server.RANDOM_PORT
 		options.ClientAdvertise = reachableAddress(e.gates.clients.Addr(), cfg.Advertise)
-		options.AuthTimeout = gate.HandshakeTimeout.Seconds() // the TLS handshake counts toward it
 	}
 	if e.clustered && cfg.TLS.Routes != nil && !cfg.TLS.RequireRoutes {
 		socket, err := cfg.Network.Bind(ctx, cfg.Cluster.Listen)

@@ -12,8 +12,13 @@ import (
 	"time"
 )
 
-// dialTimeout limits the attempt to reach one core node.
-const dialTimeout = 2 * time.Second
+const (
+	// dialTimeout limits the attempt to reach one core node. It is short, so that a frozen one costs little time.
+	dialTimeout = 2 * time.Second
+	// If a call has failed because of that limit, slowDialTimeout replaces it for slowPeriod. Under an
+	// overload, each attempt would otherwise discard a handshake that was about to succeed.
+	slowDialTimeout, slowPeriod = 6 * time.Second, time.Minute
+)
 
 var (
 	errNoCores   = errors.New("no core node is known yet")
@@ -42,6 +47,7 @@ type Uplink struct {
 	Moves, Failovers atomic.Uint64
 
 	heardAt atomic.Int64 // when the core node in use last sent data, in Unix nanoseconds
+	slowAt  atomic.Int64 // when a call last failed because of a dial's timeout, in Unix nanoseconds
 	inUse   atomic.Value // a copy of core for recordData, which must not lock
 
 	dialMu sync.Mutex // held while a core node is chosen, so that all connections choose the same
@@ -107,14 +113,27 @@ func (u *Uplink) dialFirst(ctx context.Context, cores []string) (*leg, error) {
 		}
 		failures = append(failures, err)
 		if core == u.core && errors.Is(err, context.DeadlineExceeded) && u.Silence() < dialTimeout {
+			u.recordFailure(err)
 			return nil, err // it is only slow, and a switch would make the other connections subscribe again
 		}
 	}
+	u.recordFailure(errors.Join(failures...))
 	return nil, fmt.Errorf("none of the %d core nodes is available: %w", len(cores), failures[0])
 }
 
+// recordFailure gives the next dials more time if the error of a failed call is a timeout.
+func (u *Uplink) recordFailure(err error) {
+	if errors.Is(err, context.DeadlineExceeded) {
+		u.slowAt.Store(time.Now().UnixNano())
+	}
+}
+
 func (u *Uplink) dial(ctx context.Context, core string) (*leg, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	timeout := dialTimeout
+	if time.Since(time.Unix(0, u.slowAt.Load())) < slowPeriod {
+		timeout = slowDialTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	socket, err := u.cfg.Dial(ctx, core)
 	if err != nil {
@@ -186,6 +205,7 @@ func (u *Uplink) Move(ctx context.Context, core string) error {
 		}
 		next, err := u.dial(ctx, core)
 		if err != nil {
+			u.recordFailure(err)
 			return err
 		}
 		if err := remaining[0].move(ctx, next, func() { u.advance(core) }); err != nil {

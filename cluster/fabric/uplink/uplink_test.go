@@ -12,11 +12,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 
 	"hawser/cluster/fabric/natstest"
+	"hawser/proto/support/ticks"
 	"hawser/tests/testkit"
 )
 
@@ -370,6 +373,39 @@ func TestSlowCoreNodeIsKept(t *testing.T) {
 		_ = conn.Close()
 		t.Errorf("the client has switched to %s", c.Core())
 	}
+}
+
+// TestOverloadOnlyDelaysAConnection verifies that a node connects although every handshake exceeds the
+// usual timeout, and that a frozen core node does not make it patient.
+func TestOverloadOnlyDelaysAConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		delays := map[string]time.Duration{"a": 4 * time.Second, "b": 4 * time.Second, "c": 4 * time.Second}
+		u := New(Config{
+			Cores: func() []string { return coreNames },
+			Dial: func(ctx context.Context, name string) (net.Conn, error) {
+				if !ticks.Sleep(ctx, delays[name]) {
+					return nil, ctx.Err()
+				}
+				conn, _ := net.Pipe()
+				return conn, nil
+			},
+		})
+		if err := u.FailOver(t.Context()); !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatalf("first attempt: got %v, want the deadline", err)
+		}
+		if err := u.FailOver(t.Context()); err != nil || u.Core() != "a" {
+			t.Fatalf("second attempt: got %v and the core node %q, want a", err, u.Core())
+		}
+
+		ticks.Sleep(t.Context(), slowPeriod)
+		delays = map[string]time.Duration{"b": time.Hour}
+		for _, want := range []string{"c", "a", "c"} {
+			began := time.Now()
+			if err := u.FailOver(t.Context()); err != nil || u.Core() != want || time.Since(began) > dialTimeout {
+				t.Fatalf("got %v and %q after %v, want %s within %v", err, u.Core(), time.Since(began), want, dialTimeout)
+			}
+		}
+	})
 }
 
 func TestUnfinishedMoveDoesNotHideSilence(t *testing.T) {

@@ -70,7 +70,11 @@ func (a Access) natsOptions(dials *atomic.Uint64) []nats.Option {
 		// for two reasons: the server's read loop never writes (see flushClients(0) in
 		// nats-server 2.15.2), and data links publish only barriers, which the server delays
 		// by at most milliseconds (stalledWait). Verify both assumptions when upgrading NATS.
-		return append(options, nats.InProcessServer(countingServer{a.Server, dials}), nats.CustomReconnectDelay(embeddedReconnectDelay))
+		return append(options,
+			nats.InProcessServer(countingServer{a.Server, dials}),
+			nats.CustomReconnectDelay(embeddedReconnectDelay),
+			nats.Timeout(writeTimeout), // the server has just accepted the connection, so it is at worst slow
+		)
 	}
 	if textfile.IsPEM(a.CredentialsFile) {
 		text, _ := textfile.Read(a.CredentialsFile) // cannot fail for PEM text
