@@ -133,6 +133,7 @@ func (f *Fabric) newRole() *core.Manager {
 		History:     f.history,
 		Peers:       f.peers,
 		Users:       serverUsers{f.disks, f},
+		Ready:       f.Ready,
 		Logger:      cfg.Logger,
 		Role:        cfg.Role,
 		IsClustered: cfg.isClustered(),

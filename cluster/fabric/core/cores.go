@@ -18,7 +18,7 @@ import (
 const (
 	// coreCheck is how often a client checks that it uses the right core node.
 	coreCheck = 100 * time.Millisecond
-	// A client returns to its preferred core node when that node has been available for one to two times
+	// A client returns to its preferred core node when both nodes have been ready for one to two times
 	// returnDelay. The random part keeps the clients from all subscribing at once.
 	returnDelay = 20 * time.Second
 	// maxCoreOutage is how long a client stays with a server that responds although its node is silent.
@@ -223,6 +223,9 @@ func (w *coreWatch) check(ctx context.Context, now time.Time) {
 	core, isLinked := s.Cores[current]
 	if current != w.core {
 		w.better = "" // the previous core node may have failed, although its last heartbeat is still recent
+	}
+	if w.uplink.IsOn(current) && w.cfg.Ready() != nil {
+		w.better = "" // subscribing again would prolong an overload
 	}
 	if current != w.core || core.Accepting {
 		w.core, w.failingAt = current, time.Time{}

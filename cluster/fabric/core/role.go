@@ -71,6 +71,7 @@ type Config struct {
 	History   *history.History // nil if no channel can have a stream
 	Peers     Peers
 	Users     Users
+	Ready     func() error // returns nil while the node can deliver messages
 	Logger    *slog.Logger
 
 	Role        Role
