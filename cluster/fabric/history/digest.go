@@ -96,8 +96,8 @@ type digestRead struct {
 }
 
 // ReadDigest reads the digest from the cursor to the end of the stream, as reported by a stream check
-// that starts after the call. It fails only if that check fails or NATS is down. ReadDigest must be
-// called on readLoop, and calls done there unless the error is ErrStopping.
+// that starts after the call. It fails if that check fails, NATS is down or a request times out.
+// ReadDigest must be called on readLoop, and calls done there unless the error is ErrStopping.
 func (r *Reader) ReadDigest(s *Stream, from Cursor, done func(*Digest, *status.Error)) {
 	q := &digestRead{reader: r, stream: s, done: done, digest: Digest{From: from}}
 	s.AfterCheck(func(v CheckResult, err *status.Error) {
@@ -137,8 +137,8 @@ func (q *digestRead) requestPage() {
 }
 
 func (q *digestRead) handlePage(a streams.Response) {
-	if len(a.Messages) == 0 { // the leader node is unavailable or runs an older release
-		if !q.failIfDown(a.Err) {
+	if len(a.Messages) == 0 { // the leader node is unavailable
+		if !q.failIfUnanswered(a.Err) {
 			q.startOver()
 		}
 		return
@@ -202,8 +202,8 @@ func (q *digestRead) startOver() {
 	})
 }
 
-// readMessage passes the first retained message from seq on to fn, or nil if no replica returns one in
-// time. If NATS is down, it ends the read instead.
+// readMessage passes the first retained message from seq on to fn, or nil if the replicas have none.
+// If a request remains unanswered, it ends the read instead.
 func (q *digestRead) readMessage(seq uint64, fn func(*streams.Message)) {
 	q.deadline = q.reader.Now().Add(digestPatience + streams.ReadTimeout)
 	var send func()
@@ -212,7 +212,7 @@ func (q *digestRead) readMessage(seq uint64, fn func(*streams.Message)) {
 			switch {
 			case len(a.Messages) > 0:
 				fn(&a.Messages[0])
-			case q.failIfDown(a.Err):
+			case q.failIfUnanswered(a.Err):
 			case q.reader.Now().Before(q.deadline):
 				q.reader.After(LastRetry, send)
 			default:
@@ -223,11 +223,12 @@ func (q *digestRead) readMessage(seq uint64, fn func(*streams.Message)) {
 	send()
 }
 
-// failIfDown ends the read if the error shows that no request can succeed, and reports whether it did.
-func (q *digestRead) failIfDown(err *status.Error) bool {
-	isDown := err == status.ErrDown || err == status.ErrStopping
-	if isDown {
+// failIfUnanswered ends the read if NATS is down or a request has timed out, and reports whether it did. The caller
+// then keeps its cursor. An incomplete digest would make it check every channel, which an overloaded cluster cannot afford.
+func (q *digestRead) failIfUnanswered(err *status.Error) bool {
+	isUnanswered := err == status.ErrDown || err == status.ErrStopping || err == status.ErrReadTimeout
+	if isUnanswered {
 		q.done(nil, err)
 	}
-	return isDown
+	return isUnanswered
 }

@@ -22,13 +22,14 @@ type digestRig struct {
 	*rig
 	url    string
 	leader *rig
-	gate   *gate // carries the connections of the subscribing node
+	// gate carries the connections of the subscribing node, and leaderGate those of the first leader node.
+	gate, leaderGate *gate
 }
 
 func newDigestRig(t *testing.T) *digestRig {
 	t.Parallel()
-	r := &digestRig{url: startServer(t), gate: new(gate)}
-	r.leader = openNode(t, bus.Access{NodeID: "n1", URL: r.url}, smallHistory)
+	r := &digestRig{url: startServer(t), gate: new(gate), leaderGate: new(gate)}
+	r.leader = openNode(t, bus.Access{NodeID: "n1", URL: r.url, Dialer: r.leaderGate}, smallHistory)
 	r.rig = openNode(t, bus.Access{NodeID: "n2", URL: r.url, Dialer: r.gate}, func(cfg *history.Config) {
 		smallHistory(cfg)
 		cfg.IsLeader = func() bool { return false }
@@ -153,7 +154,7 @@ func TestBurstOfSubscriptionsSharesItsFirstCheck(t *testing.T) {
 }
 
 // TestIdleChecksResumeWithoutADigest covers the cases in which the leader node cannot list the missed
-// publication. A leader node that runs an older release does not respond, like one that has stopped.
+// publication.
 func TestIdleChecksResumeWithoutADigest(t *testing.T) {
 	for name, afterLoss := range map[string]func(*digestRig){
 		"no leader":                 func(*digestRig) {},
@@ -184,6 +185,21 @@ func TestCheckAllWithoutADigest(t *testing.T) {
 	r.wait("h.room", "1")
 }
 
+// TestSlowLeaderNodeCausesNoChecks verifies that a request that times out does not add to an overload.
+func TestSlowLeaderNodeCausesNoChecks(t *testing.T) {
+	r := newDigestRig(t)
+	r.miss("1")
+	before, failures := r.settle(), r.history.Reader.Failures.Load()
+	release := r.leaderGate.delay()
+	r.CheckAll()
+	testkit.Eventually(t, "the request times out", func() bool { return r.history.Reader.Failures.Load() > failures })
+	release()
+	r.wait("h.room", "1")
+	if checks := r.settle() - before; checks > idleChannels/10 {
+		t.Errorf("got %d checks for %d channels, want only those of h.room", checks, idleChannels)
+	}
+}
+
 // TestFullLaneDoesNotRepeatCheckAll verifies that a lane does not visit all of its channels for each
 // channel that drops a message.
 func TestFullLaneDoesNotRepeatCheckAll(t *testing.T) {
@@ -197,7 +213,7 @@ func TestFullLaneDoesNotRepeatCheckAll(t *testing.T) {
 	})
 }
 
-// A gate is a dialer that lets a test discard the data from the server and then break the connections.
+// A gate is a dialer that lets a test delay the data from the server, or discard it and then break the connections.
 type gate struct {
 	mu    sync.Mutex
 	conns []*gatedConn
@@ -218,6 +234,11 @@ func (g *gate) Dial(network, address string) (net.Conn, error) {
 func (g *gate) hold() { g.forEach(func(c *gatedConn) { c.isHeld.Store(true) }) }
 func (g *gate) cut()  { g.forEach(func(c *gatedConn) { _ = c.Close() }) }
 
+func (g *gate) delay() (release func()) {
+	g.forEach(func(c *gatedConn) { c.delay.Lock() })
+	return func() { g.forEach(func(c *gatedConn) { c.delay.Unlock() }) }
+}
+
 func (g *gate) forEach(fn func(*gatedConn)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -229,12 +250,16 @@ func (g *gate) forEach(fn func(*gatedConn)) {
 type gatedConn struct {
 	net.Conn
 	isHeld atomic.Bool
+	delay  sync.Mutex
 }
 
 func (c *gatedConn) Read(p []byte) (int, error) {
 	for {
 		n, err := c.Conn.Read(p)
-		if !c.isHeld.Load() {
+		c.delay.Lock()
+		isHeld := c.isHeld.Load()
+		c.delay.Unlock()
+		if !isHeld {
 			return n, err
 		}
 		if err != nil {
