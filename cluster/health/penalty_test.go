@@ -135,6 +135,24 @@ func TestNewLeaderDiscardsFollowerPenalty(t *testing.T) {
 	}
 }
 
+// TestNewLeaderDiscardsFollowerDamping verifies that the same broken link does not prolong a later penalty.
+func TestNewLeaderDiscardsFollowerDamping(t *testing.T) {
+	f := newFleet(t, 3)
+	f.s.Leading = false
+	f.silent["n1"] = true
+	f.run(20 * time.Second)
+	f.silent["n1"] = false
+	f.run(time.Minute)
+	f.s.Leading, f.s.LeadingSince = true, f.now
+	f.change = func(b *clusterv1.Heartbeat) { b.Ready = b.GetNode() != "n1" }
+	f.run(45 * time.Second)
+	f.change = nil
+	f.run(3 * time.Second)
+	if got := f.status("n1").Penalty; !strings.HasSuffix(got, "every 30s") {
+		t.Errorf("got %q after the node's first fault, want the usual dwell time", got)
+	}
+}
+
 func TestNewLeaderPenalizesLastingFault(t *testing.T) {
 	f := newFleet(t, 3)
 	f.s.Leading = false
