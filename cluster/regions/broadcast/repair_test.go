@@ -121,7 +121,7 @@ func TestForgottenRecipient(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		w, east, absent := startPair(t)
 		startNode(t, w, "west", "w2")
-		synctest.Wait()
+		pass(2 * redialInterval) // the first dial can precede the new node's listener
 		goroutines := east.Goroutines()
 		absent.stop()
 		east.publish("t", "lost")
