@@ -25,16 +25,14 @@ func (m *member) updateRecord(now time.Time, record *clusterv1.Node) {
 // discardUnappliedPenalty is called when this voter becomes the leader. It raises the
 // node's level and score to match the health in the ring. Because the previous leader did
 // not apply the lower level, the low score may have been caused by this voter's own network
-// link. If the fault is real, the level falls again within seconds. For the same reason, a node
-// with its full weight gets the usual dwell time back.
+// link. If the fault is real, the level falls again within seconds. For the same reason, the
+// node gets the usual dwell time back.
 func (m *member) discardUnappliedPenalty(now time.Time) {
 	if m.steps.Level() < m.health {
 		m.steps = m.steps.raiseTo(now, m.health)
 		m.score = NewScore(now, max(m.score.Value(), float64(m.health)/Full))
 	}
-	if m.health == Full {
-		m.steps = NewSteps(now, Full)
-	}
+	m.steps.rose, m.steps.damped = time.Time{}, 0
 }
 
 // endStartup resets the score when a starting node first reports that it is ready. A slow

@@ -143,8 +143,10 @@ func TestNewLeaderDiscardsFollowerDamping(t *testing.T) {
 	f.run(20 * time.Second)
 	f.silent["n1"] = false
 	f.run(time.Minute)
-	f.s.Leading, f.s.LeadingSince = true, f.now
 	f.change = func(b *clusterv1.Heartbeat) { b.Ready = b.GetNode() != "n1" }
+	f.run(8 * time.Second)
+	f.node("n1").HealthPermille = 0 // set by the previous leader
+	f.s.Leading, f.s.LeadingSince = true, f.now
 	f.run(45 * time.Second)
 	f.change = nil
 	f.run(3 * time.Second)
