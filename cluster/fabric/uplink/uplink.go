@@ -22,6 +22,7 @@ const (
 
 var (
 	errNoCores   = errors.New("no core node is known yet")
+	errRecovered = errors.New("the core node in use has recovered")
 	errAbandoned = errors.New("uplink: this node has switched to another core node")
 )
 
@@ -88,7 +89,9 @@ func (u *Uplink) Connect(ctx context.Context) (net.Conn, error) {
 	return c, nil
 }
 
-// FailOver closes all connections if another core node is available, so that they reconnect to it.
+// FailOver closes all connections if another core node is available, so that they reconnect to it. It keeps
+// them if the core node in use has recovered. After a failure that all core nodes share, their clients would
+// otherwise change places and subscribe again.
 func (u *Uplink) FailOver(ctx context.Context) error {
 	u.dialMu.Lock()
 	defer u.dialMu.Unlock()
@@ -97,8 +100,23 @@ func (u *Uplink) FailOver(ctx context.Context) error {
 		return err
 	}
 	l.abort()
+	if u.isWorking(ctx) {
+		return errRecovered
+	}
 	u.switchTo(l.core)
 	return nil
+}
+
+// isWorking reports whether the core node in use sends data and accepts connections. The caller must hold dialMu.
+func (u *Uplink) isWorking(ctx context.Context) bool {
+	if u.Silence() >= dialTimeout {
+		return false
+	}
+	l, err := u.dialWithin(ctx, u.core, slowDialTimeout)
+	if err == nil {
+		l.abort()
+	}
+	return err == nil
 }
 
 func (u *Uplink) dialFirst(ctx context.Context, cores []string) (*leg, error) {
@@ -129,10 +147,13 @@ func (u *Uplink) recordFailure(err error) {
 }
 
 func (u *Uplink) dial(ctx context.Context, core string) (*leg, error) {
-	timeout := dialTimeout
 	if time.Since(time.Unix(0, u.slowAt.Load())) < slowPeriod {
-		timeout = slowDialTimeout
+		return u.dialWithin(ctx, core, slowDialTimeout)
 	}
+	return u.dialWithin(ctx, core, dialTimeout)
+}
+
+func (u *Uplink) dialWithin(ctx context.Context, core string, timeout time.Duration) (*leg, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	socket, err := u.cfg.Dial(ctx, core)

@@ -270,11 +270,11 @@ func TestConnectionsFailOverTogether(t *testing.T) {
 	cores["a"].isRefusing.Store(true)
 	all = append(all, c.open())
 	wantOn("b")
+	cores["b"].isRefusing.Store(true)
 	if err := c.FailOver(testkit.Context(t)); err != nil {
 		t.Fatal(err)
 	}
 	wantOn("c")
-	cores["b"].isRefusing.Store(true)
 	breaks := c.Failovers.Load()
 	if err := c.FailOver(testkit.Context(t)); !errors.Is(err, ErrRefused) || c.Failovers.Load() != breaks {
 		t.Errorf("got %v, want the client to stay because no other core node accepts it", err)
@@ -348,6 +348,7 @@ func TestResubscribingIsBatched(t *testing.T) {
 	natstest.Flush(t, nc)
 
 	before := c.writes.Load()
+	cores["a"].isRefusing.Store(true)
 	if err := c.FailOver(testkit.Context(t)); err != nil {
 		t.Fatal(err)
 	}
@@ -400,10 +401,27 @@ func TestOverloadOnlyDelaysAConnection(t *testing.T) {
 		ticks.Sleep(t.Context(), slowPeriod)
 		delays = map[string]time.Duration{"b": time.Hour}
 		for _, want := range []string{"c", "a", "c"} {
+			ticks.Sleep(t.Context(), dialTimeout) // the core node in use falls silent
 			began := time.Now()
 			if err := u.FailOver(t.Context()); err != nil || u.Core() != want || time.Since(began) > dialTimeout {
 				t.Fatalf("got %v and %q after %v, want %s within %v", err, u.Core(), time.Since(began), want, dialTimeout)
 			}
+		}
+	})
+}
+
+func TestRecoveredCoreNodeIsKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		u := New(Config{
+			Cores: func() []string { return coreNames },
+			Dial: func(context.Context, string) (net.Conn, error) {
+				conn, _ := net.Pipe()
+				return conn, nil
+			},
+		})
+		u.setCore("a")
+		if err := u.FailOver(t.Context()); !errors.Is(err, errRecovered) || u.Core() != "a" {
+			t.Errorf("got %v and the core node %s, want the client to stay with a", err, u.Core())
 		}
 	})
 }
