@@ -96,8 +96,8 @@ func (s *scaleRun) upgrade(ctx context.Context) error {
 		output := testbed.NewTail(func(line []byte) { s.progress("%s", line) })
 		args := []string{"cluster", "restart", "--upgrade"}
 		if s.options.isCrowded() {
-			args = append(args, "--force", "--batch", strconv.Itoa(runtime.NumCPU()))
-			s.report.addNote("a batch of the upgrade has one node per CPU, because more nodes would prolong each other's pauses")
+			args = append(args, "--force", "--batch", strconv.Itoa(max(1, runtime.NumCPU()/2)))
+			s.report.addNote("a batch of the upgrade has one node for every two CPUs, because more nodes would prolong each other's pauses")
 			s.report.addNote("the upgrade uses --force, because the lack of CPU time lowers the nodes' health for minutes")
 		}
 		if err := s.cluster.Nodes()[0].Run(ctx, output, args...); err != nil {
