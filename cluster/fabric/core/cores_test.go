@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"os"
 	"testing"
 	"time"
 
@@ -12,7 +13,10 @@ import (
 	"hawser/cluster/fabric/peers"
 	"hawser/cluster/fabric/uplink"
 	"hawser/proto/support/conditions"
+	"hawser/tests/testkit"
 )
+
+func TestMain(m *testing.M) { os.Exit(testkit.Run(m)) }
 
 // twoCores is a cluster whose core nodes both accept clients. The preferred one is "a".
 type twoCores struct {

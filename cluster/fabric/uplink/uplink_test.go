@@ -12,7 +12,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -379,7 +378,7 @@ func TestSlowCoreNodeIsKept(t *testing.T) {
 // TestOverloadOnlyDelaysAConnection verifies that a node connects although every handshake exceeds the
 // usual timeout, and that a frozen core node does not make it patient.
 func TestOverloadOnlyDelaysAConnection(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		delays := map[string]time.Duration{"a": 4 * time.Second, "b": 4 * time.Second, "c": 4 * time.Second}
 		u := New(Config{
 			Cores: func() []string { return coreNames },
@@ -411,7 +410,7 @@ func TestOverloadOnlyDelaysAConnection(t *testing.T) {
 }
 
 func TestRecoveredCoreNodeIsKept(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		u := New(Config{
 			Cores: func() []string { return coreNames },
 			Dial: func(context.Context, string) (net.Conn, error) {
