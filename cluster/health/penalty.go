@@ -25,8 +25,8 @@ func (m *member) updateRecord(now time.Time, record *clusterv1.Node) {
 // discardUnappliedPenalty is called when this voter becomes the leader. It raises the
 // node's level and score to match the health in the ring. Because the previous leader did
 // not apply the lower level, the low score may have been caused by this voter's own network
-// link. If the fault is real, the level falls again within seconds. For the same reason, the
-// node gets the usual dwell time back.
+// link. If the fault is real, the level falls again within seconds. For the same reason, it
+// resets the node's dwell time.
 func (m *member) discardUnappliedPenalty(now time.Time) {
 	if m.steps.Level() < m.health {
 		m.steps = m.steps.raiseTo(now, m.health)

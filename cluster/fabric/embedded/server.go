@@ -196,7 +196,7 @@ func serverOptions(cfg Options, st *store) (*server.Options, error) {
 		// Each connection has its own cache of matched subjects. The shared cache behind it
 		// holds only 1,024 subjects, and every unique reply subject evicts one of them.
 		NoSublistCache: true,
-		// The default of 2s is too short for a TLS handshake at the gate, and for an overloaded node.
+		// nats-server allows 2s for a login by default. A TLS handshake or an overloaded node can take longer.
 		AuthTimeout: gate.HandshakeTimeout.Seconds(),
 	}
 	if options.ServerName == "" {

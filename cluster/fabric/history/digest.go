@@ -203,7 +203,7 @@ func (q *digestRead) startOver() {
 }
 
 // readMessage passes the first retained message from seq on to fn, or nil if the replicas have none.
-// If a request remains unanswered, it ends the read instead.
+// If NATS is down or a request times out, the read fails and fn is not called.
 func (q *digestRead) readMessage(seq uint64, fn func(*streams.Message)) {
 	q.deadline = q.reader.Now().Add(digestPatience + streams.ReadTimeout)
 	var send func()

@@ -67,7 +67,7 @@ type Heartbeat struct {
 	// IsBehind is true from the start of the node's pause until its next process has fetched the messages of the pause.
 	IsBehind bool `json:"behind,omitempty"`
 	// Origin is the sender ID that the process has inherited through an in-place upgrade, if any.
-	// Inherited is that sender's uptime when this process started.
+	// Inherited is how long earlier processes had used that ID when this process started.
 	Origin    string        `json:"origin,omitempty"`
 	Inherited time.Duration `json:"inherited,omitempty"`
 	// Numbers is true if the sender numbers its messages and fetches those that it has missed. Release 0.4.0 does neither.

@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	// dialTimeout limits the attempt to reach one core node. It is short, so that a frozen one costs little time.
+	// dialTimeout limits one attempt to reach a core node. It is short, so that a frozen node is skipped quickly.
 	dialTimeout = 2 * time.Second
-	// If a call has failed because of that limit, slowDialTimeout replaces it for slowPeriod. Under an
-	// overload, each attempt would otherwise discard a handshake that was about to succeed.
+	// After Connect, FailOver or Move has timed out, dials use slowDialTimeout for slowPeriod. In an
+	// overloaded cluster, every handshake could otherwise time out just before it completes.
 	slowDialTimeout, slowPeriod = 6 * time.Second, time.Minute
 )
 
@@ -48,7 +48,7 @@ type Uplink struct {
 	Moves, Failovers atomic.Uint64
 
 	heardAt atomic.Int64 // when the core node in use last sent data, in Unix nanoseconds
-	slowAt  atomic.Int64 // when a call last failed because of a dial's timeout, in Unix nanoseconds
+	slowAt  atomic.Int64 // when Connect, FailOver or Move last timed out, in Unix nanoseconds
 	inUse   atomic.Value // a copy of core for recordData, which must not lock
 
 	dialMu sync.Mutex // held while a core node is chosen, so that all connections choose the same
@@ -91,7 +91,7 @@ func (u *Uplink) Connect(ctx context.Context) (net.Conn, error) {
 
 // FailOver closes all connections if another core node is available, so that they reconnect to it. It keeps
 // them if the core node in use has recovered. After a failure that all core nodes share, their clients would
-// otherwise change places and subscribe again.
+// otherwise all switch to another core node and resubscribe.
 func (u *Uplink) FailOver(ctx context.Context) error {
 	u.dialMu.Lock()
 	defer u.dialMu.Unlock()
@@ -139,7 +139,7 @@ func (u *Uplink) dialFirst(ctx context.Context, cores []string) (*leg, error) {
 	return nil, fmt.Errorf("none of the %d core nodes is available: %w", len(cores), failures[0])
 }
 
-// recordFailure gives the next dials more time if the error of a failed call is a timeout.
+// recordFailure extends the timeout of the next dials if err is a timeout.
 func (u *Uplink) recordFailure(err error) {
 	if errors.Is(err, context.DeadlineExceeded) {
 		u.slowAt.Store(time.Now().UnixNano())

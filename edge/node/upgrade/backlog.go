@@ -14,7 +14,7 @@ import (
 const (
 	// restoreTimeout limits the wait for the imported subscriptions.
 	restoreTimeout = 5 * time.Second
-	// replayTimeout limits the transfer of the messages. It includes time for a sender that is being upgraded too.
+	// replayTimeout limits the transfer of the messages. It allows for a sender that is itself paused for an upgrade.
 	replayTimeout = 10 * time.Second
 )
 
