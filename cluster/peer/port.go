@@ -49,11 +49,11 @@ type Port struct {
 	tasks  sync.WaitGroup // tracks acceptLoop, the handshakes and the outgoing probes
 
 	mu         sync.Mutex
-	closed     bool                    // guarded by mu
-	layers     map[string]*Layer       // guarded by mu; keyed by protocol
-	greetings  []net.Conn              // guarded by mu; connections with a handshake in progress, oldest first
-	probers    map[net.Conn]struct{}   // guarded by mu; incoming probe connections
-	idleProbes map[target][]*probeConn // guarded by mu; idle outgoing probe connections
+	closed     bool                  // guarded by mu
+	layers     map[string]*Layer     // guarded by mu; keyed by protocol
+	greetings  []net.Conn            // guarded by mu; connections with a handshake in progress, oldest first
+	probers    map[net.Conn]struct{} // guarded by mu; incoming probe connections
+	idleProbes map[target][]*Conn    // guarded by mu; idle outgoing probe connections
 }
 
 // Open starts listening and accepting connections. Connections for a protocol are rejected
@@ -65,7 +65,7 @@ func Open(c Config, d Deps) (*Port, error) {
 	log, endLog := conditions.Of(d.Conditions, d.Logger)
 	p := &Port{config: c, log: log, endLog: endLog, now: d.Now, dial: d.Dial, listener: d.Listener,
 		layers: make(map[string]*Layer), probers: make(map[net.Conn]struct{}),
-		idleProbes: make(map[target][]*probeConn)}
+		idleProbes: make(map[target][]*Conn)}
 	p.transient = log.New(conditions.Kind{Began: refusedLine, Grace: conditions.DefaultGrace, Quiet: time.Minute})
 	p.counters.init()
 	p.incarnation.Store(c.Incarnation)
@@ -176,10 +176,10 @@ func (p *Port) markClosed() (closers []interface{ Close() error }) {
 	}
 	for _, lines := range p.idleProbes {
 		for _, l := range lines {
-			closers = append(closers, l.conn)
+			closers = append(closers, l)
 		}
 	}
-	p.idleProbes = make(map[target][]*probeConn)
+	p.idleProbes = make(map[target][]*Conn)
 	return closers
 }
 

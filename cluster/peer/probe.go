@@ -26,9 +26,6 @@ const (
 // target identifies the destination of a probe.
 type target struct{ node, addr string }
 
-// probeConn is an outgoing connection that is reused for successive probes.
-type probeConn struct{ conn *Conn }
-
 // Probe checks whether the node at addr is alive. It gives up when ctx is done. The remote
 // Port responds without involving the rest of the node, so a response shows only that the
 // process is running, not that it is healthy. The returned round-trip time does not include
@@ -73,8 +70,8 @@ func (p *Port) startTask(fn func()) bool {
 
 // runProbe sends a probe over an idle connection, or else over a new one.
 func (p *Port) runProbe(ctx context.Context, node, addr string) (answer *clusterv1.Probe, rtt time.Duration, err error) {
-	if line := p.getIdleConn(target{node, addr}); line != nil {
-		if answer, rtt, err = p.sendProbe(ctx, line, target{node, addr}); err == nil || ctx.Err() != nil {
+	if idle := p.getIdleConn(target{node, addr}); idle != nil {
+		if answer, rtt, err = p.sendProbe(ctx, idle, target{node, addr}); err == nil || ctx.Err() != nil {
 			return answer, rtt, err
 		}
 		// The idle connection was broken, for example because the node restarted. Dial
@@ -84,74 +81,74 @@ func (p *Port) runProbe(ctx context.Context, node, addr string) (answer *cluster
 	if err != nil {
 		return nil, 0, err
 	}
-	return p.sendProbe(ctx, &probeConn{c}, target{node, addr})
+	return p.sendProbe(ctx, c, target{node, addr})
 }
 
 // sendProbe sends one probe and, if it succeeds, keeps the connection for reuse.
-func (p *Port) sendProbe(ctx context.Context, l *probeConn, to target) (*clusterv1.Probe, time.Duration, error) {
-	stop := context.AfterFunc(ctx, func() { l.conn.SetDeadline(time.Unix(1, 0)) })
+func (p *Port) sendProbe(ctx context.Context, c *Conn, to target) (*clusterv1.Probe, time.Duration, error) {
+	stop := context.AfterFunc(ctx, func() { c.SetDeadline(time.Unix(1, 0)) })
 	request := &clusterv1.Probe{Number: p.number.Add(1), Node: p.config.NodeID, Incarnation: p.Incarnation()}
 	answer := new(clusterv1.Probe)
 	start := p.now()
-	err := writeMessage(l.conn, request)
+	err := writeMessage(c, request)
 	if err == nil {
-		err = readMessage(l.conn, answer)
+		err = readMessage(c, answer)
 	}
 	rtt := p.now().Sub(start)
 	if err == nil && (answer.Number != request.Number || answer.Node != to.node) {
 		err = errors.New("the response does not match the probe")
 	}
 	if !stop() && err == nil {
-		l.conn.Close() // the cancellation callback may still interrupt the connection, so do not reuse it
+		c.Close() // the cancellation callback may still interrupt the connection, so do not reuse it
 		return answer, rtt, nil
 	}
 	if err != nil {
-		l.conn.Close()
+		c.Close()
 		return nil, 0, fmt.Errorf("peer: probe %s at %s: %w", to.node, to.addr, causeOr(ctx, err))
 	}
-	p.putIdleConn(to, l)
+	p.putIdleConn(to, c)
 	return answer, rtt, nil
 }
 
 // getIdleConn removes and returns an idle probe connection, or returns nil if there is
 // none.
-func (p *Port) getIdleConn(to target) *probeConn {
+func (p *Port) getIdleConn(to target) *Conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	idle := p.idleProbes[to]
 	if len(idle) == 0 {
 		return nil
 	}
-	l := idle[len(idle)-1]
+	c := idle[len(idle)-1]
 	if idle = idle[:len(idle)-1]; len(idle) == 0 {
 		delete(p.idleProbes, to)
 	} else {
 		p.idleProbes[to] = idle
 	}
-	return l
+	return c
 }
 
 // putIdleConn retains a probe connection for reuse, or closes it if the idle pool is full.
-func (p *Port) putIdleConn(to target, l *probeConn) {
+func (p *Port) putIdleConn(to target, c *Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	idle := p.idleProbes[to]
 	if p.closed || len(idle) >= maxIdleProbes {
-		l.conn.Close()
+		c.Close()
 		return
 	}
 	if len(idle) == 0 && len(p.idleProbes) >= maxProbedNodes {
 		p.evictIdleConns()
 	}
-	p.idleProbes[to] = append(idle, l)
+	p.idleProbes[to] = append(idle, c)
 }
 
 // evictIdleConns closes the idle connections of one arbitrary node. This eventually removes
 // the connections to nodes that no longer exist.
 func (p *Port) evictIdleConns() {
 	for to, idle := range p.idleProbes {
-		for _, l := range idle {
-			l.conn.Close()
+		for _, c := range idle {
+			c.Close()
 		}
 		delete(p.idleProbes, to)
 		return
