@@ -6,7 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"hawser/cluster/health"
+	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/tests/testkit"
 )
 
@@ -225,8 +228,19 @@ func TestDuplicateID(t *testing.T) {
 		double.GetRegisterNode().Node.Incarnation = 2
 		double.GetRegisterNode().Node.PeerAddr = "elsewhere:7"
 		w.must(double)
-		w.until("n4 knows", 10*time.Second, func() bool { return m.replaced.Load() == 2 })
-		w.pass(time.Minute)
+		for seq := range uint64(60) {
+			beat, err := proto.Marshal(&clusterv1.Heartbeat{ClusterId: "c1", Node: "n4", Incarnation: 2, Seq: seq + 1, Ready: true})
+			if err == nil {
+				err = w.node(3).Tell("hb.n4", beat) // in the name of the second process
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			w.pass(time.Second)
+		}
+		if m.replaced.Load() != 2 {
+			t.Error("n4 has not noticed the second process")
+		}
 		if m.incarnation.Load() != 1 {
 			t.Error("n4 registered again")
 		}

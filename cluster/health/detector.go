@@ -64,8 +64,8 @@ func (d *Detector) RecordHeartbeat(now time.Time, b *clusterv1.Heartbeat) bool {
 	if m == nil {
 		return false
 	}
-	if b.GetIncarnation() < m.record.GetIncarnation() || m.isDuplicate(b) {
-		d.reportDuplicate(now, m, b)
+	if b.GetIncarnation() < m.record.GetIncarnation() || m.isRepeated(b) {
+		d.recordOutdated(now, m, b)
 		return false
 	}
 	m.beat = b
@@ -85,15 +85,19 @@ func (d *Detector) RecordHeartbeat(now time.Time, b *clusterv1.Heartbeat) bool {
 	return true
 }
 
-// isDuplicate reports whether b comes from a second process with the same ID and
-// incarnation. Each process numbers its heartbeats, so a sequence number that does not
-// increase indicates a duplicate process.
-func (m *member) isDuplicate(b *clusterv1.Heartbeat) bool {
+// isRepeated reports whether the sequence number of b has been seen or passed. Such a heartbeat is either
+// late, or comes from a second process with the same ID and incarnation.
+func (m *member) isRepeated(b *clusterv1.Heartbeat) bool {
 	return m.beat != nil && b.GetIncarnation() == m.beat.GetIncarnation() && b.GetSeq() <= m.beat.GetSeq()
 }
 
-func (d *Detector) reportDuplicate(now time.Time, m *member, b *clusterv1.Heartbeat) {
-	if !m.duplicate.IsZero() && now.Sub(m.duplicate) < duplicateInterval {
+// recordOutdated reports a second process if outdated heartbeats keep arriving at the usual pace.
+func (d *Detector) recordOutdated(now time.Time, m *member, b *clusterv1.Heartbeat) {
+	if now.Sub(m.outdatedAt) > 2*d.policy.Heartbeat {
+		m.outdatedSince = now
+	}
+	m.outdatedAt = now
+	if now.Sub(m.outdatedSince) < duplicateBeats*d.policy.Heartbeat || now.Sub(m.duplicate) < duplicateInterval {
 		return
 	}
 	m.duplicate = now
@@ -441,7 +445,7 @@ func (d *Detector) Fleet(now time.Time) []Status {
 	for _, m := range d.sortedMembers() {
 		s := m.status(now)
 		s.Release, s.ReleaseJitter = d.releases.Describe(s.Node)
-		s.Penalty = d.explainPenalty(m)
+		s.Penalty, s.IsRecovering = d.explainPenalty(m), d.isRecovering(m)
 		all = append(all, s)
 	}
 	return all

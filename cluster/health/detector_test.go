@@ -460,21 +460,32 @@ func TestDetectorFollowerIsReady(t *testing.T) {
 // TestDetectorDuplicate verifies that a second process with the same node ID is reported.
 // Its heartbeats must not hide the failure of the registered process.
 func TestDetectorDuplicate(t *testing.T) {
-	f := newFleet(t, 5)
-	f.restart("n2", 7)
-	f.run(time.Minute)
-	f.silent["n2"] = true
-	for _, b := range []*clusterv1.Heartbeat{
+	for _, outdated := range []*clusterv1.Heartbeat{
 		{Node: "n2", Incarnation: 6, Seq: 10_000_000},
 		{Node: "n2", Incarnation: 7, Seq: 1},
 	} {
-		if f.d.RecordHeartbeat(f.now, b) {
-			t.Errorf("%v counts", b)
+		f := newFleet(t, 5)
+		f.restart("n2", 7)
+		f.run(time.Minute)
+		send := func(count int, every time.Duration) (notices []Notice) {
+			for range count {
+				if f.d.RecordHeartbeat(f.now, outdated) {
+					t.Errorf("%v counts", outdated)
+				}
+				notices = append(notices, find[Notice](f.run(every))...)
+			}
+			return notices
 		}
-	}
-	notices := find[Notice](f.run(5 * time.Second))
-	if len(notices) != 2 || notices[0].Kind != Duplicate || notices[1].Kind != Suspected {
-		t.Errorf("got %v, want one duplicate and a suspicion", notices)
+		if notices := append(send(40, 0), send(5, 20*time.Second)...); len(notices) > 0 {
+			t.Errorf("late heartbeats like %v: got %v, want no notice", outdated, notices)
+		}
+		if notices := send(30, time.Second); len(notices) != 1 || notices[0].Kind != Duplicate {
+			t.Errorf("a second process that sends %v: got %v, want one duplicate", outdated, notices)
+		}
+		f.silent["n2"] = true
+		if notices := send(5, time.Second); len(notices) != 1 || notices[0].Kind != Suspected {
+			t.Errorf("only %v arrives: got %v, want a suspicion", outdated, notices)
+		}
 	}
 }
 

@@ -95,6 +95,9 @@ type Status struct {
 	Suspect     string        `json:"suspect,omitempty"` // Why the node is suspected of having failed; empty if it is not.
 	Penalty     string        `json:"penalty,omitempty"` // Why the node's weight is reduced; empty if it is not.
 
+	// IsRecovering is true if the node's weight is still reduced, although the cause has ended.
+	IsRecovering bool `json:"recovering,omitempty"`
+
 	Release       string `json:"release,omitempty"`        // The hawser release that the node runs; empty until the node reports it.
 	ReleaseJitter string `json:"release_jitter,omitempty"` // How that release slows down clients; empty if it does not.
 

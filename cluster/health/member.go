@@ -18,7 +18,10 @@ const (
 const (
 	sightingLife      = 3 * time.Second // how long a probe result remains valid
 	confirmRetryDelay = time.Second     // delay before an inconclusive vote is retried
-	duplicateInterval = time.Minute     // minimum interval between notices that two processes use the same node ID
+	// duplicateBeats is for how many heartbeat intervals outdated heartbeats must keep arriving to indicate a
+	// second process. Heartbeats that have waited in a frozen core node arrive in one burst instead.
+	duplicateBeats    = 10
+	duplicateInterval = time.Minute // minimum interval between notices that two processes use the same node ID
 )
 
 // member holds the detector's state for a node that is joining, active or draining.
@@ -41,7 +44,8 @@ type member struct {
 	backoffUntil  time.Time // end of the backoff period; the node cannot become suspect until then
 	probing       bool      // a ProbeRequest is in progress
 
-	duplicate time.Time // time of the last notice that two processes use this node ID
+	outdatedSince, outdatedAt time.Time // arrival of the first and the last of a series of outdated heartbeats
+	duplicate                 time.Time // time of the last notice that two processes use this node ID
 
 	health    uint32 // the node's health value in the ring at the last Tick
 	starting  bool   // the node registered recently and is not ready yet

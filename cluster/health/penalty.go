@@ -77,6 +77,12 @@ func (d *Detector) targetHealth(m *member) (health uint32, cause string) {
 	return health, cause
 }
 
+// isRecovering reports whether only time is needed for a node to regain its full weight.
+func (d *Detector) isRecovering(m *member) bool {
+	want, _ := d.targetHealth(m)
+	return m.record.GetHealthPermille() < Full && want == m.steps.Level() && !m.unhealthy
+}
+
 // explainPenalty returns the reason why a node's weight is reduced, or "" if the node has
 // its full weight. The text does not include running counters, so it rarely changes and
 // callers can print every change.
