@@ -716,8 +716,8 @@ cluster:
   # ring, which assigns sessions to nodes. Default 3. A cluster with three voters
   # tolerates one failure. A cluster with five voters tolerates two failures but commits
   # changes more slowly. If the cluster has fewer nodes than this value, it uses the
-  # largest possible odd number of voters. Use the same value on all nodes. Accepts 1 to
-  # 5.
+  # largest possible odd number of voters. With the default value, a cluster with five
+  # core nodes has five voters. Use the same value on all nodes. Accepts 1 to 5.
   voters: 3
   # How long voters wait without contact from the leader before they start an election.
   # Default 500ms. The default is suitable for nodes in a single region. With the

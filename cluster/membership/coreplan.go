@@ -13,13 +13,8 @@ import (
 
 // The functions in this file are pure.
 
-const (
-	// coreLostAfter is how long a core node may be down before another node takes its role. It exceeds the
-	// time that a machine needs to reboot, because the new core node has to copy all streams.
-	coreLostAfter = 5 * time.Minute
-	// candidateAge is how long a client must have been active before it can become a core node.
-	candidateAge = 3 * time.Second
-)
+// candidateAge is how long a client must have been active before it can become a core node.
+const candidateAge = 3 * time.Second
 
 // wantedCores returns the IDs of the nodes that should be core nodes. It prefers the operator's choice,
 // then a zone with few core nodes, and then the nodes that already have the role.
@@ -34,6 +29,7 @@ func wantedCores(s *clusterv1.State, now time.Time) (wanted []string) {
 				cmp.Compare(inZone[a.GetZone()], inZone[b.GetZone()]),
 				trueFirst(ring.IsCore(a), ring.IsCore(b)),
 				trueFirst(ring.IsUp(a), ring.IsUp(b)),
+				trueFirst(a.GetVoterEligible(), b.GetVoterEligible()),
 				cmp.Compare(a.GetJoinedMs(), b.GetJoinedMs()),
 			)
 		})
@@ -47,7 +43,7 @@ func wantedCores(s *clusterv1.State, now time.Time) (wanted []string) {
 func mayBeCore(n *clusterv1.Node, now time.Time) bool {
 	age := now.Sub(time.UnixMilli(n.GetStateSinceMs()))
 	if ring.IsCore(n) {
-		return !HasGone(n) || age < coreLostAfter
+		return !HasGone(n) || age < ring.CoreLostAfter
 	}
 	return n.GetNatsRoute() != "" && n.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE && n.GetHealthPermille() > 0 && age >= candidateAge
 }

@@ -32,7 +32,7 @@ func stateOf(layout string, core *clusterv1.Core) *clusterv1.State {
 			n.State = clusterv1.NodeState_NODE_STATE_DOWN
 		}
 		if strings.HasSuffix(word, "?") {
-			n.StateSinceMs = planTime.Add(-coreLostAfter / 2).UnixMilli()
+			n.StateSinceMs = planTime.Add(-ring.CoreLostAfter / 2).UnixMilli()
 		}
 		s.Nodes = append(s.Nodes, n)
 	}

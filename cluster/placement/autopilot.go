@@ -92,6 +92,10 @@ type member struct {
 	Left     bool // the node has left the cluster, or it was removed and no longer responds
 	Healthy  bool
 	For      time.Duration // time since the Healthy field last changed
+	Behind   uint64        // number of missing log entries, if the node has not caught up for behindAfter
+
+	Rank        voterRank
+	IsOutranked bool // enough nodes have a better Rank to be all the voters, even if some of them are down
 }
 
 // change is a kind of update to the Raft membership.
@@ -125,7 +129,7 @@ func (c AutopilotConfig) nextChange(members []member) decision {
 	if !p.hasQuorum(p.count(isVoter), p.count(isVoter, isHealthy)) {
 		return decision{} // without a quorum, no change can be committed
 	}
-	for _, rule := range []func() decision{p.transferIfLeaderLeft, p.removeLeft, p.promote, p.removeDead, p.demote, p.spreadZones, p.addStandby} {
+	for _, rule := range []func() decision{p.transferIfLeaderLeft, p.removeLeft, p.promote, p.removeDead, p.demote, p.preferRank, p.spreadZones, p.addStandby} {
 		if d := rule(); d.Change != "" {
 			return d
 		}
@@ -158,6 +162,23 @@ func (p *planner) filter(filters ...func(member) bool) (found []member) {
 func (p *planner) count(filters ...func(member) bool) int { return len(p.filter(filters...)) }
 
 func (p *planner) hasQuorum(voters, healthy int) bool { return healthy >= voters/2+1 }
+
+// candidates returns the standbys that may be promoted now.
+func (p *planner) candidates() []member {
+	return p.filter(isStandby, isHealthy, isEligible, func(m member) bool { return m.For >= p.c.StableFor && m.Behind == 0 && !m.IsOutranked })
+}
+
+// bestOf returns the member with the best rank, and among those one in the zone with the fewest voters.
+func (p *planner) bestOf(members []member) member {
+	return slices.MinFunc(members, func(a, b member) int {
+		return cmp.Or(cmp.Compare(a.Rank, b.Rank), cmp.Compare(p.votersIn(a.Zone), p.votersIn(b.Zone)))
+	})
+}
+
+// isSettled reports whether there are as many voters as needed, and all of them are healthy.
+func (p *planner) isSettled() bool {
+	return p.count(isVoter) == p.targetVoters() && p.count(isVoter, isHealthy) == p.count(isVoter)
+}
 
 // targetVoters returns the configured number of voters. If there are too few healthy nodes,
 // it returns the largest possible odd number instead. A voter that is leaving is counted
@@ -195,11 +216,11 @@ func (p *planner) transferIfLeaderLeft() decision {
 // DeadAfter has elapsed, because most nodes that leave are only restarting. Keeping the
 // voter does no harm, since three voters with one down tolerate as many failures as two
 // voters. If each voter were removed during a rolling restart, only one voter would soon
-// remain.
+// remain. A core node keeps its vote for as long as it has the role.
 func (p *planner) removeLeft() decision {
 	even := p.count(isVoter)%2 == 0
 	for _, m := range append(p.filter(isStandby), p.filter(isVoter)...) {
-		gone := !m.Healthy && m.For >= p.c.DeadAfter
+		gone := !m.Healthy && m.For >= p.c.DeadAfter && !(m.Voter && m.Rank == rankCore)
 		if !m.Left || m.Leader || !gone && !(m.Voter && even) {
 			continue
 		}
@@ -211,18 +232,16 @@ func (p *planner) removeLeft() decision {
 	return decision{}
 }
 
-// promote turns a standby member into a voter if there are too few healthy voters. It
-// prefers a standby in the zone with the fewest voters.
+// promote turns a standby member into a voter if there are too few healthy voters.
 func (p *planner) promote() decision {
 	if p.count(isVoter, isHealthy, isEligible) >= p.targetVoters() {
 		return decision{}
 	}
-	ready := p.filter(isStandby, isHealthy, isEligible, func(m member) bool { return m.For >= p.c.StableFor })
+	ready := p.candidates()
 	if len(ready) == 0 {
 		return decision{}
 	}
-	best := slices.MinFunc(ready, func(a, b member) int { return cmp.Compare(p.votersIn(a.Zone), p.votersIn(b.Zone)) })
-	return decision{changePromote, best.ID, "there are too few healthy voters"}
+	return decision{changePromote, p.bestOf(ready).ID, "there are too few healthy voters"}
 }
 
 // removeDead removes a member that has been unhealthy for DeadAfter. A voter is removed
@@ -242,8 +261,8 @@ func (p *planner) removeDead() decision {
 }
 
 // demote turns a surplus voter into a standby member, provided that all voters are healthy.
-// It prefers a voter that is no longer eligible to vote. Otherwise, it chooses a voter in
-// the zone with the most voters.
+// It prefers a voter that is no longer eligible to vote, then the worst rank, and then the zone
+// with the most voters. If the leader has the worst rank, it first gives up the leadership.
 func (p *planner) demote() decision {
 	voters := p.filter(isVoter)
 	if len(voters) <= p.targetVoters() || p.count(isVoter, isHealthy) < len(voters) {
@@ -254,8 +273,16 @@ func (p *planner) demote() decision {
 		return decision{}
 	}
 	worst := slices.MaxFunc(spare, func(a, b member) int {
-		return cmp.Or(compareBool(!a.Eligible, !b.Eligible), cmp.Compare(p.votersIn(a.Zone), p.votersIn(b.Zone)), cmp.Compare(a.ID, b.ID))
+		return cmp.Or(
+			compareBool(!a.Eligible, !b.Eligible),
+			cmp.Compare(a.Rank, b.Rank),
+			cmp.Compare(p.votersIn(a.Zone), p.votersIn(b.Zone)),
+			cmp.Compare(a.ID, b.ID),
+		)
 	})
+	if worst.Eligible && p.count(func(m member) bool { return m.Leader && m.Rank > worst.Rank }) > 0 {
+		return decision{changeTransfer, p.bestOf(spare).ID, "the leader is no longer meant to be a voter"}
+	}
 	return decision{changeDemote, worst.ID, "there are more voters than needed"}
 }
 
@@ -270,19 +297,30 @@ func compareBool(a, b bool) int {
 	}
 }
 
-// spreadZones promotes a standby whose zone has at least two fewer voters than another
-// zone. In a later round, the demote method demotes a voter in that other zone.
-func (p *planner) spreadZones() decision {
-	voters := p.filter(isVoter)
-	if len(voters) == 0 || len(voters) != p.targetVoters() || p.count(isVoter, isHealthy) < len(voters) {
+// preferRank promotes a standby that has a better rank than a voter. In a later round, the demote
+// method demotes that voter.
+func (p *planner) preferRank() decision {
+	ready := p.candidates()
+	if !p.isSettled() || len(ready) == 0 {
 		return decision{}
 	}
-	most := 0
-	for _, m := range p.filter(isVoter, func(m member) bool { return !m.Leader || p.votersIn(m.Zone) > 1 }) {
-		most = max(most, p.votersIn(m.Zone))
+	if best := p.bestOf(ready); p.count(isVoter, func(m member) bool { return m.Rank > best.Rank }) > 0 {
+		return decision{changePromote, best.ID, "the voters follow the core nodes and the operator's choice"}
 	}
-	for _, m := range p.filter(isStandby, isHealthy, isEligible, func(m member) bool { return m.For >= p.c.StableFor }) {
-		if p.votersIn(m.Zone)+2 <= most {
+	return decision{}
+}
+
+// spreadZones promotes a standby whose zone has at least two fewer voters than the zone of a
+// voter with the same rank. In a later round, the demote method demotes a voter in that other zone.
+func (p *planner) spreadZones() decision {
+	if !p.isSettled() {
+		return decision{}
+	}
+	for _, m := range p.candidates() {
+		isCrowded := func(v member) bool {
+			return !v.Leader && v.Rank == m.Rank && p.votersIn(v.Zone) >= p.votersIn(m.Zone)+2
+		}
+		if p.count(isVoter, isCrowded) > 0 {
 			return decision{changePromote, m.ID, "the node's zone has fewer voters than another zone"}
 		}
 	}

@@ -38,11 +38,16 @@ type MemberHealth struct {
 	Healthy bool          `json:"healthy"`
 	For     time.Duration `json:"for_ns"`           // Time since the current leader last saw the Healthy field change.
 	Reason  string        `json:"reason,omitempty"` // Why the member is unhealthy.
+	Behind  uint64        `json:"behind,omitempty"` // Number of missing log entries, if the member stays behind.
 }
 
 // maxCandidates limits how many nodes outside the Raft group are asked for their status in
 // one autopilot round.
 const maxCandidates = 8
+
+// behindAfter is how long a member may lack a log entry before it is reported as being behind. Counting
+// entries is not enough, because a few entries with stored settings can have many megabytes.
+const behindAfter = 10 * time.Second
 
 // autopilotState holds autopilot's state. It is reset when this node loses leadership.
 type autopilotState struct {
@@ -51,6 +56,7 @@ type autopilotState struct {
 
 	turn  chan struct{}          // channel used as a lock; held during an autopilot round or a call to HandOver; never closed
 	since map[string]healthSince // guarded by the lock in the "turn" field
+	goals map[string]logGoal     // guarded by the lock in the "turn" field
 }
 
 // acquire waits for the exclusive right to check and change the Raft membership. It returns
@@ -70,6 +76,23 @@ func (a *autopilotState) release() { <-a.turn }
 type healthSince struct {
 	healthy bool
 	at      time.Time
+}
+
+// logGoal is the leader's last index at the time when a member had reached its previous goal.
+type logGoal struct {
+	index uint64
+	at    time.Time
+}
+
+// advance returns the member's next goal, and the number of entries that it lacks if the goal is overdue.
+func (goal logGoal) advance(now time.Time, have, lead uint64) (next logGoal, behind uint64) {
+	if have >= goal.index {
+		return logGoal{lead, now}, 0
+	}
+	if now.Sub(goal.at) < behindAfter {
+		return goal, 0
+	}
+	return goal, lead - have
 }
 
 // Autopilot returns the latest autopilot report. The report is empty unless this node is
@@ -114,7 +137,7 @@ func (g *Group) autopilotLoop() {
 
 // reset discards the state of autopilot after this node loses leadership.
 func (a *autopilotState) reset() {
-	a.since = nil
+	a.since, a.goals = nil, nil
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.report = Autopilot{}
@@ -133,7 +156,7 @@ func (g *Group) runAutopilot(ctx context.Context) {
 	if g.cfg.Autopilot.Off {
 		return
 	}
-	d := g.cfg.Autopilot.nextChange(members)
+	d := g.cfg.Autopilot.followRoles(g.View(), members).nextChange(members)
 	if d.Change == "" {
 		g.autopilotFailure.Report(nil)
 		return
@@ -175,11 +198,15 @@ func (g *Group) checkMembers(ctx context.Context, servers []Server) ([]member, m
 	}
 	answers := g.requestStatuses(ctx, ids, g.cfg.TransportTimeout)
 	since, reasons := make(map[string]healthSince, len(members)), make(map[string]string)
+	goals := make(map[string]logGoal, len(answers))
 	for i := range members {
 		m := &members[i]
 		answer, responded := answers[m.ID]
 		reason := g.unhealthyReason(*m, answer, responded)
 		m.Healthy, reasons[m.ID] = reason == "", reason
+		if responded && m.Member {
+			goals[m.ID], m.Behind = g.autopilot.goals[m.ID].advance(now, answer.LastIndex, g.raft.LastIndex())
+		}
 		verdict, known := g.autopilot.since[m.ID]
 		if !known || verdict.healthy != m.Healthy {
 			verdict = healthSince{m.Healthy, now}
@@ -191,7 +218,7 @@ func (g *Group) checkMembers(ctx context.Context, servers []Server) ([]member, m
 		// to register.
 		m.Left = m.Left || m.Member && view.Node(m.ID) == nil && !m.Healthy && m.For >= g.cfg.Autopilot.DeadAfter
 	}
-	g.autopilot.since = since
+	g.autopilot.since, g.autopilot.goals = since, goals
 	return members, reasons
 }
 
@@ -252,7 +279,7 @@ func (a *autopilotState) publishReport(members []member, reasons map[string]stri
 		}
 		if m.Member {
 			report.Members = append(report.Members, MemberHealth{ID: m.ID, Zone: m.Zone, Voter: m.Voter, Leader: m.Leader,
-				Healthy: m.Healthy, For: m.For, Reason: reasons[m.ID]})
+				Healthy: m.Healthy, For: m.For, Reason: reasons[m.ID], Behind: m.Behind})
 		}
 	}
 	report.Healthy = healthy == voters

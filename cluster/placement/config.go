@@ -69,8 +69,8 @@ type Config struct {
 	// CommitTimeout is how long the leader waits for new entries before it sends followers
 	// a separate commit notification. The default is 50ms.
 	CommitTimeout time.Duration
-	// TransportTimeout is the timeout for one RPC between voters. A snapshot transfer is
-	// allowed this much time for every 256 KiB. The default is 3s.
+	// TransportTimeout is the timeout for one RPC between voters. A large batch of entries or a
+	// snapshot is allowed more time for as long as it makes progress. The default is 3s.
 	TransportTimeout time.Duration
 	// RequestTimeout is the timeout for a request whose context has no deadline. The
 	// default is 10s.

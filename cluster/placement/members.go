@@ -51,6 +51,11 @@ func (g *Group) membersIndex() (uint64, error) {
 	return list[0].ConfigurationIndex, nil
 }
 
+// IsVoter reports whether this node is a voter in the latest Raft configuration.
+func (g *Group) IsVoter() bool {
+	return slices.ContainsFunc(g.servers(), func(s Server) bool { return s.ID == g.cfg.NodeID && s.Voter })
+}
+
 // IsReserve reports whether this node is neither a voter nor one of the first Autopilot.Standbys standbys in
 // ID order. A reserve node does not run the failure detector.
 func (g *Group) IsReserve() bool {

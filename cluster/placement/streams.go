@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -70,7 +71,36 @@ var _ raft.StreamLayer = (*streams)(nil)
 // owns it is closed.
 type stream struct {
 	net.Conn
-	owner *streams
+	owner    *streams
+	deadline time.Time // owned by the goroutine that uses the connection
+}
+
+// raft limits a batch of entries by their number, and gives each batch the same timeout. A follower on a slow
+// link would never receive a batch with large settings, so progress extends the deadline.
+const (
+	bytesPerSecond = 64 << 10 // the slowest rate that is tolerated, which is close to that of raft's snapshots
+	// maxCredit limits how far ahead the deadline can move. It covers the data in the socket's buffers.
+	maxCredit = 30 * time.Second
+)
+
+// SetDeadline implements net.Conn.
+func (s *stream) SetDeadline(t time.Time) error {
+	s.deadline = t
+	return s.Conn.SetDeadline(t)
+}
+
+// Write implements net.Conn. It extends the deadline by the time that the bytes may take.
+func (s *stream) Write(b []byte) (written int, err error) {
+	for chunk := range slices.Chunk(b, bytesPerSecond) {
+		n, err := s.Conn.Write(chunk)
+		if written += n; err != nil {
+			return written, err
+		}
+		if !s.deadline.IsZero() && time.Until(s.deadline) < maxCredit {
+			_ = s.SetDeadline(s.deadline.Add(time.Duration(n) * time.Second / bytesPerSecond)) // the next call reports a closed connection
+		}
+	}
+	return written, nil
 }
 
 // Close closes the connection and stops tracking it.
@@ -250,7 +280,7 @@ func writeAll(w io.Writer, b []byte) error {
 // track registers a connection so that Close closes it. If Close has already been called,
 // track closes the connection and returns false.
 func (s *streams) track(raw net.Conn) (net.Conn, bool) {
-	conn := &stream{raw, s}
+	conn := &stream{Conn: raw, owner: s}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.open == nil {

@@ -2,6 +2,7 @@ package ring
 
 import (
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -11,6 +12,11 @@ import (
 const (
 	// CoreSet is the command set that introduced SetCore and SetNatsClient.
 	CoreSet = 4
+	// VoterChoiceSet is the command set that introduced the voters and non-voters of SetCore.
+	VoterChoiceSet = 5
+	// CoreLostAfter is how long a core node may be down before another node takes its role. It exceeds the
+	// time that a machine needs to reboot, because the new core node has to copy all streams.
+	CoreLostAfter = 5 * time.Minute
 	// DefaultCoreSize and LargeCoreSize are the possible numbers of core nodes.
 	DefaultCoreSize, LargeCoreSize = 3, 5
 )
@@ -27,6 +33,12 @@ func CoreNodes(s *clusterv1.State) (cores []*clusterv1.Node) {
 		}
 	}
 	return cores
+}
+
+// HasCoreNodes reports whether the leader assigns the core role. That is not so in a full mesh, or after a
+// cluster has moved to external NATS, although its state then keeps the roles.
+func HasCoreNodes(s *clusterv1.State) bool {
+	return s.GetCore() != nil && slices.ContainsFunc(s.GetNodes(), IsCore)
 }
 
 // SupportsCore reports whether the cluster can have core nodes. Nodes that are down count too, because
@@ -49,12 +61,21 @@ func JoinsAsClient(s *clusterv1.State, id string) bool {
 	return cores == DefaultCoreSize && SupportsCore(s)
 }
 
-// setCore sets the number of core nodes, and the nodes that the operator prefers for that role.
+// setCore sets the number of core nodes, the nodes that the operator prefers for that role, and the
+// exceptions to the rule that the core nodes are the voters.
 func (ch *change) setCore(requested *clusterv1.Core) outcome {
 	if have := ch.state.GetCommandSet(); have < CoreSet {
 		return unsupportedOutcome("core nodes require command set %d, but the cluster uses %d; upgrade every node, then raise the command set", CoreSet, have)
 	}
-	core := &clusterv1.Core{Size: requested.GetSize(), Preferred: slices.Compact(slices.Sorted(slices.Values(requested.GetPreferred())))}
+	core := &clusterv1.Core{
+		Size:      requested.GetSize(),
+		Preferred: sortedSet(requested.GetPreferred()),
+		Voters:    sortedSet(requested.GetVoters()),
+		NonVoters: sortedSet(requested.GetNonVoters()),
+	}
+	if o := ch.checkVoterChoice(core); !o.ok() {
+		return o
+	}
 	if core.Size != DefaultCoreSize && core.Size != LargeCoreSize {
 		return invalidOutcome("the number of core nodes must be %d or %d, not %d", DefaultCoreSize, LargeCoreSize, core.Size)
 	}
@@ -73,6 +94,20 @@ func (ch *change) setCore(requested *clusterv1.Core) outcome {
 		return unchanged
 	}
 	ch.state.Core = core
+	return done
+}
+
+func sortedSet(ids []string) []string { return slices.Compact(slices.Sorted(slices.Values(ids))) }
+
+func (ch *change) checkVoterChoice(core *clusterv1.Core) outcome {
+	for _, id := range slices.Concat(core.GetVoters(), core.GetNonVoters()) {
+		if have := ch.state.GetCommandSet(); have < VoterChoiceSet {
+			return unsupportedOutcome("a choice of voters requires command set %d, but the cluster uses %d", VoterChoiceSet, have)
+		}
+		if ch.node(id) == nil {
+			return nodeNotFound(id)
+		}
+	}
 	return done
 }
 
@@ -114,9 +149,10 @@ func (ch *change) releaseCore(n *clusterv1.Node) outcome {
 	if IsCore(n) && len(CoreNodes(ch.state)) == 1 && slices.ContainsFunc(ch.state.GetNodes(), (*clusterv1.Node).GetNatsClient) {
 		return conflictOutcome("node %s is the last core node; wait until another node has taken that role", n.GetId())
 	}
-	if i := slices.Index(ch.state.GetCore().GetPreferred(), n.GetId()); i >= 0 {
-		core := proto.CloneOf(ch.state.GetCore())
-		core.Preferred = slices.Delete(core.Preferred, i, i+1)
+	if core := proto.CloneOf(ch.state.GetCore()); core != nil {
+		for _, ids := range []*[]string{&core.Preferred, &core.Voters, &core.NonVoters} {
+			*ids = slices.DeleteFunc(*ids, func(id string) bool { return id == n.GetId() })
+		}
 		ch.state.Core = core
 	}
 	return done

@@ -7,7 +7,8 @@ package ring
 //	2 SetTicketKeys
 //	3 PutTenant, RemoveTenant, ImportTenants, SetRegions
 //	4 ChangeSettings, SetCore, SetNatsClient
-const CommandSet = 4
+//	5 SetCore with a choice of voters
+const CommandSet = 5
 
 // Limits on the values in the cluster state. They determine which log entries are accepted,
 // so voters with different limits would diverge. To change a limit, you must also increment

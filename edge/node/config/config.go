@@ -194,7 +194,8 @@ type Cluster struct {
 	// ring, which assigns sessions to nodes. Default 3. A cluster with three voters tolerates one
 	// failure. A cluster with five voters tolerates two failures but commits changes more slowly.
 	// If the cluster has fewer nodes than this value, it uses the largest possible odd number of
-	// voters. Use the same value on all nodes.
+	// voters. With the default value, a cluster with five core nodes has five voters. Use the same
+	// value on all nodes.
 	Voters int `yaml:"voters" range:"1..5"`
 	// LeaderTimeout is how long voters wait without contact from the leader before they
 	// start an election. Default 500ms. The default is suitable for nodes in a single region. With

@@ -81,7 +81,9 @@ type Heartbeat struct {
 	// Summary of the node's configuration. Older nodes omit this field.
 	Settings *Settings `protobuf:"bytes,27,opt,name=settings,proto3" json:"settings,omitempty"`
 	// True if the node has stopped serving because its link to another node is broken.
-	StandsAside   bool `protobuf:"varint,28,opt,name=stands_aside,json=standsAside,proto3" json:"stands_aside,omitempty"`
+	StandsAside bool `protobuf:"varint,28,opt,name=stands_aside,json=standsAside,proto3" json:"stands_aside,omitempty"`
+	// ID of the other node whose NATS server the node uses. Release 0.4.0 omits this field.
+	CoreNode      string `protobuf:"bytes,29,opt,name=core_node,json=coreNode,proto3" json:"core_node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -310,6 +312,13 @@ func (x *Heartbeat) GetStandsAside() bool {
 		return x.StandsAside
 	}
 	return false
+}
+
+func (x *Heartbeat) GetCoreNode() string {
+	if x != nil {
+		return x.CoreNode
+	}
+	return ""
 }
 
 // Settings lets the leader compare the configurations of nodes without learning their values.
@@ -1882,7 +1891,7 @@ var File_cluster_v1_feed_proto protoreflect.FileDescriptor
 
 const file_cluster_v1_feed_proto_rawDesc = "" +
 	"\n" +
-	"\x15cluster/v1/feed.proto\x12\x11hawser.cluster.v1\x1a\x15cluster/v1/ring.proto\"\xe3\a\n" +
+	"\x15cluster/v1/feed.proto\x12\x11hawser.cluster.v1\x1a\x15cluster/v1/ring.proto\"\x80\b\n" +
 	"\tHeartbeat\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -1916,7 +1925,8 @@ const file_cluster_v1_feed_proto_rawDesc = "" +
 	"moveStatus\x12\x1c\n" +
 	"\tsaturated\x18\x1a \x01(\bR\tsaturated\x127\n" +
 	"\bsettings\x18\x1b \x01(\v2\x1b.hawser.cluster.v1.SettingsR\bsettings\x12!\n" +
-	"\fstands_aside\x18\x1c \x01(\bR\vstandsAside\"\xbb\x02\n" +
+	"\fstands_aside\x18\x1c \x01(\bR\vstandsAside\x12\x1b\n" +
+	"\tcore_node\x18\x1d \x01(\tR\bcoreNode\"\xbb\x02\n" +
 	"\bSettings\x12B\n" +
 	"\adigests\x18\x01 \x03(\v2(.hawser.cluster.v1.Settings.DigestsEntryR\adigests\x12\x19\n" +
 	"\bkeyed_by\x18\x02 \x01(\tR\akeyedBy\x12'\n" +

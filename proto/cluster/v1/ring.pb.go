@@ -470,7 +470,11 @@ type Core struct {
 	// Number of core nodes, which is 3 or 5.
 	Size uint32 `protobuf:"varint,1,opt,name=size,proto3" json:"size,omitempty"`
 	// Sorted IDs of the nodes that the operator has chosen. The leader chooses the remaining ones.
-	Preferred     []string `protobuf:"bytes,2,rep,name=preferred,proto3" json:"preferred,omitempty"`
+	Preferred []string `protobuf:"bytes,2,rep,name=preferred,proto3" json:"preferred,omitempty"`
+	// Sorted IDs of the nodes that an operator has promoted to Raft voters or demoted, contrary to their
+	// roles. Both fields require command set 5.
+	Voters        []string `protobuf:"bytes,3,rep,name=voters,proto3" json:"voters,omitempty"`
+	NonVoters     []string `protobuf:"bytes,4,rep,name=non_voters,json=nonVoters,proto3" json:"non_voters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -515,6 +519,20 @@ func (x *Core) GetSize() uint32 {
 func (x *Core) GetPreferred() []string {
 	if x != nil {
 		return x.Preferred
+	}
+	return nil
+}
+
+func (x *Core) GetVoters() []string {
+	if x != nil {
+		return x.Voters
+	}
+	return nil
+}
+
+func (x *Core) GetNonVoters() []string {
+	if x != nil {
+		return x.NonVoters
 	}
 	return nil
 }
@@ -3963,10 +3981,13 @@ const file_cluster_v1_ring_proto_rawDesc = "" +
 	"\aregions\x18\x13 \x01(\v2\x1a.hawser.cluster.v1.RegionsR\aregions\x12;\n" +
 	"\bsettings\x18\x14 \x03(\v2\x1f.hawser.cluster.v1.TenantRecordR\bsettings\x12#\n" +
 	"\rsettings_hash\x18\x15 \x01(\x06R\fsettingsHash\x12+\n" +
-	"\x04core\x18\x16 \x01(\v2\x17.hawser.cluster.v1.CoreR\x04core\"8\n" +
+	"\x04core\x18\x16 \x01(\v2\x17.hawser.cluster.v1.CoreR\x04core\"o\n" +
 	"\x04Core\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\rR\x04size\x12\x1c\n" +
-	"\tpreferred\x18\x02 \x03(\tR\tpreferred\"\xb9\x01\n" +
+	"\tpreferred\x18\x02 \x03(\tR\tpreferred\x12\x16\n" +
+	"\x06voters\x18\x03 \x03(\tR\x06voters\x12\x1d\n" +
+	"\n" +
+	"non_voters\x18\x04 \x03(\tR\tnonVoters\"\xb9\x01\n" +
 	"\aRegions\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04R\n" +
