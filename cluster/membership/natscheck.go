@@ -132,12 +132,23 @@ func (m *Member) checkNATS(ctx context.Context, others []string) error {
 	requests.Wait()
 	m.natsVerified.Store(heard.Load())
 	if by := unreachableFrom.Load(); by != nil && !heard.Load() {
-		err := fmt.Errorf("node: %s cannot reach this node over NATS; check that both nodes use the same NATS password (nats.password_file) and the same NATS cluster (nats.url or nats.routes), then restart this node", *by)
+		err := fmt.Errorf("node: %s cannot reach this node over NATS; check that both nodes use the same NATS password and the same NATS cluster%s, then restart this node", *by, m.natsClusterKey())
 		m.natsCheckErr.Store(&err)
 		return err
 	}
 	m.natsCheckErr.Store(nil)
 	return nil
+}
+
+// natsClusterKey returns the setting that selects this node's NATS cluster, in parentheses, or "" if the node finds it by itself.
+func (m *Member) natsClusterKey() string {
+	switch {
+	case m.cfg.HasNATSRoutes:
+		return " (nats.routes)"
+	case m.record.GetNatsRoute() == "":
+		return " (nats.url)"
+	}
+	return ""
 }
 
 // checkNATSWithRing checks that the other nodes in the ring can reach this node over NATS.

@@ -68,6 +68,8 @@ type Cluster struct {
 	// Discovered is true if no route comes from the operator's configuration. A route to a
 	// removed node is then not reported, because the operator has nothing to correct.
 	Discovered bool
+	// IsRetired reports whether a host:port belongs to a node that no longer runs a server. It may be nil.
+	IsRetired func(address string) bool
 }
 
 // SplitListen is like net.SplitHostPort, but returns the port as a number.

@@ -152,7 +152,7 @@ func (e *Server) run(ctx context.Context) (*server.Server, error) {
 		return nil, fmt.Errorf("fabric: embedded NATS: %w", err)
 	}
 	guard.server = s
-	lines := &serverLog{log: e.log, needsNoRoute: e.needsNoRoute}
+	lines := &serverLog{log: e.log, needsNoRoute: e.needsNoRoute, hasConfiguredRoutes: !e.cfg.Cluster.Discovered}
 	s.SetLoggerV2(diskLog{lines, &e.disk}, false, false, false)
 	s.Start() // returns when the client listener has started or failed
 	if err := startError(e.cfg.Config, lines.firstFatal()); err != nil {

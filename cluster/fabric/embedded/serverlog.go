@@ -19,7 +19,8 @@ import (
 type serverLog struct {
 	log *conditions.Log
 	// needsNoRoute reports whether an unreachable route is of no interest. It may be nil.
-	needsNoRoute func() bool
+	needsNoRoute        func(address string) bool
+	hasConfiguredRoutes bool
 
 	mu     sync.Mutex
 	fatal  string                           // first fatal message, reported by Start
@@ -139,12 +140,12 @@ const (
 // reportUnreachable records a failed attempt to connect to a peer. Several attempts fail
 // every second for as long as a configured peer is down.
 func (l *serverLog) reportUnreachable(why string) {
-	if l.needsNoRoute != nil && l.needsNoRoute() {
-		return
-	}
 	route := ""
 	if m := dialAddress.FindStringSubmatch(why); m != nil {
 		route = m[1]
+	}
+	if l.needsNoRoute != nil && l.needsNoRoute(route) {
+		return
 	}
 	l.mu.Lock()
 	c := l.routes[route]
@@ -152,7 +153,11 @@ func (l *serverLog) reportUnreachable(why string) {
 		if l.routes == nil || len(l.routes) >= maxRoutes {
 			l.routes = make(map[string]*conditions.Condition)
 		}
-		c = l.log.New(conditions.Kind{Began: "NATS cluster peer unreachable; if the peer is permanently gone, remove it from nats.routes",
+		began := "NATS cluster peer unreachable"
+		if l.hasConfiguredRoutes {
+			began += "; if the peer is permanently gone, remove it from nats.routes"
+		}
+		c = l.log.New(conditions.Kind{Began: began,
 			Over: "NATS cluster peer reachable again", Grace: routeGrace, Quiet: routeQuiet}, "route", route)
 		l.routes[route] = c
 	}

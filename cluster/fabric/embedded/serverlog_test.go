@@ -102,3 +102,26 @@ func TestRouteToNobody(t *testing.T) {
 		t.Errorf("got %s\nwant lines %s", &text, want)
 	}
 }
+
+func TestUnreachableRouteAdvice(t *testing.T) {
+	for _, isConfigured := range []bool{false, true} {
+		var text bytes.Buffer
+		testkit.Bubble(t, func(*testing.T) {
+			l := &serverLog{
+				log:                 conditions.NewLog(slog.New(slog.NewTextHandler(&text, nil))),
+				needsNoRoute:        func(address string) bool { return address == "10.0.0.4:6222" },
+				hasConfiguredRoutes: isConfigured,
+			}
+			for range 60 {
+				for _, host := range []string{"10.0.0.2", "10.0.0.4"} {
+					l.Errorf("Error trying to connect to route (attempt 1): dial tcp %s:6222: connect: connection refused", host)
+				}
+				<-time.After(time.Second)
+			}
+			<-time.After(time.Minute)
+		})
+		if got := text.String(); !strings.Contains(got, "10.0.0.2") || strings.Contains(got, "10.0.0.4") || strings.Contains(got, "nats.routes") != isConfigured {
+			t.Errorf("with configured routes %v: got %s", isConfigured, got)
+		}
+	}
+}

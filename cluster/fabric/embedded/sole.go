@@ -128,11 +128,14 @@ func (e *Server) ensureRoute() error {
 	return nil
 }
 
-// needsNoRoute reports whether every member of JetStream is up and no route is configured. An
-// unreachable route then leads to a removed node, which nats-server retries until it restarts.
-func (e *Server) needsNoRoute() bool {
+// needsNoRoute reports whether an unreachable route is not configured, and leads to a demoted or removed
+// node. nats-server retries such a route until it restarts. If every member of JetStream is up, no route is missing.
+func (e *Server) needsNoRoute(address string) bool {
 	if !e.cfg.Cluster.Discovered {
 		return false
+	}
+	if isRetired := e.cfg.Cluster.IsRetired; isRetired != nil && isRetired(address) {
+		return true
 	}
 	group := e.Group(nil)
 	return group != nil && group.Leader != "" && group.Up() == len(group.Servers)

@@ -20,7 +20,8 @@ import (
 // logs them at startup, and `hawser config check` prints them.
 func (c Config) Warnings() []string {
 	var all []string
-	if len(c.Channels) == 0 && !c.anyProtocol(func(s module.Summary) bool { return s.AddsChannels }) {
+	hasShared := c.Source != Awaited // otherwise, the shared settings are only placeholders
+	if hasShared && len(c.Channels) == 0 && !c.anyProtocol(func(s module.Summary) bool { return s.AddsChannels }) {
 		all = append(all, "channels: no rules are defined, so clients cannot use any channels")
 	}
 	if c.Auth.AllowAnonymous && !IsLocal(c.Edge.Listen) {
@@ -50,7 +51,7 @@ func (c Config) Warnings() []string {
 	if c.Applications.Listen != "" && c.Applications.TLSCertFile == "" && !IsLocal(c.Applications.Listen) {
 		all = append(all, "applications.listen "+c.Applications.Listen+" does not use TLS: API keys are sent unencrypted; set applications.tls_cert_file and applications.tls_key_file")
 	}
-	if c.Applications.Listen != "" && len(c.Applications.Keys) == 0 && c.Applications.KeysFile == "" &&
+	if hasShared && c.Applications.Listen != "" && len(c.Applications.Keys) == 0 && c.Applications.KeysFile == "" &&
 		!c.anyProtocol(func(s module.Summary) bool { return s.AdmitsBackends }) {
 		all = append(all, "applications.keys: no keys are configured, so no backend can call "+c.Applications.Listen+"; generate a key with hawser token app")
 	}

@@ -96,6 +96,7 @@ func (br *Broker) configure(cfg config.Config) (f fabric.Config, err error) {
 	f.Embedded.Held, f.Embedded.Alone = d.Standing.HoldsNATS(), d.Standing.IsAlone()
 	f.Role = d.Standing.Role()
 	f.Embedded.Cluster.Routes = clustering.NATSRoutes(cfg, d.Standing.LastRing())
+	f.Embedded.Cluster.IsRetired = br.isClientRoute
 	f.Embedded.Cluster.Listen = cmp.Or(d.Host.RouteListen, f.Embedded.Cluster.Listen)
 	f.Embedded.Network.Listen, f.Embedded.Network.Dial = d.Host.Listen, d.Host.Dial
 	f.Conditions, f.Inherited, f.Replay = br.env.Conditions, d.Inherited.GetServer(), d.Inherited.GetReplay()

@@ -53,6 +53,12 @@ func (br *Broker) otherMembers(startsAlone bool) map[string]bool {
 	return others
 }
 
+// isClientRoute reports whether an address is the unused route port of a client node.
+func (br *Broker) isClientRoute(address string) bool {
+	m := br.deps.Member()
+	return m != nil && slices.ContainsFunc(m.View().State.GetNodes(), func(n *clusterv1.Node) bool { return n.GetNatsClient() && n.GetNatsRoute() == address })
+}
+
 // lossLoop tells the clients of the messages that the node has missed and cannot fetch. It waits for
 // the end of a NATS outage, because the new subscriptions of disconnected clients would fail.
 func (br *Broker) lossLoop(ctx context.Context) {
