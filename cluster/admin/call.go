@@ -28,13 +28,14 @@ type call struct {
 	w  http.ResponseWriter
 	r  *http.Request // the request's context expires after Config.Timeout unless op.long is set
 
-	id         string // request ID, for logs
-	actor      access.Actor
-	detail     any    // request input for the audit log
-	sentTo     string // node that the request was forwarded to
-	wrote      bool   // whether the response has started, in which case it is too late to send an error
-	auditBegun bool   // whether the caller was authorized and the "begin" audit line was written
-	result     *api.Outcome
+	id               string // request ID, for logs
+	actor            access.Actor
+	detail           any    // request input for the audit log
+	sentTo           string // node that the request was forwarded to
+	usesIntermediary bool   // whether the request reaches that node through a third one
+	wrote            bool   // whether the response has started, in which case it is too late to send an error
+	auditBegun       bool   // whether the caller was authorized and the "begin" audit line was written
+	result           *api.Outcome
 
 	// For reads and commands, these fields are set before op.serve is called.
 	view   *ring.View

@@ -140,7 +140,7 @@ func (s *Server) toAPIStatus(st health.Status) *api.NodeStatus {
 		CPUPermille: h.GetCpuPermille(), LoopLagUS: h.GetLoopLagUs(), ErrorsPermille: h.GetErrorsPermille(),
 		MovesPending: h.GetMovesPending(), MovesDone: h.GetMovesDone(), Reports: h.GetReports(),
 		Release: st.Release, ReleaseJitter: st.ReleaseJitter, PendingRestart: h.GetSettings().GetPendingRestart(),
-		SettingsVersion: h.GetSettings().GetStoredVersion(),
+		SettingsVersion: h.GetSettings().GetStoredVersion(), Recovering: st.IsRecovering, CoreNode: h.GetCoreNode(),
 	}
 	for _, t := range h.GetTroubles() {
 		list := &status.Troubles

@@ -141,3 +141,33 @@ func TestExternalNATSHasNoRoles(t *testing.T) {
 		t.Errorf("got the role %q, want none", n.NATSRole)
 	}
 }
+
+func TestChoiceOfVotersIsStored(t *testing.T) {
+	g := newMeshRig(t, "n1", "n2", "n3")
+	into[api.Joined](t, g.ask("n1", "POST", "/v1/raft/join", joinAs("n4", api.RoleClient)))
+	change := func(verb, id, wantNote, wantChoice string) {
+		t.Helper()
+		done := into[api.RaftDone](t, g.ask("n2", "POST", "/v1/raft/"+verb, api.RaftMember{ID: id}))
+		core := g.cluster.View().State.GetCore()
+		if choice := strings.Join(core.GetVoters(), ",") + "/" + strings.Join(core.GetNonVoters(), ","); choice != wantChoice ||
+			!strings.Contains(done.Message, wantNote) || wantNote == "" && done.Message != "" {
+			t.Errorf("%s %s: got the choice %s and %+v, want %s and %q", verb, id, choice, done, wantChoice, wantNote)
+		}
+	}
+	change("promote", "n3", "", "/")
+	change("promote?dry_run=1", "n4", "downgraded", "/")
+	g.reregister("n3", func(n *clusterv1.Node) { n.CommandSet = ring.CoreSet })
+	change("promote", "n4", "will undo", "/")
+	if got := g.cluster.View().State.GetCommandSet(); got != ring.CoreSet {
+		t.Errorf("got command set %d before any choice was stored", got)
+	}
+	g.reregister("n3", func(n *clusterv1.Node) { n.CommandSet = ring.CommandSet })
+	change("promote", "n4", "downgraded", "n4/")
+	change("demote", "n3", "keeps this choice", "n4/n3")
+	change("promote", "n3", "", "n4/")
+	into[api.Outcome](t, g.ask("n2", "PUT", "/v1/cluster/core", api.Core{Size: 3}))
+	change("promote", "n3", "", "/")
+	change("promote", "n4", "keeps this choice", "n4/")
+	into[api.Outcome](t, g.ask("n1", "POST", "/v1/nodes/n4/remove", api.RemoveNode{Force: true}))
+	change("promote", "n3", "", "/")
+}

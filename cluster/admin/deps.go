@@ -62,6 +62,8 @@ type RaftNode interface {
 	// Autopilot returns the leader's assessment of each member's health. The result is
 	// empty on other nodes.
 	Autopilot() placement.Autopilot
+	// PendingVoterChange describes the leader's next change to the set of voters, or returns "".
+	PendingVoterChange() string
 	// TransferLeadership transfers leadership to the voter with the given ID. If the ID is
 	// empty, a voter is chosen automatically.
 	TransferLeadership(ctx context.Context, to string) error
@@ -167,6 +169,12 @@ type Deps struct {
 	// Fleet returns the failure detector's status of each node, from memory. It returns nil
 	// on a node that does not receive heartbeats. The field may be nil.
 	Fleet func() []health.Status
+	// Reachability has the nodes probe each other, and returns the reports of those that respond.
+	// It takes a few seconds at most. The field may be nil.
+	Reachability func(ctx context.Context) []api.NodeReport
+	// Intermediary returns a node that can pass a request on to the given node if the link
+	// to that node is broken, and "" otherwise. The field may be nil.
+	Intermediary func(ctx context.Context, node string) string
 	// Home returns the ID of the node that a session is currently connected to, or "" if
 	// the node is unknown. The field may be nil.
 	Home func(ctx context.Context, tenant, session string) string

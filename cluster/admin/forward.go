@@ -20,11 +20,14 @@ import (
 
 // Headers of a forwarded request.
 const (
-	headerForwarded = "Hawser-Forwarded" // "1" marks a request that must not be forwarded again
+	headerForwarded = "Hawser-Forwarded" // see forwardedToLeader
 	headerRequest   = "Hawser-Request-Id"
 	headerVia       = "Hawser-Via"    // ID of the forwarding node, for the audit log
 	headerClient    = "Hawser-Client" // address of the original caller, for the audit log
 )
+
+// The values of headerForwarded. Only a request for an intermediary may be forwarded again.
+const forwardedToLeader, forwardedToIntermediary = "1", "2"
 
 // forwardTimeoutDivisor sets the time limit for a forwarded request, which is
 // Config.Timeout divided by this value. By default, the limit is 5s, which is long enough
@@ -100,12 +103,14 @@ func (c *call) readHere() (any, error) {
 	return c.op.serve(c.s, c)
 }
 
-// forward sends the request to the leader. A request is forwarded only once, because it
-// could otherwise loop between two nodes that each consider the other to be the leader.
+// forward sends the request to the leader, through a third node if the link is broken. The node that
+// receives it as the leader does not forward it, because it could otherwise loop between two nodes
+// that each consider the other to be the leader.
 func (c *call) forward() error {
 	leader := c.s.leaderID()
 	target := c.s.deps.Feed.View().Node(leader).GetAdminUrl()
-	if c.r.Header.Get(headerForwarded) != "" {
+	hop := c.r.Header.Get(headerForwarded)
+	if hop != "" && hop != forwardedToIntermediary {
 		e := api.Errorf(api.ReasonNotLeader, "%s is no longer the leader; retry the request", c.s.cfg.NodeID)
 		e.Leader, e.LeaderURL = leader, target
 		return e
@@ -117,6 +122,11 @@ func (c *call) forward() error {
 		return api.Errorf(api.ReasonForwardFailed, "the leader %s has no admin URL; set cluster.admin_url on the leader, or send the request directly to the leader", leader)
 	}
 	c.sentTo = leader
+	if hop == "" && c.s.deps.Intermediary != nil {
+		if via := c.s.deps.Feed.View().Node(c.s.deps.Intermediary(c.r.Context(), leader)).GetAdminUrl(); via != "" {
+			target, c.usesIntermediary = via, true
+		}
+	}
 	return c.relayToLeader(leader, target)
 }
 
@@ -221,10 +231,16 @@ func (c *call) forwardRequest(target string) (*http.Request, error) {
 }
 
 func (c *call) signForward(h http.Header) {
-	h.Set(headerForwarded, "1")
+	h.Set(headerForwarded, forwardedToLeader)
+	if c.usesIntermediary {
+		h.Set(headerForwarded, forwardedToIntermediary)
+	}
 	h.Set(headerRequest, c.id)
 	h.Set(headerVia, c.s.cfg.NodeID)
 	h.Set(headerClient, c.r.RemoteAddr)
+	if c.r.Header.Get(headerForwarded) == forwardedToIntermediary {
+		h.Set(headerClient, c.r.Header.Get(headerClient))
+	}
 	if h.Get("Authorization") == "" && c.actor.Role > access.None {
 		c.actor.SetForwardHeaders(h)
 	}

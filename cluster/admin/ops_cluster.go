@@ -3,11 +3,11 @@ package admin
 import (
 	"math"
 	"net/http"
+	"sync"
 	"time"
 
 	"hawser/cluster/admin/access"
 	"hawser/cluster/admin/api"
-	"hawser/cluster/admin/checkup"
 	"hawser/cluster/ring"
 	"hawser/cluster/zones"
 	clusterv1 "hawser/proto/cluster/v1"
@@ -18,6 +18,9 @@ var clusterOperations = []operation{
 		summary: "Get a summary of the cluster.", output: api.Cluster{}, serve: (*Server).getCluster},
 	{id: "getCheckup", method: http.MethodGet, path: "/v1/checkup", role: access.Viewer, place: reading, tag: "cluster",
 		summary: "List the problems in the cluster, as reported by \"hawser doctor\".", output: api.Checkup{}, serve: (*Server).getCheckup},
+	{id: "getReachability", method: http.MethodGet, path: "/v1/reachability", role: access.Viewer, place: here, tag: "cluster",
+		summary: "Have the nodes probe each other on their peer ports, and get the results. The request needs neither NATS nor a leader.",
+		output:  api.Reachability{}, serve: (*Server).getReachability},
 	{id: "getTraffic", method: http.MethodGet, path: "/v1/traffic", role: access.Viewer, place: here, tag: "cluster",
 		summary: "Get cluster-wide time series of connections, messages, bytes, close causes and latency. Nodes keep this data in memory.",
 		query: []parameter{
@@ -108,33 +111,6 @@ func spareNodes(v *ring.View) int {
 	return max(0, serving-1)
 }
 
-func (s *Server) getCheckup(c *call) (any, error) {
-	state, err := s.checkupState(c)
-	if err != nil {
-		return nil, err
-	}
-	found := state.Findings()
-	return api.Checkup{OK: len(found) == 0, Findings: append([]api.Finding{}, found...), Unsure: state.Unsure(), Advice: state.Advice()}, nil
-}
-
-// checkupState uses only the view and the source of c.
-func (s *Server) checkupState(c *call) (*checkup.State, error) {
-	cluster, err := s.getCluster(c)
-	if err != nil {
-		return nil, err
-	}
-	nodes, err := s.listNodes(c)
-	if err != nil {
-		return nil, err
-	}
-	voters, err := s.getServers(c)
-	if err != nil {
-		voters = api.RaftServers{} // this node is outside the Raft group and cannot reach a leader
-	}
-	c1, n1, v1 := cluster.(api.Cluster), nodes.(api.Nodes), voters.(api.RaftServers)
-	return &checkup.State{Cluster: &c1, Nodes: &n1, Voters: &v1}, nil
-}
-
 func (s *Server) getTraffic(c *call) (any, error) {
 	if s.deps.Overview == nil {
 		return nil, errNoOverview
@@ -157,7 +133,14 @@ func (s *Server) getTopology(c *call) (any, error) {
 	if s.deps.Overview == nil {
 		return nil, errNoOverview
 	}
-	return s.deps.Overview.Topology(c.r.Context())
+	var reports *api.Reachability
+	var probing sync.WaitGroup
+	probing.Go(func() { reports = s.probeNodes(c) })
+	topology, err := s.deps.Overview.Topology(c.r.Context())
+	if probing.Wait(); err == nil {
+		addNodeLinks(topology, reports)
+	}
+	return topology, err
 }
 
 var errNoOverview = api.Errorf(api.ReasonUnsupported, "traffic and topology data are not available on this node")

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -84,13 +85,44 @@ func setCoreCommand(core api.Core) *clusterv1.Command {
 	}
 }
 
-// hasCoreNodes is false after a cluster has moved to external NATS, although its state keeps the roles.
-func hasCoreNodes(state *clusterv1.State) bool {
-	return slices.ContainsFunc(state.GetNodes(), ring.IsCore)
+// recordVoterChoice stores a promotion or demotion that is contrary to the node's role, because autopilot
+// would otherwise undo it. It returns a note for the operator.
+func (c *call) recordVoterChoice(id string, isVoter bool) (note string, err error) {
+	n := c.view.Node(id)
+	if n == nil || !ring.HasCoreNodes(c.view.State) {
+		return "", nil
+	}
+	core := proto.CloneOf(c.view.State.GetCore())
+	isNode := func(other string) bool { return other == id }
+	wasChosen := slices.ContainsFunc(slices.Concat(core.Voters, core.NonVoters), isNode)
+	core.Voters, core.NonVoters = slices.DeleteFunc(core.Voters, isNode), slices.DeleteFunc(core.NonVoters, isNode)
+	const kept = "the leader keeps this choice until you run hawser cluster core with arguments"
+	switch {
+	case isVoter && !ring.IsCore(n):
+		core.Voters, note = append(core.Voters, id), "the node is not a core node; "+kept
+	case !isVoter && ring.IsCore(n):
+		core.NonVoters, note = append(core.NonVoters, id), "the node is a core node; "+kept
+	case !wasChosen:
+		return "", nil
+	}
+	raised, err := c.raiseCommandSet(ring.VoterChoiceSet, "choices of voters")
+	if refusal, ok := errors.AsType[*api.Error](err); ok && refusal.Reason == api.ReasonUnsupported {
+		return "the leader will undo this change, because " + refusal.Message, nil
+	}
+	if err != nil {
+		return "", err
+	}
+	if raised {
+		note += fmt.Sprintf("; the choice enables Raft command set %d, so nodes cannot be downgraded to 0.4.0", ring.VoterChoiceSet)
+	}
+	return note, c.prepare(&clusterv1.Command{
+		CommandSet: ring.VoterChoiceSet,
+		Body:       &clusterv1.Command_SetCore{SetCore: &clusterv1.SetCore{Core: core}},
+	})
 }
 
 func coreOf(state *clusterv1.State) *api.Core {
-	if state.GetCore() == nil || !hasCoreNodes(state) {
+	if !ring.HasCoreNodes(state) {
 		return nil
 	}
 	return &api.Core{Size: state.GetCore().GetSize(), Preferred: state.GetCore().GetPreferred()}
@@ -100,7 +132,7 @@ func natsRoleOf(state *clusterv1.State, n *clusterv1.Node) string {
 	switch {
 	case ring.IsCore(n):
 		return api.RoleCore
-	case n.GetNatsClient() && hasCoreNodes(state):
+	case n.GetNatsClient() && ring.HasCoreNodes(state):
 		return api.RoleClient
 	}
 	return ""

@@ -59,24 +59,31 @@ func (s *Server) getServers(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := api.RaftServers{Servers: []api.RaftServer{}, Index: index, Source: c.source}
+	out := api.RaftServers{Servers: []api.RaftServer{}, Index: index, Pending: v.RaftNode.PendingVoterChange(), Source: c.source}
 	health, leader, voters := s.healthOfMembers(v), s.leaderID(), 0
 	for _, m := range members {
 		if m.Voter {
 			voters++
 		}
 		addr := cmp.Or(c.view.Node(m.ID).GetPeerAddr(), m.Addr)
-		out.Servers = append(out.Servers, api.RaftServer{ID: m.ID, Addr: addr, Voter: m.Voter, Leader: m.ID == leader, Healthy: health[m.ID]})
+		out.Servers = append(out.Servers, api.RaftServer{
+			ID:      m.ID,
+			Addr:    addr,
+			Voter:   m.Voter,
+			Leader:  m.ID == leader,
+			Healthy: health[m.ID].Healthy,
+			Behind:  health[m.ID].Behind,
+		})
 	}
 	out.Quorum = voters/2 + 1
 	slices.SortFunc(out.Servers, func(a, b api.RaftServer) int { return cmp.Compare(a.ID, b.ID) })
 	return out, nil
 }
 
-func (s *Server) healthOfMembers(v *Voter) map[string]bool {
-	health := map[string]bool{}
+func (s *Server) healthOfMembers(v *Voter) map[string]placement.MemberHealth {
+	health := map[string]placement.MemberHealth{}
 	for _, m := range v.RaftNode.Autopilot().Members {
-		health[m.ID] = m.Healthy
+		health[m.ID] = m
 	}
 	return health
 }
@@ -148,12 +155,18 @@ func (c *call) changeMember(voter bool, do change) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	done := raftDone(unchanged, c.dryRun())
+	if c.op.id != "removeRaftServer" {
+		if done.Message, err = c.recordVoterChoice(member.ID, voter); err != nil {
+			return nil, err
+		}
+	}
 	if !unchanged && !c.dryRun() {
 		if err := do(c.r.Context(), v.Members, member); err != nil {
 			return nil, err
 		}
 	}
-	return raftDone(unchanged, c.dryRun()), nil
+	return done, nil
 }
 
 func raftDone(unchanged, dry bool) api.RaftDone {

@@ -74,7 +74,7 @@ func (s *Server) summarize(c *call) *api.RegionSummary {
 	if err != nil {
 		return nil
 	}
-	found := state.Findings()
+	found := state.Diagnose().Findings
 	summary := &api.RegionSummary{Leader: state.Cluster.Leader, Nodes: len(state.Nodes.Nodes), ActiveNodes: state.Cluster.Nodes["active"],
 		Problems: len(found), Findings: []api.Finding{}}
 	for _, n := range state.Nodes.Nodes {
@@ -84,6 +84,7 @@ func (s *Server) summarize(c *call) *api.RegionSummary {
 	}
 	for _, f := range found[:min(len(found), maxSummaryFindings)] {
 		f.What = strings.ToValidUTF8(f.What[:min(len(f.What), maxSummaryTextBytes)], "")
+		f.Consequences = nil // the summary has a size limit
 		summary.Findings = append(summary.Findings, f)
 	}
 	return summary

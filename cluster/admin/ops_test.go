@@ -21,7 +21,9 @@ func weight(n uint32) *uint32 { return &n }
 // TestEveryOperation calls each operation once and validates the response against the
 // OpenAPI document. It sends the requests to a follower, so that forwarding is tested too.
 func TestEveryOperation(t *testing.T) {
-	g := newRig(t, func(_ *admin.Config, deps *admin.Deps) { deps.Enrollment = fixedEnrollment{} }, "n1", "n2", "n3")
+	g := newRig(t, func(_ *admin.Config, deps *admin.Deps) {
+		deps.Enrollment, deps.Reachability = fixedEnrollment{}, brokenLink
+	}, "n1", "n2", "n3")
 	const at = "n2"
 	for _, path := range []string{"/v1/cluster", "/v1/ring", "/v1/ring?from=1", "/v1/ring/lookup?tenant=acme&session=s1", "/v1/nodes", "/v1/nodes/n1",
 		"/v1/nodes/n1/drain", "/v1/rebalance", "/v1/raft/servers", "/v1/raft/stats", "/v1/raft/autopilot", "/v1/tokens",
@@ -57,6 +59,7 @@ func TestEveryOperation(t *testing.T) {
 		{"GET", "/v1/channels/acme/news.sport/trace?seq=7", nil},
 		{"GET", "/v1/channels?tenant=acme&limit=5", nil},
 		{"GET", "/v1/checkup", nil},
+		{"GET", "/v1/reachability", nil},
 		{"GET", "/v1/settings", nil},
 		{"POST", "/v1/settings", api.ChangeSettings{Text: "{}", Files: map[string][]byte{"a": {1}}}},
 		{"POST", "/v1/settings-export", api.ExportSettings{Files: true}},

@@ -20,6 +20,7 @@
 //     server is expelled from the set.
 //   - Core node: a node that runs one of those servers. Any other node is a client of the core nodes.
 //
+// The functions in reachability.go probe the other nodes for a diagnosis, and those in relay.go avoid a broken link.
 // The functions in releases.go keep a node out of a cluster whose release is too old.
 // The functions in rules.go are pure, so the simulator can use them too.
 //

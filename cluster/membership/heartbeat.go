@@ -91,6 +91,7 @@ func percentile(h *metrics.Float64Histogram, before []uint64, part float64) time
 // after the node has left.
 func (m *Member) heartbeat(figures func() HeartbeatStats) *clusterv1.Heartbeat {
 	if !m.isInRing() || m.left.Load() {
+		m.lastStats.Store(nil)
 		return nil
 	}
 	f := figures()
@@ -98,7 +99,9 @@ func (m *Member) heartbeat(figures func() HeartbeatStats) *clusterv1.Heartbeat {
 		Sessions: uint32(f.Sessions), Connections: uint32(f.Connections), Ready: f.Ready, Saturated: f.Saturated, StandsAside: f.StandsAside,
 		MovesPending: uint32(f.MovesPending), MovesDone: uint64(f.MovesDone), MoveStatus: f.MoveStatus, Reports: true, Troubles: f.Troubles,
 		TicketGeneration: f.TicketGeneration, RoundTrips: f.RoundTrips, Opened: f.Opened, Release: f.Release, Settings: f.Settings}
+	b.CoreNode = m.fabric.Role().CoreInUse()
 	m.usage.fillHeartbeat(b, time.Now(), m.fabric.Stats())
+	m.lastStats.Store(&f)
 	return b
 }
 

@@ -45,23 +45,25 @@ type Member struct {
 	entering sync.Mutex // held by Enter until the node is in the ring
 	rejoins  bool       // guarded by the "entering" mutex; true if the node was removed and has a new join token
 
-	natsVerified      atomic.Bool                 // another node has reached this process over NATS
-	joined            atomic.Pointer[string]      // the cluster ID; set once a seed node has accepted this node's join request
-	registered        atomic.Bool                 // the node's current incarnation is registered in the ring
-	registeredAt      atomic.Uint64               // the ring's modify_index when the current incarnation was registered
-	proposed          atomic.Uint64               // the last incarnation that this process tried to register
-	accepted          atomic.Uint64               // the last incarnation that this process registered successfully
-	joinedMs          atomic.Int64                // when this node joined the cluster with its current data directory (see joinTime); 0 if unknown
-	pausedAtMs        atomic.Int64                // when this process announced a pause; 0 if it has not
-	wasGone           atomic.Bool                 // another node reported this node's previous incarnation as DOWN or LEFT; cleared on registration
-	rejectedAsRemoved atomic.Bool                 // the cluster rejected the registration because the node was removed
-	abandoned         atomic.Bool                 // all nodes are stopping together, so Close does not wait for the other nodes
-	left              atomic.Bool                 // the node has left the cluster and has stopped sending heartbeats
-	joinErr           atomic.Pointer[error]       // why the node is not in the cluster yet; nil if it has joined or no attempt has failed
-	natsCheckErr      atomic.Pointer[error]       // why this node appears to use a different NATS deployment from the other nodes; nil if it does not
-	cores             atomic.Pointer[rankedCores] // see Cores
-	hasCoreSupport    atomic.Bool                 // a seed node has reported that this node may be given a role
+	natsVerified      atomic.Bool                    // another node has reached this process over NATS
+	joined            atomic.Pointer[string]         // the cluster ID; set once a seed node has accepted this node's join request
+	registered        atomic.Bool                    // the node's current incarnation is registered in the ring
+	registeredAt      atomic.Uint64                  // the ring's modify_index when the current incarnation was registered
+	proposed          atomic.Uint64                  // the last incarnation that this process tried to register
+	accepted          atomic.Uint64                  // the last incarnation that this process registered successfully
+	joinedMs          atomic.Int64                   // when this node joined the cluster with its current data directory (see joinTime); 0 if unknown
+	pausedAtMs        atomic.Int64                   // when this process announced a pause; 0 if it has not
+	wasGone           atomic.Bool                    // another node reported this node's previous incarnation as DOWN or LEFT; cleared on registration
+	rejectedAsRemoved atomic.Bool                    // the cluster rejected the registration because the node was removed
+	abandoned         atomic.Bool                    // all nodes are stopping together, so Close does not wait for the other nodes
+	left              atomic.Bool                    // the node has left the cluster and has stopped sending heartbeats
+	joinErr           atomic.Pointer[error]          // why the node is not in the cluster yet; nil if it has joined or no attempt has failed
+	natsCheckErr      atomic.Pointer[error]          // why this node appears to use a different NATS deployment from the other nodes; nil if it does not
+	cores             atomic.Pointer[rankedCores]    // see Cores
+	hasCoreSupport    atomic.Bool                    // a seed node has reported that this node may be given a role
+	lastStats         atomic.Pointer[HeartbeatStats] // of the latest heartbeat; nil while the node sends none
 	usage             usage
+	probes            probeRound
 
 	mu      sync.Mutex
 	id      Identity          // guarded by mu

@@ -26,12 +26,14 @@ import (
 //	POST /propose          submits a Command about the calling node and returns a Result
 //	GET /ring?from=&wait=  returns a RingUpdate as soon as the ring is newer than "from"
 //	GET /hears             reports whether this node can reach the caller over NATS
+//	GET /report            probes the other nodes, and returns an api.NodeReport as JSON
 //
 // Other components add routes with Member.HandleCalls.
 const (
 	pathPropose = "/propose"
 	pathRing    = "/ring"
 	pathHears   = "/hears"
+	pathReport  = "/report"
 
 	headerLeader      = "Hawser-Leader"      // in a 421 response: the leader, if known
 	headerIncarnation = "Hawser-Incarnation" // in a request: the calling node's incarnation number
@@ -51,6 +53,8 @@ func (m *Member) openPeerAPI() {
 	mux.HandleFunc("POST "+pathPropose, m.servePropose)
 	mux.HandleFunc("GET "+pathRing, m.serveRing)
 	mux.HandleFunc("GET "+pathHears, m.serveHears)
+	mux.HandleFunc("GET "+pathReport, m.serveReport)
+	m.probes.turn = make(chan struct{}, 1)
 	m.server = &http.Server{
 		Handler: mux, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: 2 * time.Minute,
 		ErrorLog: slog.NewLogLogger(m.log.Handler(), slog.LevelDebug),

@@ -3,6 +3,7 @@ package membership
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -17,6 +18,8 @@ const (
 	maxResponseBytes = 2 * ring.MaxAllTenantsBytes
 )
 
+var errNotMember = errors.New("the calling node is not a member of the cluster")
+
 // HandleCalls adds a POST route to the peer API for another component of the node. Only nodes in
 // the ring can call it. If the handler returns an error, CallPeer returns the error's text.
 func (m *Member) HandleCalls(path string, handle func(request []byte) ([]byte, error)) {
@@ -29,7 +32,7 @@ func (m *Member) HandleCallsFrom(path string, handle func(ctx context.Context, c
 		caller := callingNode(r)
 		if m.View().Node(caller) == nil { // a removed node may still have a valid certificate, but it must not receive new secrets
 			// The status is temporary, because this node's ring may not show a new member yet.
-			http.Error(w, "the calling node is not a member of the cluster", http.StatusServiceUnavailable)
+			http.Error(w, errNotMember.Error(), http.StatusServiceUnavailable)
 			return
 		}
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxCallBytes))

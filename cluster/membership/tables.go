@@ -20,10 +20,10 @@ func (m *Member) OpenFeed(table ring.Table, onChange func(old, next []*clusterv1
 		Local:       m.localState,
 		Leader:      m.leader.ID,
 		Incarnation: m.Incarnation,
-		Call:        m.CallPeer,
+		Call:        m.CallOrRelay,
 	})
 	for path, handle := range f.Routes() {
-		m.HandleCallsFrom(path, handle)
+		m.HandleRelayedCalls(path, handle)
 	}
 	return f
 }

@@ -1,11 +1,21 @@
 # Alertmanager inhibition rules for hawser. A single failure can trigger several alerts, and
-# these rules suppress the secondary alerts. Copy them into your own alertmanager.yml.
+# these rules suppress the consequences, as "hawser doctor" folds them under their cause. Copy
+# them into your own alertmanager.yml. If you monitor several clusters, add the label that
+# distinguishes them to each rule, such as equal: [cluster].
 inhibit_rules:
-  # A node that is down, disconnected from NATS or out of disk space also triggers these alerts.
-  - source_matchers: [alertname =~ "HawserDown|HawserNatsLink|HawserDiskFull"]
-    target_matchers: [alertname =~ "HawserNotReady|HawserDegraded|HawserHistoryDown|HawserNatsSlow|HawserUnhealthy"]
+  # A failed node, a full disk, a broken link or a loss of NATS also triggers these alerts on the same node.
+  - source_matchers: [alertname =~ "HawserDown|HawserNatsLink|HawserDiskFull|HawserNodeLinkBroken"]
+    target_matchers: [alertname =~ "HawserNotReady|HawserDegraded|HawserHistoryDown|HawserNatsSlow|HawserUnhealthy|HawserRingBehind"]
     equal: [instance]
-  # Without a leader, the cluster cannot evict nodes or update the placement ring. If you monitor
-  # several clusters, add the label that distinguishes them, such as equal: [cluster].
+  - source_matchers: [alertname = "HawserCoreNodeDown"]
+    target_matchers: [alertname = "HawserDown"]
+    equal: [instance]
+  # The fault of any node can trigger these alerts anywhere.
+  - source_matchers: [alertname =~ "HawserDown|HawserCoreNodeDown|HawserDiskFull|HawserNodeLinkBroken"]
+    target_matchers: [alertname =~ "HawserEvicted|HawserVoterMissing|HawserNoSpare|HawserZoneAtRisk|HawserUnhealthy|HawserClientsLost|HawserAnomaly"]
+  # All nodes depend on the core nodes.
+  - source_matchers: [alertname = "HawserCoreNodeDown"]
+    target_matchers: [alertname =~ "HawserNoLeader|HawserNotReady|HawserDegraded|HawserNatsLink|HawserHistoryDown|HawserAPICallsFail"]
+  # Without a leader, the cluster cannot evict nodes or update the placement ring.
   - source_matchers: [alertname = "HawserNoLeader"]
     target_matchers: [alertname =~ "HawserVoterMissing|HawserNoSpare|HawserZoneAtRisk|HawserRingBehind|HawserEvictionsBlocked"]

@@ -36,6 +36,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not responding on its admin port"
           runbook: RUNBOOK.md#a-node-does-not-answer
+      - alert: HawserCoreNodeDown
+        expr: >-
+          up{job="hawser"} == 0 and on (instance) last_over_time(hawser_cluster_core_node[1h]) == 1
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "Core node {{ $labels.instance }} is not responding; start it, or run hawser doctor to see whether the cluster replaces it"
+          runbook: RUNBOOK.md#a-core-node-is-down
       - alert: HawserNotReady
         expr: >-
           hawser_node_ready == 0 and on (instance) hawser_node_draining == 0 and on (instance) time() - process_start_time_seconds > 60

@@ -229,6 +229,11 @@ func (c *Client) Checkup(ctx context.Context, opts ...Option) (*api.Checkup, err
 	return call[api.Checkup](ctx, c, get, "/v1/checkup", nil, nil, opts)
 }
 
+// Reachability has the nodes probe each other, and returns the results.
+func (c *Client) Reachability(ctx context.Context, opts ...Option) (*api.Reachability, error) {
+	return call[api.Reachability](ctx, c, get, "/v1/reachability", nil, nil, opts)
+}
+
 // Traffic returns the cluster-wide traffic samples that started after the given time. Each
 // sample covers 5 seconds, or 5 minutes if "coarse" is true.
 func (c *Client) Traffic(ctx context.Context, coarse bool, after time.Time, opts ...Option) (*api.Traffic, error) {

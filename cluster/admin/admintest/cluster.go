@@ -303,6 +303,9 @@ func (m *Member) Stats() map[string]string {
 	return map[string]string{"state": "Leader", "term": "1"}
 }
 
+// PendingVoterChange implements admin.RaftNode. The fake has no autopilot that would change the voters.
+func (m *Member) PendingVoterChange() string { return "" }
+
 // Autopilot implements admin.RaftNode.
 func (m *Member) Autopilot() placement.Autopilot {
 	servers, _, _ := m.Servers()

@@ -4,7 +4,8 @@ package api
 type Checkup struct {
 	// OK is true if no problems were found.
 	OK bool `json:"ok"`
-	// Findings lists the problems, with causes before their effects.
+	// Findings lists the problems. Failed nodes, full disks and broken links come first, and the
+	// problems that they explain are listed only as their consequences.
 	Findings []Finding `json:"findings"`
 	// Unsure lists the results of inconclusive checks, which may or may not indicate
 	// problems. These results do not affect the "ok" field.
@@ -16,6 +17,20 @@ type Checkup struct {
 
 // Finding is one problem found by a health check.
 type Finding struct {
+	// Where is the location of the problem: a node ID, an admin URL or "cluster".
+	Where string `json:"where"`
+	// What is a human-readable description of the problem.
+	What string `json:"what"`
+	// Runbook is the anchor of the relevant section in RUNBOOK.md.
+	Runbook string `json:"runbook"`
+	// Nodes lists the nodes that have failed, or the ends of a broken link. It is absent for other problems.
+	Nodes []string `json:"nodes,omitempty"`
+	// Consequences lists the problems that this problem explains.
+	Consequences []Consequence `json:"consequences,omitempty"`
+}
+
+// Consequence is a problem that is expected to end when its cause has been repaired.
+type Consequence struct {
 	// Where is the location of the problem: a node ID, an admin URL or "cluster".
 	Where string `json:"where"`
 	// What is a human-readable description of the problem.

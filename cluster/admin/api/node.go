@@ -75,6 +75,11 @@ type NodeStatus struct {
 	// ScorePermille is the node's smoothed health score, in thousandths. The score
 	// determines the health level.
 	ScorePermille uint32 `json:"score_permille"`
+	// Recovering is true if the node's weight is still reduced, although the cause has ended.
+	Recovering bool `json:"recovering,omitempty"`
+	// CoreNode is the core node whose NATS server a client node uses. It is absent for other
+	// nodes, and for nodes that run an older version.
+	CoreNode string `json:"core_node,omitempty"`
 	// Ready is true if the node's /readyz check passes.
 	Ready bool `json:"ready"`
 	// Version is the ring version that the node is using.

@@ -14,6 +14,9 @@ type RaftServer struct {
 	Leader bool `json:"leader"`
 	// Healthy is true if the autopilot considers the member healthy.
 	Healthy bool `json:"healthy"`
+	// Behind is the number of log entries that the member lacks. It is present only if the
+	// member has failed to catch up for 10 seconds.
+	Behind uint64 `json:"behind,omitempty"`
 }
 
 // RaftServers lists the members of the Raft group.
@@ -25,6 +28,9 @@ type RaftServers struct {
 	Index uint64 `json:"index"`
 	// Quorum is the number of voters that must be running for the Raft group to work.
 	Quorum int `json:"quorum"`
+	// Pending describes the next change that the leader will make to the set of voters. It is
+	// absent if there is none, or if the response does not come from the leader.
+	Pending string `json:"pending,omitempty"`
 	// Source identifies the responding node.
 	Source Source `json:"source"`
 }

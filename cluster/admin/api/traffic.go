@@ -90,11 +90,16 @@ type Part struct {
 	State string `json:"state" enum:"ok,warning,failed"`
 	// Core is true for a core node, provided that the cluster also has client nodes.
 	Core bool `json:"core,omitempty"`
+	// CoreNode is the ID of the core node that a client node uses.
+	CoreNode string `json:"core_node,omitempty"`
 	// Count is the number of client connections on the component.
 	Count uint64 `json:"count,omitempty"`
 	// Text describes the component's status, including the reason for a warning or failure.
 	Text string `json:"text,omitempty"`
 }
+
+// NodePart returns the ID of a node's Part.
+func NodePart(node string) string { return "node/" + node }
 
 // Link is a network connection from one component of a deployment to another.
 type Link struct {

@@ -37,19 +37,29 @@ const CredentialsRunbook = "a-credential-has-no-effect"
 // TenantsRunbook is the anchor of the runbook section about regions with different tenants.
 const TenantsRunbook = "regions-have-different-tenants"
 
+// Anchors of other runbook sections that several checks refer to.
+const (
+	coreDownRunbook  = "a-core-node-is-down"
+	diskRunbook      = "disk-full"
+	notReadyRunbook  = "a-node-is-not-ready"
+	unhealthyRunbook = "a-node-is-unwell"
+	behindRunbook    = "a-raft-log-stays-behind"
+)
+
 // heartbeatLate is the maximum acceptable age of a heartbeat. A node with an older
 // heartbeat is reported, even if the failure detector has not flagged it.
 const heartbeatLate = 10 * time.Second
 
 // State holds the admin API's responses about a cluster at one point in time. Voters is
-// empty if the responding node could not list the Raft group.
+// empty if the responding node could not list the Raft group. Reachability may be nil.
 type State struct {
-	Cluster *api.Cluster
-	Nodes   *api.Nodes
-	Voters  *api.RaftServers
+	Cluster      *api.Cluster
+	Nodes        *api.Nodes
+	Voters       *api.RaftServers
+	Reachability *api.Reachability
 }
 
-// Findings returns the problems in the cluster, with causes before their effects.
+// Findings returns every problem in the cluster separately, with causes before their effects. Diagnose groups them.
 func (s State) Findings() []api.Finding {
 	all := new(findings)
 	s.checkStreams(all)
@@ -230,7 +240,11 @@ func (s State) checkNode(n api.Node, all *findings) {
 	switch n.State {
 	case "active":
 	case "down":
-		add("a-node-was-evicted", "the node is down: %s", cmp.Or(n.Reason, "no reason given"))
+		if s.isReached(n.ID) {
+			add("a-node-was-evicted", "the node is running, but has not rejoined the cluster since its eviction: %s", cmp.Or(n.Reason, "no reason given"))
+		} else {
+			add("a-node-was-evicted", "the node is down: %s", cmp.Or(n.Reason, "no reason given"))
+		}
 		return
 	case "draining":
 		reason := cmp.Or(n.Reason, "no reason given")
@@ -240,36 +254,63 @@ func (s State) checkNode(n api.Node, all *findings) {
 			add("a-drain-does-not-end", "the node is draining and does not accept new sessions: %s", reason)
 		}
 	case "left":
+		if s.isReached(n.ID) {
+			add("a-node-has-stopped", "the node is running, but is not in the cluster; its /readyz endpoint gives the reason")
+			return
+		}
 		add("a-node-has-stopped", "the node has stopped and has not rejoined the cluster; check its log and restart it, or run hawser node remove %s if it is no longer needed", n.ID)
 	default:
 		add("remove-a-node", "the node is in the %q state and does not accept sessions", n.State)
 	}
-	for _, v := range s.Voters.Servers {
-		if v.ID == n.ID && v.Voter && !v.Healthy && s.Cluster.Leader != "" {
-			add("leadership-flaps", "this voter is lagging or not responding to the leader")
-		}
-	}
+	s.checkRaftMember(n.ID, all)
 	if n.HealthPermille < 1000 {
-		add("a-node-is-unwell", "the node is unhealthy, so its weight is reduced to %d%%: %s", n.HealthPermille/10, cmp.Or(n.HealthReason, n.Reason, "the leader did not report a reason"))
+		add(unhealthyRunbook, "the node is unhealthy, so its weight is reduced to %d%%: %s", n.HealthPermille/10, cmp.Or(n.HealthReason, n.Reason, "the leader did not report a reason"))
 	}
-	status := n.Status
+	status, observer := n.Status, s.Nodes.Source
+	isSilent := status == nil || time.Duration(status.HeartbeatAgeMS)*time.Millisecond > heartbeatLate
 	switch {
-	case status == nil && s.Cluster.Leader == "":
-	case status == nil || time.Duration(status.HeartbeatAgeMS)*time.Millisecond > heartbeatLate:
-		add("nats-loss", "%s is not receiving heartbeats from this node; the node, NATS or the network between them has failed", s.Nodes.Source.Node)
+	case status == nil && (s.Cluster.Leader == "" || observer.Consistency == "stale"): // most nodes receive no heartbeats
+	case isSilent && s.isReached(n.ID):
+		add("nats-loss", "the node is running, but its heartbeats do not reach %s through NATS", observer.Node)
+	case isSilent:
+		add("nats-loss", "%s is not receiving heartbeats from this node; the node, NATS or the network between them has failed", observer.Node)
 		return
+	case status.Suspect != "" && s.isReached(n.ID):
+		add("nats-loss", "the node is running, but its heartbeats are late: %s", status.Suspect)
 	case status.Suspect != "":
 		add("a-node-does-not-answer", "the node is suspected of having failed: %s", status.Suspect)
 	}
-	if status == nil {
-		return
+	if status != nil && !status.Ready && !status.Reports {
+		add(notReadyRunbook, "the node is not ready")
 	}
-	if !status.Ready && !status.Reports {
-		add("a-node-is-not-ready", "the node is not ready")
-	}
-	for _, t := range status.Troubles {
+	for _, t := range s.troublesOf(n) {
 		if t.Runbook != UnsureRunbook {
 			add(t.Runbook, "%s", t.What)
 		}
 	}
+}
+
+// checkRaftMember reports a voter that is unhealthy, and any member that does not catch up.
+func (s State) checkRaftMember(id string, all *findings) {
+	isKnown := slices.ContainsFunc(s.Voters.Servers, func(v api.RaftServer) bool { return v.Healthy }) // only a leader knows, after its first check
+	for _, v := range s.Voters.Servers {
+		switch {
+		case v.ID != id:
+		case v.Behind > 0:
+			all.add(id, behindRunbook, "the node's Raft log stays %d entries behind the leader %s; check the node's disk and the bandwidth between them", v.Behind, s.Cluster.Leader)
+		case v.Voter && !v.Healthy && isKnown:
+			all.add(id, "leadership-flaps", "this voter is lagging or not responding to the leader")
+		}
+	}
+}
+
+// troublesOf prefers a node's own report to its last heartbeat, which may be old.
+func (s State) troublesOf(n api.Node) []api.Trouble {
+	if r := reportOf(s.Reachability, n.ID); r != nil {
+		return r.Troubles
+	}
+	if n.Status != nil {
+		return n.Status.Troubles
+	}
+	return nil
 }

@@ -3,6 +3,7 @@ package checkup
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"hawser/cluster/admin/api"
 )
@@ -37,8 +38,8 @@ func (s State) Server(id string) *api.NATSServer {
 	return nil
 }
 
-// PendingRoleChange describes the next difference between the requested and the actual core nodes. It
-// returns "" if there is none.
+// PendingRoleChange describes the next difference between the requested and the actual core nodes, or the
+// next change of the voters that follow them. It returns "" if there is none.
 func (s State) PendingRoleChange() string {
 	if s.Cluster.Core == nil {
 		return ""
@@ -55,6 +56,9 @@ func (s State) PendingRoleChange() string {
 			return fmt.Sprintf("%s is not a core node yet", n.ID)
 		}
 	}
+	if s.Voters != nil {
+		return s.Voters.Pending
+	}
 	return ""
 }
 
@@ -62,6 +66,9 @@ func (s State) PendingRoleChange() string {
 func (s State) pendingServerChange(cores []api.Node) string {
 	if s.Cluster.NATS == nil {
 		return "" // JetStream is disabled
+	}
+	if len(s.Cluster.NATS.Servers) == 0 {
+		return "the members of JetStream are unknown"
 	}
 	for _, n := range cores {
 		switch server := s.Server(n.ID); {
@@ -92,7 +99,7 @@ func (s State) checkCore(all *findings) {
 	if s.Cluster.Core == nil {
 		return
 	}
-	running := slices.DeleteFunc(s.CoreNodes(), func(n api.Node) bool { return !isRunning(n) })
+	running := slices.DeleteFunc(s.CoreNodes(), func(n api.Node) bool { return !isRunning(n) || s.HasFailed(n) })
 	if want := s.wantedCoreNodes(); len(running) < want {
 		all.add(wholeCluster, CoreRunbook, "only %d of %d core nodes are running", len(running), want)
 	}
@@ -117,8 +124,21 @@ func (s State) Advice() []api.Finding {
 		all.add(wholeCluster, CoreRunbook, "the cluster has %d core nodes instead of %d; the leader demotes one at a time", len(cores), s.wantedCoreNodes())
 	default:
 		s.checkCoreZones(cores, all)
+		s.checkVoters(cores, all)
 	}
 	return *all
+}
+
+// checkVoters reports what it costs if the voters differ from the core nodes, and the leader leaves it at that.
+func (s State) checkVoters(cores []api.Node, all *findings) {
+	voters, ids := s.voterIDs(), idsOf(cores)
+	if s.PendingRoleChange() != "" || len(voters) == 0 || s.Voters.Source.Consistency == "stale" || slices.ContainsFunc(cores, s.HasFailed) {
+		return
+	}
+	if len(voters) < len(cores)-1 || slices.ContainsFunc(voters, s.isClientNode) { // an even number of core nodes has one voter less
+		all.add(wholeCluster, CoreRunbook, "the Raft voters (%s) differ from the core nodes (%s), so the cluster needs a majority of both sets, and cannot start with only one of them",
+			strings.Join(voters, ", "), strings.Join(ids, ", "))
+	}
 }
 
 // checkCoreZones reports a zone that should give one of its core nodes to another zone.

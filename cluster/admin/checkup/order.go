@@ -17,7 +17,7 @@ var causalOrder = [][]string{
 	{"a-node-does-not-answer"},
 	{""},
 	{"lost-quorum"},
-	{"frozen-ring", "nats-loss", "leadership-flaps", ReleaseRunbook},
+	{"frozen-ring", "nats-loss", "leadership-flaps", behindRunbook, ReleaseRunbook},
 	{"a-node-is-not-ready"},
 	{CoreRunbook},
 	{"what-survives", "grow-and-shrink", "a-node-is-unwell"},

@@ -119,8 +119,11 @@ func (c serverCall[Q, A]) call(ctx context.Context, m *Manager, request Q, avoid
 	return r.Value, nil
 }
 
-// asksCore reports whether this node has no server that is a settled member of the cluster.
-func (m *Manager) asksCore() bool { return m.IsClient() || m.CoreInUse() != "" }
+// asksCore reports whether this node has no server that is a settled member of the cluster. A server
+// with a full disk has stopped JetStream.
+func (m *Manager) asksCore() bool {
+	return m.IsClient() || m.CoreInUse() != "" || ServerOf(m).IsHalted() && len(m.otherCores()) > 0
+}
 
 // A remoteError is an error of a core node that wraps a known error.
 type remoteError struct {

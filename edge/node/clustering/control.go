@@ -115,7 +115,7 @@ func (ct *Control) ReadMetrics() metrics.Cluster {
 	}
 	c.Self = c.View.Node(m.Self)
 	if m.Group != nil {
-		c.Voter, c.Raft = true, m.Group.Counters()
+		c.Voter, c.Raft = m.Group.IsVoter(), m.Group.Counters()
 	}
 	if ct.leader.IsLocal() {
 		pilot := m.Group.Autopilot()

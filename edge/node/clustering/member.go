@@ -95,6 +95,7 @@ func (m *Member) AddRoutes(mux *http.ServeMux) { mux.HandleFunc("GET /v1/hello",
 // ExtendAdmin implements component.AdminExtender.
 func (m *Member) ExtendAdmin(d *admin.Deps) {
 	d.Feed, d.Leader, d.Incarnation = m.member, m.deps.Leader.ID, m.member.Incarnation
+	d.Reachability, d.Intermediary = m.member.Reachability, m.member.Intermediary
 	d.Forward = m.member.AdminTransport(m.deps.Web.Transport)
 	if m.member.Group != nil {
 		voter := admin.VoterOf(m.member.Group)

@@ -65,7 +65,7 @@ func (s *Service) transport(ctx context.Context, node, name string, data []byte)
 	if node == s.env.Node {
 		return s.handlers()[name](ctx, node, data)
 	}
-	return s.deps.Member.CallPeer(ctx, node, name, data)
+	return s.deps.Member.CallOrRelay(ctx, node, name, data)
 }
 
 func (s *Service) serveStatus(context.Context, string, request) (report, error) {

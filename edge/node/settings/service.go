@@ -81,7 +81,7 @@ func Open(env component.Env, deps Deps) *Service {
 		}
 	})
 	for name, handle := range s.handlers() {
-		deps.Member.HandleCallsFrom(name, handle)
+		deps.Member.HandleRelayedCalls(name, handle)
 	}
 	metrics.RegisterStoredSettings(env.Registry, func() uint64 { return deps.Store.Summary().GetStoredVersion() }, deps.Store.IsCatchingUp)
 	return s

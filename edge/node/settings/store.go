@@ -7,12 +7,10 @@ import (
 	"log/slog"
 	"reflect"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"hawser/cluster/admin/checkup"
 	"hawser/cluster/membership"
 	"hawser/cluster/settings"
 	"hawser/edge/node/component"
@@ -226,19 +224,13 @@ func (s *Store) applyFileLimit(c config.Config) config.Config {
 }
 
 // Troubles reports a problem if an operator has set edge.max_connections higher than the open file limit
-// allows. Ignored keys are only a note, because each change to the stored settings outdates the files.
+// allows. Ignored keys are no problem, because each change to the stored settings outdates the files.
 func (s *Store) Troubles(time.Time) (all []*clusterv1.Trouble) {
 	v := s.current.Load()
 	if asked, most := v.asked.Edge.MaxConnections, v.config.Edge.MaxConnections; asked > most && asked != config.Default().Edge.MaxConnections {
 		all = append(all, &clusterv1.Trouble{
 			What:    fmt.Sprintf("edge.max_connections is %d, but the open file limit of %d allows only %d connections", asked, admission.FileLimit(), most),
 			Runbook: "clients-are-turned-away",
-		})
-	}
-	if len(v.asked.Ignored) > 0 {
-		all = append(all, &clusterv1.Trouble{
-			What:    "the node uses the stored settings, although its own files have different values for these keys: " + strings.Join(v.asked.Ignored, ", "),
-			Runbook: checkup.UnsureRunbook,
 		})
 	}
 	return all

@@ -47,6 +47,8 @@ type clusterStats struct {
 	Share float64 `metric:"hawser_cluster_share_ratio"`
 	// 1 if this node is marked as active in the placement ring, otherwise 0.
 	Active bool `metric:"hawser_cluster_active"`
+	// 1 if this node is a core node, which runs one of the cluster's NATS servers, otherwise 0.
+	Core bool `metric:"hawser_cluster_core_node"`
 	// 1 if this node is a Raft voter, otherwise 0.
 	Voter bool `metric:"hawser_cluster_voter"`
 	// 1 if this node is the leader and has suspended evictions because its failure detection is unreliable, otherwise
@@ -77,6 +79,7 @@ func summarizeCluster(c Cluster) clusterStats {
 		Health:       float64(c.Self.GetHealthPermille()) / 1000,
 		Share:        float64(ring.PPM(c.View.Ring.Share(c.Self.GetId()))) / 1e6,
 		Active:       c.Self.GetState() == clusterv1.NodeState_NODE_STATE_ACTIVE,
+		Core:         ring.IsCore(c.Self),
 		Voter:        c.Voter,
 		Blocked:      c.Blocked,
 		Jittery:      c.Jittery,

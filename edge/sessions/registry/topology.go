@@ -32,8 +32,6 @@ const (
 	callersPart = "application/api"
 )
 
-func nodePart(id string) string { return "node/" + id }
-
 // Topology implements admin.Overview.
 func (r *Registry) Topology(ctx context.Context) (*api.Topology, error) {
 	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), linksCall, new(clusterv1.LinksAsk))
@@ -96,7 +94,7 @@ func (t *topology) describeProtocols() string {
 
 func (t *topology) addNode(n *clusterv1.Node) {
 	id, a := n.GetId(), t.answers[n.GetId()]
-	part := api.Part{ID: nodePart(id), Kind: "node", Name: id, State: api.StateOK, Count: a.GetConnections()}
+	part := api.Part{ID: api.NodePart(id), Kind: "node", Name: id, State: api.StateOK, Count: a.GetConnections()}
 	part.Core = ring.IsCore(n) && slices.ContainsFunc(t.nodes, (*clusterv1.Node).GetNatsClient)
 	switch {
 	case n.GetState() == clusterv1.NodeState_NODE_STATE_DOWN:
@@ -131,7 +129,7 @@ func (t *topology) addRelays() {
 	for home, a := range t.answers {
 		for entry, n := range a.GetRelayed() {
 			if t.answers[entry] != nil { // skip relaying nodes that are gone or not responding
-				all = append(all, api.Link{From: nodePart(entry), To: nodePart(home), Kind: "clients", State: api.StateOK, Count: n})
+				all = append(all, api.Link{From: api.NodePart(entry), To: api.NodePart(home), Kind: "clients", State: api.StateOK, Count: n})
 			}
 		}
 	}
@@ -151,7 +149,7 @@ func (t *topology) addBalancers() {
 			if least, known := asks[b.GetAddress()]; !known || silence < least {
 				asks[b.GetAddress()] = silence
 			}
-			link := api.Link{From: "balancer/" + b.GetAddress(), To: nodePart(id), Kind: "questions"}
+			link := api.Link{From: "balancer/" + b.GetAddress(), To: api.NodePart(id), Kind: "questions"}
 			link.State, link.Text = balancerState(silence)
 			t.addLink(link)
 		}
@@ -212,7 +210,7 @@ func (t *topology) addApplications() {
 	for _, id := range slices.Sorted(maps.Keys(t.answers)) {
 		a := t.answers[id]
 		if a.GetHooks() != "" {
-			link := api.Link{From: nodePart(id), To: hooksPart, Kind: "questions", State: api.StateOK}
+			link := api.Link{From: api.NodePart(id), To: hooksPart, Kind: "questions", State: api.StateOK}
 			if a.GetHooksTrouble() != "" {
 				link.State, link.Text = api.StateFailed, a.GetHooksTrouble()
 				hooks.State, hooks.Text = api.StateFailed, "hook requests are failing: "+a.GetHooksTrouble()
@@ -222,7 +220,7 @@ func (t *topology) addApplications() {
 		}
 		if trouble := a.GetApplicationsTrouble(); a.GetApplications() != "" || trouble != "" { // backends can also call the API over NATS, without a listener
 			calls = true
-			link := api.Link{From: callersPart, To: nodePart(id), Kind: "messages", State: api.StateOK, Text: a.GetApplications()}
+			link := api.Link{From: callersPart, To: api.NodePart(id), Kind: "messages", State: api.StateOK, Text: a.GetApplications()}
 			if trouble != "" {
 				link.State, link.Text = api.StateWarning, trouble
 				callers.State, callers.Text = api.StateWarning, "API calls are failing"
@@ -246,7 +244,7 @@ func (t *topology) addApplications() {
 		}
 		t.out.Parts = append(t.out.Parts, part)
 		if t.answers[w.Node] != nil {
-			t.addLink(api.Link{From: nodePart(w.Node), To: part.ID, Kind: "messages", State: part.State, Text: fmt.Sprintf("%d events pending", w.Waiting)})
+			t.addLink(api.Link{From: api.NodePart(w.Node), To: part.ID, Kind: "messages", State: part.State, Text: fmt.Sprintf("%d events pending", w.Waiting)})
 		}
 	}
 }

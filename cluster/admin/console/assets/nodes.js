@@ -45,7 +45,7 @@ function updateRow(row, node, showsRole) {
   row.node = node;
   const [name, state, weight, ...rest] = row.children;
   put(name.children[1], node.leader ? "leader" : "");
-  put(name.children[2], [node.zone, showsRole && node.nats_role === "core" && "core node"].filter(Boolean).join(", "));
+  put(name.children[2], [node.zone, showsRole && node.nats_role === "core" && "core node", node.status?.core_node && `uses ${node.status.core_node}`].filter(Boolean).join(", "));
   put(state.children[0], node.status?.suspect && node.state === "active" ? "suspect" : node.paused_since ? "paused" : node.state);
   state.children[0].dataset.state = state.children[0].textContent;
   state.children[0].title = escapeInvisible(node.status?.suspect || (node.paused_since && "replacing its process for an upgrade; connections stay open") || node.reason || "");

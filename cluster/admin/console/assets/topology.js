@@ -42,7 +42,7 @@ function updatePart(item, part) {
   put(name, part.name, true);
   put(count, part.kind === "node" || part.kind === "clients" ? number(part.count ?? 0) : "");
   const status = part.state === "ok" && part.kind === "node" ? "" : part.text;
-  put(text, [part.core && "core node", status].filter(Boolean).join(", "));
+  put(text, [part.core && "core node", part.core_node && `uses ${part.core_node}`, status].filter(Boolean).join(", "));
   item.title = escapeInvisible(part.text ?? words[part.state]);
 }
 

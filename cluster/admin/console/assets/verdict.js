@@ -7,10 +7,17 @@ import { address } from "./pages.js";
 export let sessions = Infinity;
 
 /** Sections of the RUNBOOK for what clients notice now. Other findings can wait for an hour. */
-const urgent = new Set(["lost-quorum", "nats-loss", "a-node-was-evicted", "a-node-does-not-answer", "a-node-is-not-ready", "disk-full", "the-application-does-not-decide", "a-port-is-unreachable"]);
+const urgent = new Set(["a-core-node-is-down", "cut-network", "the-link-between-two-nodes-is-broken", "lost-quorum", "nats-loss", "a-node-was-evicted", "a-node-does-not-answer", "a-node-is-not-ready", "disk-full", "the-application-does-not-decide", "a-port-is-unreachable"]);
 
 function makeFinding() {
-  return element("li", {}, element("b", { class: "mono" }), element("span"), element("a"));
+  return element("li", {}, element("b", { class: "mono" }), element("span"), element("a"), element("details", {}, element("summary"), element("ul")));
+}
+
+/** Lists the consequences of a finding in its details element, which stays open or closed. */
+function showConsequences(details, consequences = []) {
+  details.hidden = consequences.length === 0;
+  put(details.children[0], count(consequences.length, "consequence"));
+  reconcile(details.children[1], consequences.slice(0, 20), (c) => `${c.where} ${c.what}`, () => element("li"), (item, c) => put(item, `${c.where}: ${c.what}`));
 }
 
 /** Reads what is wrong, and shows it. */
@@ -33,6 +40,7 @@ export async function refreshVerdict() {
     put(item.children[1], f.what);
     put(item.children[2], "Open the runbook");
     item.children[2].href = address("runbook", f.runbook);
+    showConsequences(item.children[3], f.consequences);
   });
 }
 

@@ -32,7 +32,8 @@ func newClusterCore(p command.Process) *cobra.Command {
 			"With arguments, set the number of core nodes to SIZE, which must be 3 or 5, and give the role to the\n" +
 			"nodes that you name. The names replace any earlier ones. The leader chooses the remaining core\n" +
 			"nodes and spreads them over the zones. Without SIZE, the number stays the same unless you name\n" +
-			"more nodes. The roles change one at a time, and clients stay connected. The command shows the\n" +
+			"more nodes. The roles change one at a time, and clients stay connected. The Raft voters follow,\n" +
+			"and any choice that you have made with hawser raft promote or demote ends. The command shows the\n" +
 			"progress and waits until the change is complete. Interrupting it does not cancel the change.\n\n" +
 			"If every node runs a NATS server, the command converts the cluster. The conversion requires --yes,\n" +
 			"because it cannot be undone and prevents a rollback to releases without core nodes.\n\n" +
@@ -69,7 +70,7 @@ type coreChange struct {
 }
 
 func (x *coreChange) run(ctx context.Context, args []string) error {
-	state, err := x.fetchState(ctx)
+	state, err := x.fetchState(ctx, len(args) == 0)
 	if err != nil {
 		return err
 	}
@@ -91,11 +92,9 @@ func (x *coreChange) run(ctx context.Context, args []string) error {
 	return x.remote.Out.Write(x.w, report, report.table)
 }
 
-func (x *coreChange) fetchState(ctx context.Context) (s checkup.State, err error) {
+func (x *coreChange) fetchState(ctx context.Context, withProbes bool) (s checkup.State, err error) {
 	err = x.remote.Call(ctx, func(ctx context.Context, c *adminclient.Client) (err error) {
-		if s.Cluster, err = c.Cluster(ctx); err == nil {
-			s.Nodes, err = c.Nodes(ctx)
-		}
+		s, err = fetchState(ctx, c, withProbes)
 		return err
 	})
 	return s, err
@@ -137,14 +136,14 @@ func parseCore(args []string, current *api.Core) (api.Core, error) {
 // awaitRoles waits until the cluster has carried out the request with the given index.
 func (x *coreChange) awaitRoles(ctx context.Context, index uint64) (checkup.State, error) {
 	if x.wait <= 0 {
-		return x.fetchState(ctx)
+		return x.fetchState(ctx, false)
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, x.wait, fmt.Errorf("the roles did not match within --wait-limit %v", x.wait))
 	defer cancel()
 	for {
-		state, err := x.fetchState(ctx)
+		state, err := x.fetchState(ctx, false)
 		pending := "the cluster is not responding"
-		if err == nil && state.Cluster.ModifyIndex >= index {
+		if err == nil && state.Cluster.ModifyIndex >= index && state.Voters.Source.Consistency != "stale" {
 			pending = describePendingChange(state)
 		}
 		if pending == "" {

@@ -22,24 +22,27 @@ type coreReport struct {
 }
 
 type coreNode struct {
-	ID       string `json:"id"`
-	State    string `json:"state"`
-	Zone     string `json:"zone"`
-	Weight   uint32 `json:"weight"`
-	ServerUp bool   `json:"server_up"`
+	ID          string `json:"id"`
+	State       string `json:"state"`
+	Zone        string `json:"zone"`
+	Weight      uint32 `json:"weight"`
+	ServerUp    *bool  `json:"server_up"`             // nil if unknown
+	Voter       *bool  `json:"voter"`                 // nil if unknown
+	Unreachable bool   `json:"unreachable,omitempty"` // without a quorum, State cannot show this
 }
 
 func newCoreReport(s checkup.State, outcome *api.Outcome) coreReport {
 	r := coreReport{Requested: s.Cluster.Core, Pending: describePendingChange(s), Outcome: outcome}
 	for _, n := range s.CoreNodes() {
-		server := s.Server(n.ID)
-		r.Nodes = append(r.Nodes, coreNode{
-			ID:       n.ID,
-			State:    n.State,
-			Zone:     n.Zone,
-			Weight:   n.Weight,
-			ServerUp: server != nil && server.Up,
-		})
+		node := coreNode{ID: n.ID, State: n.State, Zone: n.Zone, Weight: n.Weight, Unreachable: s.HasFailed(n)}
+		if nats := s.Cluster.NATS; node.Unreachable || nats != nil && len(nats.Servers) > 0 {
+			server := s.Server(n.ID)
+			node.ServerUp = new(server != nil && server.Up && !node.Unreachable)
+		}
+		if len(s.Voters.Servers) > 0 {
+			node.Voter = new(slices.ContainsFunc(s.Voters.Servers, func(v api.RaftServer) bool { return v.ID == n.ID && v.Voter }))
+		}
+		r.Nodes = append(r.Nodes, node)
 	}
 	for _, n := range s.Nodes.Nodes {
 		if isClientNode(n) {
@@ -61,10 +64,21 @@ func (r coreReport) table(w io.Writer) {
 		command.Row(w, "client nodes", strconv.Itoa(r.ClientNodes))
 	}
 	command.Row(w, "pending", r.Pending)
-	fmt.Fprintf(w, "\nCORE NODE\tSTATE\tZONE\tWEIGHT\tSERVER UP\n")
+	fmt.Fprintf(w, "\nCORE NODE\tSTATE\tZONE\tWEIGHT\tSERVER UP\tVOTER\n")
 	for _, n := range r.Nodes {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\n", n.ID, n.State, command.Dash(n.Zone), n.Weight, command.YesNo(n.ServerUp))
+		state := n.State
+		if n.Unreachable && state != "down" && state != "left" {
+			state = "unreachable"
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%s\n", n.ID, state, command.Dash(n.Zone), n.Weight, formatKnown(n.ServerUp), formatKnown(n.Voter))
 	}
+}
+
+func formatKnown(b *bool) string {
+	if b == nil {
+		return "unknown"
+	}
+	return command.YesNo(*b)
 }
 
 // formatCore formats the requested core nodes, such as "3 requested, including node-1".

@@ -28,11 +28,12 @@ func newDoctor(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "doctor",
 		Short: "Check a cluster for problems",
-		Long: "Check the nodes, the leader, failure tolerance, JetStream streams, certificates, clocks, disks,\n" +
-			"limits, versions and settings. The command also tests the client ports, the API ports and each\n" +
-			"--admin URL, and looks for clients that were rejected or lost their connection. Root causes are\n" +
-			"listed before their effects. Each finding refers to the relevant section of deploy/RUNBOOK.md. The\n" +
-			"command does not change anything.\n\n" +
+		Long: "Have the nodes probe each other, and check the leader, failure tolerance, JetStream streams,\n" +
+			"certificates, clocks, disks, limits, versions and settings. The command also tests the client ports,\n" +
+			"the API ports and each --admin URL, and looks for clients that were rejected or lost their\n" +
+			"connection. It works without a quorum, and does not change anything.\n\n" +
+			"The first line names the cause, what to do, and the relevant section of deploy/RUNBOOK.md. The\n" +
+			"indented lines are its consequences, of which -o json lists all.\n\n" +
 			"The exit code is 1 if a problem is found, and 0 otherwise. Lines marked \"unsure\" report\n" +
 			"inconclusive checks, and lines marked \"advice\" recommend a change. Neither affects the exit code.\n" +
 			"If the cluster is linked to other regions, the command lists them too. A broken link affects the\n" +
@@ -46,12 +47,11 @@ func newDoctor(p command.Process) *cobra.Command {
 		if err := r.Out.Check(); err != nil {
 			return err
 		}
-		state, err := fetchClusterReportWithin(cmd.Context(), r, quickCheck)
+		state, err := fetchClusterReportWithin(cmd.Context(), r, quickCheck, true)
 		if err != nil {
 			return err
 		}
-		c := &api.Checkup{Findings: append([]api.Finding{}, state.diagnose()...), Unsure: state.Unsure(), Advice: state.Advice()}
-		c.OK = len(c.Findings) == 0
+		c := state.Diagnose(state.urlFindings()...)
 		report := doctorReport{Checkup: c, Regions: fetchRegions(cmd.Context(), r, state)}
 		if err := r.Out.Write(cmd.OutOrStdout(), report, func(w io.Writer) { report.table(w, state) }); err != nil || c.OK {
 			return err
@@ -95,7 +95,11 @@ func fetchRegions(ctx context.Context, r *remote.Access, s *clusterReport) (all 
 
 func checkupTable(w io.Writer, c *api.Checkup, s *clusterReport) {
 	if c.OK {
-		summary := fmt.Sprintf("%s; failure tolerance: %s", formatStateCounts(s.Cluster.Nodes), nodesOf(*cmp.Or(s.Cluster.Survives, new(int))))
+		tolerance := "unknown"
+		if s.Cluster.Survives != nil {
+			tolerance = nodesOf(*s.Cluster.Survives)
+		}
+		summary := fmt.Sprintf("%s; failure tolerance: %s", formatStateCounts(s.Cluster.Nodes), tolerance)
 		if loss := checkup.ZoneLoss(s.Cluster.Zones); loss != "" {
 			summary += "; zone loss: " + loss
 		}
@@ -105,12 +109,24 @@ func checkupTable(w io.Writer, c *api.Checkup, s *clusterReport) {
 		}
 		fmt.Fprintln(w, "no problems found, but some checks were inconclusive: "+summary)
 	}
-	fmt.Fprintln(w, "WHERE\tPROBLEM\tRUNBOOK")
 	for _, f := range c.Findings {
-		fmt.Fprintf(w, "%s\t%s\t%s\n", f.Where, command.Printable(f.What), runbookLink(f.Runbook))
+		fmt.Fprintf(w, "%s\t%s; see %s\n", f.Where, command.Printable(f.What), runbookLink(f.Runbook))
+		printConsequences(w, f.Consequences)
 	}
 	for _, f := range c.Unsure {
-		fmt.Fprintf(w, "%s\tunsure: %s\t%s\n", f.Where, command.Printable(f.What), runbookLink(f.Runbook))
+		fmt.Fprintf(w, "%s\tunsure: %s; see %s\n", f.Where, command.Printable(f.What), runbookLink(f.Runbook))
+	}
+}
+
+// printConsequences prints three lines at most, so that a single fault fits in a few lines.
+func printConsequences(w io.Writer, all []api.Consequence) {
+	const lines = 3
+	for i, c := range all {
+		if i == lines-1 && len(all) > lines {
+			fmt.Fprintf(w, "\t  and %d more consequences, which -o json lists\n", len(all)-i)
+			return
+		}
+		fmt.Fprintf(w, "\t  %s: %s\n", c.Where, command.Printable(c.What))
 	}
 }
 
@@ -123,12 +139,12 @@ type clusterReport struct {
 // fetchClusterReport fetches the cluster's state. It uses only admin routes that every release
 // supports.
 func fetchClusterReport(ctx context.Context, r *remote.Access) (*clusterReport, error) {
-	return fetchClusterReportWithin(ctx, r, patientCheck)
+	return fetchClusterReportWithin(ctx, r, patientCheck, false)
 }
 
 // fetchClusterReportWithin is like fetchClusterReport, but lets the caller choose how
-// long to wait for unresponsive --admin URLs.
-func fetchClusterReportWithin(ctx context.Context, r *remote.Access, wait time.Duration) (*clusterReport, error) {
+// long to wait for unresponsive --admin URLs, and whether the nodes probe each other.
+func fetchClusterReportWithin(ctx context.Context, r *remote.Access, wait time.Duration, withProbes bool) (*clusterReport, error) {
 	s := new(clusterReport)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -136,16 +152,8 @@ func fetchClusterReportWithin(ctx context.Context, r *remote.Access, wait time.D
 	var checkErr error
 	checking.Go(func() { s.unresponsive, checkErr = checkURLs(ctx, r, wait) })
 	err := r.Call(ctx, func(ctx context.Context, c *adminclient.Client) (err error) {
-		if s.Cluster, err = c.Cluster(ctx); err != nil {
-			return err
-		}
-		if s.Nodes, err = c.Nodes(ctx); err != nil {
-			return err
-		}
-		if s.Voters, err = c.RaftServers(ctx); err != nil {
-			s.Voters = new(api.RaftServers) // the responding node is not in the Raft group and cannot reach a leader to query
-		}
-		return nil
+		s.State, err = fetchState(ctx, c, withProbes)
+		return err
 	})
 	if err != nil {
 		cancel()
@@ -157,12 +165,34 @@ func fetchClusterReportWithin(ctx context.Context, r *remote.Access, wait time.D
 	return s, nil
 }
 
-// diagnose returns the problems found, with root causes before their effects.
-func (s *clusterReport) diagnose() []api.Finding {
-	all := s.Findings()
+// fetchState reads the state that package checkup examines.
+func fetchState(ctx context.Context, c *adminclient.Client, withProbes bool) (s checkup.State, err error) {
+	if withProbes {
+		s.Reachability, _ = c.Reachability(ctx) // older releases lack this route, and the next request reports any other error
+	}
+	if s.Cluster, err = c.Cluster(ctx); err != nil {
+		return s, err
+	}
+	if s.Nodes, err = c.Nodes(ctx); err != nil {
+		return s, err
+	}
+	if s.Voters, err = c.RaftServers(ctx); err != nil {
+		s.Voters = new(api.RaftServers) // the responding node is not in the Raft group and cannot reach a leader to query
+	}
+	return s, nil
+}
+
+// urlFindings returns a finding for each --admin URL that did not respond.
+func (s *clusterReport) urlFindings() (all []api.Finding) {
 	for _, at := range slices.Sorted(maps.Keys(s.unresponsive)) {
 		all = append(all, api.Finding{Where: names.RedactURLs(at), What: "no response: " + s.unresponsive[at].Error(), Runbook: "a-node-does-not-answer"})
 	}
+	return all
+}
+
+// diagnose returns every problem separately, with root causes before their effects.
+func (s *clusterReport) diagnose() []api.Finding {
+	all := append(s.Findings(), s.urlFindings()...)
 	checkup.Sort(all)
 	return all
 }

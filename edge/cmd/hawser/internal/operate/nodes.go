@@ -35,11 +35,11 @@ func newNodeList(p command.Process) *cobra.Command {
 func nodesTable(w io.Writer, all *api.Nodes) {
 	poolColumn := optionalColumn(slices.ContainsFunc(all.Nodes, func(n api.Node) bool { return n.Pool != "" }))
 	roleColumn := optionalColumn(hasClientNodes(all))
-	fmt.Fprintln(w, "NODE\tSTATE\tWEIGHT\tHEALTH\tSHARE\tSESSIONS\tREADY\tZONE"+poolColumn("POOL")+roleColumn("ROLE")+"\tVERSION\tREASON")
+	fmt.Fprintln(w, "NODE\tSTATE\tWEIGHT\tHEALTH\tSHARE\tSESSIONS\tREADY\tZONE"+poolColumn("POOL")+roleColumn("ROLE")+roleColumn("CORE NODE")+"\tVERSION\tREASON")
 	for _, n := range all.Nodes {
 		fmt.Fprintf(w, "%s%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", n.ID, leaderMark(n.Leader), n.State, n.Weight, formatHealth(n),
 			command.Percent(n.SharePercent), formatStatusField(n, func(s *api.NodeStatus) string { return strconv.Itoa(int(s.Sessions)) }),
-			formatReadiness(n), command.Dash(n.Zone)+poolColumn(n.Pool)+roleColumn(n.NATSRole), command.Dash(n.Program), command.Dash(n.Reason))
+			formatReadiness(n), command.Dash(n.Zone)+poolColumn(n.Pool)+roleColumn(n.NATSRole)+roleColumn(formatCoreNode(n)), command.Dash(n.Program), command.Dash(n.Reason))
 	}
 	if found := (checkup.State{Nodes: all}).SettingsFindings(); len(found) > 0 {
 		fmt.Fprintln(w)
@@ -53,6 +53,17 @@ func optionalColumn(isShown bool) func(text string) string {
 		return func(string) string { return "" }
 	}
 	return func(text string) string { return "\t" + command.Dash(text) }
+}
+
+// formatCoreNode returns the core node that a running client node uses, and "" for any other node.
+func formatCoreNode(n api.Node) string {
+	switch {
+	case !isClientNode(n) || n.State == "down" || n.State == "left":
+		return ""
+	case n.Status == nil || n.Status.Suspect != "" || n.Status.CoreNode == "":
+		return "unknown"
+	}
+	return n.Status.CoreNode
 }
 
 // leaderMark returns the suffix that marks the leader in tables.
@@ -121,6 +132,7 @@ func nodeTable(w io.Writer, n *api.Node) {
 	command.Row(w, "zone", n.Zone)
 	command.Row(w, "pool", n.Pool)
 	command.Row(w, "role", n.NATSRole)
+	command.Row(w, "core node", formatCoreNode(*n))
 	command.Row(w, "version", n.Program)
 	command.Row(w, "may vote", strconv.FormatBool(n.VoterEligible))
 	command.Row(w, "joined", command.Instant(n.Joined))

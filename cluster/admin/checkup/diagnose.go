@@ -1,0 +1,132 @@
+package checkup
+
+import (
+	"slices"
+	"strings"
+
+	"hawser/cluster/admin/api"
+	"hawser/cluster/health"
+)
+
+// A cause is a fault that explains other findings.
+type cause struct {
+	api.Finding
+	isTotal bool // the nodes are unreachable, which explains every finding about them
+	isVital bool // the fault affects NATS or the Raft quorum, and therefore any node
+	// restated holds the findings about unreachable nodes. They say little more than the cause, so they come last.
+	restated []api.Consequence
+}
+
+// anyFaultSymptoms lists the runbook sections whose findings the fault of any node can cause anywhere.
+var anyFaultSymptoms = []string{"what-survives", "a-pool-has-no-nodes", "a-node-does-not-answer", unhealthyRunbook,
+	"clients-are-lost", "messages-were-lost", "traffic-is-unusual"}
+
+// vitalSymptoms lists those that a fault causes on its own nodes, and anywhere if it is vital.
+var vitalSymptoms = []string{"lost-quorum", "nats-loss", "leadership-flaps", behindRunbook, CoreRunbook, notReadyRunbook,
+	"a-node-was-evicted", "a-node-has-stopped", "grow-and-shrink", "api-calls-fail", "tenant-storage",
+	"shared-channels-are-unavailable", "the-postgresql-outbox-lags-or-fails", LinkRunbook}
+
+// Diagnose returns the causes with their consequences, followed by the problems that no cause explains.
+// The arguments are further findings of the caller.
+func (s State) Diagnose(more ...api.Finding) *api.Checkup {
+	all := append(s.Findings(), more...)
+	Sort(all)
+	causes := s.findFailedNodes()
+	causes = append(causes, s.findFullDisks()...)
+	causes = append(causes, s.findBrokenLinks(all, causes)...)
+	causes = append(causes, s.findNATSLoss()...)
+	var unexplained []api.Finding
+	var recovering []string
+	for _, f := range all {
+		switch c := s.causeOf(f, causes); {
+		case c != nil && c.isTotal && slices.Contains(c.Nodes, f.Where):
+			c.restated = append(c.restated, consequenceOf(f))
+		case c != nil:
+			c.Consequences = append(c.Consequences, consequenceOf(f))
+		case f.Runbook == unhealthyRunbook && s.isRecovering(f.Where):
+			recovering = append(recovering, f.Where)
+		default:
+			unexplained = append(unexplained, f)
+		}
+	}
+	report := &api.Checkup{Findings: []api.Finding{}, Unsure: s.Unsure(), Advice: s.Advice()}
+	for _, c := range causes {
+		c.Consequences = append(c.Consequences, c.restated...)
+		report.Findings = append(report.Findings, c.Finding)
+	}
+	report.Findings = append(report.Findings, unexplained...)
+	report.OK = len(report.Findings) == 0
+	if len(recovering) > 0 {
+		(*findings)(&report.Advice).add(wholeCluster, unhealthyRunbook,
+			"the weight of %s is still reduced after a fault that has ended, and returns by itself", abridgeNodes(recovering))
+	}
+	return report
+}
+
+func consequenceOf(f api.Finding) api.Consequence {
+	return api.Consequence{Where: f.Where, What: f.What, Runbook: f.Runbook}
+}
+
+// causeOf returns the cause that explains a finding, or nil. It prefers a cause on the finding's own node.
+func (s State) causeOf(f api.Finding, causes []cause) *cause {
+	isAutomaticFreeze := f.Runbook == "frozen-ring" && strings.HasPrefix(s.Cluster.FrozenReason, health.AutoReason)
+	isCommon, isVital := isAutomaticFreeze || slices.Contains(anyFaultSymptoms, f.Runbook), slices.Contains(vitalSymptoms, f.Runbook)
+	i := slices.IndexFunc(causes, func(c cause) bool {
+		if f.Runbook == NodeLinkRunbook {
+			return c.explainsLink(s.nodesIn(f.What))
+		}
+		return slices.Contains(c.Nodes, f.Where) && (c.isTotal || isCommon || isVital || f.Runbook == c.Runbook)
+	})
+	if i < 0 {
+		i = slices.IndexFunc(causes, func(c cause) bool { return c.isVital && (isCommon || isVital) })
+	}
+	if i < 0 && isCommon && len(causes) > 0 {
+		i = 0
+	}
+	if i < 0 {
+		return nil
+	}
+	return &causes[i]
+}
+
+func (s State) node(id string) *api.Node {
+	if i := slices.IndexFunc(s.Nodes.Nodes, func(n api.Node) bool { return n.ID == id }); i >= 0 {
+		return &s.Nodes.Nodes[i]
+	}
+	return nil
+}
+
+func (s State) isRecovering(id string) bool {
+	n := s.node(id)
+	return n != nil && n.Status != nil && n.Status.Recovering
+}
+
+// isVital reports whether other nodes can depend on a node.
+func (s State) isVital(id string) bool {
+	return !s.isClientNode(id) || slices.Contains(s.voterIDs(), id)
+}
+
+func (s State) voterIDs() (ids []string) {
+	for _, v := range s.Voters.Servers {
+		if v.Voter {
+			ids = append(ids, v.ID)
+		}
+	}
+	return ids
+}
+
+func idsOf(nodes []api.Node) (ids []string) {
+	for _, n := range nodes {
+		ids = append(ids, n.ID)
+	}
+	return ids
+}
+
+// newCause returns a cause that is located on its node, or in the cluster if it has several nodes.
+func (s State) newCause(nodes []string, runbook, what string) cause {
+	c := cause{Finding: api.Finding{Where: wholeCluster, What: what, Runbook: runbook, Nodes: nodes}, isVital: slices.ContainsFunc(nodes, s.isVital)}
+	if len(nodes) == 1 {
+		c.Where = nodes[0]
+	}
+	return c
+}
