@@ -107,9 +107,15 @@ func (c *call) readHere() (any, error) {
 // receives it as the leader does not forward it, because it could otherwise loop between two nodes
 // that each consider the other to be the leader.
 func (c *call) forward() error {
+	hop := c.r.Header.Get(headerForwarded)
+	if hop == "" {
+		if leader, via := c.findDetour(); via != "" {
+			c.sentTo, c.usesIntermediary = leader, true
+			return c.relayToLeader(leader, via)
+		}
+	}
 	leader := c.s.leaderID()
 	target := c.s.deps.Feed.View().Node(leader).GetAdminUrl()
-	hop := c.r.Header.Get(headerForwarded)
 	if hop != "" && hop != forwardedToIntermediary {
 		e := api.Errorf(api.ReasonNotLeader, "%s is no longer the leader; retry the request", c.s.cfg.NodeID)
 		e.Leader, e.LeaderURL = leader, target
@@ -122,12 +128,17 @@ func (c *call) forward() error {
 		return api.Errorf(api.ReasonForwardFailed, "the leader %s has no admin URL; set cluster.admin_url on the leader, or send the request directly to the leader", leader)
 	}
 	c.sentTo = leader
-	if hop == "" && c.s.deps.Intermediary != nil {
-		if via := c.s.deps.Feed.View().Node(c.s.deps.Intermediary(c.r.Context(), leader)).GetAdminUrl(); via != "" {
-			target, c.usesIntermediary = via, true
-		}
-	}
 	return c.relayToLeader(leader, target)
+}
+
+// findDetour returns the admin URL of a third node if the link to the leader is broken. Raft then knows of
+// no leader on this node, but the leader still acknowledges the node's heartbeats through NATS.
+func (c *call) findDetour() (leader, via string) {
+	leader, isKnown := c.s.deps.Leader()
+	if !isKnown || leader == c.s.cfg.NodeID || c.s.deps.Intermediary == nil {
+		return "", ""
+	}
+	return leader, c.s.deps.Feed.View().Node(c.s.deps.Intermediary(c.r.Context(), leader)).GetAdminUrl()
 }
 
 func (c *call) relayToLeader(leader, target string) error {
@@ -179,7 +190,7 @@ func (c *call) watchLeader(ctx context.Context, leader string, cancel context.Ca
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		for ticks.Sleep(ctx, leaderCheck) {
-			if c.s.leaderID() != leader {
+			if now := c.s.leaderID(); now != leader && !(now == "" && c.usesIntermediary) {
 				cancel(errNotLeader)
 			}
 		}
