@@ -11,6 +11,7 @@ import (
 
 	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
+	"hawser/cluster/admin/checkup"
 	"hawser/proto/support/ticks"
 	"hawser/sim/testbed"
 	"hawser/sim/testbed/ledger"
@@ -231,7 +232,8 @@ func (r *run) pause(ctx context.Context, s Step) error {
 		if err := n.Process().Pause(); err != nil {
 			return err
 		}
-		return errors.Join(r.hold(ctx, s), n.Process().Signal(syscall.SIGCONT))
+		err := r.diagnosed(ctx, faultOf("", n), func() error { return r.hold(ctx, s) })
+		return errors.Join(err, n.Process().Signal(syscall.SIGCONT))
 	})
 }
 
@@ -265,7 +267,7 @@ func (r *run) kill(ctx context.Context, nodes []*testbed.Node, during func() err
 			n.Kill()
 		}
 	})
-	err := during()
+	err := r.diagnosed(ctx, faultOf("", nodes...), during)
 	for _, n := range nodes {
 		err = errors.Join(err, n.Start())
 	}
@@ -275,7 +277,8 @@ func (r *run) kill(ctx context.Context, nodes []*testbed.Node, during func() err
 func (r *run) crashNATS(ctx context.Context, s Step) error {
 	server := r.regions[0].NATS[0]
 	r.strike(ctx, nil, server.Kill)
-	return errors.Join(r.hold(ctx, s), server.Start())
+	err := r.diagnosed(ctx, faultOf("nats-loss"), func() error { return r.hold(ctx, s) })
+	return errors.Join(err, server.Start())
 }
 
 // cut blocks the traffic between two groups of endpoints until the returned function is called.
@@ -290,13 +293,13 @@ func (r *run) cut(ctx context.Context, affected *testbed.Node, some, others []st
 
 func (r *run) cutLinks(ctx context.Context, s Step) error {
 	nodes := r.nodesFrom(s)
-	others := []string{nodes[1].ID}
+	others, fault := []string{nodes[1].ID}, faultOf(checkup.NodeLinkRunbook, nodes[:2]...)
 	if s.Action == Isolate {
-		others = everyEnd
+		others, fault = everyEnd, faultOf("", nodes[0])
 		defer r.exceptFailure(nodes[0])()
 	}
 	defer r.cut(ctx, nodes[0], []string{nodes[0].ID}, others)()
-	if err := r.hold(ctx, s); err != nil {
+	if err := r.diagnosed(ctx, fault, func() error { return r.hold(ctx, s) }); err != nil {
 		return err
 	}
 	return r.checkNotices(ctx)
@@ -305,7 +308,7 @@ func (r *run) cutLinks(ctx context.Context, s Step) error {
 // cutRegion checks that the nodes stay ready and that local channels keep working (P17).
 func (r *run) cutRegion(ctx context.Context, s Step) error {
 	mend := r.cut(ctx, nil, []string{"east"}, []string{"west"})
-	err := r.holdPartition(ctx, s)
+	err := r.diagnosed(ctx, faultOf(checkup.LinkRunbook), func() error { return r.holdPartition(ctx, s) })
 	if mend(); err != nil {
 		return err
 	}
@@ -330,10 +333,13 @@ func (r *run) fillDisk(ctx context.Context, s Step) error {
 		return nil // needsDisks has reported the reason
 	}
 	return n.Disk.Fill(ctx, func() error {
-		if s.During != Upgrade {
-			return r.hold(ctx, s)
+		held := s
+		if s.During == Upgrade {
+			held.During = "" // only the node with the full disk is upgraded
 		}
-		ticks.Sleep(ctx, s.Length)
+		if err := r.diagnosed(ctx, faultOf("disk-full", n), func() error { return r.hold(ctx, held) }); err != nil || s.During != Upgrade {
+			return err
+		}
 		attempt, cancel := context.WithTimeout(ctx, settleTimeout)
 		defer cancel()
 		if _, err := r.upgrade(attempt, n); err != nil { // the node may refuse it

@@ -51,6 +51,7 @@ func (r *run) performAndCheck(ctx context.Context, s Step) error {
 	if err := r.checkService(ctx); err != nil {
 		return fmt.Errorf("after %v: %w", s, err)
 	}
+	r.requireNoFinding(ctx)
 	return nil
 }
 

@@ -156,7 +156,7 @@ func (c *cluster) admin(nodes ...*member) *adminclient.Client {
 }
 
 // checkHealth returns nil if the nodes are ready and in each other's rings, the given nodes are the
-// core nodes, and every stream has all its replicas.
+// core nodes and the voters, and every stream has all its replicas.
 func (c *cluster) checkHealth(ctx context.Context, nodes []*member, cores []int) (err error) {
 	var ids []string
 	for _, m := range nodes {
@@ -170,6 +170,9 @@ func (c *cluster) checkHealth(ctx context.Context, nodes []*member, cores []int)
 		return err
 	}
 	if s.Nodes, err = c.admin(nodes...).Nodes(ctx); err != nil {
+		return err
+	}
+	if s.Voters, err = c.admin(nodes...).RaftServers(ctx); err != nil {
 		return err
 	}
 	if err := checkCores(s, cores); err != nil {
@@ -207,6 +210,11 @@ func checkCores(s checkup.State, cores []int) error {
 	}
 	if want := nodeIDs(cores); !slices.Equal(slices.Sorted(slices.Values(got)), want) {
 		return fmt.Errorf("the core nodes are %v, want %v", got, want)
+	}
+	for _, v := range s.Voters.Servers {
+		if v.Voter != slices.Contains(got, v.ID) {
+			return fmt.Errorf("the voters differ from the core nodes %v: %+v", got, s.Voters.Servers)
+		}
 	}
 	if s.Cluster.NATS == nil || s.Cluster.NATS.Leader == "" || len(s.Cluster.NATS.Streams) == 0 {
 		return errors.New("JetStream has no leader or no streams")

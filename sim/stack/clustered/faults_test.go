@@ -5,9 +5,11 @@ package clustered
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
+	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
 	"hawser/proto/support/ticks"
 	"hawser/sim/testbed/ledger"
@@ -29,12 +31,31 @@ func (r *run) perform(ctx context.Context, s step) error {
 	if err != nil {
 		return err
 	}
+	finishDiagnosis := r.diagnose(ctx, s)
 	ticks.Sleep(ctx, s.length)
+	finishDiagnosis()
 	if s.length >= longFault {
-		err = r.checkDuringFault(ctx, s)
+		err = errors.Join(r.checkDuringFault(ctx, s), r.checkSettingsChange(ctx, s))
 	}
 	r.log.Info("the fault ends")
 	return errors.Join(err, end())
+}
+
+// checkSettingsChange checks that all nodes validate new settings, even if the request is sent to an end of a broken link.
+func (r *run) checkSettingsChange(ctx context.Context, s step) error {
+	if s.action != cutLink {
+		return nil
+	}
+	admin := r.admin(r.nodes[s.node])
+	document, err := admin.ExportSettings(ctx, api.ExportSettings{Secrets: true})
+	if err != nil {
+		return err
+	}
+	outcome, err := admin.ChangeSettings(ctx, api.ChangeSettings{Text: document.Text}, adminclient.DryRun())
+	if err == nil && len(outcome.Nodes) < len(r.nodes) {
+		return fmt.Errorf("only %v have validated the settings", outcome.Nodes)
+	}
+	return err
 }
 
 // inject starts a fault, and returns the function that ends it.

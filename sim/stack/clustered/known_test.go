@@ -9,7 +9,7 @@ import (
 	"hawser/sim/testbed/ledger"
 )
 
-// exceptKnownFaults excuses the known violations of P15 during one step, unless the flag -strict is given.
+// exceptKnownFaults excuses the known faults during one step, unless the flag -strict is given.
 // sim/DESIGN.md lists them with their seeds. Delete an exception when its fault is fixed.
 func (r *run) exceptKnownFaults(s step) (end func()) {
 	if *strict {
@@ -23,6 +23,8 @@ func (r *run) exceptKnownFaults(s step) (end func()) {
 		Loss: func(c ledger.Client, _ *ledger.Feed, _ string) bool {
 			return s.action == isolate && s.length >= 8*time.Second && !c.Warned && strings.HasSuffix(c.Name, " of "+nodeID(s.node))
 		},
-		Lead: justBefore,
+		// A node that a broken link has left behind delivers its backlog to new Pusher subscribers too. P1 excludes them.
+		Rewind: s.action == isolate || s.action == cutLink,
+		Lead:   justBefore,
 	})
 }

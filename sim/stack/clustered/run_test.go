@@ -104,11 +104,15 @@ func (r *run) performAndCheck(ctx context.Context, s step) error {
 	if err := eventually(ctx, func(ctx context.Context) error { return r.checkHealth(ctx, r.nodes, s.cores) }); err != nil {
 		return err
 	}
-	return r.checkService(ctx)
+	if err := r.checkService(ctx); err != nil {
+		return err
+	}
+	return eventually(ctx, r.checkNoFinding)
 }
 
 // watchBystanders returns a function that reports the clients of other nodes that a step has disconnected. The
 // failure of a node must disconnect none of them, and they must receive all that the other nodes confirm meanwhile.
+// A move of the core role must disconnect no client at all.
 func (r *run) watchBystanders(s step) (report func()) {
 	type key struct {
 		client string
@@ -116,7 +120,7 @@ func (r *run) watchBystanders(s step) (report func()) {
 	}
 	before, isBystander := map[*client]int{}, map[key]bool{}
 	for _, c := range r.clients {
-		if failed := r.nodes[s.node]; c.node.Load() != failed && c.subscribedAt.Load() != failed {
+		if failed := r.nodes[s.node]; s.action == changeCore || c.node.Load() != failed && c.subscribedAt.Load() != failed {
 			before[c], isBystander[key{c.name, c.Account.Feed()}] = c.Disconnects(), true
 		}
 	}
@@ -131,8 +135,8 @@ func (r *run) watchBystanders(s step) (report func()) {
 				continue
 			}
 			count++
-			if s.isNodeFailure() {
-				r.ledger.Report(ledger.Availability, "%v was disconnected by the failure of %s", c.Account, nodeID(s.node))
+			if s.isNodeFailure() || s.action == changeCore {
+				r.ledger.Report(ledger.Availability, "%v was disconnected by the step %v", c.Account, s)
 			}
 		}
 		fmt.Printf("%s the step has disconnected %d clients of other nodes\n", time.Now().Format(time.TimeOnly+".000"), count)

@@ -65,6 +65,7 @@ type Account struct {
 	sequence   Sequence
 	subscribed bool
 	degraded   bool
+	mayRewind  bool      // see Exception.Rewind; it applies only to a connection's first publication
 	mayLack    uint64    // the client knows that it may miss the numbers up to this one
 	mayHave    uint64    // a forbidden client may still receive the numbers up to this one
 	advanced   time.Time // when the client's position last changed
@@ -114,6 +115,7 @@ func (a *Account) Subscribed() {
 	defer a.lock()()
 	if a.mayLack == everything {
 		a.mayLack, a.advanced = a.feed.started, time.Now()
+		a.mayRewind = slices.ContainsFunc(a.feed.ledger.exceptions, func(e *exception) bool { return e.Rewind && e.to.IsZero() })
 	}
 	a.setStatus(true, a.degraded)
 }
@@ -235,6 +237,10 @@ func (a *Account) Received(data []byte) {
 	}
 	a.counts.Received++
 	a.feed.delivered = max(a.feed.delivered, n)
+	if a.mayRewind && a.feed.Class == History && n <= a.sequence.Last {
+		a.sequence = Sequence{Last: n - 1}
+	}
+	a.mayRewind = false
 	last := a.sequence.Last
 	switch arrival := a.sequence.Record(n); {
 	case a.client.Forbidden != "":

@@ -30,6 +30,7 @@ const (
 	Recovery      = "recovery"
 	Origin        = "origin"
 	Availability  = "availability"
+	Diagnosis     = "diagnosis"
 )
 
 // Ledger holds the feeds and accounts of one run. The zero value is ready for use.
@@ -71,6 +72,8 @@ type Exception struct {
 	Delivery func(c Client, f *Feed, node string) bool
 	// Repeat, if set, reports whether a client may receive a publication without history twice.
 	Repeat func(f *Feed) bool
+	// Rewind allows a new connection of a client without positions to start with publications that the previous one has received.
+	Rewind bool
 	// Gap, if set, reports whether a feed's history may become impossible to recover.
 	Gap func(f *Feed) bool
 	// Lead is how long before the fault a publication may have been confirmed.

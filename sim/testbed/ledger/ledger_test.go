@@ -59,6 +59,7 @@ func play(properties Feed, c Client, script string) (violated string, counts Del
 		"wait":     func() { <-time.After(NoticeWithin) },
 		"foreign":  func() { a.Received([]byte(`{"feed":"globex/news","n":1}`)) },
 		"forged":   func() { a.CheckOrigin(false) },
+		"rewind":   func() { endException = l.Except(Exception{Rewind: true}) },
 		"mended":   func() { endException() },
 		"fault": func() {
 			endException = l.Except(Exception{Loss: func(c Client, _ *Feed, _ string) bool { return !c.Warned }, Gap: func(*Feed) bool { return true }})
@@ -184,4 +185,24 @@ func TestViolationsNameTheNode(t *testing.T) {
 			t.Errorf("got %q, want a violation at n5 and a loss at n4", got)
 		}
 	})
+}
+
+func TestRewindAppliesOnlyToNewConnections(t *testing.T) {
+	const start = "sub p p p 1 2 3 "
+	for _, c := range []struct {
+		client       Client
+		script, want string
+	}{
+		{Client{}, "rewind end sub 2 3", ""},
+		{Client{}, "end sub 2 3", "P1"},
+		{Client{}, "rewind 2 3", "P1"},
+		{Client{}, "rewind end sub 2 2 3", "P1"},
+		{Client{Recovers: true}, "rewind end sub 2 3", "P1"},
+	} {
+		testkit.Bubble(t, func(t *testing.T) {
+			if got, _ := play(Feed{Class: History}, c.client, start+c.script); (got == "") != (c.want == "") || !strings.HasPrefix(got, c.want) {
+				t.Errorf("%+v %s: got %q, want %q", c.client, c.script, got, c.want)
+			}
+		})
+	}
 }

@@ -1,0 +1,28 @@
+package testbed
+
+import (
+	"fmt"
+	"slices"
+
+	"hawser/cluster/admin/api"
+)
+
+// Fault describes what the first finding of "hawser doctor" must name.
+type Fault struct {
+	Nodes   []string // the failed nodes, or both ends of a link
+	Runbook string   // the section of the finding; if it is empty, any section is accepted
+}
+
+// Check returns an error unless the first finding names the faulty nodes, and no finding names another node as having failed.
+func (f Fault) Check(findings []api.Finding) error {
+	var named []string
+	for _, found := range findings {
+		named = append(named, found.Nodes...)
+	}
+	slices.Sort(named)
+	isFirst := len(findings) > 0 && (len(findings[0].Nodes) > 0 || len(f.Nodes) == 0) && (f.Runbook == "" || f.Runbook == findings[0].Runbook)
+	if !isFirst || !slices.Equal(slices.Compact(named), slices.Sorted(slices.Values(f.Nodes))) {
+		return fmt.Errorf("the diagnosis does not start with the fault %v: %+v", f, findings)
+	}
+	return nil
+}
