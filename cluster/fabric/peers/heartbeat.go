@@ -45,6 +45,8 @@ func (s Status) outranks(other Status) bool {
 type Heard struct {
 	Status
 	Linked bool `json:"linked,omitempty"`
+	// Announcement is repeated only while a link is broken, so that its ends can still change their rules together.
+	Announcement []byte `json:"announcement,omitempty"`
 }
 
 // Heartbeat is the message that every node sends to all others. It is encoded as JSON.

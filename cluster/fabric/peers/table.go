@@ -225,9 +225,14 @@ func (t *Table) NextHeartbeat(now time.Time) Heartbeat {
 		t.number++
 	}
 	h.Number, t.changed = t.number, false
+	knowsBrokenLink := !h.IsClient && slices.ContainsFunc(t.peers, func(p *peer) bool { return p.heard && len(p.last.Unlinked) > 0 })
 	for _, p := range t.peers {
 		if p.heard && !t.isFellowClient(p) {
-			h.Hears = append(h.Hears, Heard{Status: p.last.Status, Linked: p.linked})
+			heard := Heard{Status: p.last.Status, Linked: p.linked}
+			if knowsBrokenLink {
+				heard.Announcement = p.last.Announcement
+			}
+			h.Hears = append(h.Hears, heard)
 		}
 	}
 	return h
@@ -270,7 +275,7 @@ func (t *Table) Receive(h Heartbeat, now time.Time) {
 	p.linked, p.echo = false, 0
 	for _, other := range h.Hears {
 		if other.ID != t.cfg.Self {
-			t.relay(other.Status, now)
+			t.relay(other, now)
 			continue
 		}
 		p.linked = true
@@ -313,13 +318,18 @@ func (t *Table) Receive(h Heartbeat, now time.Time) {
 	t.changed = t.changed || p.heard && !wasHeard || p.linked && !wasLinked
 }
 
-func (t *Table) relay(s Status, now time.Time) {
+func (t *Table) relay(h Heard, now time.Time) {
+	s := h.Status
 	if s.Node == t.cfg.Self.Node {
 		return // an earlier process of this node
 	}
 	p := t.find(s.ID, now)
 	if p.heardAt.IsZero() && p.relayedAt.IsZero() {
 		p.last.Uptime = s.Uptime // only a later Status shows that the peer is still running
+	}
+	isNewest := !p.heard && s.Uptime > max(p.relayed.Uptime, p.last.Uptime)
+	if isNewest && h.Announcement != nil && !bytes.Equal(h.Announcement, p.last.Announcement) {
+		p.last.Announcement, t.announcements = h.Announcement, nil
 	}
 	if s.Uptime > p.relayed.Uptime || s.isLegacy() {
 		p.relayed, p.relayedAt = s, now

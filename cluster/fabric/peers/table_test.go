@@ -32,8 +32,9 @@ type mesh struct {
 	breaks map[string]uint64
 	muted  string // a node whose heartbeats are dropped
 
-	hasNoRoutes bool                 // the nodes cannot see the routes, as with external NATS
-	lateness    func() time.Duration // if it is set, it delays each heartbeat, as a busy machine does
+	announcement []byte               // of every node
+	hasNoRoutes  bool                 // the nodes cannot see the routes, as with external NATS
+	lateness     func() time.Duration // if it is set, it delays each heartbeat, as a busy machine does
 }
 
 type message struct {
@@ -108,6 +109,7 @@ func (m *mesh) send(h Heartbeat) {
 	if h.Node == m.muted {
 		return
 	}
+	h.Announcement = m.announcement
 	for _, to := range m.names {
 		if link := pair(m.serverOf(h.Node), m.serverOf(to)); m.routes[link] != 0 && !m.cut[link] {
 			m.flight = append(m.flight, message{to, h})
@@ -486,5 +488,18 @@ func TestBothEndsCountTheLoss(t *testing.T) {
 	}
 	if missed > 0 {
 		t.Errorf("with %d of 1,000 seeds, the loss was not counted by exactly the two ends", missed)
+	}
+}
+
+func TestAnnouncementsCrossBrokenLink(t *testing.T) {
+	m := newMesh(t, 3)
+	m.cut[pair("n1", "n2")] = true
+	m.run(10 * time.Second)
+	m.announcement = []byte("version 2")
+	m.run(3 * interval)
+	for _, ends := range [][2]string{{"n1", "n2"}, {"n2", "n1"}} {
+		if all, _ := m.tables[ends[0]].Announcements(); string(all[ends[1]]) != "version 2" {
+			t.Errorf("%s knows %q of %s, want the announcement that n3 has received", ends[0], all[ends[1]], ends[1])
+		}
 	}
 }
