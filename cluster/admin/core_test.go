@@ -171,3 +171,15 @@ func TestChoiceOfVotersIsStored(t *testing.T) {
 	into[api.Outcome](t, g.ask("n1", "POST", "/v1/nodes/n4/remove", api.RemoveNode{Force: true}))
 	change("promote", "n3", "", "/")
 }
+
+func TestChangesOfVotersKeepQuorum(t *testing.T) {
+	g := newMeshRig(t, "n1", "n2", "n3")
+	into[api.Joined](t, g.ask("n1", "POST", "/v1/raft/join", joinAs("n4", api.RoleClient)))
+	into[api.Outcome](t, g.ask("n1", "POST", "/v1/nodes/n4/down", api.Note{}))
+	wantReason(t, g.ask("n1", "POST", "/v1/raft/promote", api.RaftMember{ID: "n4"}), api.ReasonConflict)
+	into[api.Outcome](t, g.ask("n1", "POST", "/v1/nodes/n3/down", api.Note{}))
+	for _, verb := range []string{"demote", "remove"} {
+		wantReason(t, g.ask("n1", "POST", "/v1/raft/"+verb, api.RaftMember{ID: "n2"}), api.ReasonConflict)
+	}
+	into[api.RaftDone](t, g.ask("n1", "POST", "/v1/raft/demote", api.RaftMember{ID: "n3"}))
+}

@@ -11,6 +11,7 @@ import (
 	"hawser/cluster/admin/access"
 	"hawser/cluster/admin/api"
 	"hawser/cluster/placement"
+	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
@@ -152,6 +153,14 @@ func (c *call) changeMember(voter bool, do change) (any, error) {
 		return nil, api.Errorf(api.ReasonPreconditionFailed, "the Raft configuration is at index %d, not %d; run hawser raft servers to review it before you retry", index, member.Index)
 	}
 	unchanged, err := c.checkMember(members, member.ID, voter)
+	if err != nil {
+		return nil, err
+	}
+	if n := c.view.Node(member.ID); !voter {
+		err = checkQuorumWithout(members, v.RaftNode.Autopilot(), member.ID)
+	} else if !unchanged && n != nil && !ring.IsUp(n) {
+		err = api.Errorf(api.ReasonConflict, "%s is not running, so its vote would lower the failure tolerance; start it first", member.ID)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -187,7 +187,7 @@ func checkQuorumWithout(members []placement.Server, pilot placement.Autopilot, i
 	if !votes || len(healthy) == 0 || up >= others/2+1 { // without health data, rely on Raft to reject a change that it cannot commit
 		return nil
 	}
-	return api.Errorf(api.ReasonConflict, "removing %s would lose the quorum because only %d of the %d other voters are healthy; first start the failed voters, or remove any that are permanently gone", id, up, others)
+	return api.Errorf(api.ReasonConflict, "removing the vote of %s would lose the quorum because only %d of the %d other voters are healthy; first start the failed voters, or remove any that are permanently gone", id, up, others)
 }
 
 // removeVoter removes a node from the Raft group, so that it no longer counts toward the

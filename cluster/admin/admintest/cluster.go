@@ -311,7 +311,8 @@ func (m *Member) Autopilot() placement.Autopilot {
 	servers, _, _ := m.Servers()
 	pilot := placement.Autopilot{Healthy: true, Tolerance: (len(servers) - 1) / 2}
 	for _, s := range servers {
-		pilot.Members = append(pilot.Members, placement.MemberHealth{ID: s.ID, Voter: s.Voter, Healthy: true})
+		isHealthy := m.View().Node(s.ID).GetState() != clusterv1.NodeState_NODE_STATE_DOWN
+		pilot.Members = append(pilot.Members, placement.MemberHealth{ID: s.ID, Voter: s.Voter, Healthy: isHealthy})
 	}
 	return pilot
 }
