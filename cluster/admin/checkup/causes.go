@@ -18,21 +18,39 @@ func (s State) HasFailed(n api.Node) bool {
 	return !s.isReached(n.ID) && n.PausedSince == nil && (s.failedProbe(n.ID) != nil || !isRunning(n))
 }
 
+// A quorum is a group of nodes of which a majority must be running.
+type quorum struct {
+	members               []string
+	name, effect, runbook string
+}
+
+func (s State) quorums() []quorum {
+	all := []quorum{
+		{idsOf(s.CoreNodes()), "core nodes", "no node is ready", coreDownRunbook},
+		{s.voterIDs(), "Raft voters", "the cluster has no leader", "lost-quorum"},
+	}
+	if s.Cluster.NATS == nil || len(s.CoreNodes()) == 0 {
+		return all
+	}
+	for _, stream := range s.Cluster.NATS.Streams {
+		q := quorum{name: "replicas of stream " + stream.Name, effect: "its data is unavailable", runbook: coreDownRunbook}
+		for _, c := range stream.Copies {
+			q.members = append(q.members, c.Server)
+		}
+		all = append(all, q)
+	}
+	return all
+}
+
 // findFailedNodes returns the causes for the nodes that have failed, starting with the most serious one.
 func (s State) findFailedNodes() (all []cause) {
-	failed := slices.DeleteFunc(slices.Clone(s.Nodes.Nodes), func(n api.Node) bool { return !s.HasFailed(n) })
+	failed := filter(s.Nodes.Nodes, s.HasFailed)
 	if s.mayBeIsolated(failed) {
 		return []cause{s.describeIsolation(failed)}
 	}
-	for _, group := range []struct {
-		members               []string
-		name, effect, runbook string
-	}{
-		{idsOf(s.CoreNodes()), "core nodes", "no node is ready", coreDownRunbook},
-		{s.voterIDs(), "Raft voters", "the cluster has no leader", "lost-quorum"},
-	} {
+	for _, group := range s.quorums() {
 		isMember := func(n api.Node) bool { return slices.Contains(group.members, n.ID) }
-		down := slices.DeleteFunc(slices.Clone(failed), func(n api.Node) bool { return !isMember(n) })
+		down := filter(failed, isMember)
 		if len(down) > 0 && 2*len(down) >= len(group.members) {
 			all = append(all, s.newCause(idsOf(down), group.runbook, fmt.Sprintf("%d of %d %s are down, so %s: %s; start or reconnect them, because the cluster cannot replace them",
 				len(down), len(group.members), group.name, group.effect, s.describeFailures(down))))

@@ -126,6 +126,7 @@ func (s State) checkCluster(all *findings) {
 		all.add(wholeCluster, "lost-quorum", "%s did not receive a response from the leader %s; all findings reflect only this node's view", c.Source.Node, c.Leader)
 	case HasTwoServers(c):
 		all.add(wholeCluster, "grow-and-shrink", TwoServers)
+	case c.NATS != nil && slices.ContainsFunc(c.NATS.Streams, func(s api.NATSStream) bool { return s.Reason != "" }): // checkStreams reports worse
 	case c.Survives != nil && *c.Survives == 0 && len(s.Nodes.Nodes) > 2:
 		all.add(wholeCluster, "what-survives", "the cluster cannot tolerate a node failure; losing one more node would make history unavailable or prevent ring changes")
 	}
@@ -270,6 +271,7 @@ func (s State) checkNode(n api.Node, all *findings) {
 	isSilent := status == nil || time.Duration(status.HeartbeatAgeMS)*time.Millisecond > heartbeatLate
 	switch {
 	case status == nil && (s.Cluster.Leader == "" || observer.Consistency == "stale"): // most nodes receive no heartbeats
+	case status == nil && reportOf(s.Reachability, n.ID) != nil: // the node or the leader is new, and the node reports its own problems
 	case isSilent && s.isReached(n.ID):
 		add("nats-loss", "the node is running, but its heartbeats do not reach %s through NATS", observer.Node)
 	case isSilent:

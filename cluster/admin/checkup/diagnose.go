@@ -35,16 +35,17 @@ func (s State) Diagnose(more ...api.Finding) *api.Checkup {
 	causes = append(causes, s.findFullDisks()...)
 	causes = append(causes, s.findBrokenLinks(all, causes)...)
 	causes = append(causes, s.findNATSLoss()...)
+	causes = slices.Concat(filter(causes, func(c cause) bool { return c.isVital }), filter(causes, func(c cause) bool { return !c.isVital }))
 	var unexplained []api.Finding
 	var recovering []string
 	for _, f := range all {
 		switch c := s.causeOf(f, causes); {
+		case f.Runbook == unhealthyRunbook && s.isRecovering(f.Where):
+			recovering = append(recovering, f.Where)
 		case c != nil && c.isTotal && slices.Contains(c.Nodes, f.Where):
 			c.restated = append(c.restated, consequenceOf(f))
 		case c != nil:
 			c.Consequences = append(c.Consequences, consequenceOf(f))
-		case f.Runbook == unhealthyRunbook && s.isRecovering(f.Where):
-			recovering = append(recovering, f.Where)
 		default:
 			unexplained = append(unexplained, f)
 		}
@@ -58,7 +59,7 @@ func (s State) Diagnose(more ...api.Finding) *api.Checkup {
 	report.OK = len(report.Findings) == 0
 	if len(recovering) > 0 {
 		(*findings)(&report.Advice).add(wholeCluster, unhealthyRunbook,
-			"the weight of %s is still reduced after a fault that has ended, and returns by itself", abridgeNodes(recovering))
+			"the weight is still reduced on %s after a fault that has ended, and returns by itself", abridgeNodes(recovering))
 	}
 	return report
 }
@@ -98,7 +99,7 @@ func (s State) node(id string) *api.Node {
 
 func (s State) isRecovering(id string) bool {
 	n := s.node(id)
-	return n != nil && n.Status != nil && n.Status.Recovering
+	return n != nil && n.Status != nil && n.Status.Recovering && !s.HasFailed(*n)
 }
 
 // isVital reports whether other nodes can depend on a node.
@@ -113,6 +114,10 @@ func (s State) voterIDs() (ids []string) {
 		}
 	}
 	return ids
+}
+
+func filter[T any](all []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return !keep(v) })
 }
 
 func idsOf(nodes []api.Node) (ids []string) {

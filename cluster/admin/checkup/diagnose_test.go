@@ -83,6 +83,21 @@ func TestDiagnose(t *testing.T) {
 			want:   []string{"cluster: 2 of 3 Raft voters are down"},
 			advice: "the Raft voters (n1, n5, n6) differ from the core nodes (n1, n2, n3)",
 		},
+		"a stream has lost its majority": {
+			fault: func(s State) {
+				s.fail(true, "n2")
+				s.Cluster.NATS.Streams = []api.NATSStream{{Name: "S", Reason: "no leader", Copies: []api.StreamCopy{{Server: "n1"}, {Server: "n2"}}}}
+			},
+			want: []string{"n2: 1 of 2 replicas of stream S are down, so its data is unavailable"},
+		},
+		"a link between core nodes is more serious than a client node": {
+			fault: func(s State) {
+				s.fail(true, "n4")
+				s.cut("n2", "n3", false)
+			},
+			want: []string{"cluster: the link between n2 and n3", "n4: node n4 has stopped"},
+		},
+		"a node has just joined": {fault: func(s State) { s.node("n6").Status = nil }},
 		"a client node explains no fault of another node": {
 			fault: func(s State) {
 				s.fail(false, "n4")
@@ -136,7 +151,7 @@ func TestDiagnose(t *testing.T) {
 		},
 		"the fault has ended": {
 			fault:  func(s State) { s.node("n4").HealthPermille, s.node("n4").Status.Recovering = 500, true },
-			advice: "the weight of n4 is still reduced",
+			advice: "the weight is still reduced on n4",
 		},
 	} {
 		s := probed()

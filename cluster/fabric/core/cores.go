@@ -290,5 +290,5 @@ func (w *coreWatch) leaveFailingCore(ctx context.Context, isLinked bool, now tim
 	if front := w.front.Load(); front != nil {
 		front.Release() // the backends would otherwise wait for the failed node until their pings time out
 	}
-	w.cfg.Logger.Warn("switching to another core node because the current one has failed", "node", w.endpoint.Node, "from", w.core, "core", w.uplink.Core())
+	w.cfg.Logger.Warn("switching to another core node because the current one has failed or is unreachable", "node", w.endpoint.Node, "from", w.core, "core", w.uplink.Core())
 }

@@ -9,6 +9,9 @@ import (
 	"hawser/cluster/fabric/history"
 )
 
+// minCulpritBytes is the size below which the streams are not mentioned as the cause of a full disk.
+const minCulpritBytes = 1 << 20
+
 // Problems describes for operators which streams use too much of this node's disk. If the disk
 // is low on space, it also states how much the streams use. The last argument lists the streams that the
 // node uses. Problems does not block.
@@ -22,6 +25,9 @@ func (d *Disks) Problems(isLow bool, known []history.StreamState) (all []string)
 	}
 	bySize := func(a, b embedded.Footprint) int { return cmp.Compare(a.DiskBytes(), b.DiskBytes()) }
 	excess := slices.DeleteFunc(slices.Clone(local.Streams), func(s embedded.Footprint) bool { return s.Excess == embedded.NoExcess })
+	if isLow && d.Stats().DiskBytes < minCulpritBytes {
+		return nil // other files fill the disk
+	}
 	if len(excess) > 0 && !local.Stopped {
 		all = append(all, d.describeExcess(slices.MaxFunc(excess, bySize), len(excess)-1, known))
 	}

@@ -98,8 +98,6 @@ func (l *loader) applyShared(base Config) Config {
 	case c.Source == FromCluster:
 		c.Ignored = l.findIgnored(base, c)
 	case c.hasCluster() && !slices.ContainsFunc(storedKeys(), isSet):
-		l.warn("the configuration has no shared settings, such as the auth section, " +
-			"so the node serves clients only if its cluster has stored them with hawser config apply")
 		c.Source = Awaited
 	default:
 		return l.apply(c, storedKeys())

@@ -143,7 +143,9 @@ func (x *coreChange) awaitRoles(ctx context.Context, index uint64) (checkup.Stat
 	for {
 		state, err := x.fetchState(ctx, false)
 		pending := "the cluster is not responding"
-		if err == nil && state.Cluster.ModifyIndex >= index && state.Voters.Source.Consistency != "stale" {
+		if err == nil && state.Voters.Source.Consistency == "stale" {
+			pending = "the cluster is electing a leader"
+		} else if err == nil && state.Cluster.ModifyIndex >= index {
 			pending = describePendingChange(state)
 		}
 		if pending == "" {

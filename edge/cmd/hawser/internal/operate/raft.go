@@ -53,11 +53,20 @@ func serversTable(w io.Writer, s *servers) {
 		reasons[member.ID] = member.Reason
 	}
 	fmt.Fprintln(w, "NODE\tVOTER\tHEALTHY\tADDRESS\tREASON")
+	isKnown := len(s.Autopilot.Servers) > 0 // only a leader checks the members
 	for _, m := range s.Servers {
-		fmt.Fprintf(w, "%s%s\t%s\t%s\t%s\t%s\n", m.ID, leaderMark(m.Leader), command.YesNo(m.Voter), command.YesNo(m.Healthy), command.Dash(m.Addr), command.Dash(reasons[m.ID]))
+		healthy := &m.Healthy
+		if !isKnown {
+			healthy = nil
+		}
+		fmt.Fprintf(w, "%s%s\t%s\t%s\t%s\t%s\n", m.ID, leaderMark(m.Leader), command.YesNo(m.Voter), formatKnown(healthy), command.Dash(m.Addr), command.Dash(reasons[m.ID]))
 	}
 	fmt.Fprintf(w, "\nquorum\t%d\n", s.Quorum)
-	fmt.Fprintf(w, "failure tolerance\t%d\n", s.Autopilot.FailureTolerance)
+	if isKnown {
+		fmt.Fprintf(w, "failure tolerance\t%d\n", s.Autopilot.FailureTolerance)
+	} else {
+		fmt.Fprintln(w, "failure tolerance\tunknown")
+	}
 	fmt.Fprintf(w, "configuration index\t%d\n", s.Index)
 }
 
