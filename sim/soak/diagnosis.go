@@ -7,13 +7,14 @@ import (
 	"sync"
 
 	"hawser/cluster/admin/api"
+	"hawser/cluster/admin/checkup"
 	"hawser/sim/testbed"
 	"hawser/sim/testbed/ledger"
 )
 
 // unrelatedFindings lists the runbook sections whose findings a run causes without any fault. It keeps sending invalid
-// credentials and dropping clients, and the machine's disk may be low on space.
-var unrelatedFindings = []string{"clients-are-turned-away", "api-calls-fail", "clients-are-lost", "disk-full"}
+// credentials and dropping clients, registers a tenant in only one region, and the machine's disk may be low on space.
+var unrelatedFindings = []string{"clients-are-turned-away", "api-calls-fail", "clients-are-lost", checkup.TenantsRunbook, "disk-full"}
 
 func faultOf(runbook string, nodes ...*testbed.Node) testbed.Fault {
 	f := testbed.Fault{Runbook: runbook}
@@ -52,6 +53,9 @@ func (r *run) requireFindings(ctx context.Context, observer *testbed.Node, check
 		if err != nil {
 			return err
 		}
-		return check(slices.DeleteFunc(report.Findings, func(f api.Finding) bool { return len(f.Nodes) == 0 && slices.Contains(unrelatedFindings, f.Runbook) }))
+		return check(slices.DeleteFunc(report.Findings, func(f api.Finding) bool {
+			hasOneServer := f.Runbook == "what-survives" && r.config.has(ExternalNATS)
+			return len(f.Nodes) == 0 && (hasOneServer || slices.Contains(unrelatedFindings, f.Runbook))
+		}))
 	})
 }

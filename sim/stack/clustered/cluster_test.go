@@ -81,7 +81,8 @@ type cluster struct {
 func newCluster(s schedule, dir string, log *slog.Logger) (*cluster, error) {
 	c := &cluster{net: network.New(s.seed), log: log}
 	c.net.SetDefault(func(_, _ string) network.Link { return network.Link{Latency: s.latency, Jitter: s.latency / 2} })
-	c.ops = &http.Transport{DialContext: c.net.Host("ops").DialContext, MaxIdleConnsPerHost: 8, DisableCompression: true}
+	// A node closes a connection that has sent no request for 5 seconds, and a spare one must not be used at that moment.
+	c.ops = &http.Transport{DialContext: c.net.Host("ops").DialContext, MaxIdleConnsPerHost: 8, IdleConnTimeout: 4 * time.Second, DisableCompression: true}
 	file := filepath.Join(dir, "hawser.yml")
 	if err := os.WriteFile(file, fmt.Appendf(nil, settings, secret, sha256.Sum256([]byte(secret)), retention), 0o600); err != nil {
 		return nil, err
