@@ -26,6 +26,9 @@ var vitalSymptoms = []string{"lost-quorum", "nats-loss", "leadership-flaps", beh
 	"a-node-was-evicted", "a-node-has-stopped", "grow-and-shrink", "api-calls-fail", "tenant-storage",
 	"shared-channels-are-unavailable", "the-postgresql-outbox-lags-or-fails", LinkRunbook}
 
+// regionSymptoms lists those that a broken link to another region causes.
+var regionSymptoms = []string{"shared-channels-are-unavailable", "the-postgresql-outbox-lags-or-fails", "api-calls-fail"}
+
 // Diagnose returns the causes with their consequences, followed by the problems that no cause explains.
 // The arguments are further findings of the caller.
 func (s State) Diagnose(more ...api.Finding) *api.Checkup {
@@ -55,13 +58,26 @@ func (s State) Diagnose(more ...api.Finding) *api.Checkup {
 		c.Consequences = append(c.Consequences, c.restated...)
 		report.Findings = append(report.Findings, c.Finding)
 	}
-	report.Findings = append(report.Findings, unexplained...)
+	report.Findings = append(report.Findings, foldUnderRegionLink(unexplained)...)
 	report.OK = len(report.Findings) == 0
 	if len(recovering) > 0 {
 		(*findings)(&report.Advice).add(wholeCluster, unhealthyRunbook,
 			"the weight is still reduced on %s after a fault that has ended, and returns by itself", abridgeNodes(recovering))
 	}
 	return report
+}
+
+// foldUnderRegionLink folds the symptoms of a link to another region under that link's finding, if there is one.
+func foldUnderRegionLink(all []api.Finding) []api.Finding {
+	isSymptom := func(f api.Finding) bool { return slices.Contains(regionSymptoms, f.Runbook) }
+	i := slices.IndexFunc(all, func(f api.Finding) bool { return f.Runbook == LinkRunbook })
+	if i < 0 {
+		return all
+	}
+	for _, f := range filter(all, isSymptom) {
+		all[i].Consequences = append(all[i].Consequences, consequenceOf(f))
+	}
+	return slices.DeleteFunc(all, isSymptom)
 }
 
 func consequenceOf(f api.Finding) api.Consequence {

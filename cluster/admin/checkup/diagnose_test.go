@@ -97,6 +97,15 @@ func TestDiagnose(t *testing.T) {
 			},
 			want: []string{"cluster: the link between n2 and n3", "n4: node n4 has stopped"},
 		},
+		"a link to another region is down": {
+			fault: func(s State) {
+				for _, id := range []string{"n1", "n2"} {
+					s.complain(id, "shared-channels-are-unavailable", "some shared channels do not work")
+					s.complain(id, LinkRunbook, "the link to region west is down")
+				}
+			},
+			want: []string{"cluster: the link to region west is down"},
+		},
 		"a node has just joined": {fault: func(s State) { s.node("n6").Status = nil }},
 		"a client node explains no fault of another node": {
 			fault: func(s State) {
