@@ -51,6 +51,19 @@ func TestDoctorSections(t *testing.T) {
 		}
 		text += string(source)
 	}
+	checks, err := filepath.Glob(filepath.Join(root, "cluster", "admin", "checkup", "*[^t].go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range checks { // every hyphenated string in that package is an anchor
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, anchor := range regexp.MustCompile(`"[a-z]+(-[a-z]+)+"`).FindAllString(string(source), -1) {
+			text += "Runbook: " + anchor + "}"
+		}
+	}
 	found := 0
 	for _, m := range regexp.MustCompile(`(?:Runbook: |add\(|, )"([a-z-]+)"(?:\}|, ")`).FindAllStringSubmatch(text, -1) {
 		if strings.Contains(m[0], "Runbook: ") || strings.Contains(string(own), m[0]) {
