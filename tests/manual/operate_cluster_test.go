@@ -76,7 +76,7 @@ var forceRestart = []string{"cluster restart", "cluster restart --force"}
 
 var coreSteps = []operatorStep{
 	{page: "maintenance", marker: "rebalance", want: `sessions to move.*node-4.*outcome`},
-	{page: "core-nodes", marker: "core 5", want: `5 requested.*3 requested.*UP\nnode-1[^\n]*\nnode-4[^\n]*\nnode-7[^\n]*\n$`},
+	{page: "core-nodes", marker: "core 5", want: `5 requested.*3 requested.*VOTER\nnode-1[^\n]*\nnode-4[^\n]*\nnode-7[^\n]*\n$`},
 	{page: "core-nodes", marker: "core-1", swap: []string{"core-1", "node-1", "core-2", "node-2", "core-3", "node-7"}, check: "hawser cluster core", want: `node-1 +active +a +0 [^\n]*\nnode-2`},
 	// After the restart of a core node, the command would watch the streams for 35 seconds.
 	{page: "maintenance", marker: "cluster restart", swap: append(forceRestart, "node-1", "node-3"), want: "node-3 restarted in"},

@@ -44,7 +44,7 @@ func TestClusterCore(t *testing.T) {
 	wantOutput(t, f, "cluster unfreeze", command.ExitOK, "ok")
 	keepTicking(t, f)
 	wantOutput(t, f, "cluster core n6", command.ExitOK, "3 requested, including n6 client nodes 3 CORE NODE", "n6 active")
-	wantOutput(t, f, "node ls", command.ExitOK, "ZONE ROLE VERSION", "zone-n5 client", "zone-n6 core")
+	wantOutput(t, f, "node ls", command.ExitOK, "ZONE ROLE CORE NODE VERSION", "zone-n5 client", "zone-n6 core")
 	wantOutput(t, f, "node show n5", command.ExitOK, "role client")
 	wantOutput(t, f, "cluster status", command.ExitOK, "core nodes 3 requested, including n6")
 	if out := wantOutput(t, f, "doctor", command.ExitOK, "no problems found"); strings.Contains(out, "advice") {
