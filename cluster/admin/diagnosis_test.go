@@ -46,7 +46,7 @@ func TestBrokenLinkToLeader(t *testing.T) {
 	if got := g.cluster.View().Node("n2").GetWeight(); got != 200 {
 		t.Errorf("got the weight %d, want the change to reach the leader through n2", got)
 	}
-	if all := into[api.Checkup](t, g.ask("n3", "GET", "/v1/checkup", nil)).Findings; len(all) != 1 || !slices.Equal(all[0].Nodes, []string{"n1", "n3"}) {
+	if all := into[api.Checkup](t, g.ask("n3", "GET", "/v1/checkup", nil)).Findings; len(all) != 1 || !slices.Equal(all[0].Nodes(), []string{"n1", "n3"}) {
 		t.Errorf("got %+v, want one finding that names both ends", all)
 	}
 	links := into[api.Topology](t, g.ask("n3", "GET", "/v1/topology", nil)).Links

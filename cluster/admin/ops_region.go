@@ -84,7 +84,7 @@ func (s *Server) summarize(c *call) *api.RegionSummary {
 	}
 	for _, f := range found[:min(len(found), maxSummaryFindings)] {
 		f.What = strings.ToValidUTF8(f.What[:min(len(f.What), maxSummaryTextBytes)], "")
-		f.Consequences = nil // the summary has a size limit
+		f.Cause = nil // the summary has a size limit
 		summary.Findings = append(summary.Findings, f)
 	}
 	return summary

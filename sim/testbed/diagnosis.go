@@ -17,10 +17,10 @@ type Fault struct {
 func (f Fault) Check(findings []api.Finding) error {
 	var named []string
 	for _, found := range findings {
-		named = append(named, found.Nodes...)
+		named = append(named, found.Nodes()...)
 	}
 	slices.Sort(named)
-	isFirst := len(findings) > 0 && (len(findings[0].Nodes) > 0 || len(f.Nodes) == 0) && (f.Runbook == "" || f.Runbook == findings[0].Runbook)
+	isFirst := len(findings) > 0 && (len(findings[0].Nodes()) > 0 || len(f.Nodes) == 0) && (f.Runbook == "" || f.Runbook == findings[0].Runbook)
 	if !isFirst || !slices.Equal(slices.Compact(named), slices.Sorted(slices.Values(f.Nodes))) {
 		return fmt.Errorf("the diagnosis does not start with the fault %v: %+v", f, findings)
 	}

@@ -7,7 +7,8 @@ import (
 )
 
 func TestFaultRejectsWrongDiagnoses(t *testing.T) {
-	n1, n2, symptom := api.Finding{Nodes: []string{"n1"}}, api.Finding{Nodes: []string{"n2"}}, api.Finding{Where: "n2"}
+	failed := func(id string) api.Finding { return api.Finding{Cause: &api.Cause{Nodes: []string{id}}} }
+	n1, n2, symptom := failed("n1"), failed("n2"), api.Finding{Where: "n2"}
 	fault := Fault{Nodes: []string{"n1"}}
 	if err := fault.Check([]api.Finding{n1, symptom}); err != nil {
 		t.Error(err)

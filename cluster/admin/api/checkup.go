@@ -23,9 +23,31 @@ type Finding struct {
 	What string `json:"what"`
 	// Runbook is the anchor of the relevant section in RUNBOOK.md.
 	Runbook string `json:"runbook"`
-	// Nodes lists the nodes that have failed, or the ends of a broken link. It is absent for other problems.
+	// Cause is present if the problem is a fault that can explain other problems.
+	Cause *Cause `json:"cause,omitempty"`
+}
+
+// Nodes returns f.Cause.Nodes, or nil.
+func (f Finding) Nodes() []string {
+	if f.Cause == nil {
+		return nil
+	}
+	return f.Cause.Nodes
+}
+
+// Consequences returns f.Cause.Consequences, or nil.
+func (f Finding) Consequences() []Consequence {
+	if f.Cause == nil {
+		return nil
+	}
+	return f.Cause.Consequences
+}
+
+// Cause describes the extent of a fault.
+type Cause struct {
+	// Nodes lists the nodes that have failed, or the ends of a broken link. It is absent for other faults.
 	Nodes []string `json:"nodes,omitempty"`
-	// Consequences lists the problems that this problem explains.
+	// Consequences lists the problems that the fault explains.
 	Consequences []Consequence `json:"consequences,omitempty"`
 }
 

@@ -10,9 +10,10 @@ import (
 
 // A cause is a fault that explains other findings.
 type cause struct {
-	api.Finding
-	isTotal bool // the nodes are unreachable, which explains every finding about them
-	isVital bool // the fault affects NATS or the Raft quorum, and therefore any node
+	api.Cause
+	Where, What, Runbook string // as in api.Finding
+	isTotal              bool   // the nodes are unreachable, which explains every finding about them
+	isVital              bool   // the fault affects NATS or the Raft quorum, and therefore any node
 	// restated holds the findings about unreachable nodes. They say little more than the cause, so they come last.
 	restated []api.Consequence
 }
@@ -56,7 +57,7 @@ func (s State) Diagnose(more ...api.Finding) *api.Checkup {
 	report := &api.Checkup{Findings: []api.Finding{}, Unsure: s.Unsure(), Advice: s.Advice()}
 	for _, c := range causes {
 		c.Consequences = append(c.Consequences, c.restated...)
-		report.Findings = append(report.Findings, c.Finding)
+		report.Findings = append(report.Findings, api.Finding{Where: c.Where, What: c.What, Runbook: c.Runbook, Cause: &c.Cause})
 	}
 	report.Findings = append(report.Findings, foldUnderRegionLink(unexplained)...)
 	report.OK = len(report.Findings) == 0
@@ -74,8 +75,9 @@ func foldUnderRegionLink(all []api.Finding) []api.Finding {
 	if i < 0 {
 		return all
 	}
+	all[i].Cause = new(api.Cause)
 	for _, f := range filter(all, isSymptom) {
-		all[i].Consequences = append(all[i].Consequences, consequenceOf(f))
+		all[i].Cause.Consequences = append(all[i].Cause.Consequences, consequenceOf(f))
 	}
 	return slices.DeleteFunc(all, isSymptom)
 }
@@ -145,7 +147,7 @@ func idsOf(nodes []api.Node) (ids []string) {
 
 // newCause returns a cause that is located on its node, or in the cluster if it has several nodes.
 func (s State) newCause(nodes []string, runbook, what string) cause {
-	c := cause{Finding: api.Finding{Where: wholeCluster, What: what, Runbook: runbook, Nodes: nodes}, isVital: slices.ContainsFunc(nodes, s.isVital)}
+	c := cause{Cause: api.Cause{Nodes: nodes}, Where: wholeCluster, What: what, Runbook: runbook, isVital: slices.ContainsFunc(nodes, s.isVital)}
 	if len(nodes) == 1 {
 		c.Where = nodes[0]
 	}

@@ -184,7 +184,7 @@ func TestDiagnoseWithoutProbes(t *testing.T) {
 	s := newCoreState(3)
 	s.node("n2").State = "down"
 	all := s.Diagnose().Findings
-	if len(all) != 1 || !slices.Equal(all[0].Nodes, []string{"n2"}) || len(all[0].Consequences) != 2 {
+	if len(all) != 1 || !slices.Equal(all[0].Nodes(), []string{"n2"}) || len(all[0].Consequences()) != 2 {
 		t.Errorf("got %+v, want n2 with its state and the missing core node as consequences", all)
 	}
 }

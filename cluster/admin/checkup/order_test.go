@@ -1,7 +1,6 @@
 package checkup
 
 import (
-	"reflect"
 	"slices"
 	"testing"
 
@@ -15,7 +14,7 @@ func TestCausesPrecedeEffects(t *testing.T) {
 		{Where: "n1", Runbook: "a-node-is-not-ready"}, {Where: "cluster", Runbook: "what-survives"}, {Where: "n1", Runbook: "api-calls-fail"}}
 	got := slices.Clone(want)
 	slices.Reverse(got)
-	if Sort(got); !reflect.DeepEqual(got, want) {
+	if Sort(got); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -40,7 +40,7 @@ export async function refreshVerdict() {
     put(item.children[1], f.what);
     put(item.children[2], "Open the runbook");
     item.children[2].href = address("runbook", f.runbook);
-    showConsequences(item.children[3], f.consequences);
+    showConsequences(item.children[3], f.cause?.consequences);
   });
 }
 

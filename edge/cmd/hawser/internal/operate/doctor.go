@@ -111,7 +111,7 @@ func checkupTable(w io.Writer, c *api.Checkup, s *clusterReport) {
 	}
 	for _, f := range c.Findings {
 		fmt.Fprintf(w, "%s\t%s; see %s\n", f.Where, command.Printable(f.What), runbookLink(f.Runbook))
-		printConsequences(w, f.Consequences)
+		printConsequences(w, f.Consequences())
 	}
 	for _, f := range c.Unsure {
 		fmt.Fprintf(w, "%s\tunsure: %s; see %s\n", f.Where, command.Printable(f.What), runbookLink(f.Runbook))
