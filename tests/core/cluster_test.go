@@ -47,7 +47,7 @@ func startClusterWith(t *testing.T, config string, errors ...string) *harness.Cl
 	return c
 }
 
-// awaitCores waits until the given nodes are the only core nodes, members of JetStream and voters, and every
+// awaitCores waits until the given nodes are the only core nodes and members of JetStream, and every
 // stream has three current replicas.
 func awaitCores(c *harness.Cluster, want ...string) {
 	c.T.Helper()
@@ -72,13 +72,17 @@ func awaitCores(c *harness.Cluster, want ...string) {
 	}) {
 		c.T.Fatalf("got the core nodes %v and NATS %+v, want %v", cores, last, want)
 	}
-	testkit.Eventually(c.T, "the core nodes are the voters", func() bool {
-		group, err := c.Admin().RaftServers(c.T.Context())
-		return err == nil && !slices.ContainsFunc(group.Servers, func(s api.RaftServer) bool { return s.Voter != slices.Contains(want, s.ID) })
-	})
 	for _, n := range c.Live() {
 		testkit.Eventually(c.T, n.ID+" is ready", n.Ready)
 	}
+}
+
+func awaitVoters(c *harness.Cluster, want ...string) {
+	c.T.Helper()
+	testkit.Eventually(c.T, "the voters follow the core role", func() bool {
+		group, err := c.Admin().RaftServers(c.T.Context())
+		return err == nil && !slices.ContainsFunc(group.Servers, func(s api.RaftServer) bool { return s.Voter != slices.Contains(want, s.ID) })
+	})
 }
 
 // busiestCore returns a running core node whose server other nodes use.

@@ -100,6 +100,7 @@ func TestChangingRoles(t *testing.T) {
 
 	setCore(c, api.Core{Size: 3, Preferred: []string{"n1", "n2", "n4"}})
 	awaitCores(c, "n1", "n2", "n4")
+	awaitVoters(c, "n1", "n2", "n4")
 	testkit.Eventually(t, "n3 uses a core node", func() bool { return clientsOf(n1)+clientsOf(c.Node("n2"))+clientsOf(n4) == 1 })
 	setCore(c, api.Core{Size: 3, Preferred: []string{"n1", "n2", "n3"}})
 	awaitCores(c, "n1", "n2", "n3")
@@ -136,6 +137,7 @@ func TestConvertingAFullMesh(t *testing.T) {
 	there, back := converse(t, n4, n5), converse(t, n5, n4)
 	setCore(c, api.Core{Size: 3, Preferred: all[:3]})
 	awaitCores(c, all[:3]...)
+	awaitVoters(c, all[:3]...)
 	there.checkLossless()
 	back.checkLossless()
 	stored.crowd.CheckUndisturbed()

@@ -47,6 +47,9 @@ func TestClusterCore(t *testing.T) {
 	wantOutput(t, f, "node ls", command.ExitOK, "ZONE ROLE CORE NODE VERSION", "zone-n5 client", "zone-n6 core")
 	wantOutput(t, f, "node show n5", command.ExitOK, "role client")
 	wantOutput(t, f, "cluster status", command.ExitOK, "core nodes 3 requested, including n6")
+	wantOutput(t, f, "doctor", command.ExitOK, "advice: the Raft voters (n1, n2, n3) differ from the core nodes (n1, n2, n6)")
+	wantOutput(t, f, "raft promote n6", command.ExitOK, "ok") // the fake has no autopilot
+	wantOutput(t, f, "raft demote n3", command.ExitOK, "ok")
 	if out := wantOutput(t, f, "doctor", command.ExitOK, "no problems found"); strings.Contains(out, "advice") {
 		t.Errorf("got %q, want no advice", out)
 	}
