@@ -26,7 +26,7 @@ const (
 	headerClient    = "Hawser-Client" // address of the original caller, for the audit log
 )
 
-// The values of headerForwarded. Only a request for an intermediary may be forwarded again.
+// The values of headerForwarded. An intermediary forwards the request once more, and any other node does not.
 const forwardedToLeader, forwardedToIntermediary = "1", "2"
 
 // forwardTimeoutDivisor sets the time limit for a forwarded request, which is

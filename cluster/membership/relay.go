@@ -13,7 +13,7 @@ import (
 )
 
 // One broken link must not block a change of the settings or of a tenant, because that would also block
-// the revocation of a key. These calls therefore go through a third node if they have to.
+// the revocation of a key. These calls are therefore relayed by a third node when the link is broken.
 
 const (
 	// relaySuffix completes the path of a relayed call. Its request is the ID of the target, a newline and
@@ -38,8 +38,8 @@ func (m *Member) Intermediary(ctx context.Context, node string) string {
 	return others[0].GetId()
 }
 
-// HandleRelayedCalls is like HandleCallsFrom, but also passes such calls on for other nodes. The handler then sees
-// the third node as the caller, so it must grant every member the same rights.
+// HandleRelayedCalls is like HandleCallsFrom, but also lets this node relay the call between two other nodes. The handler
+// sees the relaying node as the caller, so it must grant every member the same rights.
 func (m *Member) HandleRelayedCalls(path string, handle func(ctx context.Context, caller string, request []byte) ([]byte, error)) {
 	m.HandleCallsFrom(path, handle)
 	m.HandleCallsFrom(path+relaySuffix, func(ctx context.Context, _ string, body []byte) ([]byte, error) {

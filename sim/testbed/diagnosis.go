@@ -22,7 +22,7 @@ func (f Fault) Check(findings []api.Finding) error {
 	slices.Sort(named)
 	isFirst := len(findings) > 0 && (len(findings[0].Nodes()) > 0 || len(f.Nodes) == 0) && (f.Runbook == "" || f.Runbook == findings[0].Runbook)
 	if !isFirst || !slices.Equal(slices.Compact(named), slices.Sorted(slices.Values(f.Nodes))) {
-		return fmt.Errorf("the diagnosis does not start with the fault %v: %+v", f, findings)
+		return fmt.Errorf("got the findings %+v, want the first to describe %+v and none to blame another node", findings, f)
 	}
 	return nil
 }

@@ -126,7 +126,7 @@ func (s State) checkCluster(all *findings) {
 		all.add(wholeCluster, "lost-quorum", "%s did not receive a response from the leader %s; all findings reflect only this node's view", c.Source.Node, c.Leader)
 	case HasTwoServers(c):
 		all.add(wholeCluster, "grow-and-shrink", TwoServers)
-	case c.NATS != nil && slices.ContainsFunc(c.NATS.Streams, func(s api.NATSStream) bool { return s.Reason != "" }): // checkStreams reports worse
+	case c.NATS != nil && slices.ContainsFunc(c.NATS.Streams, func(s api.NATSStream) bool { return s.Reason != "" }): // checkStreams reports the outage itself
 	case c.Survives != nil && *c.Survives == 0 && len(s.Nodes.Nodes) > 2:
 		all.add(wholeCluster, "what-survives", "the cluster cannot tolerate a node failure; losing one more node would make history unavailable or prevent ring changes")
 	}

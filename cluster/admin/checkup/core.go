@@ -129,7 +129,7 @@ func (s State) Advice() []api.Finding {
 	return *all
 }
 
-// checkVoters reports what it costs if the voters differ from the core nodes, and the leader leaves it at that.
+// checkVoters explains the risk if the voters differ from the core nodes and the leader is not going to change them.
 func (s State) checkVoters(cores []api.Node, all *findings) {
 	voters, ids := s.voterIDs(), idsOf(cores)
 	if s.PendingRoleChange() != "" || len(voters) == 0 || s.Voters.Source.Consistency == "stale" || slices.ContainsFunc(cores, s.HasFailed) {

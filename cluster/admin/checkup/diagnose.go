@@ -22,12 +22,12 @@ type cause struct {
 var anyFaultSymptoms = []string{"what-survives", "a-pool-has-no-nodes", "a-node-does-not-answer", unhealthyRunbook,
 	"clients-are-lost", "messages-were-lost", "traffic-is-unusual"}
 
-// vitalSymptoms lists those that a fault causes on its own nodes, and anywhere if it is vital.
+// vitalSymptoms lists the sections whose findings a fault causes on the affected nodes. A vital fault can cause them on any node.
 var vitalSymptoms = []string{"lost-quorum", "nats-loss", "leadership-flaps", behindRunbook, CoreRunbook, notReadyRunbook,
 	"a-node-was-evicted", "a-node-has-stopped", "grow-and-shrink", "api-calls-fail", "tenant-storage",
 	"shared-channels-are-unavailable", "the-postgresql-outbox-lags-or-fails", LinkRunbook}
 
-// regionSymptoms lists those that a broken link to another region causes.
+// regionSymptoms lists the sections whose findings a broken link to another region causes.
 var regionSymptoms = []string{"shared-channels-are-unavailable", "the-postgresql-outbox-lags-or-fails", "api-calls-fail"}
 
 // Diagnose returns the causes with their consequences, followed by the problems that no cause explains.
@@ -63,7 +63,7 @@ func (s State) Diagnose(more ...api.Finding) *api.Checkup {
 	report.OK = len(report.Findings) == 0
 	if len(recovering) > 0 {
 		(*findings)(&report.Advice).add(wholeCluster, unhealthyRunbook,
-			"the weight is still reduced on %s after a fault that has ended, and returns by itself", abridgeNodes(recovering))
+			"the fault on %s has ended; the cluster is gradually restoring the reduced weight", abridgeNodes(recovering))
 	}
 	return report
 }

@@ -160,7 +160,7 @@ func TestDiagnose(t *testing.T) {
 		},
 		"the fault has ended": {
 			fault:  func(s State) { s.node("n4").HealthPermille, s.node("n4").Status.Recovering = 500, true },
-			advice: "the weight is still reduced on n4",
+			advice: "the fault on n4 has ended",
 		},
 	} {
 		s := probed()

@@ -190,8 +190,8 @@ func (s *clusterReport) urlFindings() (all []api.Finding) {
 	return all
 }
 
-// diagnose returns every problem separately, with root causes before their effects.
-func (s *clusterReport) diagnose() []api.Finding {
+// listFindings returns every problem separately, with root causes before their effects.
+func (s *clusterReport) listFindings() []api.Finding {
 	all := append(s.Findings(), s.urlFindings()...)
 	checkup.Sort(all)
 	return all

@@ -91,7 +91,7 @@ func TestDoctorAndOlderPrograms(t *testing.T) {
 		s := &clusterReport{State: checkup.State{Cluster: &api.Cluster{Leader: test.source}, Voters: new(api.RaftServers),
 			Nodes: &api.Nodes{Nodes: []api.Node{node("n1", "v0.2.0", test.source == "n1"), node("n2", "v0.1.0", false)}, Source: api.Source{Node: test.source}}}}
 		var where []string
-		for _, f := range s.diagnose() {
+		for _, f := range s.listFindings() {
 			where = append(where, f.Where)
 		}
 		if got := strings.Join(where, " "); got != test.want {

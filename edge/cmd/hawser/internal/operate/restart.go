@@ -113,7 +113,7 @@ func (x *restart) run(ctx context.Context, ids []string) error {
 	}
 	x.limits.sort(state, left)
 	x.inPlace = x.upgrade
-	x.apiFailed = slices.ContainsFunc(state.diagnose(), func(f api.Finding) bool { return f.Runbook == apiRunbook })
+	x.apiFailed = slices.ContainsFunc(state.listFindings(), func(f api.Finding) bool { return f.Runbook == apiRunbook })
 	if err := x.check(state, x.limits.nextBatch(state, left)...); err != nil {
 		return err // report that the node is down instead of sending it a request
 	}
@@ -278,7 +278,7 @@ func (x *restart) check(state *clusterReport, next ...string) error {
 	if err := x.checkSize(state, strings.Join(next, ", ")); err != nil {
 		return err
 	}
-	all := state.diagnose()
+	all := state.listFindings()
 	rollingBack := x.rollingBack || len(next) > 0 && state.hasReleaseJitter(next[0]) // restarting a node whose release causes jitter is treated as a rollback
 	if i := slices.IndexFunc(all, func(f api.Finding) bool { return f.Runbook == checkup.ReleaseRunbook }); i >= 0 && !rollingBack {
 		return fmt.Errorf("%w: %s: see %s", errJitters, all[i].What, runbookLink(all[i].Runbook))
