@@ -230,8 +230,12 @@ func (c *Conn) handle(e session.Event) {
 		}
 	case session.PingFrame, session.PongFrame:
 		c.frames.Add(-1)
+	case rawAnswer:
+		c.frames.Add(-1)
+		c.sendAnswer(e)
+		return
 	case session.Verified:
-		if c.rejectRevoked(e) {
+		if c.rejectRevoked(e) || c.dismissRaw(e) {
 			return
 		}
 		c.traceToken(e)

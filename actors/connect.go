@@ -33,6 +33,7 @@ type (
 		from    string // for a resumed session, the node that issued the resume token; empty if unknown
 		// superseded is the resume token of a client that did not resume its session.
 		superseded string
+		greeting   *session.RawGreeting // copied from session.Open
 		err        error
 	}
 )
@@ -61,7 +62,7 @@ func (c *Conn) authenticate(e session.Authenticate) {
 		c.authenticateByProxy(e, changes, intro)
 		return
 	}
-	hook := s.connectHookOf(c.tenant)
+	hook := s.connectHookOf(c.tenant, c.rawPath())
 	if hook == ports.ConnectHookOff && !s.isFiltered(ports.FilterConnect, "") {
 		c.verify(e.Token, done)
 		return
@@ -99,7 +100,7 @@ func (c *Conn) authenticate(e session.Authenticate) {
 }
 
 func (c *Conn) newLoginRequest(e session.Authenticate, intro ports.Introduction) ports.LoginRequest {
-	return ports.LoginRequest{Tenant: c.tenant, Handshake: c.session.Handshake(), Greeting: intro.Greeting,
+	return ports.LoginRequest{Tenant: c.tenant, Handshake: c.markRaw(c.session.Handshake()), Greeting: intro.Greeting,
 		ClientName: e.ClientName, ClientVersion: e.ClientVersion, Trace: e.Trace, Refresh: e.Refresh}
 }
 
@@ -193,7 +194,7 @@ func (c *Conn) register(e session.Open, resumed bool, from string) {
 	}
 	c.traceOpen(e, resumed)
 	c.setExpiry(e.Expires)
-	result := journalOpened{id: e.ID, expires: e.Expires, issued: e.Issued, epoch: e.Epoch, resumed: resumed, from: from}
+	result := journalOpened{id: e.ID, expires: e.Expires, issued: e.Issued, epoch: e.Epoch, resumed: resumed, from: from, greeting: e.Greeting}
 	if !resumed {
 		result.superseded = e.ResumeToken
 	}
@@ -260,6 +261,9 @@ func (c *Conn) handleJournalOpened(e journalOpened) {
 	s.reportSuperseded(c, e.superseded)
 	c.enterPresence("", nil, nil)
 	c.announceChannels()
+	if c.queueGreeting(e.greeting) {
+		defer c.flush() // a client that has the greeting must be able to receive direct messages
+	}
 	c.step(session.Opened{ID: e.id, Session: c.sessionID, ResumeToken: c.issueResumeToken(), Resumed: e.resumed, ExpiresIn: c.expiresIn(e.expires)})
 }
 

@@ -44,7 +44,7 @@ func (s *System) approveLogin(l ports.LoginRequest, done func(ports.Identity, er
 		l.Identity = id
 		s.filters.Connect(l, done)
 	}
-	if l.Verified && s.connectHookOf(l.Tenant) == ports.ConnectHookOff {
+	if l.Verified && s.connectHookOf(l.Tenant, l.RawPath()) == ports.ConnectHookOff {
 		filter(l.Identity, nil)
 		return
 	}

@@ -39,7 +39,7 @@ func TestHandoverFields(t *testing.T) {
 		reflect.TypeFor[session.Handshake](): {carried: "Token Remote Header Path Raw", rebuilt: "Group"},
 		reflect.TypeFor[session.Selection](): {carried: "Filter Latest"},
 		reflect.TypeFor[ports.Wire]():        {carried: "Protocol Deflate", rebuilt: "Bytes"},
-		reflect.TypeFor[translated]():        {carried: "translator lastBeat hasGap", rebuilt: "Transport mu"},
+		reflect.TypeFor[translated]():        {carried: "translator lastBeat hasGap", rebuilt: "Transport mu isLoginChecked"},
 		reflect.TypeFor[topicSlot]():         {carried: "topic", rebuilt: "index watching"},
 		reflect.TypeFor[login]():             {carried: "request identity", rebuilt: "renewing epoch attempts"},
 		reflect.TypeFor[pendingMove]():       {carried: "deadline url move resendAt interval"},

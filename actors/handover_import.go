@@ -27,6 +27,9 @@ type Import struct {
 	frames  []*outbox.Frame // immutable; an entry is nil if the frame is invalid
 }
 
+// maxHeartbeatAgeMs exceeds every heartbeat interval, and is far from where System.millis wraps around.
+const maxHeartbeatAgeMs = 24 * 60 * 60 * 1000
+
 // importedChannel is the Frame.Topic of an imported frame.
 type importedChannel uint32
 
@@ -137,7 +140,7 @@ func (im *Import) newConn(r *carriedv1.Connection, transport ports.Transport, gr
 			return nil, first, err
 		}
 		c.session.UseDialect()
-		c.transport = &translated{Transport: transport, translator: translator, lastBeat: now - min(r.HeartbeatMs, uint32(s.timeouts.ping))}
+		c.transport = &translated{Transport: transport, translator: translator, lastBeat: now - min(r.HeartbeatMs, maxHeartbeatAgeMs)}
 	}
 	c.out.Restore(out, s.outboxBounds())
 	c.session.SwapStateTime(uint32(s.clockMillis()) - r.StateMs)
@@ -255,9 +258,9 @@ func (c *Conn) importMove(m *carriedv1.PendingMove) {
 
 func (c *Conn) importExpiry(r *carriedv1.Connection) {
 	s := c.system
-	if l := r.Login; l != nil && (l.ByProxy && c.proxy() != nil || !l.ByProxy && s.connectHookOf(c.tenant) != ports.ConnectHookOff) {
+	if l := r.Login; l != nil && (l.ByProxy && c.proxy() != nil || !l.ByProxy && s.connectHookOf(c.tenant, c.rawPath()) != ports.ConnectHookOff) {
 		s.logins.add(c, &login{
-			request: ports.LoginRequest{Tenant: c.tenant, Handshake: session.ImportHandshake(l.Handshake, c.session.Group()), ClientName: l.ClientName, ClientVersion: l.ClientVersion, Renewal: true,
+			request: ports.LoginRequest{Tenant: c.tenant, Handshake: c.markRaw(session.ImportHandshake(l.Handshake, c.session.Group())), ClientName: l.ClientName, ClientVersion: l.ClientVersion, Renewal: true,
 				Greeting: ports.Greeting{Data: l.Data, ClientHeader: l.ClientHeader}, ByProxy: l.ByProxy},
 			identity: ports.Identity{User: l.User, Expires: time.UnixMilli(l.ExpiresUnixMs), Subscribe: l.Subscribe, Channels: l.Channels, Private: l.PrivateClaims,
 				Publish: r.Session.Publish, Claims: r.Session.PublicClaims}})

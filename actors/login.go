@@ -95,8 +95,9 @@ func (l *logins) remove(c *Conn) {
 // time, beginLogin also saves the hook request so that the login can be renewed.
 func (c *Conn) beginLogin(e loggedIn) {
 	if e.Err == nil && !e.Identity.Expires.IsZero() {
-		e.request.Trace, e.request.Renewal = "", true
-		c.system.logins.add(c, &login{request: e.request, identity: e.Identity})
+		l := &login{request: e.request, identity: e.Identity}
+		l.request.Trace, l.request.Renewal, l.identity.Greeting = "", true, nil
+		c.system.logins.add(c, l)
 	}
 	c.handle(e.Verified)
 }
@@ -110,7 +111,7 @@ func (c *Conn) extendLogin(id ports.Identity) {
 		c.renewLogin(l)
 	default:
 		l.identity, l.renewing, l.attempts = id, false, 0
-		id.User = c.user // an RPC login may have assigned a user to a client that connected anonymously
+		id.User = c.user // an RPC login or the message hook may have assigned a user to a client that connected anonymously
 		c.handle(session.Verified{Refresh: true, Identity: id, Now: c.system.clock.Now()})
 	}
 }

@@ -42,6 +42,26 @@ func (c *Conn) raw() ports.RawDialect {
 // IsRaw reports whether the client speaks its application's own protocol.
 func (c *Conn) IsRaw() bool { return c.raw() != nil }
 
+// rawPath returns the connection's path if it is raw, and "" otherwise.
+func (c *Conn) rawPath() string {
+	if d := c.raw(); d != nil {
+		return d.Path(rawConn{c})
+	}
+	return ""
+}
+
+// ExplainRawClose calls RawDialect.ExplainClose for one session, or for all sessions of the user if
+// sessionID is empty. It returns the number of raw sessions.
+func (s *System) ExplainRawClose(tenant, user, sessionID string, f ports.Farewell) (sessions int) {
+	for _, c := range s.directory.connsOf(ports.TraceTarget{Tenant: tenant, User: user, Session: sessionID}) {
+		if d := c.raw(); d != nil {
+			d.ExplainClose(rawConn{c}, f)
+			sessions++
+		}
+	}
+	return sessions
+}
+
 // IsReadPaused reports whether the I/O engine must leave the client's data in the socket. A raw
 // client is not read before its session is open, so that it can send a message and close at once.
 // If the client has hung up, its remaining data is read even though the queue is full.
@@ -107,7 +127,11 @@ func (c rawConn) Close(code cause.Code) { c.handle(session.Disconnect{Code: code
 
 // Sender implements ports.RawConn.
 func (c rawConn) Sender() ports.RawSender {
-	return ports.RawSender{User: c.user, Session: c.sessionID, Path: c.raw().Path(c), Claims: c.system.private.claims(c.Conn)}
+	sender := ports.RawSender{User: c.user, Session: c.sessionID, Path: c.rawPath(), Claims: c.system.private.claims(c.Conn)}
+	if c.user == "" {
+		sender.Epoch = c.system.logins.invalidations.epoch()
+	}
+	return sender
 }
 
 // Admit implements ports.RawConn.
@@ -138,7 +162,7 @@ func (c rawConn) Admit(bytes int, isRepeat bool) (wait time.Duration, ok bool) {
 // mayOutliveSocket reports whether the backend still receives the messages of a closing connection.
 func (c rawConn) mayOutliveSocket() bool {
 	switch c.session.Cause() {
-	case cause.Kicked, cause.Forbidden, cause.TokenExpired, cause.RateLimited, cause.Internal:
+	case cause.Kicked, cause.Forbidden, cause.TokenExpired, cause.ConnectTimeout, cause.RateLimited, cause.Internal:
 		return false
 	}
 	return c.established.Load() && c.system.checkAccess(c.tenant, c.user) == nil
@@ -146,14 +170,19 @@ func (c rawConn) mayOutliveSocket() bool {
 
 // Reply implements ports.RawConn.
 func (c rawConn) Reply(text bool, payload []byte) {
+	if c.queueReply(text, payload) {
+		c.flush()
+	}
+}
+
+// queueReply queues a message from the backend, and reports whether the caller must flush the socket.
+func (c *Conn) queueReply(text bool, payload []byte) (flush bool) {
 	f := rawFrame(c.system.framer, c.wire, text, payload)
-	first, err := c.put(f)
+	flush, err := c.put(f)
 	if err == nil {
 		c.system.countDeliveries(c.tenant, 1, f.Len())
 	}
-	if first {
-		c.flush()
-	}
+	return flush
 }
 
 // Change implements ports.RawConn.

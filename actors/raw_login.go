@@ -35,13 +35,13 @@ func (s *System) Approve(tenant string, h ports.Handshake, done func(*session.Ap
 	ask := func() {
 		s.requestApproval(login, "", func(id ports.Identity, epoch uint64, err error) {
 			id.Issued = login.Identity.Issued
-			if a.Identity, a.Epoch = id, epoch; err == nil {
+			if a.Identity, a.Epoch = id, epoch; err == nil && !id.Greeting.Closes() {
 				err = s.checkIdentity(tenant, id)
 			}
 			done(a, err)
 		})
 	}
-	if s.connectHookOf(tenant) == ports.ConnectHookIdentifies && (h.Token == "" || s.isOpaque(tenant, h.Token)) {
+	if s.connectHookOf(tenant, h.Path) == ports.ConnectHookIdentifies && (h.Token == "" || s.isOpaque(tenant, h)) {
 		a.IsRenewable = true
 		ask()
 		return
@@ -56,10 +56,10 @@ func (s *System) Approve(tenant string, h ports.Handshake, done func(*session.Ap
 	})
 }
 
-// isOpaque reports whether a token is a credential that the connect hook receives.
-func (s *System) isOpaque(tenant, token string) bool {
+// isOpaque reports whether the handshake's token is a credential that the connect hook receives.
+func (s *System) isOpaque(tenant string, h ports.Handshake) bool {
 	headers, ok := s.tenants.(ports.CredentialHeaders)
-	return ok && !ports.IsJWT(token) && headers.CredentialHeader(tenant) != ""
+	return ok && !ports.IsJWT(h.Token) && headers.CredentialHeader(tenant, h.Path) != ""
 }
 
 // checkIdentity anticipates the checks of an opening session, so that a client gets an HTTP status.
@@ -113,13 +113,76 @@ func (c *Conn) useApproval(e session.Authenticate) bool {
 	return true
 }
 
+// markRaw restores Handshake.Raw, which a handover omits if it is empty.
+func (c *Conn) markRaw(h ports.Handshake) ports.Handshake {
+	if h.Raw == nil && c.IsRaw() {
+		h.Raw = new(session.RawHandshake)
+	}
+	return h
+}
+
+// queueGreeting queues the connect hook's messages, and reports whether the caller must flush the socket.
+func (c *Conn) queueGreeting(g *session.RawGreeting) (flush bool) {
+	if g == nil {
+		return false
+	}
+	for _, m := range g.Messages {
+		flush = c.queueReply(m.IsText, m.Payload) || flush
+	}
+	return flush
+}
+
+// dismissRaw reports whether it has closed the connection at the connect hook's request. No session
+// is opened, because it could evict one of the user's other sessions.
+func (c *Conn) dismissRaw(e session.Verified) bool {
+	if e.Err != nil || !e.Identity.Greeting.Closes() {
+		return false
+	}
+	c.queueGreeting(e.Identity.Greeting) // closing flushes the socket
+	c.closeAsGreeted(e.Identity.Greeting)
+	return true
+}
+
+func (c *Conn) closeAsGreeted(g *session.RawGreeting) {
+	c.raw().ExplainClose(rawConn{c}, ports.Farewell{Code: g.CloseCode, Reason: g.CloseReason})
+	rawConn{c}.Close(cause.Kicked)
+}
+
+// SignIn implements ports.RawConn. If the session is no longer open, it only checks the user.
+func (c rawConn) SignIn(user string, epoch uint64) error {
+	s := c.system
+	if e := c.session.SignInAs(user, s.clock.Now()); c.session.SignsIn(e) {
+		if s.logins.invalidations.isOutdated(hashSubject(c.tenant, user, ""), epoch) {
+			return errApprovalOutdated
+		}
+		if !c.signIn(e) {
+			return errRawBlocked
+		}
+		c.step(e)
+		return nil
+	}
+	return s.checkAccess(c.tenant, user)
+}
+
+// requireUser closes a raw connection that is still anonymous. It may be called from any goroutine.
+func (c *Conn) requireUser() {
+	rawConn{c}.Post(func() {
+		if c.user == "" {
+			rawConn{c}.Close(cause.ConnectTimeout)
+		}
+	})
+}
+
 // renewRaw is renewLogin for a raw client. It does not call the subscribe hook, because the backend
 // has made all subscriptions itself.
 func (c *Conn) renewRaw(l *login) {
 	before := l.identity
 	c.system.approveLogin(l.request, func(id ports.Identity, err error) {
 		switch {
+		case err == nil && id.Greeting.Closes():
+			rawConn{c}.Post(func() { c.closeAsGreeted(id.Greeting) })
 		case err == nil && hasSameAccess(id, before):
+			id.Greeting = nil
 			c.send(renewed{identity: id})
 		case err != nil && session.ErrorMessageFor(0, err).GetError().Temporary:
 			rawConn{c}.Post(func() { c.retryRenewal(l) })

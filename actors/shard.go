@@ -124,11 +124,12 @@ type shard struct {
 
 // sweepAction is an action that a timeout sweep has selected for a connection.
 type sweepAction struct {
-	conn *Conn
-	code cause.Code
-	url  string
-	move *clientv1.Move // the move request to resend; nil if the connection has timed out
-	beat bool           // the heartbeat of the connection's dialect is due
+	conn  *Conn
+	code  cause.Code
+	url   string
+	move  *clientv1.Move // the move request to resend; nil if the connection has timed out
+	beat  bool           // the heartbeat of the connection's dialect is due
+	login bool           // the login deadline of the connection's raw path has passed
 }
 
 func newShard(number int, system *System) *shard {
@@ -491,6 +492,8 @@ func (s *shard) sweep(now uint32) {
 		switch {
 		case v.beat:
 			v.conn.runTranslator(ports.Translator.Heartbeat)
+		case v.login:
+			v.conn.requireUser()
 		case v.move != nil:
 			v.conn.send(session.Move{Move: v.move, Stay: true})
 		case v.code == cause.TokenExpired:
@@ -510,6 +513,9 @@ func (s *shard) scanConns(now uint32) {
 	s.pings = 0
 	for _, c := range s.table {
 		s.checkTimeouts(c, now, millis)
+		if c.wire.Protocol.IsDialect() {
+			s.checkRawTimers(c, now, millis)
+		}
 	}
 	s.probeRTT(now)
 	s.findOverdue(millis)

@@ -60,10 +60,11 @@ func (s *System) newTenantDisconnect(code cause.Code) session.Disconnect {
 }
 
 // connectHookOf reports how the connect hook takes part in the logins of a tenant's clients.
-func (s *System) connectHookOf(tenant string) ports.ConnectHook {
+// The path is empty unless it is raw.
+func (s *System) connectHookOf(tenant, rawPath string) ports.ConnectHook {
 	switch {
 	case s.tenants != nil:
-		return s.tenants.ConnectHook(tenant)
+		return s.tenants.ConnectHook(tenant, rawPath)
 	case s.config.ConnectByApp:
 		return ports.ConnectHookIdentifies
 	}

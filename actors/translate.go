@@ -17,6 +17,8 @@ type translated struct {
 	translator ports.Translator // guarded by mu
 	lastBeat   uint32           // value of System.millis at the last heartbeat; owned by the shard actor
 	hasGap     bool             // the client has missed publications with history and cannot be told; owned by the shard actor
+	// isLoginChecked is set when the login deadline of a raw path has passed. The shard actor owns it.
+	isLoginChecked bool
 }
 
 // dialect returns the connection's dialect, or nil if it speaks one of hawser's own protocols.
@@ -166,7 +168,7 @@ func (c *Conn) verify(token string, done func(ports.Identity, error)) {
 // heartbeats does not also need WebSocket pings. Only the shard actor calls it.
 func (c *Conn) isHeartbeatDue(now uint32) bool {
 	t := c.translated()
-	if t == nil || !c.established.Load() || int32(now-t.lastBeat) < c.system.timeouts.ping/4*3 {
+	if t == nil || c.IsRaw() || !c.established.Load() || int32(now-t.lastBeat) < c.system.timeouts.ping/4*3 {
 		return false
 	}
 	t.lastBeat = now

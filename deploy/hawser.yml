@@ -546,6 +546,19 @@ paths:
   # clients speak hawser's protocol. Accepts text or binary. (live)
   # subprotocols: Lists the WebSocket subprotocols of a raw path. A client must offer
   # one of them. If the list is empty, no subprotocol is negotiated. (live)
+  # hooks: The URL of a raw path's own connect and message hooks, in the format of
+  # hooks.url. This connect hook is called regardless of hooks.connect, and also
+  # receives the Authorization header. If the value is empty, the path uses hooks.url. A
+  # tenant's own hooks take precedence over both. Accepts URL. (live)
+  # login_timeout: Closes a connection on a raw path if it still has no user after this
+  # time. If the value is 0, connections may stay anonymous. Accepts 0s to 1h. (live)
+  # heartbeat: A message that the node itself sends to each client on a raw path, once
+  # per heartbeat_interval. On a binary path, write it in base64. (live)
+  # heartbeat_interval: The time between heartbeats, at least 1s. If the value is 0, the
+  # interval is 3s. Accepts 0s to 1h. (live)
+  # auto_replies: Lists the messages on a raw path that the node answers without calling
+  # the backend, such as [{message: PING, reply: PONG}]. A message without a reply is
+  # dropped. On a binary path, write both in base64. Accepts list. (live)
   # channels: Restricts the clients on this path to channels that match one of the
   # listed patterns. The channel rules still control access. An empty list means no
   # restriction. (live)
@@ -992,7 +1005,8 @@ hooks:
   token_file: ""
   # Enables the connect hook, which approves each connection and each refreshed token.
   # Default false. The backend can use a cookie to identify a client that has no token;
-  # see hooks.headers. (shared)
+  # see hooks.headers. A raw path with its own hooks does not need this setting.
+  # (shared)
   connect: false
   # The names of the handshake headers, such as Cookie, that are forwarded to the
   # connect hook. If the list includes Authorization, the hook also receives each token

@@ -48,7 +48,7 @@ type Greeting struct {
 type CredentialHeaders interface {
 	// CredentialHeader returns the name under which the tenant's connect hook receives the
 	// Authorization header, or "" if it does not receive that header.
-	CredentialHeader(tenant string) string
+	CredentialHeader(tenant, rawPath string) string
 }
 
 // IsJWT reports whether a token has the form of a JWT, whose "{" starts with "e" in base64. Such a

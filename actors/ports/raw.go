@@ -26,6 +26,16 @@ type RawDialect interface {
 	Review(c RawConn)
 	// Ending is called in the connection's actor before the session ends.
 	Ending(c RawConn)
+	// Timers returns the current settings of the connection's path.
+	Timers(c RawConn) RawTimers
+	// ExplainClose supplies the close frame for a cause.Kicked that is about to follow.
+	ExplainClose(c RawConn, f Farewell)
+}
+
+// RawTimers holds the durations of a raw path. A zero value disables the timer.
+type RawTimers struct {
+	Heartbeat time.Duration // between calls to Translator.Heartbeat
+	Login     time.Duration // from the handshake until the connection must have a user
 }
 
 // RawConn is the connection of a RawDialect. It remains usable after the socket has closed.
@@ -37,6 +47,9 @@ type RawConn interface {
 	ResumeReading()
 	// Kick closes the connection.
 	Kick(code cause.Code, retryAfter time.Duration)
+	// Answer responds to a message that does not go to the backend, and charges the message to the
+	// rate limits like a ping. An empty reply is not sent. Only RawDialect.Receive may call it.
+	Answer(messageBytes int, reply []byte)
 	// Change subscribes to a channel or unsubscribes from it, and waits. It returns false if the
 	// attempt should be repeated. A subscription that can never start closes the connection.
 	Change(ctx context.Context, channel string, subscribe bool) bool
@@ -50,6 +63,9 @@ type RawConn interface {
 	// unless it is a repeat. If wait is not 0, the caller must ask again after that time. If ok is
 	// false, the connection's messages must be discarded.
 	Admit(bytes int, isRepeat bool) (wait time.Duration, ok bool)
+	// SignIn gives an anonymous connection its user. The error is temporary if the user's permissions
+	// have changed since the given RawSender.Epoch. An epoch of 0 skips that check.
+	SignIn(user string, epoch uint64) error
 	// Reply sends a message to the client.
 	Reply(text bool, payload []byte)
 	// Report records a failed message for "hawser session get" and for live traces.
@@ -62,6 +78,7 @@ type RawConn interface {
 type RawSender struct {
 	User, Session, Path string
 	Claims              []byte // the claims that are passed to the backend
+	Epoch               uint64 // see RawConn.SignIn; set only for an anonymous client
 }
 
 // ReadResumer is a Transport that stops reading while Conn.IsReadPaused is true.

@@ -9,7 +9,8 @@ type Tenants interface {
 	// tenant may connect.
 	Refusal(tenant string) cause.Code
 	// ConnectHook reports how the Decider takes part in the logins of the tenant's clients.
-	ConnectHook(tenant string) ConnectHook
+	// See Handshake.RawPath for the second argument.
+	ConnectHook(tenant, rawPath string) ConnectHook
 }
 
 // ConnectHook specifies how the connect hook takes part in a login.

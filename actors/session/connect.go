@@ -86,7 +86,8 @@ func (s *Session) handleVerified(e Verified, out []Effect) []Effect {
 	s.transient.opening, s.transient.channels, s.byLogin = true, e.Identity.Channels, e.Identity.ByApp
 	c := s.transient.connect
 	return append(out, Open{ID: e.ID, ByRPC: e.ByRPC, User: s.user, ResumeToken: c.ResumeToken,
-		Remote: s.transient.handshake.Remote, ClientName: c.ClientName, ClientVersion: c.ClientVersion, Trace: s.transient.trace, Expires: e.Identity.Expires, Issued: e.Identity.Issued, Epoch: e.Epoch, SessionID: e.Identity.SessionID})
+		Remote: s.transient.handshake.Remote, ClientName: c.ClientName, ClientVersion: c.ClientVersion, Trace: s.transient.trace, Expires: e.Identity.Expires, Issued: e.Identity.Issued, Epoch: e.Epoch, SessionID: e.Identity.SessionID,
+		Greeting: e.Identity.Greeting})
 }
 
 // IsOpening reports whether the session is waiting for the Opened event.

@@ -49,9 +49,10 @@ type (
 		ClientVersion string
 		Trace         string // the client's traceparent, if any
 		Expires       time.Time
-		Issued        time.Time // copied from Identity.Issued
-		Epoch         uint64    // copied from Verified.Epoch
-		SessionID     string    // copied from Identity.SessionID
+		Issued        time.Time    // copied from Identity.Issued
+		Epoch         uint64       // copied from Verified.Epoch
+		SessionID     string       // copied from Identity.SessionID
+		Greeting      *RawGreeting // copied from Identity.Greeting
 	}
 	// SetExpiry changes the expiry time of the connection's token.
 	SetExpiry struct{ Expires time.Time }

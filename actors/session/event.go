@@ -177,8 +177,9 @@ type Identity struct {
 	SignIn bool
 	// SessionID, if not empty, is the id for a new session, which the backend has already been told.
 	SessionID string
-	// Subprotocol and Context are the connect hook's choices for a connection on a raw path.
+	// Subprotocol, Context and Greeting are the connect hook's choices for a connection on a raw path.
 	Subprotocol, Context string
+	Greeting             *RawGreeting // may be nil
 }
 
 // StatusError is an error that specifies the error reply for the client. Any other error in

@@ -15,6 +15,31 @@ type RawHandshake struct {
 	Approval *Approval
 }
 
+// RawPath returns the request path if it is a raw path, and "" otherwise.
+func (h Handshake) RawPath() string {
+	if h.Raw == nil {
+		return ""
+	}
+	return h.Path
+}
+
+// RawGreeting is what the connect hook sends to a raw client ahead of all other messages.
+type RawGreeting struct {
+	Messages []RawMessage
+	// CloseCode, if not 0, closes the connection after the messages.
+	CloseCode   uint16
+	CloseReason string
+}
+
+// Closes reports whether the greeting ends the connection. The receiver may be nil.
+func (g *RawGreeting) Closes() bool { return g != nil && g.CloseCode != 0 }
+
+// RawMessage is a WebSocket data message.
+type RawMessage struct {
+	Payload []byte
+	IsText  bool
+}
+
 // Approval is the result of a login that preceded the response to the handshake.
 type Approval struct {
 	Identity    Identity
@@ -36,6 +61,11 @@ func (s *Session) ShedClaims() {
 	if s.claims != nil && s.claims.public == nil {
 		s.claims = nil
 	}
+}
+
+// SignInAs returns the event that gives an anonymous raw session a user, and changes nothing else.
+func (s *Session) SignInAs(user string, now time.Time) Verified {
+	return Verified{Refresh: true, Identity: Identity{User: user, Claims: s.publicClaims(), SignIn: true}, Now: now}
 }
 
 // IsSubscribing reports whether a subscription has been requested but has not started yet.

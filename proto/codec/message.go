@@ -59,10 +59,13 @@ func appendReflected(b []byte, m protoreflect.Message, asBytes bool) []byte {
 }
 
 // isOptionalList reports whether a list is omitted when it is empty. These lists were added to a
-// released request, and an existing backend may reject unknown fields.
+// released message, and an existing backend may reject unknown fields.
 func isOptionalList(field protoreflect.FieldDescriptor) bool {
-	name := field.FullName()
-	return name == "hawser.app.v1.ConnectHook.subprotocols" || name == "hawser.app.v1.ConnectHook.client_headers"
+	switch field.FullName() {
+	case "hawser.app.v1.ConnectHook.subprotocols", "hawser.app.v1.ConnectHook.client_headers", "hawser.app.v1.ConnectDecision.replies":
+		return true
+	}
+	return false
 }
 
 func (o *object) writeField(field protoreflect.FieldDescriptor, value protoreflect.Value, asBytes bool) {

@@ -46,12 +46,15 @@ paths:
 `
 
 // rawBackend lets the client write the responses. The connect hook returns the query string, and
-// the message hook returns a text that starts with "{". It echoes other messages after the context.
+// the message hook returns a text that starts with "{". It responds to "whoami" with the user, and
+// echoes other messages after the context.
 type rawBackend struct {
 	*httptest.Server
 	isDown, isStalled atomic.Bool
-	stalled           atomic.Int32 // number of requests that have been stalled
-	failed            atomic.Int32 // number of requests while isDown was set
+	stalled           atomic.Int32           // number of requests that have been stalled
+	failed            atomic.Int32           // number of requests while isDown was set
+	logins            atomic.Int32           // number of calls to the connect hook
+	decision          atomic.Pointer[string] // if set, replaces the query string
 
 	mu  sync.Mutex
 	ids map[string][]string // by text
@@ -79,22 +82,29 @@ func startRawBackend(t *testing.T) *rawBackend {
 
 func (b *rawBackend) respond(body []byte) []byte {
 	var m struct {
-		ID, Query, Context string
-		Text, Binary       *string
+		ID, Query, Context, User string
+		Text, Binary             *string
 	}
 	json.Unmarshal(body, &m)
 	switch {
 	case m.Binary != nil:
 		return fmt.Appendf(nil, `{"replies":[{"binary":%q}]}`, *m.Binary)
 	case m.Text == nil:
+		defer b.logins.Add(1)
+		if decision := b.decision.Load(); decision != nil {
+			return []byte(*decision)
+		}
 		query, _ := url.QueryUnescape(m.Query)
 		return []byte(cmp.Or(query, `{"user":"ann"}`))
-	case strings.HasPrefix(*m.Text, "{"):
-		return []byte(*m.Text)
+	case *m.Text == "whoami":
+		return fmt.Appendf(nil, `{"replies":[{"text":%q}]}`, "user "+m.User)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.ids[*m.Text] = append(b.ids[*m.Text], m.ID)
+	if strings.HasPrefix(*m.Text, "{") {
+		return []byte(*m.Text)
+	}
 	return fmt.Appendf(nil, `{"replies":[{"text":%q}]}`, m.Context+strings.TrimSpace(*m.Text))
 }
 
@@ -107,8 +117,9 @@ func (b *rawBackend) idsOf(text string) []string {
 // rawNode is a node with raw paths.
 type rawNode struct {
 	*harness.Process
-	app string
-	tls *tls.Config // for clients; nil without TLS
+	app    string
+	tls    *tls.Config // for clients; nil without TLS
+	header http.Header // for handshakes
 }
 
 func pickRawAddress(t *testing.T, host string) string {
@@ -136,7 +147,8 @@ func (n *rawNode) must(err error) {
 	}
 }
 
-func (n *rawNode) call(method, body string) {
+// call returns the response of an API method.
+func (n *rawNode) call(method, body string) string {
 	n.T.Helper()
 	request, _ := http.NewRequest(http.MethodPost, "http://"+n.app+"/v1/"+method, strings.NewReader(body))
 	request.Header.Set("Authorization", "Bearer "+config.DevAppKey)
@@ -144,9 +156,11 @@ func (n *rawNode) call(method, body string) {
 	response, err := http.DefaultClient.Do(request)
 	n.must(err)
 	defer response.Body.Close()
-	if text, _ := io.ReadAll(response.Body); response.StatusCode != http.StatusOK {
+	text, _ := io.ReadAll(response.Body)
+	if response.StatusCode != http.StatusOK {
 		n.T.Fatalf("%s: %s", method, text)
 	}
+	return string(text)
 }
 
 func (n *rawNode) upgrade(carried, closed int) {
@@ -178,7 +192,7 @@ func (n *rawNode) dial(path, decision string, subprotocols ...string) (rawSocket
 	if n.tls != nil {
 		scheme = "wss://"
 	}
-	conn, response, err := dialer.Dial(scheme+n.Edge+"/ws/"+path+"?"+url.QueryEscape(decision), nil)
+	conn, response, err := dialer.Dial(scheme+n.Edge+"/ws/"+path+"?"+url.QueryEscape(decision), n.header)
 	if err == nil {
 		conn.EnableWriteCompression(false)
 		n.T.Cleanup(func() { conn.Close() })

@@ -62,7 +62,8 @@ func TestRawWebhooksAndShutdown(t *testing.T) {
 	})
 	s := n.open("demo/text", "")
 	n.open("demo/text", `{"user":"bob"}`).say(`{"close":{}}`).want("close 1000 ")
-	for _, want := range []string{"session.opened ann", "session.closed bob kicked"} {
+	n.open("demo/text", "{}").say(`{"user":"late"}`, `{"close":{}}`).want("close 1000 ")
+	for _, want := range []string{"session.opened ann", "session.closed bob kicked", "session.closed late kicked"} {
 		testkit.Eventually(t, "the receiver has "+want, func() bool { _, ok := events.Load(want); return ok })
 	}
 	n.Signal(syscall.SIGTERM)

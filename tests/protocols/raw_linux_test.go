@@ -47,6 +47,7 @@ func TestRawEngines(t *testing.T) {
 				n.tls = &tls.Config{InsecureSkipVerify: true, MaxVersion: version}
 			}
 			checkRawHandshakes(n)
+			checkRawGreetings(n)
 			checkRawPayloads(n)
 			checkRawOutage(n, b)
 		})
@@ -55,11 +56,13 @@ func TestRawEngines(t *testing.T) {
 
 func checkRawHandshakes(n *rawNode) {
 	for decision, want := range map[string]int{
-		`{"error":{"code":401}}`:   401,
-		`{"error":{"code":101}}`:   403,
-		`{"subprotocol":"v3"}`:     503,
-		`{"channels":["unknown"]}`: 503,
-		`<html>`:                   503,
+		`{"error":{"code":401}}`:                          401,
+		`{"error":{"code":101}}`:                          403,
+		`{"subprotocol":"v3"}`:                            503,
+		`{"channels":["unknown"]}`:                        503,
+		`{"close":{"code":1006}}`:                         503,
+		`{"replies":[{}]}`:                                503,
+		`<html>`:                                          503,
 		`{"context":"` + strings.Repeat("x", 4097) + `"}`: 503,
 	} {
 		if _, got := n.dial("demo/named", decision, "v1", "v3"); got != want {
@@ -74,6 +77,15 @@ func checkRawHandshakes(n *rawNode) {
 			n.T.Errorf("the decision %s selects %q, want %q", decision, got, want)
 		}
 	}
+}
+
+func checkRawGreetings(n *rawNode) {
+	s := n.open("demo/text", `{"user":"greeted","replies":[{"text":"hello"},{"binary":"aGk="}]}`).say("first")
+	s.want("hello", "binary hi", "first")
+	n.call("disconnect", `{"tenant":"demo","user":"greeted","code":4403,"reason":"Forbidden"}`)
+	s.want("close 4403 Forbidden")
+	n.open("demo/text", `{"replies":[{"text":"no"}],"close":{"code":4401,"reason":"Unauthorized"}}`).want("no", "close 4401 Unauthorized")
+	n.open("demo/text", `{"close":{}}`).want("close 1000 ")
 }
 
 func checkRawPayloads(n *rawNode) {
@@ -141,6 +153,7 @@ func TestRawBadResponses(t *testing.T) {
 		`{"subscribe":["board"],"replies":[{"text":"ok"}]}`:   internal,
 		`{"close":{"code":1006}}`:                             invalid,
 		`{"replies":[{}]}`:                                    invalid,
+		`{"user":"a\u0000b"}`:                                 invalid,
 		`{"reply":"misspelled"}`:                              invalid,
 		`{`:                                                   invalid,
 	} {

@@ -1,11 +1,22 @@
 package api
 
 import (
+	"cmp"
 	"context"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	appv1 "hawser/proto/app/v1"
+	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/apilimits"
+)
+
+const (
+	// defaultRawCloseCode tells a client not to reconnect (RFC 6455 §7.4.1).
+	defaultRawCloseCode = 1008
+	// explainTimeout keeps an unresponsive node from using up the time for the disconnect itself.
+	explainTimeout = time.Second
 )
 
 // Disconnector is an optional interface of a Cluster whose sessions can also be in other regions.
@@ -18,7 +29,11 @@ func (s *Server) disconnect(tenant string, q *appv1.DisconnectRequest) future {
 	if err := checkTarget(q); err != nil {
 		return failedFuture(err)
 	}
+	if err := apilimits.CheckCloseCode(q.GetCode()); err != nil {
+		return failedFuture(newError(400, err.Error()))
+	}
 	return func(ctx context.Context) (_ proto.Message, err error) {
+		s.explainClose(ctx, tenant, q)
 		var sessions int
 		if d, ok := s.cluster.(Disconnector); ok {
 			sessions, err = d.Disconnect(ctx, tenant, q.GetUser(), q.GetSession())
@@ -28,6 +43,23 @@ func (s *Server) disconnect(tenant string, q *appv1.DisconnectRequest) future {
 		unreached, err := reportUnreached(ctx, err)
 		return &appv1.DisconnectResponse{Sessions: uint32(sessions), Unreached: unreached}, err
 	}
+}
+
+// explainClose passes the request's code and reason to the raw connections that it is about to close.
+func (s *Server) explainClose(ctx context.Context, tenant string, q *appv1.DisconnectRequest) {
+	if q.GetCode() == 0 && q.GetReason() == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
+	defer cancel()
+	// The disconnect must happen even if a node misses the code, and reports such a node itself.
+	_, _ = s.cluster.Change(ctx, &clusterv1.ChangeAsk{
+		Tenant:       tenant,
+		User:         q.GetUser(),
+		Session:      q.GetSession(),
+		RawCloseCode: cmp.Or(q.GetCode(), defaultRawCloseCode),
+		CloseReason:  apilimits.ClipCloseReason(q.GetReason()),
+	})
 }
 
 // EndSessions ends one session, or all sessions of a user, one at a time. It returns the number of

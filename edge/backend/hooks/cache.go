@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"crypto/sha256"
 	"hash/maphash"
+	"strconv"
 	"sync"
 	"time"
 
@@ -95,7 +96,8 @@ func keyOf(r *request) (key cacheKey, cacheable bool) {
 	default:
 		return key, false
 	}
-	encoded, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend([]byte(r.hook), message)
+	prefix := strconv.AppendBool([]byte(r.hook), r.isRaw) // a reload can change whether a path is raw
+	encoded, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(prefix, message)
 	return sha256.Sum256(encoded), err == nil
 }
 

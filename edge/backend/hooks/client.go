@@ -107,6 +107,7 @@ func (c *Client) Connect(l ports.LoginRequest, done func(ports.Identity, error))
 	// Without a token, only the backend can identify the client, so the request must not be
 	// approved during an outage.
 	r := &request{hook: "connect", trace: l.Trace, tenant: l.Tenant, requester: requester{tenant: l.Tenant, user: token.User}, optional: token.User != "", fresh: l.Renewal}
+	r.isRaw = l.Raw != nil
 	if token.User == "" {
 		r.requester = requesterAt(l.Remote)
 	}

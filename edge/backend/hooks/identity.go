@@ -82,6 +82,7 @@ func (c *Client) filtersClaims() bool {
 func (c *Client) mergeIdentity(d *appv1.ConnectDecision, token ports.Identity) ports.Identity {
 	id := token
 	id.Subprotocol, id.Context = cmp.Or(d.Subprotocol, id.Subprotocol), cmp.Or(d.Context, id.Context)
+	id.Greeting = cmp.Or(greetingOf(d), id.Greeting)
 	if d.User != "" {
 		id.User = d.User
 	}

@@ -52,7 +52,7 @@ func Denial(e *clientv1.Error) error { return denial{e} }
 // decision is invalid.
 func ApplyConnect(d *appv1.ConnectDecision, id ports.Identity, claims actors.ClaimFilter) (ports.Identity, error) {
 	c := &Client{cfg: Config{ClaimFilter: claims}}
-	err := c.checkConnect(d)
+	err := errors.Join(c.checkConnect(d), checkGreeting(d, false))
 	for _, channel := range d.Channels {
 		err = errors.Join(err, names.CheckChannel(channel))
 	}

@@ -1,11 +1,17 @@
 package hooks
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
+	"hawser/actors/ports"
+	"hawser/actors/session"
 	appv1 "hawser/proto/app/v1"
+	"hawser/proto/cause"
 	"hawser/proto/names"
+	"hawser/proto/support/apilimits"
 )
 
 // maxContextBytes limits the context that a backend stores on a raw connection.
@@ -38,6 +44,9 @@ func checkRaw(r *request, d decision) error {
 		if offered := asked.GetSubprotocols(); d.Error == nil && d.Subprotocol != "" && len(offered) > 0 && !slices.Contains(offered, d.Subprotocol) {
 			return fmt.Errorf("subprotocol %q: must be one of the request's subprotocols %q", names.Clip(d.Subprotocol), offered)
 		}
+		if d.Error == nil {
+			return checkGreeting(d, r.isRaw)
+		}
 	case *appv1.MessageAnswer:
 		if d.Error == nil {
 			return checkAnswer(d)
@@ -55,17 +64,60 @@ func checkAnswer(a *appv1.MessageAnswer) error {
 			return err
 		}
 	}
-	for i, reply := range a.Replies {
+	if a.User != "" {
+		if err := names.CheckUser(a.User); err != nil {
+			return fmt.Errorf("user: %w", err)
+		}
+	}
+	return cmp.Or(checkOutput(a.Replies, a.Close), checkContext(a.GetContext()))
+}
+
+func checkGreeting(d *appv1.ConnectDecision, isAllowed bool) error {
+	if !isAllowed && greetingOf(d) != nil {
+		return errors.New(`the "replies" and "close" fields are valid only in the connect hook's response for a raw path`)
+	}
+	return checkOutput(d.Replies, d.Close)
+}
+
+func checkOutput(replies []*appv1.MessageAnswer_Reply, closing *appv1.MessageAnswer_Close) error {
+	for i, reply := range replies {
 		if reply.Payload == nil {
 			return fmt.Errorf(`replies[%d]: must have a "text" or "binary" field`, i)
 		}
 	}
-	switch code := a.Close.GetCode(); { // RFC 6455 §7.4
-	case code == 0, code >= 1000 && code <= 1003, code >= 1007 && code <= 1014, code >= 3000 && code <= 4999:
-		return checkContext(a.GetContext())
-	default:
-		return fmt.Errorf("close.code %d: must be 1000 to 1003, 1007 to 1014, or 3000 to 4999", code)
+	if err := apilimits.CheckCloseCode(closing.GetCode()); err != nil {
+		return fmt.Errorf("close.%w", err)
 	}
+	return nil
+}
+
+// greetingOf returns nil unless the decision has replies or closes the connection.
+func greetingOf(d *appv1.ConnectDecision) *session.RawGreeting {
+	if len(d.Replies) == 0 && d.Close == nil {
+		return nil
+	}
+	g := new(session.RawGreeting)
+	for _, reply := range d.Replies {
+		g.Messages = append(g.Messages, RawMessageOf(reply))
+	}
+	if d.Close != nil {
+		f := FarewellOf(d.Close)
+		g.CloseCode, g.CloseReason = f.Code, f.Reason
+	}
+	return g
+}
+
+// RawMessageOf converts a reply of a valid response.
+func RawMessageOf(reply *appv1.MessageAnswer_Reply) session.RawMessage {
+	if text, isText := reply.Payload.(*appv1.MessageAnswer_Reply_Text); isText {
+		return session.RawMessage{Payload: []byte(text.Text), IsText: true}
+	}
+	return session.RawMessage{Payload: reply.GetBinary()}
+}
+
+// FarewellOf converts the close frame of a valid response.
+func FarewellOf(c *appv1.MessageAnswer_Close) ports.Farewell {
+	return ports.Farewell{Code: cmp.Or(uint16(c.Code), uint16(cause.ClientClosed)), Reason: apilimits.ClipCloseReason(c.Reason)}
 }
 
 func checkContext(context string) error {

@@ -51,6 +51,8 @@ type request struct {
 	optional bool
 	// fresh is true if the request must bypass the cache.
 	fresh bool
+	// isRaw is true for the login of a client on a raw path.
+	isRaw bool
 	// done is called with either the backend's approval or the error to send to the client.
 	// Both arguments are nil if the request was approved automatically because the backend
 	// is down.

@@ -4,7 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"maps"
 	"reflect"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +18,7 @@ import (
 	"hawser/edge/backend/hooks"
 	"hawser/edge/node/component"
 	"hawser/edge/node/config"
+	"hawser/edge/protocols/raw"
 	"hawser/edge/sessions/credentials"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/names"
@@ -29,7 +34,7 @@ type HooksDeps struct {
 	Claims func(session string) []byte
 }
 
-// Hooks sends the requests to the node-wide hooks and to the hooks of the registered tenants.
+// Hooks sends the requests to the node-wide hooks, and to the hooks of raw paths and registered tenants.
 type Hooks struct {
 	env     component.Env
 	deps    HooksDeps
@@ -40,7 +45,11 @@ type Hooks struct {
 type nodeWideHooks struct {
 	settings config.Hooks
 	client   *hooks.Client // nil if hooks.url is not set
+	// byPathURL holds the clients for the raw paths that have their own hooks.
+	byPathURL map[string]*hooks.Client
 }
+
+func (h *nodeWideHooks) pathURLs() []string { return slices.Sorted(maps.Keys(h.byPathURL)) }
 
 var (
 	_ component.Stager          = (*Hooks)(nil)
@@ -49,11 +58,12 @@ var (
 	_ component.LinkDescriber   = (*Hooks)(nil)
 )
 
-// OpenHooks creates the client for the node-wide hooks if hooks.url is set, and prepares the hooks
+// OpenHooks creates the clients for hooks.url and for the hooks of raw paths, and prepares the hooks
 // of the tenants.
 func OpenHooks(env component.Env, deps HooksDeps) (*Hooks, error) {
 	hk := &Hooks{env: env, deps: deps}
-	change, err := hk.prepareHooks(env.Config().Hooks)
+	hk.current.Store(new(nodeWideHooks))
+	change, err := hk.Stage(env.Config())
 	if err != nil {
 		return nil, err
 	}
@@ -62,15 +72,65 @@ func OpenHooks(env component.Env, deps HooksDeps) (*Hooks, error) {
 
 // Stage implements component.Stager. Unchanged hooks keep their connections and their cached decisions.
 func (hk *Hooks) Stage(next config.Config) (component.Change, error) {
-	if reflect.DeepEqual(hk.current.Load().settings, next.Hooks) {
-		return component.Change{}, nil
+	h, before := next.Hooks, hk.current.Load()
+	staged := &nodeWideHooks{settings: h, byPathURL: map[string]*hooks.Client{}}
+	kept := new(nodeWideHooks)
+	if reflect.DeepEqual(before.settings, h) {
+		kept = before
 	}
-	return hk.prepareHooks(next.Hooks)
+	var created []*hooks.Client
+	var errs []error
+	open := func(existing *hooks.Client, url string, headers []string) *hooks.Client {
+		if existing != nil || url == "" {
+			return existing
+		}
+		c := hk.clientConfig(h)
+		c.URL, c.Headers = url, headers
+		client, err := hk.newClient(c, h.Outage)
+		if errs = append(errs, err); err == nil {
+			created = append(created, client)
+		}
+		return client
+	}
+	staged.client = open(kept.client, h.URL, h.Headers)
+	for _, url := range next.PathHookURLs() {
+		staged.byPathURL[url] = open(kept.byPathURL[url], url, credentials.PathHeaders(h.Headers))
+	}
+	discard := func() {
+		if hk.current.Load() == staged {
+			return
+		}
+		for _, client := range created {
+			client.Close()
+		}
+	}
+	if err := errors.Join(errs...); err != nil {
+		discard()
+		return component.Change{}, err
+	}
+	return component.Change{Discard: discard, Commit: func() error {
+		hk.commit(staged, rawPathsOf(next))
+		return nil
+	}}, nil
 }
 
-func (hk *Hooks) prepareHooks(h config.Hooks) (change component.Change, err error) {
-	env, deps, next := hk.env, hk.deps, &nodeWideHooks{settings: h}
-	c := hooks.Config{
+func (hk *Hooks) commit(next *nodeWideHooks, paths raw.Paths) {
+	hk.current.Store(next)
+	base := hk.clientConfig(next.settings)
+	hk.deps.Credentials.SetHooks(credentials.Hooks{
+		Shared:      next.client,
+		Connect:     next.settings.Connect,
+		Path:        func(rawPath string) *hooks.Client { return next.byPathURL[paths.Find(rawPath).HookURL] },
+		PathClients: slices.Collect(maps.Values(next.byPathURL)),
+		Base:        base,
+		Recorder:    hk.env.Metrics,
+		Log:         base.Log,
+		NewReporter: hk.newTenantHookReporter,
+	})
+}
+
+func (hk *Hooks) clientConfig(h config.Hooks) hooks.Config {
+	return hooks.Config{
 		URL:         h.URL,
 		Token:       h.Token.Reveal(),
 		Timeout:     h.Timeout,
@@ -79,35 +139,16 @@ func (hk *Hooks) prepareHooks(h config.Hooks) (change component.Change, err erro
 		RequestNATS: hk.requestHookOverNATS,
 		Headers:     h.Headers,
 		Methods:     h.RPC,
-		ClaimFilter: deps.Verifier,
-		Log:         env.Conditions.Slog(),
-		Claims:      deps.Claims,
+		ClaimFilter: hk.deps.Verifier,
+		Log:         hk.env.Conditions.Slog(),
+		Claims:      hk.deps.Claims,
 	}
-	if h.URL != "" {
-		failing := env.Conditions.New(conditions.Kind{Began: "hook requests are failing", Over: "hook requests are no longer failing", Quiet: time.Minute},
-			"url", names.RedactURLs(h.URL), "outage", h.Outage)
-		if next.client, err = hooks.New(c, env.Metrics, func(err error) { failing.Report(err) }); err != nil {
-			return change, err
-		}
-		change.Discard = func() {
-			if hk.current.Load() != next {
-				next.client.Close()
-			}
-		}
-	}
-	change.Commit = func() error {
-		hk.current.Store(next)
-		deps.Credentials.SetHooks(credentials.Hooks{
-			Shared:      next.client,
-			Connect:     h.Connect,
-			Base:        c,
-			Recorder:    env.Metrics,
-			Log:         c.Log,
-			NewReporter: hk.newTenantHookReporter,
-		})
-		return nil
-	}
-	return change, nil
+}
+
+func (hk *Hooks) newClient(c hooks.Config, outage string) (*hooks.Client, error) {
+	failing := hk.env.Conditions.New(conditions.Kind{Began: "hook requests are failing", Over: "hook requests are no longer failing", Quiet: time.Minute},
+		"url", names.RedactURLs(c.URL), "outage", outage)
+	return hooks.New(c, hk.env.Metrics, func(err error) { failing.Report(err) })
 }
 
 // Troubles implements component.TroubleReporter.
@@ -120,7 +161,9 @@ func (hk *Hooks) Troubles(now time.Time) []*clusterv1.Trouble {
 
 // DescribeLinks implements component.LinkDescriber.
 func (hk *Hooks) DescribeLinks(a *clusterv1.LinksAnswer) {
-	a.Hooks = cmp.Or(names.RedactURLs(hk.current.Load().settings.URL), a.Hooks) // a protocol may have named its proxies
+	h := hk.current.Load()
+	own, ofPaths := names.RedactURLs(h.settings.URL), names.RedactURLs(strings.Join(h.pathURLs(), ", "))
+	a.Hooks = cmp.Or(own, a.Hooks, ofPaths) // a protocol may have named its proxies
 	if err := hk.hookTrouble(time.Now()); err != nil {
 		a.HooksTrouble = err.Error()
 	}
@@ -174,9 +217,14 @@ func classifyNATSError(err error) error {
 
 // hookTrouble returns a recent error if hook requests are failing, and nil otherwise.
 func (hk *Hooks) hookTrouble(now time.Time) error {
-	client := hk.current.Load().client
-	if client == nil {
+	h := hk.current.Load()
+	for _, url := range h.pathURLs() {
+		if err := h.byPathURL[url].RecentFailure(now); err != nil {
+			return fmt.Errorf("%s: %w", names.RedactURLs(url), err)
+		}
+	}
+	if h.client == nil {
 		return nil
 	}
-	return client.RecentFailure(now)
+	return h.client.RecentFailure(now)
 }

@@ -1,7 +1,10 @@
 package backends
 
 import (
+	"cmp"
+
 	"hawser/actors"
+	"hawser/actors/ports"
 	"hawser/edge/node/component"
 	"hawser/edge/node/config"
 	"hawser/edge/observe/metrics"
@@ -42,10 +45,30 @@ func (r *RawPaths) Stage(next config.Config) (component.Change, error) {
 	}}, nil
 }
 
-func rawPathsOf(c config.Config) (paths []raw.Path) {
+// rawPathsOf converts the paths of a valid configuration.
+func rawPathsOf(c config.Config) (paths raw.Paths) {
 	protocols := map[string]codec.Protocol{config.RawText: raw.Text, config.RawBinary: raw.Binary}
 	for _, p := range c.Paths {
-		paths = append(paths, raw.Path{Pattern: p.Path, Protocol: protocols[p.Raw], Subprotocols: p.Subprotocols})
+		payloadOf := func(value string) []byte {
+			payload, _ := p.Payload(value) // the configuration is valid
+			return payload
+		}
+		path := raw.Path{
+			Pattern:      p.Path,
+			Protocol:     protocols[p.Raw],
+			Subprotocols: p.Subprotocols,
+			HookURL:      p.Hooks,
+			Timers:       ports.RawTimers{Login: p.LoginTimeout},
+			Heartbeat:    payloadOf(p.Heartbeat),
+			AutoReplies:  map[string][]byte{},
+		}
+		if len(path.Heartbeat) > 0 {
+			path.Timers.Heartbeat = cmp.Or(p.HeartbeatInterval, config.DefaultRawHeartbeatInterval)
+		}
+		for _, r := range p.AutoReplies {
+			path.AutoReplies[string(payloadOf(r.Message))] = payloadOf(r.Reply)
+		}
+		paths = append(paths, path)
 	}
 	return paths
 }

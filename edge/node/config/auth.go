@@ -123,7 +123,7 @@ func (c Config) Verifier() (auth.Config, error) {
 	v.Tenant, v.TenantClaim, v.PermissionsClaim = a.Tenant, a.TenantClaim, a.PermissionsClaim
 	v.Algorithms, v.MaxTokenBytes = a.Algorithms, int(a.MaxTokenBytes)
 	v.Leeway, v.AllowAnonymous = a.Leeway, a.AllowAnonymous
-	v.KeysOptional = c.Hooks.Connect // the connect hook can identify a client that has no token
+	v.KeysOptional = c.hasIdentifyingHook()
 	v.KeysOptional = v.KeysOptional || c.Source == Awaited
 	v.PublicClaims, v.AppClaims = a.PublicClaims, a.AppClaims
 	for _, s := range sectionsOf[module.KeySource](&c) {

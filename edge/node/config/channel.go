@@ -1,6 +1,10 @@
 package config
 
-import "hawser/proto/support/channelrule"
+import (
+	"time"
+
+	"hawser/proto/support/channelrule"
+)
 
 // ChannelRule grants access to the channels that match a pattern.
 type ChannelRule = channelrule.Rule
@@ -28,6 +32,22 @@ type PathRule struct {
 	// Subprotocols lists the WebSocket subprotocols of a raw path. A client must offer one of them.
 	// If the list is empty, no subprotocol is negotiated.
 	Subprotocols []string `yaml:"subprotocols,omitempty"`
+	// Hooks is the URL of a raw path's own connect and message hooks, in the format of hooks.url. This
+	// connect hook is called regardless of hooks.connect, and also receives the Authorization header. If
+	// the value is empty, the path uses hooks.url. A tenant's own hooks take precedence over both.
+	Hooks string `yaml:"hooks,omitempty" accepts:"URL"`
+	// LoginTimeout closes a connection on a raw path if it still has no user after this time. If the
+	// value is 0, connections may stay anonymous.
+	LoginTimeout time.Duration `yaml:"login_timeout,omitempty" range:"0s..1h"`
+	// Heartbeat is a message that the node itself sends to each client on a raw path, once per
+	// heartbeat_interval. On a binary path, write it in base64.
+	Heartbeat string `yaml:"heartbeat,omitempty"`
+	// HeartbeatInterval is the time between heartbeats, at least 1s. If the value is 0, the interval is 3s.
+	HeartbeatInterval time.Duration `yaml:"heartbeat_interval,omitempty" range:"0s..1h"`
+	// AutoReplies lists the messages on a raw path that the node answers without calling the backend,
+	// such as [{message: PING, reply: PONG}]. A message without a reply is dropped. On a binary path,
+	// write both in base64.
+	AutoReplies []AutoReply `yaml:"auto_replies,omitempty" accepts:"list"`
 	// Channels restricts the clients on this path to channels that match one of the listed
 	// patterns. The channel rules still control access. An empty list means no restriction.
 	Channels []string `yaml:"channels,omitempty"`

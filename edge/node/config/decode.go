@@ -26,6 +26,8 @@ func decode(n *yaml.Node, v reflect.Value) error {
 		return decodeItems(n, v, "rule", `[{pattern: "news.>", subscribe: allow}]`, decodeRule)
 	case []PathRule:
 		return decodeItems(n, v, "path", `[{path: "kiosk/*", channels: ["news.>"]}]`, decodePath)
+	case []AutoReply:
+		return decodeItems(n, v, "message", `[{message: PING, reply: PONG}]`, decodeAutoReply)
 	case []Webhook:
 		return decodeItems(n, v, "webhook", `[{name: crm, url: "https://app.example.org/hawser", secrets: [whsec_...]}]`, decodeWebhook)
 	case []Filter:

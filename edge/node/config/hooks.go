@@ -26,7 +26,7 @@ type Hooks struct {
 	Token Secret `yaml:"token" reload:"live"`
 	// Connect enables the connect hook, which approves each connection and each refreshed
 	// token. Default false. The backend can use a cookie to identify a client that has no
-	// token; see hooks.headers.
+	// token; see hooks.headers. A raw path with its own hooks does not need this setting.
 	Connect bool `yaml:"connect" reload:"live"`
 	// Headers are the names of the handshake headers, such as Cookie, that are forwarded to
 	// the connect hook. If the list includes Authorization, the hook also receives each token
@@ -59,6 +59,9 @@ const (
 	AllowOutage  = "allow"
 )
 
+// hasIdentifyingHook reports whether a connect hook can identify a client that has no token.
+func (c Config) hasIdentifyingHook() bool { return c.Hooks.Connect || len(c.PathHookURLs()) > 0 }
+
 // checkHooks validates the hooks section and the channel rules that depend on it.
 func (k *checker) checkHooks(c Config) {
 	h := c.Hooks
@@ -80,12 +83,15 @@ func (k *checker) checkHooks(c Config) {
 		if len(h.RPC) > 0 {
 			k.fail("hooks.url", "", "required because hooks.rpc is set")
 		}
+	}
+	urls := c.hookURLs()
+	if len(urls) == 0 {
 		return
 	}
-	if err := hooks.CheckURL(h.URL); err != nil {
+	if err := hooks.CheckURL(h.URL); h.URL != "" && err != nil {
 		k.fail("hooks.url", h.URL, "must be a URL such as https://app.example.org/hawser (%v)", err)
 	}
-	if _, byNATS := hooks.Subject(h.URL); byNATS && h.Token != "" {
+	if h.Token != "" && !slices.ContainsFunc(urls, receivesToken) {
 		k.fail("hooks.token", "", "cannot be used with a nats:// URL; use NATS permissions to control access to the hook subjects")
 	}
 	for _, pattern := range h.RPC {
@@ -106,12 +112,31 @@ func (k *checker) checkHooks(c Config) {
 	}
 }
 
+// hookURLs returns hooks.url, if it is set, and the URLs of the paths' own hooks.
+func (c Config) hookURLs() []string {
+	if c.Hooks.URL == "" {
+		return c.PathHookURLs()
+	}
+	return append(c.PathHookURLs(), c.Hooks.URL)
+}
+
+func receivesToken(hookURL string) bool {
+	_, byNATS := hooks.Subject(hookURL)
+	return !byNATS
+}
+
 // hookWarnings returns warnings about unencrypted hooks and about cookies that any site
 // could use.
 func (c Config) hookWarnings() []string {
 	var all []string
-	if u, err := url.Parse(c.Hooks.URL); err == nil && (u.Scheme == "http" || u.Scheme == "grpc") && !isLoopback(u.Hostname()) {
-		all = append(all, "hooks.url "+c.Hooks.URL+" does not use TLS: hooks.token and client cookies are sent unencrypted; use "+u.Scheme+"s://")
+	requireTLS := func(key, hookURL string) {
+		if u, err := url.Parse(hookURL); err == nil && (u.Scheme == "http" || u.Scheme == "grpc") && !isLoopback(u.Hostname()) {
+			all = append(all, key+" "+hookURL+" does not use TLS: hooks.token and client cookies are sent unencrypted; use "+u.Scheme+"s://")
+		}
+	}
+	requireTLS("hooks.url", c.Hooks.URL)
+	for i, p := range c.Paths {
+		requireTLS(fmt.Sprintf("paths[%d].hooks", i), p.Hooks)
 	}
 	isCookie := func(name string) bool { return strings.EqualFold(name, "Cookie") }
 	if slices.Contains(c.Edge.Origins, "*") && slices.ContainsFunc(c.Hooks.Headers, isCookie) {

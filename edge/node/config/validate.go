@@ -73,7 +73,7 @@ func (k *checker) fail(key string, value any, reason string, args ...any) {
 }
 
 func (c Config) check() []*KeyError {
-	k := &checker{otherLogin: c.Hooks.Connect || c.anyProtocol(func(s module.Summary) bool { return s.AdmitsClients })}
+	k := &checker{otherLogin: c.hasIdentifyingHook() || c.anyProtocol(func(s module.Summary) bool { return s.AdmitsClients })}
 	k.checkTags(reflect.ValueOf(c), "")
 	k.checkNode(c.Node)
 	k.checkEdge(c.Edge, c.ServesTLS())

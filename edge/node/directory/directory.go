@@ -103,7 +103,7 @@ func New(env component.Env, deps Deps) *Directory {
 			rule, _ := deps.Rule(tenant, channel)
 			return env.Config().SubjectFor(rule, tenant, channel)
 		},
-		HasHooks: func() bool { return env.Config().Hooks.URL != "" },
+		HasHooks: func() bool { return env.Config().Hooks.URL != "" || len(env.Config().PathHookURLs()) > 0 },
 	})
 	return dr
 }

@@ -11,6 +11,7 @@ import (
 	"hawser/edge/backend/hooks"
 	appv1 "hawser/proto/app/v1"
 	"hawser/proto/cause"
+	"hawser/proto/support/status"
 )
 
 const (
@@ -23,6 +24,8 @@ const (
 	// maxOutage is how long the calls or the subscriptions for one message may fail before the connection is closed.
 	maxOutage = 10 * time.Minute
 )
+
+var errOtherUser = status.Permanent(status.Forbidden, "the connection already has a different user")
 
 // run sends the messages to the backend one at a time, until the queue is empty.
 func (q *queue) run() {
@@ -90,7 +93,7 @@ func (q *queue) deliver() *appv1.MessageAnswer {
 		answer *appv1.MessageAnswer
 		err    error
 	}
-	began, invalid := time.Now(), 0
+	began, invalid, mayBeOutdated := time.Now(), 0, true
 	for failures := 0; ; failures++ {
 		request := q.admit(failures > 0)
 		if request == nil {
@@ -99,6 +102,13 @@ func (q *queue) deliver() *appv1.MessageAnswer {
 		r := await(q, func(done func(result)) {
 			q.service.backend.Message(request, func(a *appv1.MessageAnswer, err error) { done(result{a, err}) })
 		})
+		if r.err == nil && r.answer.GetUser() != "" {
+			r.err = inActor(q, func() error { return q.signIn(r.answer.User, mayBeOutdated) })
+			mayBeOutdated = false // a backend that disconnects the user's older sessions outdates every response
+		}
+		if q.ctx.Err() != nil {
+			return nil
+		}
 		if r.err == nil {
 			return r.answer
 		}
@@ -163,7 +173,7 @@ func (q *queue) beginCall(m message) *appv1.MessageHook {
 	request := &appv1.MessageHook{
 		Id:          q.sender.Session + ":" + strconv.FormatUint(l.handled+1, 10),
 		Tenant:      q.conn.Tenant(),
-		User:        q.sender.User,
+		User:        cmp.Or(q.sender.User, q.user),
 		Session:     q.sender.Session,
 		Path:        q.sender.Path,
 		Subprotocol: l.subprotocol.Value(),
@@ -171,10 +181,35 @@ func (q *queue) beginCall(m message) *appv1.MessageHook {
 		AppClaims:   q.sender.Claims,
 		Payload:     &appv1.MessageHook_Text{Text: m.payload},
 	}
+	if q.isSigningIn {
+		request.User = ""
+	}
 	if !m.isText {
 		request.Payload = &appv1.MessageHook_Binary{Binary: []byte(m.payload)}
 	}
 	return request
+}
+
+// signIn applies the user in the response to the first message.
+func (q *queue) signIn(user string, mayBeOutdated bool) error {
+	q.link.mu.Lock()
+	current, epoch := cmp.Or(q.sender.User, q.user), q.sender.Epoch
+	q.link.mu.Unlock()
+	switch {
+	case current == user:
+		return nil
+	case current != "":
+		return errOtherUser
+	case !mayBeOutdated:
+		epoch = 0
+	}
+	if err := q.conn.SignIn(user, epoch); err != nil {
+		return err
+	}
+	q.link.mu.Lock()
+	defer q.link.mu.Unlock()
+	q.user, q.isSigningIn = user, true
+	return nil
 }
 
 // handleFailure reports whether to repeat a failed call. If not, it closes the connection.
@@ -200,14 +235,11 @@ func (q *queue) handleFailure(err error, invalid int, elapsed time.Duration) (re
 // commit applies the response to the first message, and reports whether to send another one.
 func (q *queue) commit(a *appv1.MessageAnswer) (more bool) {
 	for _, reply := range a.Replies {
-		if text, isText := reply.Payload.(*appv1.MessageAnswer_Reply_Text); isText {
-			q.conn.Reply(true, []byte(text.Text))
-		} else {
-			q.conn.Reply(false, reply.GetBinary())
-		}
+		m := hooks.RawMessageOf(reply)
+		q.conn.Reply(m.IsText, m.Payload)
 	}
 	if a.Close != nil {
-		q.close(cause.Kicked, ports.Farewell{Code: cmp.Or(uint16(a.Close.Code), uint16(cause.ClientClosed)), Reason: a.Close.Reason})
+		q.close(cause.Kicked, hooks.FarewellOf(a.Close))
 	}
 	l := lock(q.conn)
 	defer l.mu.Unlock()

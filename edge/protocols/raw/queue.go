@@ -45,12 +45,19 @@ type queue struct {
 	isCalling   bool
 	isStopped   bool            // messages have been discarded, so no later one may be sent
 	sender      ports.RawSender // kept for the time after the session has ended
+	user        string          // named by the backend; sender lacks it if the session had already ended
+	isSigningIn bool            // the response to the first message has named the user, so a repeated call omits the user
 	linger      *time.Timer     // set when the session ends
 	farewell    *ports.Farewell // replaces the dialect's close frame
 }
 
 // Receive implements ports.RawDialect.
 func (d *dialect) Receive(c ports.RawConn, text bool, payload []byte) {
+	if reply, isListed := linkOf(c).settings.Load().AutoReplies[string(payload)]; isListed {
+		d.autoReplies.Add(1)
+		c.Answer(len(payload), reply)
+		return
+	}
 	l := lock(c)
 	if l.queue == nil {
 		l.queue = new(queue)
@@ -80,7 +87,9 @@ func (*dialect) IsCalling(c ports.RawConn) bool {
 
 // Review implements ports.RawDialect. It closes the connection if its path is no longer of the same kind.
 func (d *dialect) Review(c ports.RawConn) {
-	if p, _, _ := d.Match(d.Path(c)); p != d.protocol {
+	if p := d.paths.Load().Find(d.Path(c)); p.Protocol == d.protocol {
+		linkOf(c).settings.Store(p)
+	} else {
 		c.Close(cause.Shutdown)
 	}
 	l := lock(c)
@@ -137,7 +146,7 @@ func (q *queue) push(m message) bool {
 func (q *queue) pop() {
 	cost := q.messages[0].cost()
 	q.messages[0] = message{}
-	q.messages, q.isCalling = q.messages[1:], false
+	q.messages, q.isCalling, q.isSigningIn = q.messages[1:], false, false
 	q.account(-1, -cost)
 	if len(q.messages) == 0 && q.farewell == nil && q.excessBytes <= maxExcessBytes {
 		q.link.queue = nil

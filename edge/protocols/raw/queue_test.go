@@ -80,6 +80,58 @@ func TestQueue_OutageLimit(t *testing.T) {
 	}
 }
 
+// loginConn is a stuckConn that can sign in.
+type loginConn struct {
+	stuckConn
+	user *string
+}
+
+func (c loginConn) Sender() ports.RawSender { return ports.RawSender{User: *c.user} }
+
+func (c loginConn) SignIn(user string, _ uint64) error {
+	*c.user = user
+	return nil
+}
+
+// recordingBackend is a fixedBackend that reports the user of each call.
+type recordingBackend struct {
+	fixedBackend
+	users chan string
+}
+
+func (b recordingBackend) Message(m *appv1.MessageHook, done func(*appv1.MessageAnswer, error)) {
+	b.users <- m.User
+	b.fixedBackend.Message(m, done)
+}
+
+// TestQueue_HandoverDuringLogin interrupts a response between its user and its replies. If the repeated
+// call had the user, a backend would reject it as a second login.
+func TestQueue_HandoverDuringLogin(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		users, paths := make(chan string, 3), Paths{{Pattern: "app", Protocol: Text}}
+		start := func(answer *appv1.MessageAnswer) *dialect {
+			return &dialect{New(recordingBackend{fixedBackend{answer: answer}, users}, paths, slog.New(slog.DiscardHandler)), Text}
+		}
+		old := start(&appv1.MessageAnswer{User: "ann", Subscribe: []string{"news"}})
+		c := loginConn{newStuckConn(old, "demo"), new(string)}
+		c.link = old.NewLink(ports.Identity{}, "/ws/demo/app")
+		old.Receive(c, true, []byte("login"))
+		old.Receive(c, true, []byte("next"))
+		synctest.Wait()
+		old.Close(t.Context())
+
+		next := start(&appv1.MessageAnswer{User: "ann"})
+		defer next.Close(t.Context())
+		c.stuckConn = handOver(t, next, c.stuckConn)
+		next.Review(c)
+		for i, want := range []string{"", "", "ann"} {
+			if got := <-users; got != want {
+				t.Errorf("call %d has the user %q, want %q", i+1, got, want)
+			}
+		}
+	})
+}
+
 func TestQueue_TenantShare(t *testing.T) {
 	d := &dialect{New(fixedBackend{err: errNoHook}, nil, slog.New(slog.DiscardHandler)), Text}
 	defer d.Close(t.Context())

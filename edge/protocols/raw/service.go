@@ -3,9 +3,7 @@ package raw
 import (
 	"context"
 	"log/slog"
-	"net/url"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,7 +13,6 @@ import (
 	"hawser/edge/protocols"
 	appv1 "hawser/proto/app/v1"
 	"hawser/proto/codec"
-	"hawser/proto/names"
 	"hawser/proto/support/fair"
 	"hawser/proto/support/status"
 	"hawser/proto/support/ticks"
@@ -31,26 +28,19 @@ const (
 var tenantShare = fair.Share{Num: 1, Den: 2, Min: maxWaitingBytes}
 
 var (
-	errNoHook      = status.Temporary(status.Unavailable, "a raw path needs a backend, but neither hooks.url nor the tenant's hooks are set")
+	errNoHook      = status.Temporary(status.Unavailable, "a raw path needs a backend, but neither the path nor the tenant has hooks, and hooks.url is not set")
 	errSubprotocol = status.Temporary(status.Unavailable, "the application chose a subprotocol that the client has not offered or the path does not list")
 )
 
 // Backend calls the hooks of all tenants. See hooks.Client.Message.
 type Backend interface {
-	HasHooks(tenant string) bool
+	HasMessageHook(tenant, path string) bool
 	Message(m *appv1.MessageHook, done func(*appv1.MessageAnswer, error))
 }
 
 // Logins is implemented by actors.System.
 type Logins interface {
 	Approve(tenant string, h ports.Handshake, done func(*session.Approval, error))
-}
-
-// Path is an entry of the "paths" setting.
-type Path struct {
-	Pattern      string
-	Protocol     codec.Protocol // Text or Binary; 0 if the path is not raw
-	Subprotocols []string
 }
 
 // Service serves the raw paths of a node. It is safe for concurrent use.
@@ -62,10 +52,10 @@ type Service struct {
 	ctx     context.Context // canceled by Close, with mu held
 	cancel  context.CancelFunc
 
-	paths                       atomic.Pointer[[]Path]
-	waiting, paused, ended      atomic.Int64 // messages, full queues, and queues without a socket
-	handled, retries, discarded atomic.Uint64
-	warnedAt                    atomic.Int64 // Unix time in seconds
+	paths                                    atomic.Pointer[Paths]
+	waiting, paused, ended                   atomic.Int64 // messages, full queues, and queues without a socket
+	handled, retries, discarded, autoReplies atomic.Uint64
+	warnedAt                                 atomic.Int64 // Unix time in seconds
 
 	mu      sync.Mutex
 	memory  fair.Counter[string] // guarded by mu; by tenant
@@ -75,7 +65,7 @@ type Service struct {
 var _ protocols.RawPaths = (*Service)(nil)
 
 // New returns a Service. Attach must be called before the first client connects.
-func New(b Backend, paths []Path, log *slog.Logger) *Service {
+func New(b Backend, paths Paths, log *slog.Logger) *Service {
 	s := &Service{backend: b, log: log, memory: fair.Counter[string]{Capacity: totalBytes}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.SetPaths(paths)
@@ -90,25 +80,18 @@ func (s *Service) Dialects() []ports.Dialect {
 // Attach supplies the actor system.
 func (s *Service) Attach(l Logins) { s.logins = l }
 
-// SetPaths replaces the paths. The list includes those that are not raw, because the first match applies.
-func (s *Service) SetPaths(paths []Path) { s.paths.Store(&paths) }
+// SetPaths replaces the paths. Open connections use them after their next review.
+func (s *Service) SetPaths(paths Paths) { s.paths.Store(&paths) }
 
 // Match implements protocols.RawPaths.
 func (s *Service) Match(path string) (_ codec.Protocol, subprotocols []string, ok bool) {
-	path, _ = url.PathUnescape(path) // empty if the path is invalid
-	if parts := strings.SplitN(path, "/", 4); len(parts) == 4 {
-		for _, p := range *s.paths.Load() {
-			if names.MatchPath(p.Pattern, parts[3]) {
-				return p.Protocol, p.Subprotocols, p.Protocol != 0
-			}
-		}
-	}
-	return 0, nil, false
+	p := s.paths.Load().Find(path)
+	return p.Protocol, p.Subprotocols, p.Protocol != 0
 }
 
 // Approve implements protocols.RawPaths.
 func (s *Service) Approve(tenant string, h ports.Handshake, done func(*session.Approval, error)) {
-	if !s.backend.HasHooks(tenant) {
+	if !s.backend.HasMessageHook(tenant, h.Path) {
 		done(nil, errNoHook)
 		return
 	}
@@ -168,6 +151,8 @@ func (s *Service) charge(tenant string, messages, bytes int) bool {
 type Stats struct {
 	// Number of messages from raw connections that the backend has handled.
 	Handled uint64 `metric:"hawser_edge_raw_messages_total"`
+	// Number of messages from raw connections that matched auto_replies and did not go to the backend.
+	AutoReplies uint64 `metric:"hawser_edge_raw_auto_replies_total"`
 	// Number of calls to the message hook that failed and were scheduled again.
 	Retries uint64 `metric:"hawser_edge_raw_retries_total"`
 	// Number of messages from raw connections that were discarded because the connection closed
@@ -187,6 +172,7 @@ func (s *Service) Stats() Stats {
 	defer s.mu.Unlock()
 	return Stats{
 		Handled:      s.handled.Load(),
+		AutoReplies:  s.autoReplies.Load(),
 		Retries:      s.retries.Load(),
 		Discarded:    s.discarded.Load(),
 		Waiting:      int(s.waiting.Load()),

@@ -1,6 +1,7 @@
 package credentials
 
 import (
+	"cmp"
 	"log/slog"
 	"maps"
 	"slices"
@@ -36,6 +37,11 @@ type Hooks struct {
 	Shared *hooks.Client
 	// Connect is true if Shared approves logins.
 	Connect bool
+	// Path returns the client for a raw path's own hooks, or nil. It takes the place of Shared. The
+	// field may be nil.
+	Path func(rawPath string) *hooks.Client
+	// PathClients lists the clients that Path can return.
+	PathClients []*hooks.Client
 	// Base is the configuration of Shared. It also supplies Timeout, Claims and ClaimFilter to the client of each tenant.
 	Base     hooks.Config
 	Recorder hooks.Recorder
@@ -45,13 +51,42 @@ type Hooks struct {
 	NewReporter func(tenant, url string) func(error)
 }
 
-// SetHooks replaces the node-wide hooks, and takes ownership of h.Shared. Requests in progress
+// SetHooks replaces the node-wide hooks, and takes ownership of their clients. Requests in progress
 // continue with the old settings. SetHooks must first be called before any client connects.
 func (s *Store) SetHooks(h Hooks) {
-	if old := s.hooks.Swap(&h); old.Shared != h.Shared {
-		s.retire(old.Shared)
+	for _, client := range s.hooks.Swap(&h).Clients() {
+		if !slices.Contains(h.Clients(), client) {
+			s.retire(client)
+		}
 	}
 }
+
+// Clients returns the clients of the node-wide hooks and of the paths.
+func (h *Hooks) Clients() []*hooks.Client {
+	if h.Shared == nil {
+		return h.PathClients
+	}
+	return append([]*hooks.Client{h.Shared}, h.PathClients...)
+}
+
+// pathClient returns the client for a raw path's own hooks, or nil. A tenant's own hooks take
+// precedence, because its clients' credentials and messages must not reach the operator's backend.
+func (h *Hooks) pathClient(e *entry, rawPath string) *hooks.Client {
+	if rawPath == "" || h.Path == nil || e.hooks != nil {
+		return nil
+	}
+	return h.Path(rawPath)
+}
+
+// PathHeaders returns the handshake headers that a path's own connect hook receives, given hooks.headers.
+func PathHeaders(listed []string) []string {
+	if slices.ContainsFunc(listed, isAuthorization) {
+		return listed
+	}
+	return append(slices.Clone(listed), "Authorization")
+}
+
+func isAuthorization(header string) bool { return strings.EqualFold(header, "Authorization") }
 
 // hookEndpoint creates the client for a tenant's hooks when it is first needed.
 type hookEndpoint struct {
@@ -139,16 +174,16 @@ func (s *Store) CloseHooks() {
 			client.Close()
 		}
 	}
-	if shared := s.hooks.Load().Shared; shared != nil {
-		shared.Close()
+	for _, client := range s.hooks.Load().Clients() {
+		client.Close()
 	}
 	s.retiring.Wait()
 }
 
-// clientOf returns the hook client for a tenant, or nil if there is none.
-func (s *Store) clientOf(e *entry, h *Hooks) *hooks.Client {
+// clientOf returns the hook client for a tenant, or nil if there is none. The path is empty unless it is raw.
+func (s *Store) clientOf(e *entry, h *Hooks, rawPath string) *hooks.Client {
 	if e.hooks == nil {
-		return h.Shared
+		return cmp.Or(h.pathClient(e, rawPath), h.Shared)
 	}
 	client, replaced := e.hooks.open(h)
 	s.retire(replaced)
@@ -157,19 +192,24 @@ func (s *Store) clientOf(e *entry, h *Hooks) *hooks.Client {
 
 // HasHooks reports whether any hook may have approved a request of the tenant.
 func (s *Store) HasHooks(tenant string) bool {
-	return s.hooks.Load().Shared != nil || s.find(tenant).hooks != nil
+	return len(s.hooks.Load().Clients()) > 0 || s.find(tenant).hooks != nil
+}
+
+// HasMessageHook reports whether a backend receives the messages of a tenant's clients on a raw path.
+func (s *Store) HasMessageHook(tenant, rawPath string) bool {
+	return s.clientOf(s.find(tenant), s.hooks.Load(), rawPath) != nil
 }
 
 // ConnectHook implements ports.Tenants.
-func (s *Store) ConnectHook(tenant string) ports.ConnectHook {
-	return s.hooks.Load().connectHookOf(s.find(tenant))
+func (s *Store) ConnectHook(tenant, rawPath string) ports.ConnectHook {
+	return s.hooks.Load().connectHookOf(s.find(tenant), rawPath)
 }
 
-func (h *Hooks) connectHookOf(e *entry) ports.ConnectHook {
+func (h *Hooks) connectHookOf(e *entry, rawPath string) ports.ConnectHook {
 	switch {
 	case e.hooks != nil && e.hooks.settings.Connect:
 		return ports.ConnectHookIdentifies
-	case e.hooks != nil, !h.Connect:
+	case e.hooks != nil, !h.Connect && h.pathClient(e, rawPath) == nil:
 		return ports.ConnectHookOff
 	case e.keys != nil: // a cookie for the operator's backend must not replace the tenant's token
 		return ports.ConnectHookApproves
@@ -180,28 +220,31 @@ func (h *Hooks) connectHookOf(e *entry) ports.ConnectHook {
 // Connect implements ports.Decider. The settings may have changed since the handshake.
 func (s *Store) Connect(l ports.LoginRequest, done func(ports.Identity, error)) {
 	e, h := s.find(l.Tenant), s.hooks.Load()
-	client := s.clientOf(e, h)
-	if client == nil || h.connectHookOf(e) == ports.ConnectHookOff {
+	client := s.clientOf(e, h, l.RawPath())
+	if client == nil || h.connectHookOf(e, l.RawPath()) == ports.ConnectHookOff {
 		done(ports.Identity{}, errNoHook)
 		return
 	}
-	headers := h.headersOf(e)
+	headers := h.headersOf(e, l.RawPath())
 	l.Header = maps.Clone(l.Header)
 	maps.DeleteFunc(l.Header, func(name, _ string) bool { return !slices.Contains(headers, name) })
 	client.Connect(l, done)
 }
 
-func (h *Hooks) headersOf(e *entry) []string {
-	if e.hooks != nil {
+func (h *Hooks) headersOf(e *entry, rawPath string) []string {
+	switch {
+	case e.hooks != nil:
 		return e.hooks.settings.Headers
+	case h.pathClient(e, rawPath) != nil:
+		return PathHeaders(h.Base.Headers)
 	}
 	return h.Base.Headers
 }
 
 // CredentialHeader implements ports.CredentialHeaders.
-func (s *Store) CredentialHeader(tenant string) string {
-	for _, name := range s.hooks.Load().headersOf(s.find(tenant)) {
-		if strings.EqualFold(name, "Authorization") {
+func (s *Store) CredentialHeader(tenant, rawPath string) string {
+	for _, name := range s.hooks.Load().headersOf(s.find(tenant), rawPath) {
+		if isAuthorization(name) {
 			return name
 		}
 	}
@@ -210,7 +253,7 @@ func (s *Store) CredentialHeader(tenant string) string {
 
 // Decide implements ports.Decider.
 func (s *Store) Decide(q ports.DecisionRequest, done func([]byte, error)) {
-	if client := s.clientOf(s.find(q.Tenant), s.hooks.Load()); client != nil {
+	if client := s.clientOf(s.find(q.Tenant), s.hooks.Load(), ""); client != nil {
 		client.Decide(q, done)
 	} else {
 		done(nil, errNoHook)
@@ -219,13 +262,13 @@ func (s *Store) Decide(q ports.DecisionRequest, done func([]byte, error)) {
 
 // Call sends a client's RPC to its tenant's rpc hook, as described for hooks.Client.Call.
 func (s *Store) Call(call ports.Call) bool {
-	client := s.clientOf(s.find(call.Tenant), s.hooks.Load())
+	client := s.clientOf(s.find(call.Tenant), s.hooks.Load(), "")
 	return client != nil && client.Call(call)
 }
 
 // Message sends a raw client's message to its tenant's hook, as described for hooks.Client.Message.
 func (s *Store) Message(m *appv1.MessageHook, done func(*appv1.MessageAnswer, error)) {
-	if client := s.clientOf(s.find(m.Tenant), s.hooks.Load()); client != nil {
+	if client := s.clientOf(s.find(m.Tenant), s.hooks.Load(), m.Path); client != nil {
 		client.Message(m, done)
 	} else {
 		done(nil, errNoHook)
@@ -234,8 +277,8 @@ func (s *Store) Message(m *appv1.MessageHook, done func(*appv1.MessageAnswer, er
 
 // Invalidate removes cached decisions, as described for hooks.Client.Invalidate.
 func (s *Store) Invalidate(tenant, user, session string) {
-	if shared := s.hooks.Load().Shared; shared != nil {
-		shared.Invalidate(tenant, user, session)
+	for _, client := range s.hooks.Load().Clients() {
+		client.Invalidate(tenant, user, session)
 	}
 	if own := s.find(tenant).hooks; own != nil {
 		if client := own.existingClient(); client != nil {

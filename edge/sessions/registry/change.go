@@ -27,7 +27,7 @@ const (
 // the merged result and the nodes that did not respond. A request without any updates only
 // clears the backend's cached authorization decisions for the user.
 func (r *Registry) Change(ctx context.Context, ask *clusterv1.ChangeAsk) (all *clusterv1.ChangeAnswer, unanswered []string) {
-	if ask.GetSession() != "" && len(ask.GetSubscribe()) == 0 && r.usesApprovals() {
+	if ask.GetSession() != "" && len(ask.GetSubscribe()) == 0 && ask.GetRawCloseCode() == 0 && r.usesApprovals() {
 		ask.User = r.findUser(ctx, ask.GetTenant(), ask.GetSession()) // any node may have cached the backend's authorization decisions for the user
 	}
 	ask.Withdrawn = r.Access.NewRevocations(ask)
@@ -80,6 +80,10 @@ func (r *Registry) handleChange(ask *clusterv1.ChangeAsk) *clusterv1.ChangeAnswe
 	}
 	if code := ask.GetCloseCode(); code != 0 {
 		sessions := r.System.ExplainClose(ask.GetTenant(), ask.GetUser(), ask.GetSession(), ports.Farewell{Code: uint16(code), Reason: ask.GetCloseReason()})
+		return &clusterv1.ChangeAnswer{Sessions: uint32(sessions)}
+	}
+	if code := ask.GetRawCloseCode(); code != 0 {
+		sessions := r.System.ExplainRawClose(ask.GetTenant(), ask.GetUser(), ask.GetSession(), ports.Farewell{Code: uint16(code), Reason: ask.GetCloseReason()})
 		return &clusterv1.ChangeAnswer{Sessions: uint32(sessions)}
 	}
 	change := actors.Change{Tenant: ask.GetTenant(), User: ask.GetUser(), Session: ask.GetSession(), Subscribe: ask.GetSubscribe(), Unsubscribe: ask.GetUnsubscribe(), Data: ask.GetData()}

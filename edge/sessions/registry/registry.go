@@ -37,7 +37,7 @@ type Deps struct {
 	// These functions read the node's current configuration.
 	Rule     func(tenant, channel string) (r channelrule.Rule, known bool) // first matching channel rule
 	Subject  func(tenant, channel string) string                           // NATS subject for publishing to a channel
-	HasHooks func() bool                                                   // reports whether hooks.url is set
+	HasHooks func() bool                                                   // reports whether hooks.url or the hooks of a path are set
 	Overview
 }
 

@@ -64,6 +64,15 @@ func (p *originPolicy) allowHandshake(header, host string) bool {
 	return o.SameHost(host) && (o.Scheme == "https" || o.Scheme == "http" && (notIP == nil || o.Local()))
 }
 
+// isFromBrowser reports whether a browser could have sent an Origin header. Browsers send "null" or
+// scheme://host[:port] (RFC 6454 §6.2), whereas devices also send a bare name or a URL with a path.
+// It does not use origin.Parse, because browsers accept host names that net/url rejects.
+func isFromBrowser(header string) bool {
+	first, _, _ := strings.Cut(strings.ReplaceAll(header, ",", " "), " ") // the RFC allows a list, and proxies join repeated headers
+	_, host, hasScheme := strings.Cut(first, "://")
+	return first == origin.Null.String() || hasScheme && !strings.ContainsAny(host, "/?#")
+}
+
 // allowFetch is like isAllowed, but for plain HTTP requests. Browsers omit the Origin header
 // from same-origin GET requests. If Limits.Open is set, the Host header is therefore
 // checked even if Origin is missing.

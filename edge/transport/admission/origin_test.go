@@ -86,6 +86,30 @@ func TestOwnOrigin(t *testing.T) {
 	}
 }
 
+func TestIsFromBrowser(t *testing.T) {
+	for header, want := range map[string]bool{
+		"https://app.example.org":                     true,
+		"http://[::1]:8080":                           true,
+		"https://a{b.example.org":                     true, // net/url rejects this host, but browsers accept it
+		"https://a,b.example.org":                     true,
+		"https://a.example.org https://b.example.org": true,
+		"null, null":                                  true,
+		"chrome-extension://abc":                      true,
+		"file://":                                     true,
+		"null":                                        true,
+		"":                                            false,
+		"localhost":                                   false,
+		"192.0.2.1:8080":                              false,
+		"Charger 1.0":                                 false,
+		"https://code.example.org/someone/Library": false,
+		"ws://ws.example.org/":                     false,
+	} {
+		if got := isFromBrowser(header); got != want {
+			t.Errorf("%q: got %v, want %v", header, got, want)
+		}
+	}
+}
+
 // TestRefusedPageIsLogged verifies that a rejected origin is logged once, with the setting
 // to change. Client input must neither flood the log nor send control characters to a
 // terminal.

@@ -47,8 +47,9 @@ func checkRaw(request Request, allowed []string) (Request, *Refusal) {
 // Approve logs in the client of a raw path, and stores the result in r.Raw. It does not block. It
 // calls done exactly once, on any goroutine, with nil if the handshake may be accepted.
 func (a *Admission) Approve(r *Request, remote string, done func(*Refusal)) {
-	raw, isBrowser := r.Raw, r.HTTP.Header.Get("Origin") != ""
-	h := ports.Handshake{Token: r.Token, Remote: remote, Header: SelectHeaders(r.HTTP, a.PassHeaders(r.Tenant)), Path: r.Path, Raw: raw}
+	raw, isBrowser := r.Raw, isFromBrowser(r.HTTP.Header.Get("Origin"))
+	headers := append(slices.Clone(a.PassHeaders(r.Tenant)), "Authorization") // for a path's own hooks; other hooks receive only the listed headers
+	h := ports.Handshake{Token: r.Token, Remote: remote, Header: SelectHeaders(r.HTTP, headers), Path: r.Path, Raw: raw}
 	a.raw.Approve(r.Tenant, h, func(approval *session.Approval, err error) {
 		switch {
 		case err != nil:

@@ -139,11 +139,14 @@ func (a *Admission) checkHandshake(r *http.Request) (Request, *Refusal) {
 	if refusal != nil {
 		return Request{HTTP: r}, refusal
 	}
-	if refusal := a.checkOrigin(r, tenant); refusal != nil {
-		return Request{HTTP: r}, refusal
+	rawProtocol, allowed, isRaw := a.matchRaw(path)
+	if isDevice := isRaw && !isFromBrowser(r.Header.Get("Origin")); !isDevice {
+		if refusal := a.checkOrigin(r, tenant); refusal != nil {
+			return Request{HTTP: r}, refusal
+		}
 	}
-	if protocol, allowed, isRaw := a.matchRaw(path); isRaw {
-		return checkRaw(Request{HTTP: r, Tenant: tenant, Path: path, Protocol: protocol}, allowed)
+	if isRaw {
+		return checkRaw(Request{HTTP: r, Tenant: tenant, Path: path, Protocol: rawProtocol}, allowed)
 	}
 	protocol, ok := chooseProtocol(r.Header)
 	if !ok {

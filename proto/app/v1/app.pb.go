@@ -1544,7 +1544,12 @@ type DisconnectRequest struct {
 	// The user ID. Set either "user" or "session".
 	User string `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
 	// The ID of a single session. Set either "user" or "session".
-	Session       string `protobuf:"bytes,3,opt,name=session,proto3" json:"session,omitempty"`
+	Session string `protobuf:"bytes,3,opt,name=session,proto3" json:"session,omitempty"`
+	// The close code for connections on raw paths: 1000 to 1003, 1007 to 1014, or
+	// 3000 to 4999. The default is 1008. Other clients do not receive it.
+	Code *uint32 `protobuf:"varint,4,opt,name=code,proto3,oneof" json:"code,omitempty"`
+	// The close reason for connections on raw paths, truncated to 123 bytes.
+	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1596,6 +1601,20 @@ func (x *DisconnectRequest) GetUser() string {
 func (x *DisconnectRequest) GetSession() string {
 	if x != nil {
 		return x.Session
+	}
+	return ""
+}
+
+func (x *DisconnectRequest) GetCode() uint32 {
+	if x != nil && x.Code != nil {
+		return *x.Code
+	}
+	return 0
+}
+
+func (x *DisconnectRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
 	}
 	return ""
 }
@@ -3578,11 +3597,14 @@ const file_app_v1_app_proto_rawDesc = "" +
 	"\x04data\x18\x04 \x01(\fR\x04data\"d\n" +
 	"\fSendResponse\x12\x1c\n" +
 	"\tdelivered\x18\x01 \x01(\bR\tdelivered\x126\n" +
-	"\tunreached\x18\x02 \x01(\v2\x18.hawser.app.v1.UnreachedR\tunreached\"Y\n" +
+	"\tunreached\x18\x02 \x01(\v2\x18.hawser.app.v1.UnreachedR\tunreached\"\x93\x01\n" +
 	"\x11DisconnectRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x18\n" +
-	"\asession\x18\x03 \x01(\tR\asession\"h\n" +
+	"\asession\x18\x03 \x01(\tR\asession\x12\x17\n" +
+	"\x04code\x18\x04 \x01(\rH\x00R\x04code\x88\x01\x01\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reasonB\a\n" +
+	"\x05_code\"h\n" +
 	"\x12DisconnectResponse\x12\x1a\n" +
 	"\bsessions\x18\x01 \x01(\rR\bsessions\x126\n" +
 	"\tunreached\x18\x02 \x01(\v2\x18.hawser.app.v1.UnreachedR\tunreached\"t\n" +
@@ -3852,6 +3874,7 @@ func file_app_v1_app_proto_init() {
 	if File_app_v1_app_proto != nil {
 		return
 	}
+	file_app_v1_app_proto_msgTypes[23].OneofWrappers = []any{}
 	file_app_v1_app_proto_msgTypes[42].OneofWrappers = []any{
 		(*BatchRequest_Command_Publish)(nil),
 		(*BatchRequest_Command_Send)(nil),

@@ -295,7 +295,12 @@ type ConnectDecision struct {
 	// On a raw path, one of the request's subprotocols. The default is the first.
 	Subprotocol string `protobuf:"bytes,9,opt,name=subprotocol,proto3" json:"subprotocol,omitempty"`
 	// On a raw path, the context for the first Message call, up to 4 KiB.
-	Context       string `protobuf:"bytes,10,opt,name=context,proto3" json:"context,omitempty"`
+	Context string `protobuf:"bytes,10,opt,name=context,proto3" json:"context,omitempty"`
+	// On a raw path, the first messages that the client receives.
+	Replies []*MessageAnswer_Reply `protobuf:"bytes,11,rep,name=replies,proto3" json:"replies,omitempty"`
+	// On a raw path, completes the handshake, sends the replies and closes the
+	// connection without opening a session.
+	Close         *MessageAnswer_Close `protobuf:"bytes,12,opt,name=close,proto3" json:"close,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -398,6 +403,20 @@ func (x *ConnectDecision) GetContext() string {
 		return x.Context
 	}
 	return ""
+}
+
+func (x *ConnectDecision) GetReplies() []*MessageAnswer_Reply {
+	if x != nil {
+		return x.Replies
+	}
+	return nil
+}
+
+func (x *ConnectDecision) GetClose() *MessageAnswer_Close {
+	if x != nil {
+		return x.Close
+	}
+	return nil
 }
 
 // SubscribeHook describes a client's request to subscribe to a channel.
@@ -1065,6 +1084,9 @@ type MessageAnswer struct {
 	// If set, the other fields are ignored. A temporary error repeats the call.
 	// Any other error closes the connection with code 1008.
 	Error *v1.Error `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
+	// The user of a connection that is still anonymous. If the connection already
+	// has a different user, it is closed with code 1008.
+	User string `protobuf:"bytes,7,opt,name=user,proto3" json:"user,omitempty"`
 	// Up to 64 channels to unsubscribe the connection from.
 	Unsubscribe []string `protobuf:"bytes,2,rep,name=unsubscribe,proto3" json:"unsubscribe,omitempty"`
 	// Up to 64 channels to subscribe the connection to, regardless of the
@@ -1115,6 +1137,13 @@ func (x *MessageAnswer) GetError() *v1.Error {
 		return x.Error
 	}
 	return nil
+}
+
+func (x *MessageAnswer) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
 }
 
 func (x *MessageAnswer) GetUnsubscribe() []string {
@@ -1376,7 +1405,7 @@ const file_app_v1_hooks_proto_rawDesc = "" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x16\n" +
 	"\x06claims\x18\x03 \x01(\fR\x06claims\x12\x1d\n" +
 	"\n" +
-	"app_claims\x18\x04 \x01(\fR\tappClaims\"\xb6\x02\n" +
+	"app_claims\x18\x04 \x01(\fR\tappClaims\"\xae\x03\n" +
 	"\x0fConnectDecision\x12-\n" +
 	"\x05error\x18\x01 \x01(\v2\x17.hawser.client.v1.ErrorR\x05error\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x16\n" +
@@ -1389,7 +1418,9 @@ const file_app_v1_hooks_proto_rawDesc = "" +
 	"\bcache_ms\x18\b \x01(\x04R\acacheMs\x12 \n" +
 	"\vsubprotocol\x18\t \x01(\tR\vsubprotocol\x12\x18\n" +
 	"\acontext\x18\n" +
-	" \x01(\tR\acontext\"\xba\x01\n" +
+	" \x01(\tR\acontext\x12<\n" +
+	"\areplies\x18\v \x03(\v2\".hawser.app.v1.MessageAnswer.ReplyR\areplies\x128\n" +
+	"\x05close\x18\f \x01(\v2\".hawser.app.v1.MessageAnswer.CloseR\x05close\"\xba\x01\n" +
 	"\rSubscribeHook\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x16\n" +
@@ -1443,9 +1474,10 @@ const file_app_v1_hooks_proto_rawDesc = "" +
 	"\x04text\x18\t \x01(\tH\x00R\x04text\x12\x18\n" +
 	"\x06binary\x18\n" +
 	" \x01(\fH\x00R\x06binaryB\t\n" +
-	"\apayload\"\x9a\x03\n" +
+	"\apayload\"\xae\x03\n" +
 	"\rMessageAnswer\x12-\n" +
-	"\x05error\x18\x01 \x01(\v2\x17.hawser.client.v1.ErrorR\x05error\x12 \n" +
+	"\x05error\x18\x01 \x01(\v2\x17.hawser.client.v1.ErrorR\x05error\x12\x12\n" +
+	"\x04user\x18\a \x01(\tR\x04user\x12 \n" +
 	"\vunsubscribe\x18\x02 \x03(\tR\vunsubscribe\x12\x1c\n" +
 	"\tsubscribe\x18\x03 \x03(\tR\tsubscribe\x12<\n" +
 	"\areplies\x18\x04 \x03(\v2\".hawser.app.v1.MessageAnswer.ReplyR\areplies\x12\x1d\n" +
@@ -1503,30 +1535,32 @@ var file_app_v1_hooks_proto_depIdxs = []int32{
 	11, // 0: hawser.app.v1.ConnectHook.headers:type_name -> hawser.app.v1.ConnectHook.Header
 	11, // 1: hawser.app.v1.ConnectHook.client_headers:type_name -> hawser.app.v1.ConnectHook.Header
 	14, // 2: hawser.app.v1.ConnectDecision.error:type_name -> hawser.client.v1.Error
-	14, // 3: hawser.app.v1.SubscribeDecision.error:type_name -> hawser.client.v1.Error
-	15, // 4: hawser.app.v1.PublishHook.ops:type_name -> hawser.client.v1.Operation
-	14, // 5: hawser.app.v1.PublishDecision.error:type_name -> hawser.client.v1.Error
-	14, // 6: hawser.app.v1.RpcAnswer.error:type_name -> hawser.client.v1.Error
-	14, // 7: hawser.app.v1.MessageAnswer.error:type_name -> hawser.client.v1.Error
-	12, // 8: hawser.app.v1.MessageAnswer.replies:type_name -> hawser.app.v1.MessageAnswer.Reply
-	13, // 9: hawser.app.v1.MessageAnswer.close:type_name -> hawser.app.v1.MessageAnswer.Close
-	0,  // 10: hawser.app.v1.Hooks.Connect:input_type -> hawser.app.v1.ConnectHook
-	1,  // 11: hawser.app.v1.Hooks.Refresh:input_type -> hawser.app.v1.RefreshHook
-	3,  // 12: hawser.app.v1.Hooks.Subscribe:input_type -> hawser.app.v1.SubscribeHook
-	5,  // 13: hawser.app.v1.Hooks.Publish:input_type -> hawser.app.v1.PublishHook
-	7,  // 14: hawser.app.v1.Hooks.Rpc:input_type -> hawser.app.v1.RpcHook
-	9,  // 15: hawser.app.v1.Hooks.Message:input_type -> hawser.app.v1.MessageHook
-	2,  // 16: hawser.app.v1.Hooks.Connect:output_type -> hawser.app.v1.ConnectDecision
-	2,  // 17: hawser.app.v1.Hooks.Refresh:output_type -> hawser.app.v1.ConnectDecision
-	4,  // 18: hawser.app.v1.Hooks.Subscribe:output_type -> hawser.app.v1.SubscribeDecision
-	6,  // 19: hawser.app.v1.Hooks.Publish:output_type -> hawser.app.v1.PublishDecision
-	8,  // 20: hawser.app.v1.Hooks.Rpc:output_type -> hawser.app.v1.RpcAnswer
-	10, // 21: hawser.app.v1.Hooks.Message:output_type -> hawser.app.v1.MessageAnswer
-	16, // [16:22] is the sub-list for method output_type
-	10, // [10:16] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	12, // 3: hawser.app.v1.ConnectDecision.replies:type_name -> hawser.app.v1.MessageAnswer.Reply
+	13, // 4: hawser.app.v1.ConnectDecision.close:type_name -> hawser.app.v1.MessageAnswer.Close
+	14, // 5: hawser.app.v1.SubscribeDecision.error:type_name -> hawser.client.v1.Error
+	15, // 6: hawser.app.v1.PublishHook.ops:type_name -> hawser.client.v1.Operation
+	14, // 7: hawser.app.v1.PublishDecision.error:type_name -> hawser.client.v1.Error
+	14, // 8: hawser.app.v1.RpcAnswer.error:type_name -> hawser.client.v1.Error
+	14, // 9: hawser.app.v1.MessageAnswer.error:type_name -> hawser.client.v1.Error
+	12, // 10: hawser.app.v1.MessageAnswer.replies:type_name -> hawser.app.v1.MessageAnswer.Reply
+	13, // 11: hawser.app.v1.MessageAnswer.close:type_name -> hawser.app.v1.MessageAnswer.Close
+	0,  // 12: hawser.app.v1.Hooks.Connect:input_type -> hawser.app.v1.ConnectHook
+	1,  // 13: hawser.app.v1.Hooks.Refresh:input_type -> hawser.app.v1.RefreshHook
+	3,  // 14: hawser.app.v1.Hooks.Subscribe:input_type -> hawser.app.v1.SubscribeHook
+	5,  // 15: hawser.app.v1.Hooks.Publish:input_type -> hawser.app.v1.PublishHook
+	7,  // 16: hawser.app.v1.Hooks.Rpc:input_type -> hawser.app.v1.RpcHook
+	9,  // 17: hawser.app.v1.Hooks.Message:input_type -> hawser.app.v1.MessageHook
+	2,  // 18: hawser.app.v1.Hooks.Connect:output_type -> hawser.app.v1.ConnectDecision
+	2,  // 19: hawser.app.v1.Hooks.Refresh:output_type -> hawser.app.v1.ConnectDecision
+	4,  // 20: hawser.app.v1.Hooks.Subscribe:output_type -> hawser.app.v1.SubscribeDecision
+	6,  // 21: hawser.app.v1.Hooks.Publish:output_type -> hawser.app.v1.PublishDecision
+	8,  // 22: hawser.app.v1.Hooks.Rpc:output_type -> hawser.app.v1.RpcAnswer
+	10, // 23: hawser.app.v1.Hooks.Message:output_type -> hawser.app.v1.MessageAnswer
+	18, // [18:24] is the sub-list for method output_type
+	12, // [12:18] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_app_v1_hooks_proto_init() }

@@ -545,8 +545,10 @@ type ChangeAsk struct {
 	// then also shortens the expiry, which is all that a node of an earlier release can do.
 	RevokeTokensMs int64 `protobuf:"varint,12,opt,name=revoke_tokens_ms,json=revokeTokensMs,proto3" json:"revoke_tokens_ms,omitempty"`
 	// If not 0, Centrifugo clients receive this code and reason with the disconnect that follows.
-	CloseCode     uint32 `protobuf:"varint,13,opt,name=close_code,json=closeCode,proto3" json:"close_code,omitempty"`
-	CloseReason   string `protobuf:"bytes,14,opt,name=close_reason,json=closeReason,proto3" json:"close_reason,omitempty"`
+	CloseCode   uint32 `protobuf:"varint,13,opt,name=close_code,json=closeCode,proto3" json:"close_code,omitempty"`
+	CloseReason string `protobuf:"bytes,14,opt,name=close_reason,json=closeReason,proto3" json:"close_reason,omitempty"`
+	// Like close_code, but for raw clients. Release 0.4.0 only clears its cached decisions.
+	RawCloseCode  uint32 `protobuf:"varint,15,opt,name=raw_close_code,json=rawCloseCode,proto3" json:"raw_close_code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -677,6 +679,13 @@ func (x *ChangeAsk) GetCloseReason() string {
 		return x.CloseReason
 	}
 	return ""
+}
+
+func (x *ChangeAsk) GetRawCloseCode() uint32 {
+	if x != nil {
+		return x.RawCloseCode
+	}
+	return 0
 }
 
 // ChangeAnswer reports how many sessions were changed and which changes were rejected. Since
@@ -1158,7 +1167,7 @@ const file_cluster_v1_inquiry_proto_rawDesc = "" +
 	"\aChannel\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12 \n" +
 	"\vsubscribers\x18\x02 \x01(\rR\vsubscribersB\x0e\n" +
-	"\f_connections\"\xbd\x03\n" +
+	"\f_connections\"\xe3\x03\n" +
 	"\tChangeAsk\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x18\n" +
@@ -1176,7 +1185,8 @@ const file_cluster_v1_inquiry_proto_rawDesc = "" +
 	"\x10revoke_tokens_ms\x18\f \x01(\x03R\x0erevokeTokensMs\x12\x1d\n" +
 	"\n" +
 	"close_code\x18\r \x01(\rR\tcloseCode\x12!\n" +
-	"\fclose_reason\x18\x0e \x01(\tR\vcloseReason\"\xa2\x02\n" +
+	"\fclose_reason\x18\x0e \x01(\tR\vcloseReason\x12$\n" +
+	"\x0eraw_close_code\x18\x0f \x01(\rR\frawCloseCode\"\xa2\x02\n" +
 	"\fChangeAnswer\x12\x1a\n" +
 	"\bsessions\x18\x01 \x01(\rR\bsessions\x12C\n" +
 	"\brefusals\x18\x02 \x03(\v2'.hawser.cluster.v1.ChangeAnswer.RefusalR\brefusals\x12%\n" +

@@ -1351,10 +1351,16 @@ type RawLink struct {
 	// Number of messages whose responses have been applied.
 	Handled uint64 `protobuf:"varint,3,opt,name=handled" json:"handled,omitempty"`
 	// The backend may already have received the first of these messages.
-	Waiting       []*RawLink_Message `protobuf:"bytes,4,rep,name=waiting" json:"waiting,omitempty"`
-	Path          string             `protobuf:"bytes,5,opt,name=path" json:"path,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Waiting []*RawLink_Message `protobuf:"bytes,4,rep,name=waiting" json:"waiting,omitempty"`
+	Path    string             `protobuf:"bytes,5,opt,name=path" json:"path,omitempty"`
+	// The response to the first waiting message has already named the connection's user.
+	SigningIn bool `protobuf:"varint,6,opt,name=signing_in,json=signingIn" json:"signing_in,omitempty"`
+	// The close frame for a disconnect that the backend has announced, if the code is not 0.
+	CloseCode        uint32 `protobuf:"varint,7,opt,name=close_code,json=closeCode" json:"close_code,omitempty"`
+	CloseReason      string `protobuf:"bytes,8,opt,name=close_reason,json=closeReason" json:"close_reason,omitempty"`
+	CloseUntilUnixMs int64  `protobuf:"varint,9,opt,name=close_until_unix_ms,json=closeUntilUnixMs" json:"close_until_unix_ms,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *RawLink) Reset() {
@@ -1420,6 +1426,34 @@ func (x *RawLink) GetPath() string {
 		return x.Path
 	}
 	return ""
+}
+
+func (x *RawLink) GetSigningIn() bool {
+	if x != nil {
+		return x.SigningIn
+	}
+	return false
+}
+
+func (x *RawLink) GetCloseCode() uint32 {
+	if x != nil {
+		return x.CloseCode
+	}
+	return 0
+}
+
+func (x *RawLink) GetCloseReason() string {
+	if x != nil {
+		return x.CloseReason
+	}
+	return ""
+}
+
+func (x *RawLink) GetCloseUntilUnixMs() int64 {
+	if x != nil {
+		return x.CloseUntilUnixMs
+	}
+	return 0
 }
 
 // Session is the state of the protocol state machine.
@@ -2148,13 +2182,19 @@ const file_support_carried_v1_carried_proto_rawDesc = "" +
 	"\fsubprotocols\x18\x06 \x03(\tR\fsubprotocols\x1a9\n" +
 	"\vHeaderEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xea\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfa\x02\n" +
 	"\aRawLink\x12 \n" +
 	"\vsubprotocol\x18\x01 \x01(\tR\vsubprotocol\x12\x18\n" +
 	"\acontext\x18\x02 \x01(\tR\acontext\x12\x18\n" +
 	"\ahandled\x18\x03 \x01(\x04R\ahandled\x12<\n" +
 	"\awaiting\x18\x04 \x03(\v2\".hawser.carried.v1.RawLink.MessageR\awaiting\x12\x12\n" +
-	"\x04path\x18\x05 \x01(\tR\x04path\x1a7\n" +
+	"\x04path\x18\x05 \x01(\tR\x04path\x12\x1d\n" +
+	"\n" +
+	"signing_in\x18\x06 \x01(\bR\tsigningIn\x12\x1d\n" +
+	"\n" +
+	"close_code\x18\a \x01(\rR\tcloseCode\x12!\n" +
+	"\fclose_reason\x18\b \x01(\tR\vcloseReason\x12-\n" +
+	"\x13close_until_unix_ms\x18\t \x01(\x03R\x10closeUntilUnixMs\x1a7\n" +
 	"\aMessage\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\bR\x04text\x12\x18\n" +
 	"\apayload\x18\x02 \x01(\fR\apayload\"\xac\a\n" +

@@ -263,6 +263,10 @@ export declare namespace Api {
     }
     /** DisconnectRequest closes connections with code 4410. The sessions cannot be resumed, but the user can start a new session with a valid token. */
     interface DisconnectRequest {
+        /** The close code for connections on raw paths: 1000 to 1003, 1007 to 1014, or 3000 to 4999. The default is 1008. Other clients do not receive it. */
+        code?: number | undefined;
+        /** The close reason for connections on raw paths, truncated to 123 bytes. */
+        reason?: string | undefined;
         /** The ID of a single session. Set either "user" or "session". */
         session?: string | undefined;
         /** The name of the tenant. Optional if the API key is limited to one tenant. */
