@@ -1,7 +1,7 @@
 // The pages about the clients of other protocols.
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { evaluate, load } from "./libraries.js";
+import { evaluate, load, ROOT } from "./libraries.js";
 import { HOST, page, SECRET, shapeOf } from "./page.js";
 import { PATIENCE_MS, until } from "./processes.js";
 
@@ -135,20 +135,33 @@ page("apps/migrate/from-centrifugo.md", async (p) => {
   await subscribeCentrifugo(p, "personal:#ann");
 });
 
+// TestRawClients and TestRawHeartbeatClients in tests/protocols go beyond these examples.
 page("apps/raw.md", async (p) => {
-  p.write("backend.mjs", p.code("createServer"));
-  p.spawn("unset PORT; node backend.mjs");
-  await p.serve("```yaml");
+  p.write("graphql.mjs", p.code("buildSchema"));
+  p.write("ocpp.mjs", p.code("BootNotification"));
+  p.spawn(`ln -s ${ROOT}tests/protocols/js/node_modules . && node graphql.mjs`);
+  p.spawn("node ocpp.mjs");
+  await p.dev(p.code("login_timeout: 10s").replace("10s", "5m"));
   await p.listening(3000);
-  const [ocpp, graphql] = p.code("RPCClient").split("\n");
-  const { charger, client } = await evaluate(`const charger = ${ocpp}\nconst client = ${graphql}`, { ...load("ocpp-rpc"), ...load("graphql-ws") }, load);
-  p.cleanups.push(() => charger.close({ force: true }), () => client.dispose());
+  await p.listening(8000);
+
+  /** @type {any[]} */
+  const results = [];
+  const record = (/** @type {any[]} */ ...values) => results.push(values[0].code ?? values.join(" "));
+  const { client } = await evaluate(p.code("createClient"), { ...load("graphql-ws"), console: { log: record, error: record } }, load);
+  p.cleanups.push(() => client.dispose().catch(() => {}));
+  await until(() => results.length === 2);
+  await p.sh("/v1/disconnect");
+  await until(() => results.length === 5);
+  assert.deepEqual(results, ["BTC 0", "ETH 0", "BTC 7", 4401, 4401]);
+
+  const { charger } = await evaluate(p.code("RPCClient"), load("ocpp-rpc"), load);
+  p.cleanups.push(() => charger.close({ force: true }));
   await charger.connect();
   assert.equal((await charger.call("BootNotification", {})).status, "Accepted");
-  client.subscribe({ operationName: "prices", query: "subscription prices { price }" }, { next: p.show, error: p.show, complete() {} });
-  await p.expect({ data: { price: 0 } });
   const call = once(charger, "call");
-  await p.sh("```sh");
-  await p.expect({ data: { price: 7 } });
+  await p.sh("Reset");
   assert.equal((await call)[0].payload[2], "Reset");
+
+  await p.serve("auto_replies");
 });
