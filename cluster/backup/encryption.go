@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -9,10 +10,14 @@ import (
 	"strings"
 
 	"filippo.io/age"
+	"filippo.io/age/armor"
 )
 
 // ageMagic is the start of a file in the age format (https://age-encryption.org/v1).
 const ageMagic = "age-encryption.org"
+
+// armorMagic is like ageMagic, but for the text form.
+var armorMagic = armor.Header[:len(ageMagic)]
 
 // A Key encrypts or decrypts backups in the age format.
 type Key struct {
@@ -78,11 +83,21 @@ func (k *Key) Decrypt(file io.Reader) (io.Reader, error) {
 	if start, _ := in.Peek(len(magic)); string(start) == magic { // accepting it would let anyone substitute a backup
 		return nil, invalid("the backup is not encrypted; run the command without a key")
 	}
-	plain, err := age.Decrypt(in, k.identities...)
+	plain, err := age.Decrypt(withoutArmor(in), k.identities...)
 	if err != nil {
 		return nil, explainDecryption(err)
 	}
 	return decrypted{plain}, nil
+}
+
+// withoutArmor decodes the text form that "age --armor" writes. It returns any other file unchanged.
+func withoutArmor(in *bufio.Reader) io.Reader {
+	const maxIndent = 1024 // the leading whitespace that package armor accepts
+	start, _ := in.Peek(maxIndent + len(armor.Header))
+	if bytes.HasPrefix(bytes.TrimSpace(start), []byte(armor.Header)) {
+		return armor.NewReader(in)
+	}
+	return in
 }
 
 type decrypted struct{ plain io.Reader }

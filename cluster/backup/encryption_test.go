@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"filippo.io/age"
+	"filippo.io/age/armor"
 )
 
 func TestEncryption(t *testing.T) {
@@ -36,12 +37,21 @@ func TestEncryption(t *testing.T) {
 		}
 		whole, flipped := file.Bytes(), bytes.Clone(file.Bytes())
 		flipped[len(flipped)-1] ^= 1
+		var armored bytes.Buffer
+		text := armor.NewWriter(&armored)
+		if _, err = text.Write(whole); errors.Join(err, text.Close()) != nil {
+			t.Fatal("cannot encode the backup as text")
+		}
 		for i, c := range []struct {
 			key  *Key
 			file []byte
 			want string
 		}{
 			{decrypts, whole, ""},
+			{decrypts, armored.Bytes(), ""},
+			{decrypts, bytes.ReplaceAll(armored.Bytes(), []byte("\n"), []byte("\r\n")), ""},
+			{decrypts, armored.Bytes()[:armored.Len()-50], "truncated"},
+			{nil, armored.Bytes(), "is encrypted"},
 			{nil, whole, "is encrypted"},
 			{wrong, whole, "another key"},
 			{decrypts, readGolden(t), "not encrypted"},
