@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
+
+	"hawser/proto/names"
 )
 
 // placeholderPrefix starts the text that stands for a stored secret.
@@ -61,11 +63,22 @@ func (s Settings) mapSecrets(f func(Secret) Secret) Settings {
 	}
 	replaceSecrets(reflect.ValueOf(&copied).Elem(), f)
 	copied.Auth.JWKSURL, copied.Hooks.URL = replaceInURL(copied.Auth.JWKSURL, f), replaceInURL(copied.Hooks.URL, f)
-	copied.Pusher.WebhookURL = replaceInURL(copied.Pusher.WebhookURL, f)
+	copied.Pusher.WebhookURL = replaceInWebhookURL(copied.Pusher.WebhookURL, f)
 	for i, w := range copied.Webhooks {
-		copied.Webhooks[i].URL = replaceInURL(w.URL, f)
+		copied.Webhooks[i].URL = replaceInWebhookURL(w.URL, f)
 	}
 	return copied
+}
+
+// replaceInWebhookURL is like replaceInURL, but also applies f to a path that may be secret.
+func replaceInWebhookURL(url string, f func(Secret) Secret) string {
+	url = replaceInURL(url, f)
+	base, rest := names.CutPath(url)
+	path, _, _ := strings.Cut(rest, "?")
+	if !names.MayBeSecretPath(path) {
+		return url
+	}
+	return base + f(Secret(path)).Reveal() + rest[len(path):]
 }
 
 // replaceInURL applies f to the user information and the query of a URL, because both can hold

@@ -1,6 +1,9 @@
 package names
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // masked is the placeholder that replaces a password, token or query string.
 // url.URL.Redacted uses the same placeholder.
@@ -49,4 +52,38 @@ func maskPort(address string) string {
 		return address
 	}
 	return address[:colon+1] + masked
+}
+
+// CutPath splits a URL after the slash that ends its host. The path is empty if there is no such slash.
+func CutPath(url string) (base, path string) {
+	scheme, rest, _ := strings.Cut(url, "://")
+	i := strings.IndexAny(rest, "/?#")
+	if i < 0 || rest[i] != '/' {
+		return url, ""
+	}
+	return scheme + "://" + rest[:i+1], rest[i+1:]
+}
+
+// MayBeSecretPath reports whether a URL's path has a segment that looks generated, as in the webhook
+// URLs of Slack, Discord and Zapier. Lowercase words and short segments, such as "v2", do not.
+func MayBeSecretPath(path string) bool {
+	const shortestToken, longestWord = 6, 19
+	isGenerated := func(r rune) bool { return r >= '0' && r <= '9' || r >= 'A' && r <= 'Z' }
+	isSeparator := func(r rune) bool { return r < 'a' || r > 'z' }
+	for segment := range strings.SplitSeq(path, "/") {
+		if len(segment) >= shortestToken && strings.ContainsFunc(segment, isGenerated) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(strings.FieldsFunc(path, isSeparator), func(word string) bool { return len(word) > longestWord })
+}
+
+// RedactPath is like RedactURLs for one URL, but also masks its path.
+func RedactPath(url string) string {
+	url, _, _ = strings.Cut(url, "?")
+	base, path := CutPath(redactURL(url))
+	if path == "" {
+		return base
+	}
+	return base + masked
 }

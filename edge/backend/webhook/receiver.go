@@ -119,8 +119,5 @@ func (r Receiver) WatchesState(tenant, channel string) bool {
 	return len(r.StateChannels()) > 0 && r.isEventAccepted(StateChanged, tenant) && r.Watches(tenant, channel)
 }
 
-// redactedURL returns the URL without its password and query, for logs and status output.
-func (r Receiver) redactedURL() string {
-	url, _, _ := strings.Cut(r.URL, "?")
-	return names.RedactURLs(url)
-}
+// redactedURL returns the URL without its password, path and query, for logs and status output.
+func (r Receiver) redactedURL() string { return names.RedactPath(r.URL) }

@@ -193,11 +193,22 @@ func encodeNode(name string, v reflect.Value, redact Redactor) *yaml.Node {
 	return &yaml.Node{Kind: yaml.ScalarNode, Value: format(v)}
 }
 
-// mayBeSecret reports whether a text is a secret, the settings of a filter, or a URL with credentials or a query.
+// mayBeSecret reports whether a text is a secret, the settings of a filter, or a URL that can contain a secret.
 func mayBeSecret(name string, v reflect.Value) bool {
-	text := v.String()
-	return text != "" && (v.Type() == reflect.TypeFor[Secret]() || name == "settings" ||
-		name != "origins" && strings.Contains(text, "://") && names.RedactURLs(text) != text)
+	switch text := v.String(); {
+	case text == "" || name == "origins":
+		return false
+	case v.Type() == reflect.TypeFor[Secret]() || name == "settings":
+		return true
+	case name == "url" || name == "webhook_url":
+		_, path := names.CutPath(text)
+		if names.MayBeSecretPath(path) {
+			return true
+		}
+		fallthrough
+	default:
+		return strings.Contains(text, "://") && names.RedactURLs(text) != text
+	}
 }
 
 func formatYAML(n *yaml.Node) (string, error) {
