@@ -1,7 +1,6 @@
 package actors
 
 import (
-	"slices"
 	"time"
 
 	"hawser/actors/ports"
@@ -27,13 +26,15 @@ func (s *System) CloseTenants(causes map[string]cause.Code) {
 	}
 }
 
-// CloseProtocols is like CloseTenants, but closes only the connections that use one of the protocols.
-func (s *System) CloseProtocols(tenants map[string]bool, protocols []codec.Protocol, code cause.Code) {
+// CloseSelected is like CloseTenants, but a function selects the connections. It returns their number.
+func (s *System) CloseSelected(code cause.Code, selects func(tenant string, protocol codec.Protocol) bool) (closed int) {
 	for _, c := range s.Snapshot() {
-		if tenants[c.tenant] && slices.Contains(protocols, c.wire.Protocol) {
+		if selects(c.tenant, c.wire.Protocol) {
 			c.send(s.newTenantDisconnect(code))
+			closed++
 		}
 	}
+	return closed
 }
 
 // rejectTenant closes c and returns true if c's tenant may not connect.

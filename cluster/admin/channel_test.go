@@ -22,6 +22,12 @@ func (fakeChannels) Channel(_ context.Context, tenant, channel string) (*api.Cha
 		History: &api.ChannelHistory{Stream: "HW_hw_all", Messages: 1, FirstSeq: 7, LastSeq: 7, FirstTime: &at, LastTime: &at}, Notes: []string{"a note"}}, nil
 }
 
+func (fakeChannels) RetiredStreams(context.Context) (*api.RetiredStreams, error) {
+	return &api.RetiredStreams{Streams: []api.RetiredStream{{Name: "HW_hw_old", Pattern: "old", Messages: 1, Bytes: 90}}}, nil
+}
+
+func (fakeChannels) DeleteRetiredStream(context.Context, string) error { return nil }
+
 func TestChannel(t *testing.T) {
 	g := newRig(t, nil, "n1")
 	c := into[api.Channel](t, g.ask("n1", "GET", "/v1/channels/acme/news.sport", nil))

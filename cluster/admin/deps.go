@@ -187,6 +187,8 @@ type Deps struct {
 	// Messages reads and sends publications. If it is nil, those operations are
 	// unsupported.
 	Messages Messages
+	// Retired manages the retired streams. If it is nil, those operations are unsupported.
+	Retired RetiredStreams
 	// Tracer follows the activity of clients and the delivery of publications. If it is
 	// nil, tracing is unsupported.
 	Tracer Tracer

@@ -93,6 +93,7 @@ func (g *rig) serve(id string, deps admin.Deps, change func(*admin.Config, *admi
 	cfg := admin.DefaultConfig()
 	cfg.NodeID, cfg.Listen = id, "127.0.0.1:0"
 	deps.Logger, deps.Sessions, deps.Channels = slog.New(slog.DiscardHandler), &g.sessions, fakeChannels{}
+	deps.Retired = fakeChannels{}
 	deps.Settings = fakeSettings{}
 	deps.Webhooks, deps.Backups = fakeWebhooks{}, fakeBackups{size: 1}
 	var err error

@@ -76,7 +76,7 @@ func (o *operation) allParameters() []parameter {
 // operationTable returns the route table in documentation order.
 func operationTable() []operation {
 	var all []operation
-	for _, part := range [][]operation{clusterOperations, ringOperations, nodeOperations, sessionOperations, channelOperations,
+	for _, part := range [][]operation{clusterOperations, ringOperations, nodeOperations, sessionOperations, channelOperations, retiredOperations,
 		settingsOperations, tenantOperations, regionOperations, webhookOperations, rebalanceOperations,
 		backupOperations, raftOperations, tokenOperations, enrollOperations, otherOperations} {
 		all = append(all, part...)

@@ -70,6 +70,7 @@ type settingsAudit struct {
 	Reason  string   `json:"reason,omitempty"`
 	Version uint64   `json:"version,omitempty"`
 	Changed []string `json:"changed,omitempty"`
+	Revoked []string `json:"revoked,omitempty"`
 }
 
 func (s *Server) changeSettings(c *call) (any, error) {
@@ -91,7 +92,7 @@ func (s *Server) changeSettings(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	audit.Version = outcome.Version
+	audit.Version, audit.Revoked = outcome.Version, outcome.Revoked
 	for _, d := range outcome.Differences {
 		audit.Changed = append(audit.Changed, d.Key)
 	}
@@ -111,6 +112,8 @@ func (c *call) checkSettingsChange(r api.ChangeSettings) error {
 		return api.Errorf(api.ReasonInvalid, `exactly one of "text", "rollback" and "use_files" must be set`)
 	case r.To != 0 && !r.Rollback, len(r.Files) > 0 && !hasText:
 		return api.Errorf(api.ReasonInvalid, `"to" requires "rollback", and "files" requires "text"`)
+	case r.Revoke && !hasText:
+		return api.Errorf(api.ReasonInvalid, `"revoke" requires "text"`)
 	case len(r.Reason) > ring.MaxTextBytes:
 		return api.Errorf(api.ReasonInvalid, "the reason is %d bytes long, but the maximum is %d", len(r.Reason), ring.MaxTextBytes)
 	case len(r.Text) > settings.MaxTextBytes:

@@ -62,6 +62,7 @@ var tenantOperations = []operation{
 		input:   api.TenantSettings{}, output: api.TenantOutcome{}, command: true, serve: (*Server).putTenant},
 	{id: "patchTenant", method: http.MethodPatch, path: "/v1/tenants/{tenant}", role: access.Admin, place: onLeader, tag: "tenants",
 		summary: "Change some of a tenant's settings with a JSON merge patch (RFC 7396). A null value removes a setting, and a list replaces the whole list.",
+		query:   []parameter{paramRevoke},
 		input:   api.TenantSettings{}, output: api.TenantOutcome{}, command: true, serve: (*Server).patchTenant},
 	{id: "deleteTenant", method: http.MethodDelete, path: "/v1/tenants/{tenant}", role: access.Admin, place: onLeader, tag: "tenants",
 		summary: "Remove a tenant and its data. Clients that use its name are rejected until the name is registered again or purged.",
@@ -167,6 +168,7 @@ func (s *Server) describeTenant(r *clusterv1.TenantRecord) *api.Tenant {
 	}
 	convertJSON(tenants.FromRecord(r).Redact(r.GetSalt()), &t.Settings)
 	delete(t.Settings, identityKey)
+	delete(t.Settings, revokedKey)
 	if s.deps.Tenants != nil {
 		convertJSON(s.deps.Tenants.Usage(r.GetName()), &t.Usage)
 	}

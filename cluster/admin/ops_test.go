@@ -119,6 +119,8 @@ func TestEveryOperation(t *testing.T) {
 	into[api.RaftDone](t, restored)
 	data := g.ask(at, "POST", "/v1/backup", nil)
 	into[api.Restored](t, g.ask(at, "POST", "/v1/restore?overwrite=1", data.body, "Content-Type", "application/octet-stream"))
+	retired := into[api.RetiredStreams](t, g.ask(at, "GET", "/v1/retired-streams", nil))
+	into[api.DeletedStream](t, g.ask(at, "DELETE", "/v1/retired-streams/"+retired.Streams[0].Name, nil))
 	g.cluster.EmbedNATS()
 	into[api.Outcome](t, g.ask(at, "PUT", "/v1/cluster/core", api.Core{Size: 3, Preferred: []string{"n1"}}))
 	for _, id := range []string{"getEvents", "watchMessages", "trace", "listRegions", "inviteRegion", "linkRegion", "unlinkRegion", "matchTenant"} {

@@ -10,6 +10,7 @@ import (
 	"hawser/cluster/admin/api"
 	"hawser/cluster/placement"
 	"hawser/cluster/ring"
+	"hawser/cluster/tenants"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
@@ -28,6 +29,7 @@ func (s *Server) restoreSnapshot(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	backup.Tenants = tenants.KeepRevoked(now.State.GetTenants(), backup.GetTenants())
 	restored, absent, err := ring.Restore(now.State, backup)
 	if err != nil {
 		return nil, api.Errorf(api.ReasonConflict, "the backup was not restored: %v", err)

@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"hawser/cluster/admin/api"
@@ -77,7 +78,8 @@ func (s *Server) patchTenant(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.changeTenant(name, func(old *clusterv1.TenantRecord) (*clusterv1.Command, error) {
+	var warnings []string
+	result, err := c.changeTenant(name, func(old *clusterv1.TenantRecord) (*clusterv1.Command, error) {
 		document, err := patchRecord(name, old, patch)
 		if err != nil {
 			return nil, err
@@ -86,8 +88,17 @@ func (s *Server) patchTenant(c *call) (any, error) {
 		if err != nil {
 			return nil, invalidSettings(err)
 		}
-		return s.putCommand(name, settings, old)
+		cmd, err := s.putCommand(name, settings, old)
+		if revoke, _ := strconv.ParseBool(c.param(paramRevoke.name)); revoke && err == nil {
+			warnings, err = c.revokeRemoved(cmd.GetPutTenant(), old)
+		}
+		return cmd, err
 	})
+	if err != nil {
+		return nil, err
+	}
+	result.Warnings = append(result.Warnings, warnings...)
+	return result, nil
 }
 
 func (s *Server) suspendTenant(c *call) (any, error) { return c.setSuspended(true) }
@@ -172,7 +183,8 @@ func (c *call) parseSettings(name string, body []byte) (tenants.Settings, error)
 	}
 	keys := dottedKeys("", fields)
 	// Package json matches keys in any case, but a merge patch does not.
-	if i := slices.IndexFunc(keys, func(key string) bool { return key != strings.ToLower(key) || key == identityKey }); i >= 0 {
+	isUnknown := func(key string) bool { return key != strings.ToLower(key) || key == identityKey || key == revokedKey }
+	if i := slices.IndexFunc(keys, isUnknown); i >= 0 {
 		return settings, api.Errorf(api.ReasonInvalid, "unknown setting %q", keys[i])
 	}
 	c.detail = tenantAudit{Tenant: name[:min(len(name), ring.MaxKeyBytes)], Changed: keys, Settings: settings.Redact(nil)}
@@ -216,10 +228,12 @@ func (s *Server) putCommand(name string, settings tenants.Settings, old *cluster
 	if settings.Identity = stored.Identity; !ring.IsRegistered(old) {
 		settings.Identity = s.chooseIdentity(name, old)
 	}
-	document := settings.Encode()
-	if len(document) > tenants.MaxSettingsBytes {
-		return nil, settingsTooLarge(len(document))
+	settings.Revoked = nil // the list has its own limit
+	if size := len(settings.Encode()); size > tenants.MaxSettingsBytes {
+		return nil, settingsTooLarge(size)
 	}
+	settings.Revoked = stored.Revoked
+	document := settings.Encode()
 	t := &tenants.Tenant{Name: name, Settings: settings}
 	if err = t.Validate(); err == nil && s.deps.Tenants != nil {
 		err = s.deps.Tenants.Check(t)
@@ -252,7 +266,7 @@ func settingsTooLarge(size int) error {
 
 // changeTenant commits the command that "build" derives from a tenant's current record, and
 // waits until the change is in effect.
-func (c *call) changeTenant(name string, build func(old *clusterv1.TenantRecord) (*clusterv1.Command, error)) (any, error) {
+func (c *call) changeTenant(name string, build func(old *clusterv1.TenantRecord) (*clusterv1.Command, error)) (*api.TenantOutcome, error) {
 	var result *api.TenantOutcome
 	var old *clusterv1.TenantRecord
 	err := c.withTenantLock(func() error {

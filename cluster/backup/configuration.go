@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -99,9 +100,10 @@ func (r *restore) planChange(ctx context.Context, c *Comparison) error {
 		Reason:    "restored from the backup of " + r.backup.Created.Format(time.RFC3339),
 	}
 	outcome, err := r.Settings.Change(ctx, admin.SettingsChange{ChangeSettings: *r.change, Author: r.request.Author, DryRun: true})
-	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Reason == api.ReasonInvalid && len(c.Warnings) > 0 {
+	if refused, ok := errors.AsType[*api.Error](err); ok && refused.Reason == api.ReasonInvalid {
 		// The settings may depend on keys that only the nodes' files can set, such as region.name.
-		return api.Errorf(api.ReasonInvalid, "%s; %s", refused.Message, strings.Join(c.Warnings, "; "))
+		reasons := slices.Concat([]string{refused.Message}, c.Warnings, []string{"to restore only the data, use --settings keep"})
+		return api.Errorf(api.ReasonInvalid, "%s", strings.Join(reasons, "; "))
 	}
 	if err != nil {
 		return err
@@ -114,7 +116,7 @@ func (r *restore) planChange(ctx context.Context, c *Comparison) error {
 	if !r.backup.configuration.HasSecrets {
 		r.warn("the backup has no node-wide secrets, so the cluster keeps its own secrets and API keys")
 	} else if len(c.Differences) > 0 {
-		r.warn("the keys in the backup replace those of the cluster; if you have revoked one since the backup, revoke it again")
+		r.warn("the keys in the backup replace those of the cluster, including keys that were removed without --revoke or in another cluster")
 	}
 	return nil
 }

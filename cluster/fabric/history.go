@@ -7,7 +7,6 @@ import (
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
-	"hawser/cluster/fabric/writes"
 	clientv1 "hawser/proto/client/v1"
 )
 
@@ -119,41 +118,6 @@ func (f *Fabric) Streams() []history.StreamState { return f.history.States(f.rol
 // HistoryIndex is like Streams, but for the stream that stores the history index. The result has no
 // stream name unless this node is the leader and the stream exists.
 func (f *Fabric) HistoryIndex() history.StreamState { return f.history.IndexState(f.role.IsUp) }
-
-// Purge deletes the history of a channel, or the keys of a state channel. It blocks until
-// the stream no longer contains any publication that was stored before the call, or until
-// ctx is done. Subscribed nodes learn of the purge through Receiver.Purged. A purge that has
-// failed can be repeated.
-//
-// Errors are of type *status.Error. The code is 404 for a channel without history, 400 if
-// the channel's retention limits make a purge too expensive, and 503 if the stream is not
-// responding or ctx is done.
-func (f *Fabric) Purge(ctx context.Context, tenant, channel string) error {
-	subject, bad := bus.ChannelSubject(f.endpoint.Subjects.Pub, tenant, channel)
-	if bad == nil {
-		bad = f.rules.Check(channel)
-	}
-	if bad != nil {
-		return bad
-	}
-	if !f.isExternal() {
-		f.disks.ReclaimForPurge()
-	}
-	if s := f.findStream(tenant, channel); s != nil {
-		return f.writer.Purge(ctx, s, subject)
-	}
-	if !f.states.Has(channel) {
-		return status.ErrNoHistory
-	}
-	result := make(chan error, 1)
-	f.states.Purge(tenant, channel, func(err error) { result <- err })
-	select {
-	case err := <-result:
-		return err
-	case <-ctx.Done():
-		return writes.ErrPurgeIncomplete
-	}
-}
 
 // findStream returns the stream that stores a tenant's channel, or nil if history is disabled
 // for the channel.

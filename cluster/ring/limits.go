@@ -7,8 +7,12 @@ package ring
 //	2 SetTicketKeys
 //	3 PutTenant, RemoveTenant, ImportTenants, SetRegions
 //	4 ChangeSettings, SetCore, SetNatsClient
-//	5 SetCore with a choice of voters
+//	5 SetCore with a choice of voters; revoked credentials in the documents of ChangeSettings and PutTenant
 const CommandSet = 5
+
+// RevocationSet is the command set that a cluster enables before it stores a revoked credential. Earlier
+// releases would apply the commands, but they would accept the credential again.
+const RevocationSet = 5
 
 // Limits on the values in the cluster state. They determine which log entries are accepted,
 // so voters with different limits would diverge. To change a limit, you must also increment

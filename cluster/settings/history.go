@@ -55,6 +55,9 @@ type Version struct {
 	IsStored bool     `json:"stored"`
 	Text     string   `json:"text,omitempty"`
 	Files    []string `json:"files,omitempty"`
+	// Revoked repeats the list of the previous version, and appends the credentials that this version
+	// revokes. It requires ring.RevocationSet.
+	Revoked []Revocation `json:"revoked,omitempty"`
 }
 
 func (v Version) recordName() string { return fmt.Sprintf("%s%020d", versionPrefix, v.Number) }

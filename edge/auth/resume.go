@@ -140,6 +140,13 @@ func (r *Resumer) Rotate(secret string) {
 	r.signers.Store(&all)
 }
 
+// Forget drops the retired secrets that isRevoked selects. It must not be called concurrently with Rotate.
+func (r *Resumer) Forget(isRevoked func(secret string) bool) {
+	all := *r.signers.Load()
+	retired := slices.DeleteFunc(slices.Clone(all[1:]), func(s signer) bool { return isRevoked(s.secret) })
+	r.signers.Store(new(slices.Concat(all[:1], retired)))
+}
+
 func (r *Resumer) currentSigner() *signer { return &(*r.signers.Load())[0] }
 
 func deriveKey(secret string) []byte {

@@ -73,3 +73,13 @@ func (c *Client) Publish(ctx context.Context, tenant, channel string, data json.
 func (c *Client) PurgeChannel(ctx context.Context, tenant, channel string, opts ...Option) (*api.Purged, error) {
 	return call[api.Purged](ctx, c, del, channelPath(tenant, channel, "/messages"), nil, nil, opts)
 }
+
+// RetiredStreams returns the streams that no channel rule uses any more.
+func (c *Client) RetiredStreams(ctx context.Context, opts ...Option) (*api.RetiredStreams, error) {
+	return call[api.RetiredStreams](ctx, c, get, "/v1/retired-streams", nil, nil, opts)
+}
+
+// DeleteRetiredStream deletes a retired stream with its data.
+func (c *Client) DeleteRetiredStream(ctx context.Context, name string, opts ...Option) (*api.DeletedStream, error) {
+	return call[api.DeletedStream](ctx, c, del, "/v1/retired-streams/"+url.PathEscape(name), nil, nil, opts)
+}

@@ -78,6 +78,9 @@ type ChangeSettings struct {
 	To uint64 `json:"to,omitempty"`
 	// UseFiles makes each node take the settings from its own files again.
 	UseFiles bool `json:"use_files,omitempty"`
+	// Revoke marks the credentials that the text removes as revoked, and closes the connections that may
+	// depend on them. If the text is unchanged, it applies to the credentials that the last change removed.
+	Revoke bool `json:"revoke,omitempty"`
 	// IfVersion makes the request fail unless this is the current version. It is 0 before the first change.
 	IfVersion *uint64 `json:"if_version,omitempty"`
 	// Reason is recorded with the version.
@@ -96,6 +99,10 @@ type SettingsOutcome struct {
 	Differences []SettingsDifference `json:"differences"`
 	// Warnings describes settings that are valid but probably mistakes, and side effects of the change.
 	Warnings []string `json:"warnings"`
+	// Risks repeats the warnings that concern the loss of data or the return of a removed credential.
+	Risks []string `json:"risks,omitempty"`
+	// Revoked lists the keys whose removed credentials the change revokes.
+	Revoked []string `json:"revoked,omitempty"`
 	// Nodes lists the nodes that use the version. In a dry run, it lists the nodes that accept it.
 	Nodes []string `json:"nodes"`
 	// Away lists the nodes that are stopped or cut off. A stopped node fetches the settings before it serves clients.

@@ -87,6 +87,7 @@ func (r *Router) hasListeners(subject string) bool {
 func (r *Router) accept(p publication) {
 	book := r.cfg.Rules
 	switch {
+	case history.IsMarker(p.Header, p.Data) && !p.isMapped: // it is meant only for the stream that listens on its subject
 	case r.cfg.History.HasTenants() && r.cfg.Writer.Sheds(p.tenant): // all tenants share one queue, so this must be quick
 		r.refuse(p.tenant, p.Reply, status.ErrOutboxFull)
 	case !book.MustHold(p.channel):

@@ -15,9 +15,11 @@ import (
 	"hawser/proto/support/channelrule"
 )
 
-// Limits for channel classes.
+// MaxClasses limits the number of classes. Each class with history requires a stream and a goroutine.
+const MaxClasses = 256
+
+// Limits for one class.
 const (
-	maxClasses          = 256 // each class with history requires a stream and a goroutine
 	maxStreamTokenBytes = 200 // NATS limits the whole stream name to 255 bytes
 	minHistoryBytes     = 64 << 10
 )
@@ -68,8 +70,8 @@ type Classes []Class
 // Validate returns an error for the first invalid class. The error includes the value and
 // the accepted range.
 func (cs Classes) Validate() error {
-	if len(cs) > maxClasses {
-		return fmt.Errorf("fabric: Classes contains %d entries, but at most %d are allowed", len(cs), maxClasses)
+	if len(cs) > MaxClasses {
+		return fmt.Errorf("fabric: Classes contains %d entries, but at most %d are allowed", len(cs), MaxClasses)
 	}
 	for i, c := range cs {
 		if err := c.validate(); err != nil {

@@ -2,7 +2,6 @@ package history
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strconv"
@@ -167,37 +166,16 @@ func (s *Stream) createMirror(ctx context.Context) error {
 func (s *Stream) lookAtShared(ctx context.Context) (uint64, error) {
 	o := s.own
 	o.lookedAt = s.now()
-	seq, stored, err := o.history.findNewestShared(ctx, s.shared, o.tenant)
-	if seq > 0 {
-		o.newest = max(o.newest, stored.UnixNano())
+	m, err := o.history.findNewestShared(ctx, s.shared, o.tenant)
+	if m.Seq > 0 && !m.isMarker() { // a purge writes its markers to both streams
+		o.newest = max(o.newest, m.Time.UnixNano())
 	}
-	return seq, err
+	return m.Seq, err
 }
 
-// findNewestShared asks the leader of a shared stream for a tenant's newest message. The sequence
-// number is 0 if there is none.
-func (h *History) findNewestShared(ctx context.Context, shared *Stream, tenant string) (seq uint64, stored time.Time, err error) {
-	request, _ := json.Marshal(map[string]string{"last_by_subj": shared.sharedSubjects(tenant)}) // strings can always be encoded
-	reply, err := h.Link.Connection.RequestWithContext(ctx, streams.APIPrefix(h.cfg.JetStreamDomain)+"STREAM.MSG.GET."+shared.Name, request)
-	if err != nil {
-		return 0, stored, err
-	}
-	var response struct {
-		Message struct {
-			Seq  uint64    `json:"seq"`
-			Time time.Time `json:"time"`
-		} `json:"message"`
-		Error *jetstream.APIError `json:"error"`
-	}
-	switch err := json.Unmarshal(reply.Data, &response); {
-	case err != nil:
-		return 0, stored, err
-	case response.Error == nil:
-		return response.Message.Seq, response.Message.Time, nil
-	case response.Error.ErrorCode == jetstream.JSErrCodeMessageNotFound || response.Error.ErrorCode == jetstream.JSErrCodeStreamNotFound:
-		return 0, stored, nil
-	}
-	return 0, stored, response.Error
+// findNewestShared returns a tenant's newest message in a shared stream. See getFromLeader.
+func (h *History) findNewestShared(ctx context.Context, shared *Stream, tenant string) (storedMessage, error) {
+	return h.getFromLeader(ctx, shared.Name, leaderQuery{LastFor: shared.sharedSubjects(tenant)})
 }
 
 // SuspectLateWrite reports that the shared stream has stored a publication of the stream's

@@ -15,6 +15,9 @@ import (
 // after this one. See "Purges" in the fabric's DESIGN.md.
 const HeaderPurge = "Hw-Purge"
 
+// IsMarker reports whether a message with the given headers and payload is a purge marker.
+func IsMarker(h nats.Header, data []byte) bool { return len(data) == 0 && h[HeaderPurge] != nil }
+
 // readMarker records in m whether the headers are those of a purge marker.
 func readMarker(h nats.Header, m *streams.Message) {
 	if values := h[HeaderPurge]; len(values) > 0 {

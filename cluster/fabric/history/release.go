@@ -13,10 +13,15 @@ type RetainedError struct {
 	Tenant  string
 	Pattern string    // the pattern of the stream's class
 	Expires time.Time // when the newest publication expires; zero if the class has no age limit
+	Retired string    // the name of the stream if it is retired; Pattern and Expires are then zero
 }
 
 // Error implements error.
 func (e *RetainedError) Error() string {
+	if e.Retired != "" {
+		return fmt.Sprintf("the retired stream %s still has history of tenant %s, which could become readable again; "+
+			"delete the stream with hawser channel retired delete", e.Retired, e.Tenant)
+	}
 	advice := "retry after it has been displaced"
 	if !e.Expires.IsZero() {
 		advice = "retry after it expires at " + e.Expires.UTC().Add(time.Second).Format(time.RFC3339)
@@ -28,7 +33,7 @@ func (e *RetainedError) Error() string {
 // must be called on the leader node. The error is a *RetainedError if a shared history stream
 // still has publications of the tenant, because such a stream permits no deletion.
 func (h *History) ReleaseName(ctx context.Context, tenant string) error {
-	if len(h.All()) == 0 && (h == nil || !h.cfg.IsVersioned()) {
+	if h == nil {
 		return nil
 	}
 	if !h.cfg.IsLeader() || !h.tenants.registry.Current().Removed(tenant) {
@@ -42,7 +47,11 @@ func (h *History) ReleaseName(ctx context.Context, tenant string) error {
 			return err
 		}
 	}
-	return nil
+	var found Copies
+	if err := h.purgeRetired(ctx, tenant, tenant+".>", &found); err != nil || len(found.Retired) == 0 {
+		return err
+	}
+	return &RetainedError{Tenant: tenant, Retired: found.Retired[0]}
 }
 
 func (h *History) releaseShared(ctx context.Context, shared *Stream, tenant string) error {
@@ -57,13 +66,13 @@ func (h *History) releaseShared(ctx context.Context, shared *Stream, tenant stri
 	if shared.Class().IsState() {
 		return streams.ExplainError(h.purgeSharedState(ctx, shared, tenant))
 	}
-	seq, stored, err := h.findNewestShared(ctx, shared, tenant)
-	if err != nil || seq == 0 {
+	newest, err := h.findNewestShared(ctx, shared, tenant)
+	if err != nil || newest.Seq == 0 {
 		return streams.ExplainError(err)
 	}
 	retained := &RetainedError{Tenant: tenant, Pattern: shared.Class().Pattern}
 	if shared.Class().MaxAge() > 0 {
-		retained.Expires = stored.Add(shared.Class().MaxAge())
+		retained.Expires = newest.Time.Add(shared.Class().MaxAge())
 	}
 	return retained
 }

@@ -107,7 +107,7 @@ func (r *Retirer) retireOne(ctx context.Context, api jetstream.JetStream, name s
 		return fmt.Errorf("stream %s is still in use; %w to retire it", name, streams.ErrAwaitsLeader)
 	}
 	var class Class
-	if len(config.Subjects) > 0 && strings.HasPrefix(config.Subjects[0], stateRoot(r.prefix)) {
+	if config.AllowRollup { // see applyState
 		class.Class = channelrule.State
 	}
 	// The subject transform remains, because a replica that is behind still has to apply it to earlier messages.
@@ -115,7 +115,7 @@ func (r *Retirer) retireOne(ctx context.Context, api jetstream.JetStream, name s
 	if _, err := api.UpdateStream(ctx, withNewEpoch(config)); err != nil {
 		return fmt.Errorf("stream %s: %w", name, err)
 	}
-	r.log.Warn(class.contents()+" stream retired because it is no longer used by any channel rule; the stream can be deleted", "stream", name)
+	r.log.Warn(class.contents()+" stream retired because it is no longer used by any channel rule; delete it with hawser channel retired delete", "stream", name)
 	r.shrinkOne(ctx, api, name)
 	return nil
 }

@@ -215,6 +215,9 @@ func (h *History) purgeRemoved(ctx context.Context, purged map[tenants.Tombstone
 				return err
 			}
 		}
+		if err := h.purgeRetired(ctx, t.Name, t.Name+".>", new(Copies)); err != nil {
+			return err
+		}
 		purged[t] = true
 	}
 	return nil

@@ -58,10 +58,12 @@ type ownership struct {
 	stuckAt  time.Time // when the reservation last could not be raised; zero if it has been raised since
 }
 
+func tenantRoot(prefix string) string { return "_" + prefix + ".tenant." }
+
 func newTenantStream(h *History, shared *Stream, t *tenants.Tenant) *Stream {
 	class, id := shared.Class(), tenantStreamID(*shared.Class(), t.Name, t.Created)
 	s := newNamedStream(shared.rule, class.TenantStreamName(shared.prefix, t), shared.prefix, shared.log)
-	s.shared, s.intake = shared, "_"+s.prefix+".tenant."+t.Name+"."+id+"."
+	s.shared, s.intake = shared, tenantRoot(s.prefix)+t.Name+"."+id+"."
 	s.own = &ownership{history: h, tenant: t.Name, created: t.Created, id: id, inheritance: inheritance{inherits: !t.Successor}}
 	s.limit.Store(limitOf(class, t))
 	s.keeper.Description += " of tenant " + t.Name

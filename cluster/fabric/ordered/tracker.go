@@ -181,6 +181,9 @@ func (l *tracker) Receive(m *nats.Msg) (taken, foreign bool) {
 	}
 	p, ok := streams.ReadMessage(m)
 	if from := streams.ServerHeader(m.Header, streams.HeaderStream); !ok || from != c.stream.Name {
+		if history.IsMarker(m.Header, m.Data) { // a purge also covers the streams of earlier rules
+			return false, false
+		}
 		if ok && from == c.stream.SharedName() {
 			c.stream.SuspectLateWrite()
 		}

@@ -14,6 +14,7 @@ const (
 	CodeBadName     = status.BadRequest  // invalid tenant, channel, method, user or session name
 	CodeForbidden   = status.Forbidden   // NATS denies this node access to the subject
 	CodeNotFound    = status.NotFound    // history is not enabled for the channel
+	CodeConflict    = status.Conflict    // a purge cannot delete all copies of the data
 	CodeTooLarge    = status.TooLarge    // the payload exceeds the server's max_payload
 	CodeService     = status.Internal    // a service failed without a valid error code
 	CodeUnavailable = status.Unavailable // NATS or the service is unavailable, or a queue is full

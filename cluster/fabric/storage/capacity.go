@@ -98,7 +98,7 @@ func (v inventory) checkRoom(isInMemory bool, growth, limit int64, key string) e
 		text += fmt.Sprintf(", including %s for tenants", bytesize.Size(ofTenants))
 	}
 	if slices.Sort(retired); len(retired) > 0 {
-		text += "; these streams of removed rules still reserve what they store, and \"nats stream rm\" deletes them: " + strings.Join(retired, ", ")
+		text += "; these streams of removed rules still reserve what they store, and \"hawser channel retired delete\" deletes them: " + strings.Join(retired, ", ")
 	}
 	return errors.New(text)
 }

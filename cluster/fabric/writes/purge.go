@@ -35,17 +35,26 @@ var ErrPurgeIncomplete = status.Unavailable("the purge did not finish, so some p
 
 // Purge deletes the messages on a hw.pub subject. See fabric.Fabric.Purge.
 func (w *Writer) Purge(ctx context.Context, s *history.Stream, subject string) error {
+	err := w.runPurge(ctx, &purge{writer: w, stream: s, subject: subject})
+	if err == nil {
+		w.purges.Add(1)
+	}
+	return err
+}
+
+// PurgeCopy is like Purge, but for a stream that no longer serves the channel or its tenant.
+func (w *Writer) PurgeCopy(ctx context.Context, s *history.Stream, subject string) error {
+	return w.runPurge(ctx, &purge{writer: w, stream: s, subject: subject, isCopy: true})
+}
+
+func (w *Writer) runPurge(ctx context.Context, p *purge) error {
 	select {
 	case w.purging <- struct{}{}:
 		defer func() { <-w.purging }()
 	case <-ctx.Done():
 		return ErrPurgeIncomplete
 	}
-	if err := (&purge{writer: w, stream: s, subject: subject}).run(ctx); err != nil {
-		return err
-	}
-	w.purges.Add(1)
-	return nil
+	return p.run(ctx)
 }
 
 // A purge is the state of one Purge call.
@@ -53,6 +62,7 @@ type purge struct {
 	writer  *Writer
 	stream  *history.Stream
 	subject string
+	isCopy  bool
 }
 
 // run writes one marker and then, if the channel has older messages, enough markers to push
@@ -110,7 +120,8 @@ func (p *purge) writeMarkers(ctx context.Context, n int) (last uint64, err error
 	acks := make(chan outcome[*clientv1.Position], purgeWindow)
 	for sent, stored := 0, 0; stored < n; stored++ {
 		for ; sent < n && sent-stored < purgeWindow; sent++ {
-			o := bus.Outgoing{Subject: p.subject, Header: nats.Header{history.HeaderPurge: {strconv.Itoa(n - sent - 1)}}}
+			header := nats.Header{history.HeaderPurge: {strconv.Itoa(n - sent - 1)}}
+			o := bus.Outgoing{Subject: p.subject, Header: header, IgnoresFence: p.isCopy}
 			p.writer.Store(p.stream, o, func(at *clientv1.Position, err error) { acks <- outcome[*clientv1.Position]{at, err} })
 		}
 		select {

@@ -80,7 +80,10 @@ func (w *Writer) submit(s *history.Stream, o bus.Outgoing, fail func(*status.Err
 		return
 	}
 	tenant := w.endpoint.Subjects.TenantOf(o.Subject)
-	err := s.CheckFence(tenant)
+	var err *status.Error
+	if !o.IgnoresFence {
+		err = s.CheckFence(tenant)
+	}
 	if err == nil {
 		err = w.Check(s, o)
 	}
@@ -100,7 +103,7 @@ func (w *Writer) enqueue(s *history.Stream, tenant string, o bus.Outgoing, fail 
 				report(why)
 				finished()
 			}
-			if isStored {
+			if isStored && !o.IgnoresFence {
 				s.ConfirmWrite(tenant, finish)
 			} else {
 				finish(nil)

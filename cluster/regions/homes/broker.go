@@ -2,8 +2,10 @@ package homes
 
 import (
 	"context"
+	"errors"
 
 	"hawser/cluster/fabric/entry"
+	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
 	clusterv1 "hawser/proto/cluster/v1"
 )
@@ -108,12 +110,19 @@ func (s *Service) Divert(tenant, channel string, p entry.RawPublication, done fu
 // Purge is like fabric.Fabric.Purge.
 func (s *Service) Purge(ctx context.Context, tenant, channel string) error {
 	r, err := s.routeWrite(channel)
-	switch {
-	case err != nil:
-	case r == nil:
-		err = s.fabric.Purge(ctx, tenant, channel)
-	default:
-		_, err = r.uplink.await(ctx, r, &clusterv1.HomeRequest{Method: methodPurge, Tenant: tenant, Channel: channel})
+	if err != nil {
+		return err
 	}
-	return err
+	if r == nil {
+		return s.fabric.Purge(ctx, tenant, channel)
+	}
+	_, err = r.uplink.await(ctx, r, &clusterv1.HomeRequest{Method: methodPurge, Tenant: tenant, Channel: channel})
+	if err != nil {
+		return err
+	}
+	// This region may have stored the channel before it got its present home.
+	if err := s.fabric.Purge(ctx, tenant, channel); !errors.Is(err, status.ErrNoHistory) {
+		return err
+	}
+	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"hawser/cluster/fabric/history"
 	"hawser/edge/auth"
 	"hawser/proto/names"
 	weborigin "hawser/proto/origin"
@@ -213,6 +214,12 @@ func (k *checker) checkStreams(c Config) {
 		return // avoid follow-up errors for a rule that was already reported
 	}
 	classes, ruleOf := c.classesOfRules()
+	if len(classes) > history.MaxClasses {
+		k.fail("channels", fmt.Sprintf("(%d rules)", len(c.Channels)),
+			"a cluster can have at most %d channel rules, but this configuration has %d, including those that Pusher and Centrifugo imply; "+
+				"combine rules with wildcard patterns", history.MaxClasses, len(classes))
+		return
+	}
 	if err := classes.Validate(); err != nil {
 		why := classNumber.ReplaceAllStringFunc(strings.TrimPrefix(err.Error(), "fabric: "), func(class string) string {
 			i, _ := strconv.Atoi(classNumber.FindStringSubmatch(class)[1])

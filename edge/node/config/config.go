@@ -9,6 +9,7 @@ import (
 	"hawser/cluster/fabric"
 	"hawser/cluster/fabric/journal"
 	"hawser/cluster/placement"
+	"hawser/cluster/settings"
 	"hawser/edge/auth"
 	appapi "hawser/edge/backend/api"
 	"hawser/edge/backend/hooks"
@@ -115,6 +116,8 @@ type Config struct {
 	Files map[string][]byte `yaml:"-"`
 	// Ignored lists the keys for which the node's own sources have another value than the stored settings.
 	Ignored []string `yaml:"-"`
+	// Revoked lists the credentials that the cluster has revoked, oldest first. Validate rejects them.
+	Revoked []settings.Revocation `yaml:"-"`
 }
 
 // Node holds the keys of the node section.

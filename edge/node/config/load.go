@@ -1,9 +1,11 @@
 package config
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"reflect"
 	"regexp"
@@ -36,6 +38,7 @@ var adminEnvs = []string{AdminEnv, AdminTokenEnv, AdminCAEnv, AdminCertEnv, Admi
 type Sources struct {
 	Base    Config            // Default or Dev
 	File    string            // path of the YAML file; "" for none
+	Input   io.Reader         // if set, it provides the YAML text, and File only names it in errors
 	EnvFile string            // path of the environment file (see EnvFile); "" for none
 	Environ []string          // os.Environ(); only HAWSER_* and OTEL_* are read
 	Flags   map[string]string // raw flag values by Key.Path
@@ -44,6 +47,9 @@ type Sources struct {
 	// WithoutStored makes Load ignore the copy of the stored settings in node.data_dir.
 	WithoutStored bool
 }
+
+// maxInputBytes limits Sources.Input. It leaves room for comments in the largest stored settings.
+const maxInputBytes = 16 << 20
 
 // Load merges the sources and validates the result. The error contains one line for each
 // unknown key or invalid value. Each line identifies the source of the setting: a file and
@@ -61,7 +67,7 @@ func collect(s Sources) *loader {
 		l.warn = func(string) {}
 	}
 	if s.File != "" {
-		l.addFile(s.File)
+		l.addFile(s.File, s.Input)
 	}
 	l.addEnvFile(s.EnvFile, s.Environ)
 	l.addEnviron(s.Environ)
@@ -222,9 +228,9 @@ func (l *loader) add(s setting) {
 	l.settings[s.key.settingKey()] = s
 }
 
-func (l *loader) addFile(path string) {
+func (l *loader) addFile(path string, input io.Reader) {
 	l.file = path
-	text, err := textfile.Read(path)
+	text, err := readText(path, input)
 	if err != nil {
 		l.fail(origin{layer: layerFile}, "configuration file: %w", err)
 		return
@@ -240,6 +246,23 @@ func (l *loader) addFile(path string) {
 	l.lines = strings.Split(text, "\n")
 	f := &fileLoader{loader: l, path: path}
 	f.addRoot(root)
+}
+
+// readText returns the contents of a file, or those of "input" if that is not nil.
+func readText(path string, input io.Reader) (string, error) {
+	if input == nil {
+		return textfile.Read(path)
+	}
+	raw, err := io.ReadAll(io.LimitReader(input, maxInputBytes+1))
+	switch {
+	case err != nil:
+		return "", err
+	case len(raw) > maxInputBytes:
+		return "", fmt.Errorf("%s exceeds %d MiB", path, maxInputBytes>>20)
+	case len(bytes.TrimSpace(raw)) == 0: // the command before the pipe has probably failed
+		return "", fmt.Errorf("%s is empty", path)
+	}
+	return textfile.Decode(raw)
 }
 
 // fileLoader adds the settings of one file.

@@ -41,12 +41,12 @@ func (c Config) WithSharedOf(other Config) Config {
 	for _, k := range storedKeys() {
 		to.FieldByIndex(k.index).Set(from.FieldByIndex(k.index))
 	}
-	c.Version, c.Source, c.Files = other.Version, other.Source, other.Files
+	c.Version, c.Source, c.Files, c.Revoked = other.Version, other.Source, other.Files, other.Revoked
 	return c
 }
 
 // WithVersion returns a copy of c with a version of the settings. If that version leaves the settings
-// to the files, only the number changes.
+// to the files, only the number and the revoked credentials change.
 func (c Config) WithVersion(h settings.History, v settings.Version) (Config, error) {
 	if v.IsStored {
 		d, err := h.Open(v)
@@ -57,7 +57,7 @@ func (c Config) WithVersion(h settings.History, v settings.Version) (Config, err
 			return c, err
 		}
 	}
-	c.Version = v.Number
+	c.Version, c.Revoked = v.Number, v.Revoked
 	return c, nil
 }
 

@@ -79,6 +79,7 @@ func (c Config) check() []*KeyError {
 	k.checkEdge(c.Edge, c.ServesTLS())
 	k.checkACME(c)
 	k.checkAuth(c.Auth)
+	k.checkRevoked(c)
 	k.checkChannels(c.Channels)
 	k.checkPaths(c)
 	k.checkNATS(c.NATS)

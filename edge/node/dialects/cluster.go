@@ -3,6 +3,7 @@ package dialects
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"hawser/cluster/membership"
 	"hawser/edge/backend/webhook"
@@ -63,7 +64,9 @@ func (c cluster) EachLocalChannel(f func(tenant, channel string)) {
 // Reauthenticate implements module.Cluster.
 func (c cluster) Reauthenticate(tenants map[string]bool, protocols ...codec.Protocol) {
 	if system := c.owner.deps.System; system != nil { // tenants can change before Attach
-		system.CloseProtocols(tenants, protocols, cause.TokenExpired)
+		system.CloseSelected(cause.TokenExpired, func(tenant string, protocol codec.Protocol) bool {
+			return tenants[tenant] && slices.Contains(protocols, protocol)
+		})
 	}
 }
 

@@ -134,6 +134,7 @@ func (dr *Directory) ListenToPeers() (stop func(), err error) { return dr.regist
 func (dr *Directory) ExtendAdmin(d *admin.Deps) {
 	r := dr.registry
 	d.Home, d.Sessions, d.Channels, d.Overview, d.Messages, d.Tracer = r.NodeOf, r, r, r, r, r
+	d.Retired = r
 }
 
 // clearCachedDecisions discards the cached approvals for a user or an anonymous session, so that the next

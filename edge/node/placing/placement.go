@@ -137,6 +137,7 @@ func (pl *Placement) Reload(next config.Config) error {
 	pl.tokens.Store(&t)
 	pl.grants.SetWindow(t.Window)
 	t.Resumer.Rotate(cmp.Or(next.Auth.ResumeSecret.Reveal(), pl.deps.ResumeSecret))
+	t.Resumer.Forget(next.IsRevoked)
 	return nil
 }
 

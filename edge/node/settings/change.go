@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -68,7 +67,11 @@ func (c *change) store(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if v.IsStored == now.IsStored && d.Text == now.Text {
+	v.Revoked = now.Revoked
+	if c.request.Revoke {
+		v.Revoked = c.revoke(d.Text)
+	}
+	if v.IsStored == now.IsStored && d.Text == now.Text && len(c.outcome.Revoked) == 0 {
 		c.outcome.Outcome = "unchanged"
 		return nil
 	}
@@ -121,6 +124,7 @@ func (c *change) describeEarlierAttempt() bool {
 	i := slices.IndexFunc(versions, func(v settings.Version) bool { return v.Request != "" && v.Request == c.request.Request })
 	if i > 0 && versions[i].IsStored && versions[i-1].IsStored {
 		c.outcome.Differences = c.compare(versions[i-1].Text, versions[i].Text)
+		c.outcome.Revoked = revokedKeys(versions[i].Revoked[len(versions[i-1].Revoked):])
 	}
 	return i >= 0
 }
@@ -175,7 +179,15 @@ func (c *change) parseRequest() (settings.Document, error) {
 	return next.Document()
 }
 
-// checkReleases also covers stopped nodes, because they could not start with command set 4.
+// commandSet returns the Raft command set that the change requires.
+func (c *change) commandSet() uint32 {
+	if len(c.outcome.Revoked) > 0 {
+		return ring.RevocationSet
+	}
+	return ring.SettingsSet
+}
+
+// checkReleases also covers stopped nodes, because they could not start with the new command set.
 func (c *change) checkReleases() error {
 	for _, n := range c.state.GetNodes() {
 		if n.GetCommandSet() < ring.SettingsSet {
@@ -183,8 +195,17 @@ func (c *change) checkReleases() error {
 				"nothing was changed, because node %s runs an older release (%s) without stored settings; upgrade or remove that node first",
 				n.GetId(), n.GetProgram())
 		}
+		if n.GetCommandSet() < c.commandSet() {
+			return api.Errorf(api.ReasonConflict,
+				"nothing was changed, because node %s runs an older release (%s) that cannot revoke credentials; "+
+					"apply the file without --revoke now, and again with --revoke after the upgrade", n.GetId(), n.GetProgram())
+		}
 	}
-	if c.state.GetCommandSet() < ring.SettingsSet {
+	switch {
+	case c.state.GetCommandSet() >= c.commandSet():
+	case c.commandSet() == ring.RevocationSet:
+		c.warn("the first revoked credential enables Raft command set %d, so nodes cannot be downgraded to 0.4.0", ring.RevocationSet)
+	default:
 		c.warn("the first stored version enables Raft command set 4, so nodes cannot be downgraded to a release without stored settings")
 	}
 	return nil
@@ -205,7 +226,13 @@ func (c *change) plan(v settings.Version, d settings.Document) (plan *settings.P
 	v.Changed = keysOf(c.outcome.Differences)
 	plan = settings.NewPlan(c.history)
 	if !c.history.Current().IsStored && len(v.Changed) > 0 {
-		err = plan.Add(settings.Version{Author: v.Author, Time: v.Time, Reason: "imported from the files of " + c.env.Node, IsStored: true}, c.document)
+		err = plan.Add(settings.Version{
+			Author:   v.Author,
+			Time:     v.Time,
+			Reason:   "imported from the files of " + c.env.Node,
+			IsStored: true,
+			Revoked:  c.history.Current().Revoked,
+		}, c.document)
 	}
 	if err == nil {
 		err = plan.Add(v, d)
@@ -214,26 +241,6 @@ func (c *change) plan(v settings.Version, d settings.Document) (plan *settings.P
 		return nil, api.Errorf(api.ReasonTooLarge, "%v", err)
 	}
 	return plan, nil
-}
-
-// describe records how the settings with the given text differ from the current ones. It warns of
-// credentials that return, because an outdated file is the likely cause.
-func (c *change) describe(text string) {
-	c.outcome.Differences = c.compare(c.document.Text, text)
-	next, _ := config.ParseShared(text, nil) // as in compare
-	added, current, returning := next.Credentials(), c.current.Credentials(), map[string]bool{}
-	maps.DeleteFunc(added, func(credential, _ string) bool { return current[credential] != "" })
-	for i := 0; i < len(c.history.Versions) && len(added) > 0; i++ {
-		old, _ := config.ParseShared(c.history.Versions[i].Text, nil)
-		for credential := range old.Credentials() {
-			if key, returns := added[credential]; returns {
-				returning[key] = true
-			}
-		}
-	}
-	if len(returning) > 0 {
-		c.warn("keys or secrets that an earlier change removed become valid again: %s", strings.Join(slices.Sorted(maps.Keys(returning)), ", "))
-	}
 }
 
 // compare returns the differences between the texts of two documents.
@@ -304,8 +311,8 @@ func refusalOf(all responses) error {
 
 func (c *change) commit(ctx context.Context, plan *settings.Plan) error {
 	hash := c.state.GetSettingsHash()
-	if c.state.GetCommandSet() < ring.SettingsSet {
-		enable := &clusterv1.Command_SetCommandSet{SetCommandSet: &clusterv1.SetCommandSet{CommandSet: ring.SettingsSet}}
+	if c.state.GetCommandSet() < c.commandSet() {
+		enable := &clusterv1.Command_SetCommandSet{SetCommandSet: &clusterv1.SetCommandSet{CommandSet: c.commandSet()}}
 		if err := c.propose(ctx, &clusterv1.Command{CommandSet: 1, Body: enable}); err != nil {
 			return err
 		}

@@ -124,7 +124,9 @@ func (s *Store) Update(next config.Config, apply func(config.Config) error) erro
 	case next.Source == config.Awaited && before.Source != config.Awaited:
 		return errNoSharedSettings
 	}
-	next.Version = max(next.Version, before.Version)
+	if before.Version > next.Version {
+		next.Version, next.Revoked = before.Version, before.Revoked
+	}
 	if err := next.Validate(); err != nil {
 		return err
 	}

@@ -55,16 +55,19 @@ type Deps struct {
 type Tenants struct {
 	env  component.Env
 	deps Deps
+
+	revoked int // the length of Config.Revoked; owned by Reload
 }
 
 var (
 	_ component.TroubleReporter = (*Tenants)(nil)
 	_ component.AdminExtender   = (*Tenants)(nil)
+	_ component.Reloader        = (*Tenants)(nil)
 )
 
 // Watch starts applying the changes. The access lists must have been loaded.
 func Watch(env component.Env, deps Deps) *Tenants {
-	tn := &Tenants{env: env, deps: deps}
+	tn := &Tenants{env: env, deps: deps, revoked: len(env.Config().Revoked)}
 	deps.Tenants.Watch(tn.enforceTenants)
 	deps.Tenants.Watch(func(_, _ *tenants.Set) { deps.Access.DropRemovedTenants() })
 	return tn

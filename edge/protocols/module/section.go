@@ -115,6 +115,12 @@ type WebhookSource interface {
 	Receivers() ([]webhook.Receiver, error)
 }
 
+// SecretOwner is a Section with secrets that admit the clients of only one tenant.
+type SecretOwner interface {
+	// ListOwners adds these secrets to a map. The section's files have already been read.
+	ListOwners(tenantBySecret map[string]string)
+}
+
 // KeySource is a Section that affects the verification of tokens.
 type KeySource interface {
 	// ConfigureVerifier adds the section's keys.

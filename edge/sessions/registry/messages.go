@@ -143,6 +143,8 @@ func fabricError(err error) error {
 		return err
 	case refused.Code == status.CodeNotFound:
 		return api.Errorf(api.ReasonNotFound, "%s", refused.Message)
+	case refused.Code == status.CodeConflict:
+		return api.Errorf(api.ReasonConflict, "%s", refused.Message)
 	case refused.Code == status.CodeUnavailable:
 		return api.Errorf(api.ReasonUnavailable, "%s", refused.Message)
 	}

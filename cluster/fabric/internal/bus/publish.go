@@ -45,6 +45,7 @@ type Outgoing struct {
 	Header         nats.Header // if not nil, replaces the header fields above
 	Data           []byte      // copied by Publisher.Push
 	Echo           bool        // if true, also send an empty message to the reply subject; see Requests.Deliver
+	IgnoresFence   bool        // if true, a shared stream stores the message even if the tenant has its own stream
 	Requests       *Requests   // table to notify if sending fails; nil if the message is not a request
 	Request        uint64      // ID of the request in the Requests table
 	Dials          uint64      // if not 0, the message fails unless Link.Dials still has this value

@@ -67,6 +67,13 @@ type App struct {
 	WebhookEvents []string `yaml:"webhook_events,omitempty"`
 }
 
+// ListOwners implements module.SecretOwner.
+func (s *Section) ListOwners(tenantBySecret map[string]string) {
+	for _, a := range s.Apps {
+		tenantBySecret[a.Secret.Reveal()] = cmp.Or(a.Tenant, a.ID)
+	}
+}
+
 // devApp is the app of "hawser dev".
 var devApp = App{ID: "dev", Key: "dev", Secret: "dev", Tenant: "demo", ClientEvents: true}
 

@@ -17,7 +17,7 @@ func newChannel(p command.Process) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "channel",
 		Short: "Manage the stored data of channels",
-	}, newChannelPurge(p))
+	}, newChannelPurge(p), newRetired(p))
 }
 
 func newChannelPurge(p command.Process) *cobra.Command {

@@ -52,6 +52,9 @@ func newDoctor(p command.Process) *cobra.Command {
 			return err
 		}
 		c := state.Diagnose(state.urlFindings()...)
+		if state.Cluster.Leader != "" {
+			c.Advice = append(c.Advice, fetchRetiredAdvice(cmd.Context(), r)...)
+		}
 		report := doctorReport{Checkup: c, Regions: fetchRegions(cmd.Context(), r, state)}
 		if err := r.Out.Write(cmd.OutOrStdout(), report, func(w io.Writer) { report.table(w, state) }); err != nil || c.OK {
 			return err

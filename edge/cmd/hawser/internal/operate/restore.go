@@ -28,7 +28,7 @@ func newRestore(p command.Process) *cobra.Command {
 			"An interrupted restore can be repeated. --timeout limits only the wait for a leader.\n\n" +
 			"The command shows how the shared settings in the backup differ, but changes them only with\n" +
 			"--settings restore. The cluster then stores them, as with \"hawser config apply\". An encrypted backup\n" +
-			"also brings back its secrets and API keys, including any that were revoked since.",
+			"also brings back its secrets and API keys, unless this cluster has revoked one of them.",
 		Example: "  hawser restore monday.backup --dry-run\n  hawser restore monday.backup --yes\n" +
 			"  hawser restore monday.backup.age --passphrase-file backup.secret --settings restore",
 		Args: oneBackupFile,

@@ -42,23 +42,30 @@ func newSettingsApply(p command.Process) *cobra.Command {
 			"The file replaces all shared settings, so a key that it omits returns to its default. Only\n" +
 			"auth.resume_secret keeps its value. Keys that describe one node are skipped. As with \"hawser serve\",\n" +
 			"a node.env file next to FILE and HAWSER_ environment variables override the file. Relative paths\n" +
-			"start from the directory of FILE.\n\n" +
+			"start from the directory of FILE. If FILE is -, the settings are read from standard input.\n\n" +
+			"On a terminal, the command asks before it brings back a removed key or discards data.\n\n" +
 			"From then on, the nodes ignore the shared settings in their own files. See\n" +
 			"deploy/manual/operate/settings.md.",
 		Example: "  hawser config apply /etc/hawser/hawser.yml\n" +
 			"  hawser config apply settings.yml --dry-run\n" +
-			"  hawser config apply settings.yml --if-version 7 --reason deploy-1234",
+			"  hawser config apply settings.yml --if-version 7 --reason deploy-1234\n" +
+			"  hawser config apply settings.yml --revoke",
 		Args: cobra.ExactArgs(1),
 	}
+	revoke := cmd.Flags().Bool("revoke", false,
+		"never accept the removed keys and secrets again, and close the connections that may depend on them, for example after a leak")
 	return changeSettings(p, cmd, func(args []string, r *api.ChangeSettings) error {
 		warn := func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), "hawser: warning:", command.Printable(text)) }
 		sources := (&command.Sources{Base: config.Default(), Environ: p.Environ, File: args[0]}).Settings()
 		sources.Warn = warn
+		if args[0] == pipe {
+			sources.File, sources.Input, sources.EnvFile = "standard input", cmd.InOrStdin(), ""
+		}
 		d, unstored, err := config.LoadDocument(sources)
 		if len(unstored) > 0 {
 			fmt.Fprintln(cmd.ErrOrStderr(), "Skipping the keys that each node takes from its own file:", strings.Join(unstored, ", "))
 		}
-		r.Text, r.Files = d.Text, d.Files
+		r.Text, r.Files, r.Revoke = d.Text, d.Files, *revoke
 		return err
 	})
 }
@@ -68,7 +75,8 @@ func newSettingsRollback(p command.Process) *cobra.Command {
 		Use:   "rollback [VERSION]",
 		Short: "Return to an earlier version of the shared settings",
 		Long: "Store the settings of an earlier version as a new version. The default is the version before the\n" +
-			"current one. The keys and secrets of that version become valid again.",
+			"current one. The keys and secrets of that version become valid again, so a version with a revoked\n" +
+			"credential is refused. On a terminal, the command asks before it brings back a key or discards data.",
 		Example: "  hawser config rollback\n  hawser config rollback 5 --dry-run",
 		Args:    cobra.MaximumNArgs(1),
 	}, func(args []string, r *api.ChangeSettings) (err error) {
@@ -112,6 +120,7 @@ func changeSettings(p command.Process, cmd *cobra.Command, build func(args []str
 	access.Timeout, flags.Lookup("timeout").DefValue = settingsTimeout, settingsTimeout.String()
 	dry := flags.Bool("dry-run", false, "validate the settings on all nodes and show the differences, but change nothing")
 	ifVersion := flags.Uint64("if-version", 0, "apply the change only if this `number` is still the current version; it is 0 before the first change")
+	yes := flags.Bool("yes", false, "do not ask for a confirmation on a terminal")
 	flags.StringVar(&request.Reason, "reason", "", "`text` to record with the version")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := access.Out.Check(); err != nil {
@@ -122,6 +131,11 @@ func changeSettings(p command.Process, cmd *cobra.Command, build func(args []str
 		}
 		if flags.Changed("if-version") {
 			request.IfVersion = ifVersion
+		}
+		if !*dry && !*yes && isInteractive(cmd) {
+			if err := confirmRisks(cmd, access, &request); err != nil {
+				return err
+			}
 		}
 		return access.Call(cmd.Context(), func(ctx context.Context, c *adminclient.Client) error {
 			outcome, err := sendSettings(ctx, c, request, *dry)
@@ -170,6 +184,11 @@ func printSettingsOutcome(w io.Writer, o *api.SettingsOutcome) {
 	printDifferences(w, o.Differences)
 	if len(o.Differences) == 0 {
 		fmt.Fprintln(w, "No setting differs.")
+	}
+	if keys := strings.Join(o.Revoked, ", "); keys != "" && o.DryRun {
+		fmt.Fprintf(w, "The removed credentials of %s would be revoked.\n", keys)
+	} else if keys != "" {
+		fmt.Fprintf(w, "The removed credentials of %s are revoked.\n", keys)
 	}
 	switch nodes := strings.Join(o.Nodes, ", "); {
 	case o.DryRun && nodes != "":

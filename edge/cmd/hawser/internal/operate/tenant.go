@@ -46,6 +46,8 @@ type tenantChange struct {
 	PusherID     string `json:"pusher_id,omitempty"`
 	PusherKey    string `json:"pusher_key,omitempty"`
 	PusherSecret string `json:"pusher_secret,omitempty"`
+
+	revokes bool // whether the credentials that the change removes must never return
 }
 
 // newTenantChange sets up cmd to change the tenant that its argument names. The "done" parameter

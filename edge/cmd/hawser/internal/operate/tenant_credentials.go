@@ -46,7 +46,11 @@ func editTenant(ctx context.Context, cmd *cobra.Command, c *adminclient.Client, 
 	if !cmd.Flags().Changed("if-match") {
 		opts = append(opts, adminclient.IfMatch(t.ModifyIndex))
 	}
-	change.TenantOutcome, err = c.PatchTenant(ctx, name, patch, opts...)
+	send := c.PatchTenant
+	if change.revokes {
+		send = c.RevokeTenantCredentials
+	}
+	change.TenantOutcome, err = send(ctx, name, patch, opts...)
 	return change, err
 }
 
@@ -59,9 +63,10 @@ func newTenantRotateSecret(p command.Process) *cobra.Command {
 			"with \"hawser tenant set NAME --unset auth.hmac_previous\". Open connections are closed only with --revoke.",
 		Example: "  hawser tenant rotate-secret acme\n  hawser tenant rotate-secret acme --revoke\n  hawser tenant rotate-secret shop --pusher",
 	}
-	cmd.Flags().BoolVar(&revoke, "revoke", false, "stop accepting all earlier secrets at once and close the connections, for example after a leak")
+	cmd.Flags().BoolVar(&revoke, "revoke", false, "never accept the earlier secrets again, and close the connections, for example after a leak")
 	cmd.Flags().BoolVar(&pusher, "pusher", false, "rotate the secret of the tenant's Pusher app instead; the current one becomes pusher.previous_secret")
 	return newTenantEdit(p, cmd, "has a new signing secret", func(name string, s tenants.Settings, change *tenantChange) (api.TenantSettings, error) {
+		change.revokes = revoke
 		if pusher {
 			return rotatePusherSecret(name, s.Pusher, revoke, change)
 		}
@@ -129,7 +134,8 @@ func newTenantKeyList(p command.Process) *cobra.Command {
 
 func newTenantKeyRevoke(p command.Process) *cobra.Command {
 	cmd := &cobra.Command{Use: "revoke TENANT NAME", Short: "Revoke an API key", Example: "  hawser tenant key revoke acme billing"}
-	return newTenantEdit(p, cmd, "no longer has the API key", func(tenant string, s tenants.Settings, _ *tenantChange) (api.TenantSettings, error) {
+	return newTenantEdit(p, cmd, "no longer has the API key", func(tenant string, s tenants.Settings, change *tenantChange) (api.TenantSettings, error) {
+		change.revokes = true
 		i := slices.IndexFunc(s.APIKeys, func(k tenants.APIKey) bool { return k.Name == cmd.Flags().Arg(1) })
 		if i < 0 {
 			return nil, fmt.Errorf("tenant %s has no API key named %q; run \"hawser tenant key ls %[1]s\" to list the keys", tenant, cmd.Flags().Arg(1))

@@ -66,6 +66,7 @@ func editNATSCredentials(ctx context.Context, cmd *cobra.Command, c *adminclient
 		return nil, err
 	}
 	all := typedSettings(tenant.Settings).NATS.Credentials // the hashes are placeholders, which the cluster resolves
+	before := len(all)
 	all, err = edit(all, slices.IndexFunc(all, func(c tenants.NATSCredential) bool { return c.Name == cmd.Flags().Arg(1) }))
 	if err != nil {
 		return nil, err
@@ -73,7 +74,11 @@ func editNATSCredentials(ctx context.Context, cmd *cobra.Command, c *adminclient
 	if !cmd.Flags().Changed("if-match") {
 		opts = append(opts, adminclient.IfMatch(tenant.ModifyIndex))
 	}
-	return c.PatchTenant(ctx, name, map[string]any{"nats": map[string]any{"credentials": all}}, opts...)
+	patch := map[string]any{"nats": map[string]any{"credentials": all}}
+	if len(all) < before {
+		return c.RevokeTenantCredentials(ctx, name, patch, opts...)
+	}
+	return c.PatchTenant(ctx, name, patch, opts...)
 }
 
 // natsCredentialNames is the output of "hawser tenant nats ls".

@@ -1,0 +1,78 @@
+package fabric
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"hawser/cluster/fabric/history"
+	"hawser/cluster/fabric/natstest"
+	"hawser/cluster/fabric/status"
+	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
+)
+
+// TestPurgeCoversEarlierRules purges a channel that has lost its history rule, first to a rule in front
+// of it, and then because that rule was removed.
+func TestPurgeCoversEarlierRules(t *testing.T) {
+	ns := storedServer(t, -1, t.TempDir())
+	with := func(classes ...history.Class) (*Fabric, *recorder) {
+		cfg, s := externalConfig(ns.ClientURL()), newRecorder()
+		cfg.Classes = classes
+		f := openFabric(t, cfg, s)
+		eventuallyStored(t, f)
+		return f, s
+	}
+	codeOf := func(err error) uint32 {
+		if failure, ok := errors.AsType[*status.Error](err); ok {
+			return failure.Code
+		}
+		return 0
+	}
+	f, _ := with(historyClass("h.>"))
+	say(t, f, "h.room", "private")
+	say(t, f, "h.other", "kept")
+	closeFabric(t, f)
+
+	f, s := with(history.Class{Rule: channelrule.Rule{Pattern: "h.room"}}, historyClass("h.>"))
+	subscribe(t, f, "acme", "h.room")
+	if err := f.Purge(t.Context(), "acme", "h.room"); err != nil {
+		t.Fatalf("a copy in a stream that is in use: %v", err)
+	}
+	if err := f.Purge(t.Context(), "acme", "h.room"); err != status.ErrNoHistory {
+		t.Errorf("no copy is left: got %v, want %v", err, status.ErrNoHistory)
+	}
+	say(t, f, "h.room", "live")
+	if first := natstest.Take(t, "a publication", s.got); first.data != "live" {
+		t.Errorf("the subscriber has received a marker: %+v", first)
+	}
+	closeFabric(t, f)
+
+	f, _ = with(historyClass("h.>"))
+	for channel, want := range map[string]string{"h.room": "", "h.other": "kept"} {
+		page := turn(t, f, &clientv1.GetHistory{Channel: channel, Limit: 10})
+		if got := strings.Join(page.texts(), " "); page.err != nil || got != want {
+			t.Errorf("%s after its rule has returned: got %q and %v, want %q", channel, got, page.err, want)
+		}
+	}
+	closeFabric(t, f)
+
+	f, _ = with(historyClass("h.*"))
+	const name = "HW_hw_h_all"
+	natstest.Eventually(t, "the stream is retired", func() bool {
+		all, _ := f.RetiredStreams(t.Context())
+		return len(all) == 1 && all[0].Name == name && all[0].Pattern == "h.>" && all[0].Bytes > 0
+	})
+	if err := f.Purge(t.Context(), "acme", "h.room"); err != nil {
+		t.Errorf("the retired stream has only markers: %v", err)
+	}
+	if err := f.Purge(t.Context(), "acme", "h.other"); codeOf(err) != status.CodeConflict || !strings.Contains(err.Error(), name) {
+		t.Errorf("the retired stream has publications: got %v, want a conflict that names it", err)
+	}
+	if err := f.DeleteRetiredStream(t.Context(), "HW_hw_h_any"); codeOf(err) != status.CodeNotFound {
+		t.Errorf("deleting a stream that is in use: got %v, want code 404", err)
+	}
+	if err := errors.Join(f.DeleteRetiredStream(t.Context(), name), f.Purge(t.Context(), "acme", "h.other")); err != nil {
+		t.Errorf("after the retired stream was deleted: %v", err)
+	}
+}

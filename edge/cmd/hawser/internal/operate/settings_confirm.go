@@ -1,0 +1,67 @@
+package operate
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"hawser/cluster/admin/adminclient"
+	"hawser/cluster/admin/api"
+	"hawser/edge/cmd/hawser/internal/command"
+	"hawser/edge/cmd/hawser/internal/remote"
+)
+
+var errNotConfirmed = errors.New("nothing was changed, because the change was not confirmed")
+
+// isInteractive reports whether a person can see a prompt and respond to it.
+func isInteractive(cmd *cobra.Command) bool {
+	in, isFile := cmd.InOrStdin().(*os.File)
+	return isFile && isTerminal(in) && isTerminal(cmd.ErrOrStderr())
+}
+
+// confirmRisks does a dry run, and asks if the change would bring back a removed key or discard data.
+// It ties the request to the version that the dry run has seen.
+func confirmRisks(cmd *cobra.Command, access *remote.Access, request *api.ChangeSettings) error {
+	var outcome *api.SettingsOutcome
+	err := access.Call(cmd.Context(), func(ctx context.Context, c *adminclient.Client) (err error) {
+		outcome, err = sendSettings(ctx, c, *request, true)
+		return err
+	})
+	if err != nil || len(outcome.Risks) == 0 {
+		return err
+	}
+	request.IfVersion = &outcome.Version
+	prompt := cmd.ErrOrStderr()
+	printDifferences(prompt, outcome.Differences)
+	for _, risk := range outcome.Risks {
+		fmt.Fprintln(prompt, "hawser: warning:", command.Printable(risk))
+	}
+	fmt.Fprint(prompt, "Apply this change? [y/N] ")
+	switch strings.ToLower(readLine(cmd.Context(), cmd.InOrStdin())) {
+	case "y", "yes":
+		return nil
+	}
+	return errNotConfirmed
+}
+
+// readLine returns "" if ctx ends first. A read from a terminal cannot be interrupted, so its goroutine
+// then ends with the process.
+func readLine(ctx context.Context, in io.Reader) string {
+	lines := make(chan string, 1)
+	go func() {
+		line, _ := bufio.NewReader(in).ReadString('\n')
+		lines <- strings.TrimSpace(line)
+	}()
+	select {
+	case line := <-lines:
+		return line
+	case <-ctx.Done():
+		return ""
+	}
+}

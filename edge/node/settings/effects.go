@@ -1,0 +1,81 @@
+package settings
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"hawser/cluster/settings"
+	"hawser/edge/node/config"
+)
+
+// limitsOfNewConnections lists the keys whose values a connection takes when it opens.
+var limitsOfNewConnections = []string{
+	"edge.max_message_bytes",
+	"edge.max_frame_bytes",
+	"edge.max_channels",
+	"edge.rate_messages",
+	"edge.rate_burst",
+}
+
+// describe records how the settings with the given text differ from the current ones, and warns of
+// the effects that an operator may not expect.
+func (c *change) describe(text string) {
+	c.outcome.Differences = c.compare(c.document.Text, text)
+	next, _ := config.ParseShared(text, nil) // as in compare
+	running := c.deps.Store.Current()
+	c.outcome.Risks = running.WithSharedOf(next).Resolve().MoveWarnings(running)
+	if keys := c.findReturning(next); len(keys) > 0 {
+		c.outcome.Risks = append(c.outcome.Risks, "keys or secrets that an earlier change removed become valid again: "+strings.Join(keys, ", "))
+	}
+	for _, risk := range c.outcome.Risks {
+		c.warn("%s", risk)
+	}
+	isUnaffected := func(key string) bool { return !slices.Contains(limitsOfNewConnections, key) }
+	if keys := slices.DeleteFunc(keysOf(c.outcome.Differences), isUnaffected); len(keys) > 0 {
+		c.warn("open connections keep their old values of %s until they reconnect", strings.Join(keys, ", "))
+	}
+	if !c.request.Revoke && slices.ContainsFunc(c.current.RemovedBy(next), config.AdmitsClients) {
+		c.warn("connections that logged in with a removed key stay open; if the key has leaked, apply the settings with --revoke")
+	}
+}
+
+// findReturning returns the keys in which "next" has a credential that an earlier change removed. An
+// outdated file is the likely cause.
+func (c *change) findReturning(next config.Config) []string {
+	added, current, returning := next.Credentials(), c.current.Credentials(), map[string]bool{}
+	maps.DeleteFunc(added, func(credential, _ string) bool { return current[credential] != "" })
+	for i := 0; i < len(c.history.Versions) && len(added) > 0; i++ {
+		old, _ := config.ParseShared(c.history.Versions[i].Text, nil)
+		for credential := range old.Credentials() {
+			if key, returns := added[credential]; returns {
+				returning[key] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(returning))
+}
+
+// revoke returns the revocations of the new version, which has the given text. If the text is
+// unchanged, it revokes what the last change removed, so that a forgotten --revoke can be added later.
+func (c *change) revoke(text string) []settings.Revocation {
+	before, versions := c.current, c.history.Versions
+	if n := len(versions); n > 1 && text == c.document.Text && versions[n-2].IsStored {
+		before, _ = config.ParseShared(versions[n-2].Text, nil) // as in compare
+	}
+	next, _ := config.ParseShared(text, nil)
+	if len(before.RemovedBy(next)) == 0 {
+		c.warn("no credential is revoked, because the change removes none; a secret that moves to another key, such as auth.hmac_previous, stays valid")
+	}
+	next.Revoked = c.history.Current().Revoked
+	removed := before.RemovedBy(next)
+	c.outcome.Revoked = revokedKeys(removed)
+	return slices.Concat(next.Revoked, removed)
+}
+
+func revokedKeys(all []settings.Revocation) (keys []string) {
+	for _, r := range all {
+		keys = append(keys, r.Key)
+	}
+	return slices.Compact(keys) // they are in the order of the configuration
+}
