@@ -19,6 +19,8 @@ type Change struct {
 	Renew                  *Renewal
 	// Data accompanies each new subscription if the client's dialect can carry it.
 	Data []byte
+	// OpenedBefore limits the change to the connections from before that time, unless it is zero.
+	OpenedBefore time.Time
 }
 
 // Renewal overrides a token's expiry time and claims until the client sends a new token.
@@ -48,6 +50,9 @@ func (s *System) Change(ctx context.Context, c Change) (sessions int, failures [
 		if conn := s.directory.session(c.Tenant, c.Session); conn != nil {
 			conns = append(conns, conn)
 		}
+	}
+	if !c.OpenedBefore.IsZero() {
+		conns = slices.DeleteFunc(conns, func(conn *Conn) bool { return conn.since >= c.OpenedBefore.UnixMilli() })
 	}
 	channels := slices.Concat(c.Subscribe, c.Unsubscribe)
 	if c.Renew != nil {

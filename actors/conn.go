@@ -54,6 +54,7 @@ type Conn struct {
 	stopped     atomic.Bool   // the actor has stopped, so further events are discarded
 	failed      atomic.Bool   // the actor has panicked, and discards events until the shard stops it
 	dropped     atomic.Uint32 // number of publications dropped; see ConnState
+	issued      atomic.Uint32 // iat of the token that identified the user; see setIssued
 
 	// Owned by the actor.
 	session       session.Session

@@ -194,6 +194,7 @@ func (c *Conn) register(e session.Open, resumed bool, from string) {
 	}
 	c.traceOpen(e, resumed)
 	c.setExpiry(e.Expires)
+	c.setIssued(e.Issued)
 	result := journalOpened{id: e.ID, expires: e.Expires, issued: e.Issued, epoch: e.Epoch, resumed: resumed, from: from, greeting: e.Greeting}
 	if !resumed {
 		result.superseded = e.ResumeToken

@@ -26,7 +26,7 @@ func TestHandoverFields(t *testing.T) {
 		conn: {
 			carried: "tenant opened wire keepsURL out seen expires established dropped session journalHandle sessionID user generation since pinged degradationID",
 			rebuilt: "invoker system shard transport counted slot held nextOfUser prevOfUser slots",
-			dropped: "mailbox frames stopped failed dirty"},
+			dropped: "mailbox frames stopped failed dirty issued"},
 		sessionType: {
 			carried: "phase closeCause strikes moving flags superseded byLogin warnedAt setup stateTime user claims subs transient messages bytes",
 			rebuilt: "config refreshing attempts inFlight presenceInFlight group"},

@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"math"
 	"time"
 
 	"hawser/actors/ports"
@@ -14,22 +15,51 @@ var (
 	errNoIssueTime  = status.Permanent(status.Unauthorized, `the backend has demanded a new token for this user, so the token needs an "iat" claim`)
 )
 
-// CloseUser closes a user's connections on this node and returns their number. The connections
-// execute no command that arrives after the call.
-func (s *System) CloseUser(tenant, user string, code cause.Code) (sessions int) {
-	conns := s.directory.userConns(tenant, user)
-	for _, c := range conns {
-		c.Kick(code, 0)
+// The values of Conn.issued other than these two are Unix seconds.
+const (
+	issuedUnknown = 0 // the identity is not from a JWT, or the connection is from before an in-place upgrade
+	issuedMissing = 1 // the token has no iat claim
+)
+
+// setIssued records a session.Identity.Issued.
+func (c *Conn) setIssued(t time.Time) {
+	if !t.IsZero() {
+		c.issued.Store(uint32(min(max(t.Unix(), issuedMissing), math.MaxUint32)))
 	}
-	return len(conns)
+}
+
+// CloseRevoked closes a user's connections on this node, except those that were opened after the
+// cutoff with a new token. If the revocation is a repeat, it also keeps the later connections whose
+// tokens are unknown. The closed connections execute no command that arrives after the call.
+// CloseRevoked returns their number, and whether one of them had a token without iat.
+func (s *System) CloseRevoked(tenant, user string, cutoff time.Time, isRepeat bool) (sessions int, lacksIssueTime bool) {
+	for _, c := range s.directory.userConns(tenant, user) {
+		issued := c.issued.Load()
+		hasNewToken := int64(issued) >= cutoff.Unix() || issued == issuedUnknown && isRepeat
+		if hasNewToken && c.since >= cutoff.UnixMilli() {
+			continue
+		}
+		c.Kick(cause.TokenExpired, 0)
+		sessions++
+		lacksIssueTime = lacksIssueTime || issued == issuedMissing
+	}
+	return sessions, lacksIssueTime
 }
 
 // checkRevocation returns an error if the backend has revoked a token with the given
 // session.Identity.Issued. Times are compared in whole seconds, which is the usual precision of iat.
 func (s *System) checkRevocation(tenant, user string, issued time.Time) error {
 	list, supported := s.grants.(ports.TokenRevocations)
+	if !supported || issued.IsZero() {
+		return nil
+	}
+	cutoff := list.TokensRevokedAt(tenant, user)
+	if cutoff.IsZero() {
+		return nil
+	}
+	list.NoteIssueTime(tenant, user, issued.Unix() != 0)
 	switch {
-	case !supported || issued.IsZero() || issued.Unix() >= list.TokensRevokedAt(tenant, user).Unix():
+	case issued.Unix() >= cutoff.Unix():
 		return nil
 	case issued.Unix() == 0:
 		return errNoIssueTime

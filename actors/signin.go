@@ -12,11 +12,12 @@ import (
 // session handles e. If the user is blocked, it closes c and returns false.
 func (c *Conn) signIn(e session.Verified) (ok bool) {
 	s := c.system
+	c.setIssued(e.Identity.Issued)
 	if !s.directory.assignUser(c, e.Identity.User, s.clock.Now()) {
 		c.step(session.Disconnect{Code: cause.Forbidden})
 		return false
 	}
-	if c.system.checkRevocation(c.tenant, c.user, e.Identity.Issued) != nil { // CloseUser could not find c until now
+	if c.system.checkRevocation(c.tenant, c.user, e.Identity.Issued) != nil { // CloseRevoked could not find c until now
 		c.step(session.Disconnect{Code: cause.TokenExpired})
 		return false
 	}

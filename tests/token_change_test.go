@@ -5,6 +5,7 @@ package tests
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -86,4 +87,57 @@ func TestPermissionsChange(t *testing.T) {
 	harness.WantSDKError(t, c.RefreshToken(testkit.Context(t)), 401)
 	issue(time.Now().Unix(), "team.1", "none")
 	r.must(nil, c.RefreshToken(testkit.Context(t)))
+}
+
+// TestDemandWithoutIssueTime demands a new token from a user whose backend does not sign iat.
+func TestDemandWithoutIssueTime(t *testing.T) {
+	t.Parallel()
+	r := startSDKRig(t, 2)
+	first, second := r.cluster.Nodes[0], r.cluster.Nodes[1]
+	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "ann", "aud": "demo",
+		"exp": time.Now().Add(time.Hour).Unix()}).SignedString([]byte(harness.Secret))
+	r.must(nil, err)
+	login := fmt.Sprintf(`"token":%q`, token)
+	run := func(args ...string) string {
+		out, errOut, _ := harness.Run(t, nil, append(args, "--admin=http://"+first.Process.Admin)...)
+		return strings.Join(strings.Fields(out+errOut), " ")
+	}
+	demand := func(user string) string {
+		var response appv1.RefreshResponse
+		r.must(nil, r.api.Call(testkit.Context(t), "refresh", &appv1.RefreshRequest{Tenant: "demo", User: user, NewToken: true}, &response))
+		return response.GetWarning()
+	}
+	wantRejected := func(n *harness.Node) {
+		raw := harness.DialRaw(t, n.Process)
+		raw.Send(`{"id":1,"connect":{%s}}`, login)
+		if code, _ := raw.Closed(); code != cause.BadToken {
+			t.Errorf("%s: got the close code %d", n.ID, code)
+		}
+	}
+
+	harness.ConnectRaw(t, second.Process, fmt.Sprintf(`"token":%q`, harness.MintToken(t, "--user=bob")))
+	if warning := demand("bob"); warning != "" {
+		t.Errorf("got the warning %q for a token with iat", warning)
+	}
+	harness.ConnectRaw(t, second.Process, login)
+	if warning := demand("ann"); !strings.Contains(warning, `"iat"`) {
+		t.Errorf("got the warning %q", warning)
+	}
+	wantRejected(first)
+	testkit.Eventually(t, "the log and doctor name the user", func() bool {
+		return strings.Contains(first.Log.String()+second.Log.String(), "no iat claim") && strings.Contains(run("doctor"), `"ann" of tenant "demo"`)
+	})
+
+	for _, want := range []string{"is lifted", "no token demand"} {
+		if got := run("token", "lift-demand", "demo", "ann"); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	r.cluster.Restart(second)
+	for _, n := range r.cluster.Nodes {
+		harness.First(harness.ConnectRaw(t, n.Process, login)).Alive()
+	}
+	testkit.Eventually(t, "doctor forgets the user", func() bool { return !strings.Contains(run("doctor"), "iat\"") })
+	demand("ann")
+	wantRejected(second)
 }

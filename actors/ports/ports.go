@@ -303,6 +303,9 @@ type TokenRevocations interface {
 	// TokensRevokedAt returns when the backend last demanded a new token from a user, or the zero
 	// time. It must not block.
 	TokensRevokedAt(tenant, user string) time.Time
+	// NoteIssueTime records whether the latest token of a user with revoked tokens had an iat claim.
+	// It must not block.
+	NoteIssueTime(tenant, user string, isPresent bool)
 }
 
 // GrantScope identifies the server-side subscription that a grant covers.

@@ -201,6 +201,10 @@ type Deps struct {
 	// Webhooks handles the API requests that list webhooks and resend their events. If it
 	// is nil, those requests fail as unsupported.
 	Webhooks Webhooks
+	// TakeOverOutbox and LiftTokenDemand implement the operations with these names, which are
+	// unsupported if the field is nil. Errors are of type *api.Error.
+	TakeOverOutbox  func(ctx context.Context, force bool) (*api.OutboxOwner, error)
+	LiftTokenDemand func(ctx context.Context, tenant, user string) (*api.LiftedTokenDemand, error)
 	// Tenants provides this node's copy of the tenants. If it is nil, changes to tenants are
 	// committed without waiting for the nodes, and no usage is reported.
 	Tenants Tenants

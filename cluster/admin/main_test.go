@@ -2,6 +2,7 @@ package admin_test
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -95,6 +96,10 @@ func (g *rig) serve(id string, deps admin.Deps, change func(*admin.Config, *admi
 	deps.Logger, deps.Sessions, deps.Channels = slog.New(slog.DiscardHandler), &g.sessions, fakeChannels{}
 	deps.Retired = fakeChannels{}
 	deps.Settings = fakeSettings{}
+	deps.TakeOverOutbox = func(context.Context, bool) (*api.OutboxOwner, error) { return &api.OutboxOwner{Owner: "c1"}, nil }
+	deps.LiftTokenDemand = func(context.Context, string, string) (*api.LiftedTokenDemand, error) {
+		return &api.LiftedTokenDemand{Lifted: true}, nil
+	}
 	deps.Webhooks, deps.Backups = fakeWebhooks{}, fakeBackups{size: 1}
 	var err error
 	if deps.Tickets, err = tickets.New(tickets.Deps{Secret: "of all nodes", Fleet: func() []health.Status { return nil }, Log: conditions.NewLog(deps.Logger)}); err != nil {

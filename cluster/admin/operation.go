@@ -77,7 +77,7 @@ func (o *operation) allParameters() []parameter {
 func operationTable() []operation {
 	var all []operation
 	for _, part := range [][]operation{clusterOperations, ringOperations, nodeOperations, sessionOperations, channelOperations, retiredOperations,
-		settingsOperations, tenantOperations, regionOperations, webhookOperations, rebalanceOperations,
+		settingsOperations, tenantOperations, regionOperations, webhookOperations, outboxOperations, rebalanceOperations,
 		backupOperations, raftOperations, tokenOperations, enrollOperations, otherOperations} {
 		all = append(all, part...)
 	}

@@ -28,6 +28,9 @@ var sessionOperations = []operation{
 	{id: "kickSession", method: http.MethodPost, path: "/v1/sessions/{tenant}/{id}/kick", role: access.Operator, place: here, tag: "sessions", audited: true,
 		summary: "End a session. Its connection is closed with the cause \"kicked\". All nodes then refuse to resume the session until the resume window has passed.",
 		input:   api.Note{}, output: api.Kicked{}, serve: (*Server).kickSession},
+	{id: "liftTokenDemand", method: http.MethodPost, path: "/v1/token-demands/lift", role: access.Admin, place: here, tag: "sessions", audited: true,
+		summary: "Accept the tokens of a user again that the backend has revoked with new_token, also in the linked regions.",
+		input:   api.LiftTokenDemand{}, output: api.LiftedTokenDemand{}, serve: (*Server).liftTokenDemand},
 	{id: "getAutopsy", method: http.MethodGet, path: "/v1/sessions/{tenant}/{id}/autopsy", role: access.Viewer, place: here, tag: "sessions",
 		summary: "Get the connection history of a session. This scans the whole session journal, which can take several seconds.",
 		output:  api.Autopsy{}, serve: (*Server).getAutopsy},
@@ -116,6 +119,20 @@ func (s *Server) kickSession(c *call) (any, error) {
 		return nil, err
 	}
 	return sessions.Kick(c.r.Context(), tenant, id)
+}
+
+func (s *Server) liftTokenDemand(c *call) (any, error) {
+	var request api.LiftTokenDemand
+	if err := c.decode(&request); err != nil {
+		return nil, err
+	}
+	if err := cmp.Or(names.CheckTenant(request.Tenant), names.CheckUser(request.User)); err != nil {
+		return nil, api.Errorf(api.ReasonBadRequest, "%v", err)
+	}
+	if s.deps.LiftTokenDemand == nil {
+		return nil, api.Errorf(api.ReasonUnsupported, "token demands are not available on this node")
+	}
+	return s.deps.LiftTokenDemand(c.r.Context(), request.Tenant, request.User)
 }
 
 func (s *Server) getAutopsy(c *call) (any, error) {

@@ -69,6 +69,8 @@ func TestEveryOperation(t *testing.T) {
 		{"GET", "/v1/webhooks", nil},
 		{"POST", "/v1/webhooks/app/replay", api.Note{Reason: "it is back"}},
 		{"POST", "/v1/sessions/acme/s1/kick", api.Note{Reason: "abuse"}},
+		{"POST", "/v1/token-demands/lift", api.LiftTokenDemand{Tenant: "acme", User: "ann"}},
+		{"POST", "/v1/outbox/take-over", api.TakeOverOutbox{Force: true}},
 		{"POST", "/v1/rebalance/plan", api.StartRebalance{}},
 		{"POST", "/v1/rebalance", api.StartRebalance{Reason: "test"}},
 		{"POST", "/v1/rebalance/pause", nil},

@@ -438,6 +438,7 @@ func (n *Node) openComponents(ctx context.Context, listeners machine.Listeners, 
 
 	outbox := backends.NewOutbox(env, backends.OutboxDeps{
 		API:         app.API(),
+		Member:      member,
 		Channels:    brokers.Channels,
 		States:      brokers.States,
 		Credentials: credentials,

@@ -59,7 +59,13 @@ func adoptPostgres(t testing.TB, s *postgres.Server, err error) Postgres {
 // Connect opens a connection that lasts until the end of the test.
 func (p Postgres) Connect(t testing.TB) *pgx.Conn {
 	t.Helper()
-	conn, err := pgx.Connect(t.Context(), p.URL())
+	return ConnectPostgres(t, p.URL())
+}
+
+// ConnectPostgres is like Postgres.Connect for another role or database.
+func ConnectPostgres(t testing.TB, url string) *pgx.Conn {
+	t.Helper()
+	conn, err := pgx.Connect(t.Context(), url)
 	if err != nil {
 		t.Fatal(err)
 	}

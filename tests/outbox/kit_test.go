@@ -38,15 +38,19 @@ func must(t testing.TB, err error) {
 	}
 }
 
-func startCluster(t *testing.T, nodes int, url string) *harness.Cluster {
-	t.Helper()
-	c := harness.StartCluster(t, harness.ClusterSetup{Nodes: nodes, Config: configFor(url), Errors: harness.EvictionErrors, Own: func(n *harness.Node) []string {
+func clusterSetup(nodes int, url string) harness.ClusterSetup {
+	return harness.ClusterSetup{Nodes: nodes, Config: configFor(url), Errors: harness.EvictionErrors, Own: func(n *harness.Node) []string {
 		args := []string{harness.NoRelays, "--nats.listen=" + n.Host + ":4222"}
 		if nodes > 1 {
 			args = append(args, "--nats.cluster_listen="+n.Host+":6222")
 		}
 		return args
-	}})
+	}}
+}
+
+func startCluster(t *testing.T, nodes int, url string) *harness.Cluster {
+	t.Helper()
+	c := harness.StartCluster(t, clusterSetup(nodes, url))
 	for _, n := range c.Nodes {
 		testkit.Eventually(t, n.ID+" is ready", n.Ready)
 	}

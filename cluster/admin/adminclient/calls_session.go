@@ -37,6 +37,11 @@ func (c *Client) KickSession(ctx context.Context, tenant, id, reason string, opt
 	return call[api.Kicked](ctx, c, post, sessionPath(tenant, id, "/kick"), nil, api.Note{Reason: reason}, opts)
 }
 
+// LiftTokenDemand makes all nodes and linked regions accept the revoked tokens of a user again.
+func (c *Client) LiftTokenDemand(ctx context.Context, request api.LiftTokenDemand, opts ...Option) (*api.LiftedTokenDemand, error) {
+	return call[api.LiftedTokenDemand](ctx, c, post, "/v1/token-demands/lift", nil, request, opts)
+}
+
 // Autopsy returns the connection history of a session.
 func (c *Client) Autopsy(ctx context.Context, tenant, id string, opts ...Option) (*api.Autopsy, error) {
 	return call[api.Autopsy](ctx, c, get, sessionPath(tenant, id, "/autopsy"), nil, nil, opts)

@@ -200,3 +200,18 @@ type Account struct {
 	// Faults lists the journal records that are inconsistent.
 	Faults []string `json:"faults,omitempty"`
 }
+
+// LiftTokenDemand is a request to accept the tokens of a user again that the backend has revoked.
+type LiftTokenDemand struct {
+	// Tenant and User identify the user.
+	Tenant string `json:"tenant"`
+	User   string `json:"user"`
+	// Reason is recorded in the audit log.
+	Reason string `json:"reason,omitempty"`
+}
+
+// LiftedTokenDemand is the result of lifting a token demand.
+type LiftedTokenDemand struct {
+	// Lifted is false if the user's tokens were not revoked.
+	Lifted bool `json:"lifted"`
+}

@@ -42,7 +42,27 @@ func (r Results) Sessions() (n int) {
 // runs on the caller's goroutine while the regions execute the call. Call does not wait for a region whose
 // link is down, and does not repeat the call later.
 func (s *Service) Call(ctx context.Context, call *clusterv1.RegionCall, meanwhile func()) Results {
+	return s.CallSome(ctx, call, Selection{}, meanwhile)
+}
+
+// Selection limits a call to some regions. The zero value selects all regions.
+type Selection struct {
+	Only      string   // if not empty, the other regions are ignored
+	Postponed []string // these regions are not called, and count as unreached
+}
+
+// CallSome is like Call, but calls only the selected regions.
+func (s *Service) CallSome(ctx context.Context, call *clusterv1.RegionCall, selection Selection, meanwhile func()) Results {
 	up, down := s.splitPeers(call.GetTenant())
+	if selection.Only != "" {
+		isOther := func(region string) bool { return region != selection.Only }
+		up, down = slices.DeleteFunc(up, isOther), slices.DeleteFunc(down, isOther)
+	}
+	for _, region := range selection.Postponed {
+		if i := slices.Index(up, region); i >= 0 {
+			up, down = slices.Delete(up, i, i+1), append(down, region)
+		}
+	}
 	responses := make([]*clusterv1.RegionCallResult, len(up))
 	var asking sync.WaitGroup
 	s.goroutines.Add(int64(len(up)))
@@ -63,8 +83,8 @@ func (s *Service) Call(ctx context.Context, call *clusterv1.RegionCall, meanwhil
 		if result != nil {
 			all.ByRegion[up[i]] = result
 		}
-		// Release 0.3.0 reports success without having revoked the tokens.
-		if result == nil || result.GetIncomplete() || revokesTokens(call) && !result.GetTokensRevoked() {
+		// An earlier release reports success without having revoked the tokens or lifted the demand.
+		if result == nil || result.GetIncomplete() || changesTokens(call) && !result.GetTokensRevoked() {
 			all.Unreached = append(all.Unreached, up[i])
 		}
 	}
@@ -87,7 +107,7 @@ func (s *Service) handleCall(ctx context.Context, running *sync.WaitGroup, m reg
 		return
 	}
 	// A block or a revocation must still apply when a suspended tenant is resumed.
-	if admitted, err := s.deps.Region.AdmitsTenant(call.GetTenant()); !admitted && call.GetBlock() == nil && !revokesTokens(call) {
+	if admitted, err := s.deps.Region.AdmitsTenant(call.GetTenant()); !admitted && call.GetBlock() == nil && !changesTokens(call) {
 		reply(m, &clusterv1.RegionCallResult{Incomplete: err != nil})
 		return
 	}
@@ -107,7 +127,9 @@ func (s *Service) handleCall(ctx context.Context, running *sync.WaitGroup, m reg
 	})
 }
 
-func revokesTokens(call *clusterv1.RegionCall) bool { return call.GetChange().GetRevokeTokensMs() != 0 }
+func changesTokens(call *clusterv1.RegionCall) bool {
+	return call.GetChange().GetRevokeTokensMs() != 0 || call.GetChange().GetLiftTokenDemand()
+}
 
 func isValidCall(call *clusterv1.RegionCall, now time.Time) bool {
 	if !isValidTarget(call.GetTenant(), call.GetUser(), call.GetSession()) {

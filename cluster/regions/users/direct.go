@@ -17,11 +17,21 @@ var _ live.DirectRelay = (*Service)(nil)
 // that could deliver it. The unreached regions may have a recipient that did not get the message.
 // The error describes a failure in this region, and is nil if the message was delivered anywhere.
 func (s *Service) Send(d live.Direct, done func(delivered bool, unreached []string, err error)) {
+	s.send(d, false, done)
+}
+
+// SendEverywhere is like Send, but waits for all regions, so that the unreached regions are complete.
+func (s *Service) SendEverywhere(d live.Direct, done func(delivered bool, unreached []string, err error)) {
+	s.send(d, d.Session == "", done)
+}
+
+func (s *Service) send(d live.Direct, awaitsAll bool, done func(delivered bool, unreached []string, err error)) {
 	var (
 		mu        sync.Mutex
 		parts     = 2 // this region and the others
 		unreached []string
 		failure   error
+		delivered int
 	)
 	finish := func(sessions int, missed []string, err error) {
 		mu.Lock()
@@ -29,7 +39,9 @@ func (s *Service) Send(d live.Direct, done func(delivered bool, unreached []stri
 			failure = err
 		}
 		unreached = append(unreached, missed...)
-		last := parts == 0 || parts > 0 && sessions > 0
+		delivered += sessions
+		sessions = delivered
+		last := parts == 0 || parts > 0 && sessions > 0 && !awaitsAll
 		if last {
 			parts = 0
 		}
@@ -37,8 +49,8 @@ func (s *Service) Send(d live.Direct, done func(delivered bool, unreached []stri
 		mu.Unlock()
 		switch {
 		case !last:
-		case sessions == 0:
-			done(false, missed, err)
+		case sessions == 0 || awaitsAll:
+			done(sessions > 0, missed, err)
 		case d.Session != "": // a session exists in only one region
 			done(true, nil, nil)
 		default:
@@ -54,16 +66,20 @@ func (s *Service) Send(d live.Direct, done func(delivered bool, unreached []stri
 		finish(0, nil, nil)
 		return
 	}
-	s.Relay(d, func(sessions int, missed []string) { finish(sessions, missed, nil) })
+	s.relay(d, awaitsAll, func(sessions int, missed []string) { finish(sessions, missed, nil) })
 }
 
 // Relay implements live.DirectRelay. Messages that are sent by the same goroutine arrive in order.
 func (s *Service) Relay(d live.Direct, done func(sessions int, unreached []string)) {
+	s.relay(d, false, done)
+}
+
+func (s *Service) relay(d live.Direct, awaitsAll bool, done func(sessions int, unreached []string)) {
 	up, down := s.splitPeers(d.Tenant)
 	s.counts.directsUnreached.Add(uint64(len(down)))
 	m := &clusterv1.RegionDirect{Tenant: d.Tenant, User: d.User, Session: d.Session, Data: d.Data}
 	if done != nil && len(up) > 0 {
-		m.Id = s.awaitDirect(d.Tenant, up, down, done)
+		m.Id = s.awaitDirect(d.Tenant, up, down, awaitsAll, done)
 	}
 	for _, region := range up {
 		switch err := s.tell(regions.Address{Region: region}, directSubject, m); {

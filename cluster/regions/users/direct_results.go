@@ -31,13 +31,15 @@ type awaitedDirects struct {
 type awaitedDirect struct {
 	tenant             string
 	waiting, unreached []string // regions
+	awaitsAll          bool     // a delivery does not complete the message
+	sessions           int
 	timer              *time.Timer
 	done               func(sessions int, unreached []string)
 }
 
 // awaitDirect registers a message that waits for results. It returns the message's ID, or 0 if
 // there is no room for the message.
-func (s *Service) awaitDirect(tenant string, up, down []string, done func(int, []string)) (id uint64) {
+func (s *Service) awaitDirect(tenant string, up, down []string, awaitsAll bool, done func(int, []string)) (id uint64) {
 	a := &s.awaited
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -48,7 +50,7 @@ func (s *Service) awaitDirect(tenant string, up, down []string, done func(int, [
 	a.lastID++
 	id = a.lastID
 	a.byID[id] = &awaitedDirect{tenant: tenant, waiting: slices.Clone(up), unreached: slices.Clone(down), done: done,
-		timer: time.AfterFunc(resultTimeout, func() { s.expireDirect(id) })}
+		awaitsAll: awaitsAll, timer: time.AfterFunc(resultTimeout, func() { s.expireDirect(id) })}
 	return id
 }
 
@@ -67,13 +69,14 @@ func (s *Service) recordResult(region string, result *clusterv1.RegionDirectResu
 		s.counts.directsUnreached.Add(1)
 		d.unreached = union(d.unreached, []string{region})
 	}
-	complete := result.GetSessions() > 0 || len(d.waiting) == 0
+	d.sessions += int(result.GetSessions())
+	complete := d.sessions > 0 && !d.awaitsAll || len(d.waiting) == 0
 	if complete {
 		a.remove(result.GetId())
 	}
 	a.mu.Unlock()
 	if complete {
-		d.done(int(result.GetSessions()), d.unreached)
+		d.done(d.sessions, d.unreached)
 	}
 	return true
 }
@@ -85,7 +88,7 @@ func (s *Service) expireDirect(id uint64) {
 	s.awaited.mu.Unlock()
 	if d != nil {
 		s.counts.directsUnreached.Add(uint64(len(d.waiting)))
-		d.done(0, union(d.unreached, d.waiting))
+		d.done(d.sessions, union(d.unreached, d.waiting))
 	}
 }
 

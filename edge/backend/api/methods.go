@@ -103,7 +103,7 @@ func (s *Server) startRequest(ctx context.Context, q proto.Message) future {
 	case *appv1.UnsubscribeRequest:
 		return s.unsubscribe(tenant, q)
 	case *appv1.RefreshRequest:
-		return s.refresh(tenant, q)
+		return s.refresh(tenant, q, AttemptOf(ctx))
 	case *appv1.BlockRequest:
 		return s.block(tenant, q)
 	case *appv1.UnblockRequest:
@@ -442,9 +442,12 @@ func (s *Server) send(ctx context.Context, tenant string, q *appv1.SendRequest) 
 		unreached, err := splitUnreached(err) // not an error even for a gateway, because a retry would duplicate the message
 		done <- result[*appv1.SendResponse]{&appv1.SendResponse{Delivered: delivered, Unreached: unreached}, err}
 	}
-	if q.GetUser() != "" {
+	switch regions, hasRegions := s.cluster.(Regions); {
+	case hasRegions && isCommand(ctx):
+		regions.SendEverywhere(tenant, q.GetUser(), q.GetSession(), q.GetData(), end)
+	case q.GetUser() != "":
 		s.broker.SendUser(tenant, q.GetUser(), q.GetData(), end)
-	} else {
+	default:
 		s.broker.SendSession(tenant, q.GetSession(), q.GetData(), end)
 	}
 	return func(ctx context.Context) (proto.Message, error) { return await(ctx, done) }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"time"
 
@@ -13,11 +12,17 @@ import (
 	"hawser/proto/support/ticks"
 )
 
+const lockoutWarning = `the user's tokens have no "iat" claim, so they are all rejected from now on; ` +
+	`sign "iat", or have an operator run "hawser token lift-demand"`
+
 type tokenCutoffKey struct{}
 
 // tokenCutoff returns the time before which a call revokes tokens. It is the start of the next
 // second, because iat cannot show whether a token of the current second was issued before the call.
 func tokenCutoff(ctx context.Context) time.Time {
+	if at := AttemptOf(ctx).Cutoff; !at.IsZero() {
+		return at
+	}
 	if at, ok := ctx.Value(tokenCutoffKey{}).(time.Time); ok {
 		return at
 	}
@@ -32,7 +37,8 @@ func shareTokenCutoff(ctx context.Context) context.Context {
 	return context.WithValue(ctx, tokenCutoffKey{}, tokenCutoff(ctx))
 }
 
-// demandToken revokes the tokens of a user. It fails if any node or region may still accept them.
+// demandToken revokes the tokens of a user. It fails if any node or region may still accept them,
+// except that a Command reports the regions in its response.
 func (s *Server) demandToken(tenant string, q *appv1.RefreshRequest) future {
 	if q.GetUser() == "" || q.GetExpiresMs() != 0 || q.GetClaims() != nil {
 		return failedFuture(newError(400, `"new_token" requires "user", and cannot be combined with "expires_ms" or "claims"`))
@@ -46,9 +52,17 @@ func (s *Server) demandToken(tenant string, q *appv1.RefreshRequest) future {
 		if refusals := done.GetRefusals(); len(refusals) > 0 {
 			return nil, newError(503, refusals[0].GetMessage())
 		}
-		if regions, ok := errors.AsType[UnreachedError](err); ok {
-			return nil, newError(503, "these regions may still accept the old tokens, because they are unreachable or run an older release: "+strings.Join(regions, ", "))
+		response := &appv1.RefreshResponse{Sessions: done.GetSessions()}
+		if done.GetTokensLackIat() {
+			response.Warning = new(lockoutWarning)
 		}
-		return &appv1.RefreshResponse{Sessions: done.GetSessions()}, err
+		response.Unreached, err = splitUnreached(err)
+		if regions := response.Unreached.GetRegions(); len(regions) > 0 && !isCommand(ctx) {
+			err = newError(503, "these regions may still accept the old tokens, because they are unreachable or run an older release: "+strings.Join(regions, ", "))
+		}
+		if err != nil && response.Warning != nil {
+			err = newError(statusOf(err).GetCode(), statusOf(err).GetMessage()+"; in addition, "+lockoutWarning)
+		}
+		return response, err
 	}
 }

@@ -9,6 +9,14 @@ import (
 	"hawser/proto/support/status"
 )
 
+// Regions is an optional interface of a Cluster that can be linked to other regions. Only Execute uses it.
+type Regions interface {
+	// IsLinked reports whether there is a link to a region, even if the link is down.
+	IsLinked(region string) bool
+	// SendEverywhere is like the Broker's SendUser or SendSession, but waits for the results of all regions.
+	SendEverywhere(tenant, user, session string, data []byte, done func(delivered bool, err error))
+}
+
 // UnreachedError reports that an operation on a user or a session has succeeded except in the
 // listed regions. A Broker or a Cluster returns it together with a valid result.
 type UnreachedError []string

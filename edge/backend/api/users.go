@@ -106,7 +106,7 @@ func (s *Server) unsubscribe(tenant string, q *appv1.UnsubscribeRequest) future 
 	})
 }
 
-func (s *Server) refresh(tenant string, q *appv1.RefreshRequest) future {
+func (s *Server) refresh(tenant string, q *appv1.RefreshRequest, attempt Attempt) future {
 	if err := checkTarget(q); err != nil {
 		return failedFuture(err)
 	}
@@ -121,6 +121,12 @@ func (s *Server) refresh(tenant string, q *appv1.RefreshRequest) future {
 	}
 	expiresMs := min(q.GetExpiresMs(), math.MaxInt64/uint64(time.Millisecond)) // must fit in a time.Duration
 	request := &clusterv1.ChangeAsk{Tenant: tenant, User: q.GetUser(), Session: q.GetSession(), Refresh: true, ExpiresMs: expiresMs, Claims: q.GetClaims()}
+	if attempt.IsRepeat {
+		request.OpenedBeforeMs = attempt.Cutoff.UnixMilli()
+		if expiresMs > 0 { // at least a millisecond remains, because 0 would keep the expiry
+			request.ExpiresMs -= min(uint64(time.Since(attempt.start()).Milliseconds()), expiresMs-1)
+		}
+	}
 	return s.requestChange(request, func(done *clusterv1.ChangeAnswer, unreached *appv1.Unreached) proto.Message {
 		return &appv1.RefreshResponse{Sessions: done.GetSessions(), Unreached: unreached}
 	})
@@ -134,7 +140,12 @@ func (s *Server) block(tenant string, q *appv1.BlockRequest) future {
 		return failedFuture(newError(400, fmt.Sprintf(`"for_ms" is %d; it must be between 1 and %d (366 days)`, ms, apilimits.MaxBlock.Milliseconds())))
 	}
 	return func(ctx context.Context) (proto.Message, error) {
-		sessions, err := s.cluster.Block(ctx, tenant, q.GetUser(), time.Now().Add(time.Duration(q.GetForMs())*time.Millisecond))
+		attempt := AttemptOf(ctx)
+		until := attempt.start().Add(time.Duration(q.GetForMs()) * time.Millisecond)
+		if attempt.IsRepeat && time.Now().After(until) {
+			return &appv1.BlockResponse{}, nil
+		}
+		sessions, err := s.cluster.Block(ctx, tenant, q.GetUser(), until)
 		unreached, err := reportUnreached(ctx, err)
 		return &appv1.BlockResponse{Sessions: uint32(sessions), Unreached: unreached}, err
 	}

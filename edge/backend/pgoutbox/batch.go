@@ -24,9 +24,10 @@ const (
 // batch runs the first rows of a lane.
 type batch struct {
 	*lane
-	term *term
-	cost int // reserved memory in bytes
-	rows []row
+	term  *term
+	cost  int   // reserved memory in bytes
+	floor int64 // see head.floor
+	rows  []row
 
 	done, refused int             // the number of rows that have run, and how many of them are set aside
 	conflicts     int             // how often another publisher got in first
@@ -34,6 +35,9 @@ type batch struct {
 }
 
 func (b *batch) run(ctx context.Context) {
+	if b.failure != nil {
+		return
+	}
 	ctx, cancel := context.WithTimeout(ctx, batchTime+commandTimeout)
 	defer cancel()
 	if !slices.ContainsFunc(b.rows, func(r row) bool { return r.suspect || r.id <= b.failedID }) {
@@ -46,7 +50,9 @@ func (b *batch) run(ctx context.Context) {
 		r := &b.rows[b.done]
 		// A purge erases the stamps of earlier rows, and its repeat would erase later rows, so it is settled alone.
 		isPurge := r.method == "purge"
-		if isPurge && b.done > 0 {
+		// So is a change of sessions, whose repeat could undo a later one.
+		isAlone := isPurge || r.changesSessions()
+		if isAlone && b.done > 0 {
 			return
 		}
 		w := &write{batch: b, ctx: ctx, row: r}
@@ -66,9 +72,8 @@ func (b *batch) run(ctx context.Context) {
 		}
 		if isPurge {
 			b.channel = knownEnd{}
-			return
 		}
-		if failure != nil && w.wasSent { // after a crash, the stamp of a later row would hide this refusal
+		if isAlone || failure != nil && w.wasSent { // after a crash, the stamp of a later row would hide this refusal
 			return
 		}
 	}
@@ -89,7 +94,15 @@ func (b *batch) execute(ctx context.Context, w *write) *clientv1.Error {
 	if err := json.Compact(&params, w.row.params); err != nil { // PostgreSQL adds spaces, and allows deeper nesting
 		return &clientv1.Error{Code: http.StatusBadRequest, Message: err.Error()}
 	}
-	return b.term.deps.Execute(ctx, api.Command{Tenant: b.tenant, Method: w.row.method, Params: params.Bytes(), Writer: w})
+	r := w.row
+	unreached, failure := b.term.deps.Execute(ctx, api.Command{Tenant: b.tenant, Method: r.method, Params: params.Bytes(), Writer: w, Attempt: r.attempt})
+	switch {
+	case r.attempt.Region == "":
+		r.unreached = unreached
+	case failure == nil && len(unreached) > 0:
+		return &clientv1.Error{Code: http.StatusServiceUnavailable, Message: fmt.Sprintf("region %q has not confirmed the command", r.attempt.Region)}
+	}
+	return failure
 }
 
 // shouldRetry reports whether a failure says nothing against the row itself.

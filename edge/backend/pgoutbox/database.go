@@ -2,11 +2,9 @@ package pgoutbox
 
 import (
 	"context"
-	"crypto/rand"
 	_ "embed" // for Schema
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -18,61 +16,59 @@ import (
 //go:embed schema.sql
 var Schema string
 
-const (
-	leaseTime      = 5 * time.Second
-	connectTimeout = 3 * time.Second // for each host
-	queryTimeout   = 10 * time.Second
-)
+const queryTimeout = 10 * time.Second
 
-var errLeaseLost = errors.New("another node has taken over the outbox, or the database has lost recent transactions")
+var (
+	errLeaseLost   = errors.New("another node has taken over the outbox, or the database has lost recent transactions")
+	errRowSecurity = errors.New("row-level security would hide rows of the outbox from hawser; " +
+		"give hawser's role the attribute BYPASSRLS, or make it the owner of the tables")
+)
 
 // database is one connection. It keeps no state in the session, so a pooler may be in between.
 type database struct {
-	conn  *pgx.Conn
-	token string // the lease's token, which changes with every write of this node
+	conn            *pgx.Conn
+	encoding        string // the server's
+	isReadCommitted bool   // the default isolation level is READ COMMITTED
+
+	token    string // the lease's token, which changes with every write of this node
+	leaseTID string // the physical position of the lease's row after that write
 	// formerEnd is the Unix time at which the lease that acquire has replaced would expire, or nil if it left no row in doubt.
 	formerEnd *float64
 }
 
-func parseURL(url string) (*pgx.ConnConfig, error) {
-	c, err := pgx.ParseConfig(url)
-	if err != nil { // the error quotes the URL, and cannot find the password in a malformed one
-		_, cause, _ := strings.Cut(err.Error(), "`: ")
-		if cause == "" || strings.Contains(cause, "URL") || strings.Contains(cause, "`") {
-			cause = "check its host and port, and percent-encode special characters in the password"
-		}
-		return nil, fmt.Errorf("outbox.url is invalid: %s", cause)
-	}
-	c.DefaultQueryExecMode = pgx.QueryExecModeExec // named statements would be session state
-	if c.ConnectTimeout == 0 {
-		c.ConnectTimeout = connectTimeout
-	}
-	if c.ValidateConnect == nil {
-		c.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
-	}
-	if c.RuntimeParams["application_name"] == "" {
-		c.RuntimeParams["application_name"] = "hawser"
-	}
-	c.RuntimeParams["client_encoding"] = "UTF8"
-	return c, nil
-}
-
-// CheckURL returns an error if a URL is malformed or names a certificate that cannot be read.
-func CheckURL(url string) error {
-	_, err := parseURL(url)
-	return err
-}
-
 func connect(ctx context.Context, url string) (*database, error) {
 	c, err := parseURL(url)
+	if err == nil {
+		err = checkSupported(c)
+	}
 	if err != nil {
 		return nil, err
 	}
+	d, err := dial(ctx, c)
+	if err != nil || d.encoding != "SQL_ASCII" {
+		return d, err
+	}
+	// Such a database cuts names in the middle of a character, and then refuses to send them as UTF-8.
+	d.close()
+	c.RuntimeParams["client_encoding"] = d.encoding
+	return dial(ctx, c)
+}
+
+func dial(ctx context.Context, c *pgx.ConnConfig) (*database, error) {
 	conn, err := pgx.ConnectConfig(ctx, c)
 	if err != nil {
 		return nil, fmt.Errorf("check outbox.url and the database server: %w", err)
 	}
-	return &database{conn: conn}, nil
+	d := &database{conn: conn, leaseTID: "(0,1)"}
+	err = d.sendBatch(ctx, func(b *pgx.Batch) {
+		const sql = "SELECT current_setting('server_encoding'), current_setting('default_transaction_isolation') = 'read committed'"
+		b.Queue(sql).QueryRow(scanInto(&d.encoding, &d.isReadCommitted))
+	})
+	if err != nil {
+		d.close()
+		return nil, err
+	}
+	return d, nil
 }
 
 func (d *database) close() {
@@ -90,14 +86,42 @@ const settingsSQL = `SELECT set_config('enable_seqscan', 'off', true), set_confi
 // transact sends a whole transaction at once, so that a node that freezes holds no lock. After an
 // error, the connection must be closed.
 func (d *database) transact(ctx context.Context, queue func(*pgx.Batch)) error {
+	return d.sendBatch(ctx, func(b *pgx.Batch) {
+		b.Queue("BEGIN ISOLATION LEVEL READ COMMITTED")
+		b.Queue(settingsSQL)
+		queue(b)
+		b.Queue("COMMIT")
+	})
+}
+
+// sendAlone is like transact for one statement that needs no settings. It keeps an idle outbox from
+// filling the server's log.
+func (d *database) sendAlone(ctx context.Context, queue func(*pgx.Batch)) error {
+	if !d.isReadCommitted { // serializable reads could make the application's transactions fail
+		return d.transact(ctx, queue)
+	}
+	return d.sendBatch(ctx, queue)
+}
+
+func (d *database) sendBatch(ctx context.Context, queue func(*pgx.Batch)) error {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	var b pgx.Batch
-	b.Queue("BEGIN ISOLATION LEVEL READ COMMITTED")
-	b.Queue(settingsSQL)
 	queue(&b)
-	b.Queue("COMMIT")
 	return d.explain(d.conn.SendBatch(ctx, &b).Close())
+}
+
+func scanInto(values ...any) func(pgx.Row) error {
+	return func(r pgx.Row) error { return r.Scan(values...) }
+}
+
+func forEach(scan func(pgx.Rows) error) func(pgx.Rows) error {
+	return func(rows pgx.Rows) (err error) {
+		for err == nil && rows.Next() {
+			err = scan(rows)
+		}
+		return err
+	}
 }
 
 // explain adds the remedy to an error. The codes are from appendix A of PostgreSQL's manual.
@@ -110,6 +134,9 @@ func (d *database) explain(err error) error {
 	case "42P01", "3F000", "42703":
 		return fmt.Errorf(`%s in database %q; create the tables with "hawser outbox schema | psql"`, e.Message, c.Database)
 	case "42501":
+		if e.Routine == "check_enable_rls" {
+			return errRowSecurity
+		}
 		return fmt.Errorf("%s; role %q needs USAGE on the schema hawser, and SELECT, INSERT, UPDATE and DELETE on its tables", e.Message, c.User)
 	}
 	return e
@@ -118,43 +145,9 @@ func (d *database) explain(err error) error {
 // read runs a query, and then verifies that this node still holds the lease.
 func (d *database) read(ctx context.Context, scan func(pgx.Rows) error, sql string, args ...any) error {
 	return d.transact(ctx, func(b *pgx.Batch) {
-		b.Queue(sql, args...).Query(func(rows pgx.Rows) (err error) {
-			for err == nil && rows.Next() {
-				err = scan(rows)
-			}
-			return err
-		})
-		b.Queue("SELECT 1 FROM hawser.outbox_lease WHERE single AND token = $1", d.token).Exec(requireLease)
+		b.Queue(sql, args...).Query(forEach(scan))
+		d.queueLeaseCheck(b)
 	})
-}
-
-func requireLease(tag pgconn.CommandTag) error {
-	if tag.RowsAffected() == 0 {
-		return errLeaseLost
-	}
-	return nil
-}
-
-const acquireSQL = `INSERT INTO hawser.outbox_lease AS l (cluster, node, process, token, expires_at)
-	SELECT $1, $2, $3, $4, clock_timestamp() + make_interval(secs => $5)
-	WHERE $6 AND NOT EXISTS (SELECT FROM hawser.outbox_lease WHERE process <> $3 AND expires_at > clock_timestamp())
-	ON CONFLICT (single) DO UPDATE SET node = $2, process = $3, token = $4, expires_at = excluded.expires_at
-	WHERE l.cluster = $1 AND (l.process = $3 OR l.expires_at <= clock_timestamp())`
-
-// acquire takes the lease if it is wanted and free, and reports whether it has done so.
-func (d *database) acquire(ctx context.Context, cluster, node, process string, wanted bool) (held bool, err error) {
-	d.token = rand.Text()
-	var owner string
-	err = d.transact(ctx, func(b *pgx.Batch) {
-		b.Queue("SELECT date_part('epoch', max(expires_at)) FROM hawser.outbox_lease WHERE token <> ''").QueryRow(func(r pgx.Row) error { return r.Scan(&d.formerEnd) })
-		b.Queue(acquireSQL, cluster, node, process, d.token, leaseTime.Seconds(), wanted)
-		b.Queue("SELECT coalesce(min(cluster), $1), count(*) FILTER (WHERE token = $2) > 0 FROM hawser.outbox_lease", cluster, d.token).
-			QueryRow(func(r pgx.Row) error { return r.Scan(&owner, &held) })
-	})
-	if err == nil && owner != cluster {
-		err = fmt.Errorf("the table belongs to cluster %q, not to %q; to move it, remove outbox.url from that cluster and run DELETE FROM hawser.outbox_lease", owner, cluster)
-	}
-	return held, err
 }
 
 // nextTransaction returns an ID above that of every transaction that has committed.

@@ -62,5 +62,5 @@ func (t *term) leavesDoubt() bool {
 			return true
 		}
 	}
-	return t.forgottenID != 0 || t.db.formerEnd != nil && !t.hasCaughtUp
+	return t.forgottenID != 0 || len(t.locked) > 0 || t.db.formerEnd != nil && !t.hasCaughtUp
 }

@@ -16,6 +16,7 @@ const (
 	batchBytes  = 64 << 10
 	memoryBytes = 128 << 20
 	maxLanes    = 50_000
+	maxLocked   = 50_000 // rows that have run and cannot be settled
 	// A lane that has failed waits for a time that doubles from minBackoff to maxBackoff.
 	minBackoff, maxBackoff = 20 * time.Millisecond, 2 * time.Second
 	// restTime is how long the surveys skip a tenant with many lanes that is suspended or over its rate limit.
@@ -71,6 +72,8 @@ type cursor struct {
 	restUntil        time.Time
 }
 
+func (c cursor) isResting() bool { return time.Now().Before(c.restUntil) }
+
 func older(a, b head) head {
 	if a.age > b.age {
 		return a
@@ -80,16 +83,16 @@ func older(a, b head) head {
 
 // schedule returns empty batches for the lanes that can run, and updates the cursors and the lag.
 // isComplete is false if another survey could find more of them.
-func (t *term) schedule(found map[string][]head, now time.Time) (batches []*batch, isComplete bool) {
+func (t *term) schedule(found map[string]page, now time.Time) (batches []*batch, isComplete bool) {
 	var oldest head
 	isComplete = true
 	room := t.fetchBytes
-	for tenant, heads := range found { // the random order is fair to the tenants
+	for tenant, p := range found { // the random order is fair to the tenants
 		c, isFull := t.cursors[tenant], false
 		isFirst := c.after == ""
-		for _, h := range heads {
+		for _, h := range p.heads {
 			c.oldest = older(c.oldest, h)
-			if l := t.lanes[h.laneID]; l == nil || !l.isRunning && !now.Before(l.readyAt) {
+			if t.isReady(h.laneID, now) {
 				if room <= 0 {
 					isFull, isComplete = true, false
 					break
@@ -103,8 +106,11 @@ func (t *term) schedule(found map[string][]head, now time.Time) (batches []*batc
 			c.after = h.name
 		}
 		switch {
-		case isFull || len(heads) == surveyLanes:
-			t.cursors[tenant], isComplete = c, isComplete && isFull
+		case isFull:
+			t.cursors[tenant] = c
+		case p.next != "":
+			c.after = p.next
+			t.cursors[tenant], isComplete = c, false
 		case isFirst:
 			oldest = older(oldest, c.oldest)
 			delete(t.cursors, tenant)
@@ -121,8 +127,20 @@ func (t *term) schedule(found map[string][]head, now time.Time) (batches []*batc
 		if l := t.lanes[oldest.laneID]; l != nil {
 			s.stall = l.stall
 		}
+		if t.lockedLanes[oldest.laneID] {
+			s.stall = lockedText
+		}
 	})
 	return batches, isComplete
+}
+
+// isReady reports whether a batch may start in a lane.
+func (t *term) isReady(id laneID, now time.Time) bool {
+	if t.lockedLanes[id] || len(t.locked) >= maxLocked {
+		return false
+	}
+	l := t.lanes[id]
+	return l == nil || !l.isRunning && !now.Before(l.readyAt)
 }
 
 // reserve returns a batch for a lane, or nil if its tenant has used up its share of the memory.
@@ -139,13 +157,16 @@ func (t *term) reserve(h head) *batch {
 		t.lanes[h.laneID] = l
 	}
 	l.isRunning = true
-	return &batch{lane: l, term: t, cost: cost}
+	return &batch{lane: l, term: t, cost: cost, floor: h.floor}
 }
 
 // collect takes a lane back from its batch. The rows are settled before the next survey.
 func (t *term) collect(b *batch) {
 	t.memory.Add(-b.cost, b.tenant)
 	t.unsettled = append(t.unsettled, b.rows[:b.done]...)
+	if b.done > 0 {
+		t.progressAt = time.Now()
+	}
 	if b.done > 0 || b.conflicts >= maxConflicts { // waiting longer does not help against other publishers
 		b.backoff = 0
 	}

@@ -41,11 +41,14 @@ type status struct {
 	mu sync.Mutex // guards all fields
 	Stats
 	outage       error
+	isForeign    bool   // the outage is a foreignError
 	oldest       laneID // the lane that causes the lag
 	stall        string // the last failure of that lane, if any
 	failedReason string
 	doubt        string // the latest row that may have run twice
 	doubtAt      time.Time
+	intruder     string // the latest node of another cluster that has had the lease
+	intruderAt   time.Time
 }
 
 func (s *status) update(change func(*status)) {
@@ -81,6 +84,10 @@ func (w *Worker) Problems() (all []string) {
 	}
 	if time.Since(s.doubtAt) < doubtTime {
 		all = append(all, shorten(fmt.Sprintf("the outbox may have run rows twice (%d since the node started); the latest is %s", s.Unverified, s.doubt)))
+	}
+	if time.Since(s.intruderAt) < doubtTime {
+		all = append(all, shorten(fmt.Sprintf("the outbox may have lost rows to node %q of another cluster, which runs release 0.4.0; "+
+			"remove outbox.url from that cluster", s.intruder)))
 	}
 	return all
 }

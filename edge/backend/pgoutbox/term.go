@@ -3,16 +3,19 @@ package pgoutbox
 import (
 	"context"
 	"crypto/rand"
+	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"hawser/proto/support/fair"
-	"hawser/proto/support/ticks"
 )
 
 const (
-	// The table is polled every busyPoll, and every idlePoll after idleAfter without rows.
-	busyPoll, idlePoll, idleAfter = 10 * time.Millisecond, 20 * time.Millisecond, 10 * time.Second
+	// The pause between polls is the time since the last row has run divided by idleRatio, but at
+	// least busyPoll and at most idlePoll.
+	busyPoll, idlePoll, idleRatio = 10 * time.Millisecond, 200 * time.Millisecond, 25
 	renewInterval                 = time.Second
 	// stopTime is how long the end of a term waits for the commands in progress.
 	stopTime = 500 * time.Millisecond
@@ -46,7 +49,12 @@ type term struct {
 	beganAt          time.Time
 	hasCaughtUp      bool // no row from before beganAt is left
 	renewAt          time.Time
-	lastRows         time.Time
+	progressAt       time.Time // when a row has last run
+	isIdle           bool      // the last survey has found no rows, and no batch is running
+	lockedLanes      map[laneID]bool
+	hasTransactions  bool // see health
+	arrivals         *arrivals
+	listAt           time.Time
 }
 
 func newTerm(w *Worker, cfg Config, db *database) *term {
@@ -56,6 +64,7 @@ func newTerm(w *Worker, cfg Config, db *database) *term {
 		db:         db,
 		fetchBytes: firstFetchBytes,
 		beganAt:    time.Now(),
+		progressAt: time.Now(),
 		finished:   make(chan *batch, memoryBytes/batchBytes),
 		wake:       make(chan struct{}, 1),
 		lanes:      map[laneID]*lane{},
@@ -89,10 +98,14 @@ func (t *term) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if t.leavesDoubt() {
-		return t.settle(queries, 0, rand.Text())
+	// Only settling reveals the locked rows, which leave doubt.
+	if err := t.settle(queries, true, leaseTime, rand.Text()); err != nil {
+		return err
 	}
-	return t.settle(queries, 0, "")
+	if t.leavesDoubt() {
+		return t.settle(queries, false, 0, rand.Text())
+	}
+	return t.settle(queries, false, 0, "")
 }
 
 // step settles the finished batches, starts new ones, and waits until there may be more to do.
@@ -108,34 +121,25 @@ func (t *term) step(ctx, commands context.Context) error {
 	if err := t.renew(ctx); err != nil {
 		return err
 	}
-	if t.memory.Used() == 0 && time.Since(t.lastRows) > idleAfter {
-		if found, err := t.db.hasRows(ctx); !found || err != nil {
-			t.hasCaughtUp = true
-			ticks.Sleep(ctx, idlePoll)
-			return err
-		}
-	}
 	check := t.nextCheck.Swap(new(make(chan struct{})))
 	err := t.origins.flush(ctx, t.db)
-	var heads map[string][]head
+	var found map[string]page
 	began := time.Now()
 	if err == nil {
-		heads, err = t.db.survey(ctx, t.cursors)
+		found, err = t.findLanes(ctx)
 	}
 	t.isEnding.Store(err != nil)
 	if close(*check); err != nil {
 		return err
 	}
 	pause := time.Since(began) // surveys of stalled lanes take at most half of the connection's time
-	batches, isComplete := t.schedule(heads, began)
+	batches, isComplete := t.schedule(found, began)
 	if err := t.start(ctx, commands, batches, pause); err != nil {
 		return err
 	}
-	if len(heads) > 0 {
-		t.lastRows = began
-	}
+	t.isIdle = len(found) == 0 && len(t.cursors) == 0 && t.memory.Used() == 0
 	if isComplete {
-		pause = max(pause, busyPoll)
+		pause = max(pause, busyPoll, min(time.Since(t.progressAt)/idleRatio, idlePoll))
 	}
 	select {
 	case <-time.After(min(pause, renewInterval)):
@@ -153,29 +157,51 @@ func (t *term) renew(ctx context.Context) error {
 	if !isDue && len(t.unsettled) == 0 {
 		return nil
 	}
-	if err := t.settle(ctx, leaseTime, rand.Text()); err != nil || !isDue {
+	if err := t.settle(ctx, isDue, leaseTime, rand.Text()); err != nil || !isDue {
 		return err
 	}
-	count, reason, err := t.db.countFailed(ctx)
+	h, err := t.db.inspect(ctx)
 	if err != nil {
 		return err
 	}
 	t.reportDatabase(nil)
 	if t.renewAt.IsZero() {
 		t.deps.Log.Info("this node now runs the outbox")
+		if !h.hasTransactions {
+			t.deps.Log.Warn(`the outbox slows down during backups because its schema is outdated; run "hawser outbox schema | psql"`)
+		}
 	}
+	t.hasTransactions = h.hasTransactions
 	t.renewAt = now.Add(renewInterval)
 	t.forgetLanes(now)
-	t.status.update(func(s *status) { s.Active, s.Failed, s.failedReason = true, count, reason })
+	t.status.update(func(s *status) { s.Active, s.Failed, s.failedReason = true, h.failed, h.failedReason })
 	return nil
 }
 
-func (t *term) settle(ctx context.Context, lease time.Duration, token string) error {
+// settle removes the rows that have run, and makes the lease expire after the given time. It tries the
+// locked rows again only if asked to.
+func (t *term) settle(ctx context.Context, retriesLocked bool, lease time.Duration, token string) (err error) {
 	until := time.Now().Add(lease)
-	if err := t.db.settle(ctx, t.unsettled, lease, token); err != nil {
+	rows, kept := t.unsettled, t.locked
+	if retriesLocked {
+		rows, kept = slices.Concat(t.locked, t.unsettled), nil
+	}
+	var locked []row
+	if isFirst := t.renewAt.IsZero(); len(rows) > 0 || isFirst { // the first call tests the privileges before any row runs
+		locked, err = t.db.settle(ctx, rows, lease, token)
+	} else {
+		err = t.db.sendAlone(ctx, func(b *pgx.Batch) { t.db.queueRenewal(b, lease, token) })
+	}
+	if err != nil {
 		return err
 	}
-	t.unsettled = nil
+	if retriesLocked {
+		t.lockedLanes = map[laneID]bool{}
+	}
+	for _, r := range locked {
+		t.lockedLanes[r.lane] = true
+	}
+	t.unsettled, t.locked = nil, append(kept, locked...)
 	t.validUntil.Store(&until)
 	return nil
 }
@@ -186,8 +212,11 @@ func (t *term) start(ctx, commands context.Context, batches []*batch, surveyTime
 		return nil
 	}
 	began := time.Now()
-	err := t.db.fetch(ctx, batches, t.firstTransaction)
+	err := t.db.fetch(ctx, batches, t.firstTransaction, t.arrivals)
 	t.resizeFetch(batches, time.Since(began)-surveyTime)
+	if err == nil {
+		err = t.db.beginAttempts(ctx, batches)
+	}
 	if err == nil && time.Since(began) > renewInterval {
 		err = t.renew(ctx)
 	}

@@ -31,11 +31,14 @@ type Channels interface {
 
 // Deps holds the dependencies of a Worker. All fields are required.
 type Deps struct {
-	Cluster  string // a table is served by only one cluster
-	Node     string
-	Execute  func(context.Context, api.Command) *clientv1.Error
-	Channels Channels
-	States   api.States
+	Cluster string // the names of the cluster and of its region
+	// ClusterID returns the generated ID that identifies the outbox's owner, or "" until it is known.
+	ClusterID func() string
+	Node      string
+	ReleaseOf func(node string) Release
+	Execute   func(context.Context, api.Command) (unreached []string, failure *clientv1.Error)
+	Channels  Channels
+	States    api.States
 	// IsReady reports whether this node should run commands. If not, it leaves the lease to another node.
 	IsReady   func() bool
 	IsRemoved func(tenant string) bool
@@ -51,6 +54,10 @@ type Worker struct {
 
 	// Owned by Run.
 	unsettled []row // they have run; kept across terms, so that a database restart repeats nothing
+	locked    []row // they have run, but an open transaction has changed or locked them
+	lastLease lease
+	stranger  string    // the process of another installation that was seen to renew the lease
+	relistAt  time.Time // after a failed listing, the terms do without one until then
 
 	// Safe for concurrent use.
 	layout atomic.Pointer[layout]
@@ -68,7 +75,7 @@ func New(deps Deps) *Worker {
 // Run competes for the lease and runs commands until ctx is done. It may be called again after it has returned.
 func (w *Worker) Run(ctx context.Context, cfg Config) {
 	w.status.update(func(s *status) { s.Enabled = true })
-	defer w.status.update(func(s *status) { s.Enabled, s.Up, s.outage = false, false, nil })
+	defer w.status.update(func(s *status) { s.Enabled, s.Up, s.outage, s.isForeign = false, false, nil, false })
 	for {
 		switch err := w.serveConnection(ctx, cfg); {
 		case ctx.Err() != nil:
@@ -91,24 +98,28 @@ func (w *Worker) serveConnection(ctx context.Context, cfg Config) error {
 	}
 	defer db.close()
 	for {
-		held, err := db.acquire(ctx, w.deps.Cluster, w.deps.Node, w.process, w.deps.IsReady())
-		if err == nil && held {
+		began := time.Now()
+		held, err := w.compete(ctx, db)
+		// An open snapshot makes the lease expensive to find for a node that does not hold it.
+		pause := min(max(standbyInterval, 10*time.Since(began)), leaseTime/2)
+		if held {
 			err = newTerm(w, cfg, db).run(ctx)
 		}
-		if err != nil {
+		if err != nil && !errors.As(err, new(foreignError)) {
 			return err
 		}
-		w.reportDatabase(nil)
-		if !ticks.Sleep(ctx, standbyInterval) {
+		w.reportDatabase(err)
+		if !ticks.Sleep(ctx, pause) {
 			return ctx.Err()
 		}
 	}
 }
 
 func (w *Worker) reportDatabase(err error) {
+	isForeign := errors.As(err, new(foreignError))
 	if err != nil {
 		err = errors.New(shorten(err.Error()))
 	}
 	w.outage.Report(err)
-	w.status.update(func(s *status) { s.Up, s.outage = err == nil, err })
+	w.status.update(func(s *status) { s.Up, s.outage, s.isForeign = err == nil, err, isForeign })
 }

@@ -66,10 +66,11 @@ type world struct {
 	db     harness.Postgres
 	fabric *fabric.Fabric
 	layout []channelrule.Rule // for Worker.SetRules
+	adjust func(*pgoutbox.Deps)
 }
 
-func startWorld(t *testing.T) world {
-	return world{harness.StartPostgres(t), startFabric(t), rules}
+func startWorld(t *testing.T, settings ...string) world {
+	return world{harness.StartPostgres(t, settings...), startFabric(t), rules, func(*pgoutbox.Deps) {}}
 }
 
 func startFabric(t *testing.T) *fabric.Fabric {
@@ -101,22 +102,35 @@ func (w world) startWorker(t *testing.T, f faultyFabric, beforeStep func()) (sto
 	return stop
 }
 
-func (w world) startWorkerAt(t *testing.T, url string, f faultyFabric, beforeStep func()) (_ *pgoutbox.Worker, stop func()) {
+func (w world) startWorkerAt(t *testing.T, url string, f faultyFabric, beforeStep func()) (worker *pgoutbox.Worker, stop func()) {
+	worker, stop = w.launchWorker(t, url, f, beforeStep)
+	if !testkit.Poll(func() bool { return worker.Stats().Active }) {
+		t.Fatalf("the worker is not active: %q", worker.Problems())
+	}
+	return worker, stop
+}
+
+// launchWorker is like startWorkerAt, but does not wait for the lease.
+func (w world) launchWorker(t *testing.T, url string, f faultyFabric, beforeStep func()) (_ *pgoutbox.Worker, stop func()) {
 	logger := slog.New(slog.DiscardHandler)
-	worker := pgoutbox.New(pgoutbox.Deps{
+	deps := pgoutbox.Deps{
 		Execute:   api.New(api.Config{}, api.Deps{Recorder: metrics.New(prometheus.NewRegistry()), Logger: logger}, api.Access{Rules: rules}).Execute,
+		ClusterID: func() string { return "c1" },
+		Node:      rand.Text(),
+		ReleaseOf: func(string) pgoutbox.Release { return pgoutbox.EarlierRelease },
 		Channels:  f,
 		States:    f,
 		IsReady:   func() bool { beforeStep(); return true },
 		IsRemoved: func(string) bool { return false },
 		Log:       conditions.NewLog(logger),
-	})
+	}
+	w.adjust(&deps)
+	worker := pgoutbox.New(deps)
 	worker.SetRules(w.layout)
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { worker.Run(ctx, pgoutbox.Config{URL: url, Tenants: []string{api.AnyTenant}}) })
 	t.Cleanup(running.Wait)
-	testkit.Eventually(t, "the worker is active", func() bool { return worker.Stats().Active })
 	return worker, func() { cancel(); running.Wait() }
 }
 
@@ -227,4 +241,38 @@ func TestUnknownOutcomes(t *testing.T) {
 		stop()
 		w.wantRows(t, channel, 200)
 	}
+}
+
+func awaitProblem(t *testing.T, worker *pgoutbox.Worker, want string) {
+	t.Helper()
+	if !testkit.Poll(func() bool { return strings.Contains(strings.Join(worker.Problems(), "\n"), want) }) {
+		t.Fatalf("got the problems %q, want %q", worker.Problems(), want)
+	}
+}
+
+// openTransaction runs SQL in a transaction, and returns a function that ends it with the given statement.
+func (w world) openTransaction(t *testing.T, sql string) (end func(statement string)) {
+	conn := w.db.Connect(t)
+	run := func(sql string) {
+		t.Helper()
+		if _, err := conn.Exec(t.Context(), sql); err != nil {
+			t.Fatal(err)
+		}
+	}
+	run("BEGIN ISOLATION LEVEL REPEATABLE READ; " + sql)
+	return run
+}
+
+// useReleasedSchema replaces the schema with that of release 0.4.0.
+func (w world) useReleasedSchema(t *testing.T) {
+	w.db.Run(t, "DROP SCHEMA hawser CASCADE;"+harness.MustRead(t, harness.FromRoot("tests/outbox/testdata/schema-1.sql")))
+}
+
+func forEachSchema(t *testing.T, test func(*testing.T, world)) {
+	t.Run("current", func(t *testing.T) { test(t, startWorld(t)) })
+	t.Run("0.4.0", func(t *testing.T) {
+		w := startWorld(t)
+		w.useReleasedSchema(t)
+		test(t, w)
+	})
 }

@@ -81,7 +81,7 @@ func (w *write) Update(tenant string, u *clientv1.Update, _, _ string, _ bool, d
 
 // writerName differs between channels, so that a stamp that is read in one channel is useless in another.
 func (w *write) writerName() string {
-	sum := sha256.Sum256([]byte(w.row.writer + w.tenant + " " + w.name))
+	sum := sha256.Sum256([]byte(w.row.stampWriter + w.tenant + " " + w.name))
 	return base64.RawURLEncoding.EncodeToString(sum[:15])
 }
 

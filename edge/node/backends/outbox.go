@@ -2,11 +2,15 @@ package backends
 
 import (
 	"context"
+	"errors"
 	"path"
 	"slices"
 	"sync"
 	"time"
 
+	"hawser/cluster/admin"
+	"hawser/cluster/admin/api"
+	"hawser/cluster/membership"
 	appapi "hawser/edge/backend/api"
 	"hawser/edge/backend/pgoutbox"
 	"hawser/edge/node/component"
@@ -20,6 +24,7 @@ import (
 // OutboxDeps holds the dependencies of Outbox.
 type OutboxDeps struct {
 	API         *appapi.Server
+	Member      *membership.Member
 	Channels    pgoutbox.Channels
 	States      appapi.States
 	Credentials *credentials.Store
@@ -39,6 +44,7 @@ type Outbox struct {
 
 var (
 	_ component.Reloader        = (*Outbox)(nil)
+	_ component.AdminExtender   = (*Outbox)(nil)
 	_ component.TroubleReporter = (*Outbox)(nil)
 )
 
@@ -47,7 +53,9 @@ func NewOutbox(env component.Env, deps OutboxDeps) *Outbox {
 	cfg := env.Config()
 	ob := &Outbox{config: cfg.Outbox, cancel: func() {}, worker: pgoutbox.New(pgoutbox.Deps{
 		Cluster:   path.Join(cfg.Cluster.Name, cfg.Region.Name),
+		ClusterID: deps.Member.ClusterID,
 		Node:      env.Node,
+		ReleaseOf: func(node string) pgoutbox.Release { return releaseOf(deps.Member.View().Node(node)) },
 		Execute:   deps.API.Execute,
 		Channels:  deps.Channels,
 		States:    deps.States,
@@ -58,6 +66,19 @@ func NewOutbox(env component.Env, deps OutboxDeps) *Outbox {
 	ob.worker.SetRules(streamRules(cfg))
 	metrics.Register(env.Registry, ob.worker.Stats)
 	return ob
+}
+
+// ownersCommandSet is the command set of the first release that records the outbox's owner.
+const ownersCommandSet = 5
+
+func releaseOf(member *clusterv1.Node) pgoutbox.Release {
+	switch {
+	case member == nil:
+		return pgoutbox.NoMember
+	case member.GetCommandSet() < ownersCommandSet:
+		return pgoutbox.EarlierRelease
+	}
+	return pgoutbox.CurrentRelease
 }
 
 // streamRules returns the rules that assign the channels to streams, in this region or in their home.
@@ -109,6 +130,26 @@ func (ob *Outbox) restartWorker() {
 	ob.cancel = cancel
 	cfg := pgoutbox.Config{URL: string(ob.config.URL), Tenants: ob.config.Tenants}
 	ob.running.Go(func() { ob.worker.Run(ctx, cfg) })
+}
+
+// ExtendAdmin implements component.AdminExtender.
+func (ob *Outbox) ExtendAdmin(d *admin.Deps) { d.TakeOverOutbox = ob.takeOver }
+
+func (ob *Outbox) takeOver(ctx context.Context, force bool) (*api.OutboxOwner, error) {
+	ob.mu.Lock()
+	url := string(ob.config.URL)
+	ob.mu.Unlock()
+	if url == "" {
+		return nil, api.Errorf(api.ReasonConflict, "outbox.url is not set on this node")
+	}
+	owner, former, err := ob.worker.TakeOver(ctx, url, force)
+	switch {
+	case errors.Is(err, pgoutbox.ErrInUse):
+		return nil, api.Errorf(api.ReasonConflict, "%v; stop that cluster first, or confirm with --yes that it should lose the outbox", err)
+	case err != nil:
+		return nil, api.Errorf(api.ReasonUnavailable, "cannot take over the outbox: %v", err)
+	}
+	return &api.OutboxOwner{Owner: owner, Former: former}, nil
 }
 
 // Troubles implements component.TroubleReporter.

@@ -59,6 +59,13 @@ func (c Cluster) InvalidateApprovals(ctx context.Context, tenant, user, session 
 
 // Kick implements appapi.Cluster.
 func (c Cluster) Kick(ctx context.Context, tenant, session string) (had bool, err error) {
+	if attempt := appapi.AttemptOf(ctx); attempt.IsRepeat {
+		s, err := c.owner.registry.Get(ctx, tenant, session)
+		beganLater := err == nil && s.Generation == 1 && !s.Opened.Before(attempt.Cutoff) // a resumed session can have any age
+		if beganLater {
+			return false, nil
+		}
+	}
 	kicked := c.owner.registry.EndSession(ctx, tenant, session)
 	return kicked.Node != "", c.owner.registry.CheckResponses(kicked.Unanswered)
 }

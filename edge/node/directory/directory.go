@@ -2,6 +2,7 @@ package directory
 
 import (
 	"context"
+	"time"
 
 	"hawser/actors"
 	"hawser/cluster/admin"
@@ -55,9 +56,10 @@ type Directory struct {
 }
 
 var (
-	_ component.Runner        = (*Directory)(nil)
-	_ component.PeerListener  = (*Directory)(nil)
-	_ component.AdminExtender = (*Directory)(nil)
+	_ component.Runner          = (*Directory)(nil)
+	_ component.PeerListener    = (*Directory)(nil)
+	_ component.AdminExtender   = (*Directory)(nil)
+	_ component.TroubleReporter = (*Directory)(nil)
 )
 
 // New creates the session registry and the access lists. The caller must load the lists.
@@ -135,6 +137,16 @@ func (dr *Directory) ExtendAdmin(d *admin.Deps) {
 	r := dr.registry
 	d.Home, d.Sessions, d.Channels, d.Overview, d.Messages, d.Tracer = r.NodeOf, r, r, r, r, r
 	d.Retired = r
+}
+
+// Troubles implements component.TroubleReporter.
+func (dr *Directory) Troubles(now time.Time) []*clusterv1.Trouble {
+	if g := dr.deps.Grants; g != nil {
+		if text := g.DescribeLockouts(now); text != "" {
+			return []*clusterv1.Trouble{{What: text, Runbook: "a-token-demand-locks-a-user-out"}}
+		}
+	}
+	return nil
 }
 
 // clearCachedDecisions discards the cached approvals for a user or an anonymous session, so that the next

@@ -66,15 +66,20 @@ type linkedCluster struct {
 // succeeds if any region finds it, even if other regions are unreachable.
 func (c linkedCluster) callRegions(ctx context.Context, call *clusterv1.RegionCall, local func() (found bool, err error)) (users.Results, error) {
 	var err error
+	attempt := appapi.AttemptOf(ctx)
+	selection := users.Selection{Only: attempt.Region, Postponed: attempt.Postponed}
+	if attempt.Region != "" {
+		local = func() (bool, error) { return false, nil }
+	}
 	if call.GetSession() == "" {
-		results := c.owner.users.Call(ctx, call, func() { _, err = local() })
+		results := c.owner.users.CallSome(ctx, call, selection, func() { _, err = local() })
 		return results, withUnreached(err, results.Unreached)
 	}
 	found, err := local()
 	if found {
 		return users.Results{}, err
 	}
-	results := c.owner.users.Call(ctx, call, nil)
+	results := c.owner.users.CallSome(ctx, call, selection, nil)
 	for _, r := range results.ByRegion {
 		if !r.GetIncomplete() && (r.GetSessions() > 0 || len(r.GetListed()) > 0 || len(r.GetRefusals()) > 0) {
 			return results, nil
@@ -86,6 +91,9 @@ func (c linkedCluster) callRegions(ctx context.Context, call *clusterv1.RegionCa
 // Disconnect implements appapi.Disconnector.
 func (c linkedCluster) Disconnect(ctx context.Context, tenant, user, session string) (sessions int, err error) {
 	call := &clusterv1.RegionCall{Tenant: tenant, User: user, Session: session, Operation: &clusterv1.RegionCall_Disconnect{}}
+	if attempt := appapi.AttemptOf(ctx); attempt.IsRepeat {
+		call.BeganBeforeMs = attempt.Cutoff.UnixMilli()
+	}
 	results, err := c.callRegions(ctx, call, func() (found bool, err error) {
 		sessions, err = appapi.EndSessions(ctx, c.Cluster, tenant, user, session)
 		return sessions > 0, err
@@ -96,8 +104,12 @@ func (c linkedCluster) Disconnect(ctx context.Context, tenant, user, session str
 // Change implements appapi.Cluster. Sessions in other regions are subscribed only to shared
 // channels, because they would not receive this region's publications on the other channels.
 func (c linkedCluster) Change(ctx context.Context, request *clusterv1.ChangeAsk) (answer *clusterv1.ChangeAnswer, err error) {
+	answer = new(clusterv1.ChangeAnswer)
 	change := proto.CloneOf(request) // the registry modifies the request
 	if change.Subscribe = c.owner.sharedChannels(request.GetSubscribe()); len(change.Subscribe) == 0 && len(request.GetSubscribe()) > 0 {
+		if appapi.AttemptOf(ctx).Region != "" { // the channels are no longer shared
+			return answer, nil
+		}
 		return c.Cluster.Change(ctx, request)
 	}
 	call := &clusterv1.RegionCall{
@@ -112,6 +124,7 @@ func (c linkedCluster) Change(ctx context.Context, request *clusterv1.ChangeAsk)
 	})
 	for _, r := range results.ByRegion {
 		answer.Sessions, answer.Refusals = answer.Sessions+r.GetSessions(), append(answer.Refusals, r.GetRefusals()...)
+		answer.TokensLackIat = answer.TokensLackIat || r.GetTokensLackIat()
 	}
 	answer.Refusals = registry.FirstRefusals(answer.Refusals)
 	return answer, err
@@ -165,6 +178,9 @@ func (c linkedCluster) UserOf(ctx context.Context, tenant, session string) (user
 
 // Block implements appapi.Cluster.
 func (c linkedCluster) Block(ctx context.Context, tenant, user string, until time.Time) (sessions int, err error) {
+	if appapi.AttemptOf(ctx).Region != "" {
+		return 0, withUnreached(nil, c.sendBlock(ctx, tenant, user).Unreached)
+	}
 	sessions, unanswered, err := c.owner.local.Registry.Block(ctx, tenant, user, until)
 	if err != nil {
 		return 0, err
@@ -175,18 +191,36 @@ func (c linkedCluster) Block(ctx context.Context, tenant, user string, until tim
 
 // Unblock implements appapi.Cluster.
 func (c linkedCluster) Unblock(ctx context.Context, tenant, user string) (blocked bool, err error) {
-	blocked, err = c.Cluster.Unblock(ctx, tenant, user)
+	if appapi.AttemptOf(ctx).Region == "" {
+		blocked, err = c.Cluster.Unblock(ctx, tenant, user)
+	}
 	return blocked, withUnreached(err, c.sendBlock(ctx, tenant, user).Unreached)
 }
 
 // sendBlock sends a user's current entry to the linked regions. All regions store the entry with
-// the same timestamp, so that their lists converge.
+// the same timestamp, so that their lists converge. The order of the calls does not matter, so no
+// region is postponed.
 func (c linkedCluster) sendBlock(ctx context.Context, tenant, user string) users.Results {
 	b := c.owner.local.Access.BlockOf(tenant, user)
 	if b == nil { // the block has already expired, or this node could not store the entry
 		return users.Results{}
 	}
-	return c.owner.users.Call(ctx, &clusterv1.RegionCall{Tenant: tenant, User: user, Operation: &clusterv1.RegionCall_Block{Block: b}}, nil)
+	call := &clusterv1.RegionCall{Tenant: tenant, User: user, Operation: &clusterv1.RegionCall_Block{Block: b}}
+	return c.owner.users.CallSome(ctx, call, users.Selection{Only: appapi.AttemptOf(ctx).Region}, nil)
 }
 
-var _ appapi.Disconnector = linkedCluster{}
+// IsLinked implements appapi.Regions.
+func (c linkedCluster) IsLinked(region string) bool { return c.owner.mesh.Peer(region).Linked }
+
+// SendEverywhere implements appapi.Regions.
+func (c linkedCluster) SendEverywhere(tenant, user, session string, data []byte, done func(bool, error)) {
+	d := live.Direct{Tenant: tenant, User: user, Session: session, Data: data}
+	c.owner.users.SendEverywhere(d, func(delivered bool, unreached []string, err error) {
+		done(delivered, withUnreached(err, unreached))
+	})
+}
+
+var (
+	_ appapi.Disconnector = linkedCluster{}
+	_ appapi.Regions      = linkedCluster{}
+)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"hawser/actors/ports"
 	"hawser/cluster/admin/api"
@@ -109,6 +110,9 @@ func (rg ownRegion) Execute(ctx context.Context, call *clusterv1.RegionCall) *cl
 	tenant, user, session := call.GetTenant(), call.GetUser(), call.GetSession()
 	switch op := call.GetOperation().(type) {
 	case *clusterv1.RegionCall_Disconnect:
+		if ms := call.GetBeganBeforeMs(); ms != 0 {
+			ctx = appapi.WithAttempt(ctx, appapi.Attempt{Cutoff: time.UnixMilli(ms), IsRepeat: true})
+		}
 		sessions, err := appapi.EndSessions(ctx, rg.local.Cluster, tenant, user, session)
 		return &clusterv1.RegionCallResult{Sessions: uint32(sessions), Incomplete: err != nil}
 	case *clusterv1.RegionCall_Block:
@@ -122,7 +126,7 @@ func (rg ownRegion) Execute(ctx context.Context, call *clusterv1.RegionCall) *cl
 		}
 		answer, unanswered := rg.local.Registry.Change(ctx, change)
 		return &clusterv1.RegionCallResult{Sessions: answer.GetSessions(), Refusals: answer.GetRefusals(), Incomplete: len(unanswered) > 0,
-			TokensRevoked: answer.GetTokensRevoked()}
+			TokensRevoked: answer.GetTokensRevoked(), TokensLackIat: answer.GetTokensLackIat()}
 	}
 	return rg.listSessions(ctx, call)
 }

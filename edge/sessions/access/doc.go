@@ -6,6 +6,7 @@
 //     revoked when the backend ends the subscription, so that a resumed session cannot
 //     restore the subscription.
 //   - A user's tokens are revoked, by their issue time, when the backend demands a new token.
+//     An operator can lift the demand.
 //   - A kicked session is a session that an operator or the backend has ended. It cannot be
 //     resumed.
 //   - A cutoff is a single entry that replaces a tenant's oldest revocations or kicks when
@@ -26,4 +27,5 @@
 //	revocations  50,000      200,000   a cutoff replaces the oldest entries
 //	tokens       50,000      200,000   a cutoff replaces the oldest entries
 //	kicks        50,000      200,000   a cutoff replaces the oldest entries
+//	lockouts                 1,000     a new user replaces another in the report
 package access

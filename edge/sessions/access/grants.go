@@ -31,6 +31,8 @@ type Grants struct {
 	revoked *revocationList
 	kicked  *revocationList
 	tokens  *revocationList
+
+	lockouts lockouts
 	// trustedMs records when this node last accepted an expired resume token without
 	// checking with the node that issued it. The value is in Unix milliseconds.
 	trustedMs atomic.Int64

@@ -77,6 +77,9 @@ type Lists struct {
 func New(d Deps) *Lists {
 	blocks := newBlockedUsers(d.DataDir, defaultBlockLimits)
 	blocks.cutoff, blocks.isSettled = d.BlockCutoff, d.IsSettled
+	if d.Grants != nil {
+		d.Grants.lockouts.log = d.Logger
+	}
 	return &Lists{Deps: d, blocks: blocks}
 }
 

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"hawser/actors/ports"
-	"hawser/proto/cause"
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
@@ -14,6 +13,8 @@ const (
 	// tokensChannel takes the place of the channel in an entry that revokes a user's tokens. Such an
 	// entry never becomes inactive, because a token can have any lifetime.
 	tokensChannel = "tokens"
+	// liftMargin keeps a lifted entry from outranking a later demand from a node whose clock is behind.
+	liftMargin = time.Minute
 )
 
 var _ ports.TokenRevocations = (*Grants)(nil)
@@ -24,30 +25,68 @@ func (g *Grants) TokensRevokedAt(tenant, user string) time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	e, _ := l.get(tenant, keyInTenant(user, "", tokensChannel))
-	if at := max(e.since, l.cutoffsOf(tenant).grant); at > 0 && user != "" {
+	if at := max(e.since, l.cutoffsOf(tenant).grant); at > 0 && user != "" && !e.lifted {
 		return time.UnixMilli(at)
 	}
 	return time.Time{}
 }
 
 // RevokeTokens makes this node reject the user's tokens from before a time in Unix milliseconds. It
-// closes the user's connections, and returns their number after it has written the entry to disk.
-func (a *Lists) RevokeTokens(tenant, user string, atMs int64) (sessions int) {
+// closes the connections that depend on them, and returns their number after it has written the entry
+// to disk. It also reports whether the user is known to have tokens without iat.
+func (a *Lists) RevokeTokens(tenant, user string, atMs int64) (sessions int, lacksIssueTime bool) {
+	isRepeat := false
 	if g := a.Grants; g != nil {
-		g.tokens.merge([]*clusterv1.Block{{Tenant: tenant, User: user, Channel: tokensChannel, SinceMs: atMs, UntilMs: math.MaxInt64}}, time.Now())
+		isRepeat = len(g.tokens.merge([]*clusterv1.Block{newTokenDemand(tenant, user, atMs)}, time.Now())) == 0
 		defer a.saveList(&g.tokens.blockList)
 	}
-	return a.demandToken(tenant, user)
+	return a.enforceTokenDemand(tenant, user, atMs, isRepeat)
+}
+
+func newTokenDemand(tenant, user string, atMs int64) *clusterv1.Block {
+	return &clusterv1.Block{Tenant: tenant, User: user, Channel: tokensChannel, SinceMs: atMs, UntilMs: math.MaxInt64}
+}
+
+// LiftTokenDemand makes this node accept the user's revoked tokens again, and reports whether there
+// were any. The lifted entry outranks a repeat of the demand, but not a later demand.
+func (a *Lists) LiftTokenDemand(tenant, user string) (wasDemanded bool) {
+	g := a.Grants
+	if g == nil {
+		return false
+	}
+	at := g.TokensRevokedAt(tenant, user)
+	if at.IsZero() {
+		return false
+	}
+	// The entry is recent, because a full list replaces its oldest entries with a cutoff.
+	lifted := newTokenDemand(tenant, user, max(at.UnixMilli()+1, time.Now().Add(-liftMargin).UnixMilli()))
+	lifted.Lifted = true
+	g.tokens.merge([]*clusterv1.Block{lifted}, time.Now())
+	a.saveList(&g.tokens.blockList)
+	g.lockouts.remove(tenant, user)
+	return true
 }
 
 // applyMissedTokens merges another node's list of users with revoked tokens.
 func (a *Lists) applyMissedTokens(blocks []*clusterv1.Block) {
 	for _, b := range a.Grants.tokens.merge(blocks, time.Now()) {
-		a.demandToken(b.GetTenant(), b.GetUser())
+		a.enforceTokenDemand(b.GetTenant(), b.GetUser(), b.GetSinceMs(), false)
 	}
 }
 
-func (a *Lists) demandToken(tenant, user string) (sessions int) {
+func (a *Lists) enforceTokenDemand(tenant, user string, atMs int64, isRepeat bool) (sessions int, lacksIssueTime bool) {
+	g := a.Grants
+	if g != nil && g.TokensRevokedAt(tenant, user).IsZero() { // the demand has been lifted
+		g.lockouts.remove(tenant, user)
+		return 0, false
+	}
 	a.ClearDecisions(tenant, user, "")
-	return a.System.CloseUser(tenant, user, cause.TokenExpired)
+	sessions, lacksIssueTime = a.System.CloseRevoked(tenant, user, time.UnixMilli(atMs), isRepeat)
+	if g == nil {
+		return sessions, lacksIssueTime
+	}
+	if lacksIssueTime {
+		g.lockouts.add(tenant, user)
+	}
+	return sessions, g.lockouts.contains(tenant, user)
 }

@@ -2,7 +2,9 @@ package access
 
 import (
 	"fmt"
+	"log/slog"
 	"math"
+	"strings"
 	"testing"
 	"time"
 
@@ -29,5 +31,49 @@ func TestTokensStayRevoked(t *testing.T) {
 	}
 	if _, exported, _ := a.Export(); len(exported) == 0 || len(exported) > 20 || !exported[0].Tokens {
 		t.Errorf("a backup would contain %v", exported)
+	}
+}
+
+// TestLiftedDemand lifts a user's own entry and one that a cutoff has replaced, and then restarts.
+func TestLiftedDemand(t *testing.T) {
+	dir, now := t.TempDir(), time.Now()
+	a := New(Deps{DataDir: dir, Grants: NewGrants(plainSealer{}, time.Minute, dir), Logger: slog.New(slog.DiscardHandler)})
+	a.Grants.tokens.perTenant = 20
+	demand := func(user int64, atMs int64) {
+		a.Grants.tokens.merge([]*clusterv1.Block{newTokenDemand("demo", fmt.Sprint(user), atMs)}, now)
+	}
+	for i := range int64(50) {
+		demand(i, 1000*(i+1))
+	}
+	for _, user := range []int64{0, 49} {
+		if !a.LiftTokenDemand("demo", fmt.Sprint(user)) {
+			t.Fatalf("user %d had no demand", user)
+		}
+	}
+	a = New(Deps{DataDir: dir, Grants: NewGrants(plainSealer{}, time.Minute, dir)})
+	a.Load()
+	for _, user := range []int64{0, 49} {
+		demand(user, 1000*(user+1)) // from a backup, or from a node that was away
+		if at := a.Grants.TokensRevokedAt("demo", fmt.Sprint(user)); !at.IsZero() {
+			t.Errorf("user %d: the demand of %v has returned", user, at)
+		}
+		demand(user, now.UnixMilli())
+		if at := a.Grants.TokensRevokedAt("demo", fmt.Sprint(user)); at.UnixMilli() != now.UnixMilli() {
+			t.Errorf("user %d: got %v after a later demand", user, at)
+		}
+	}
+}
+
+func TestLockoutsAreLimited(t *testing.T) {
+	g := NewGrants(plainSealer{}, time.Minute, t.TempDir())
+	for i := range 2 * maxLockouts {
+		g.NoteIssueTime("demo", fmt.Sprint(i), false)
+	}
+	g.NoteIssueTime("demo", fmt.Sprint(2*maxLockouts-1), true)
+	if got := g.DescribeLockouts(time.Now()); !strings.Contains(got, fmt.Sprint("(", maxLockouts-1, " ")) {
+		t.Errorf("got %q", got)
+	}
+	if got := g.DescribeLockouts(time.Now().Add(2 * lockoutTime)); got != "" {
+		t.Errorf("got %q after the report should have ended", got)
 	}
 }

@@ -33,12 +33,15 @@ func (r *Registry) Change(ctx context.Context, ask *clusterv1.ChangeAsk) (all *c
 	ask.Withdrawn = r.Access.NewRevocations(ask)
 	answers, unanswered := requestAll(ctx, r, r.sessionNodeIDs(), changeCall, ask)
 	all = &clusterv1.ChangeAnswer{}
+	isLifted := ask.GetLiftTokenDemand()
 	for _, a := range answers {
+		isLifted = isLifted && a.GetTokensRevoked() // release 0.4.0 ignores the request
+		all.TokensLackIat = all.TokensLackIat || a.GetTokensLackIat()
 		all.Sessions += a.GetSessions()
 		all.Refusals = append(all.Refusals, a.GetRefusals()...)
 	}
 	all.Refusals = FirstRefusals(all.Refusals)
-	all.TokensRevoked = ask.GetRevokeTokensMs() != 0 && len(all.Refusals) == 0 && len(unanswered) == 0
+	all.TokensRevoked = (ask.GetRevokeTokensMs() != 0 || isLifted) && len(all.Refusals) == 0 && len(unanswered) == 0
 	return all, unanswered
 }
 
@@ -76,7 +79,15 @@ func (r *Registry) findUser(ctx context.Context, tenant, session string) string 
 // handleChange applies a change to the matching sessions on this node.
 func (r *Registry) handleChange(ask *clusterv1.ChangeAsk) *clusterv1.ChangeAnswer {
 	if at := ask.GetRevokeTokensMs(); at != 0 {
-		return &clusterv1.ChangeAnswer{Sessions: uint32(r.Access.RevokeTokens(ask.GetTenant(), ask.GetUser(), at)), TokensRevoked: true}
+		sessions, lacksIssueTime := r.Access.RevokeTokens(ask.GetTenant(), ask.GetUser(), at)
+		return &clusterv1.ChangeAnswer{Sessions: uint32(sessions), TokensRevoked: true, TokensLackIat: lacksIssueTime}
+	}
+	if ask.GetLiftTokenDemand() {
+		answer := &clusterv1.ChangeAnswer{TokensRevoked: true}
+		if r.Access.LiftTokenDemand(ask.GetTenant(), ask.GetUser()) {
+			answer.Sessions = 1 // the sum is the number of nodes that had the demand
+		}
+		return answer
 	}
 	if code := ask.GetCloseCode(); code != 0 {
 		sessions := r.System.ExplainClose(ask.GetTenant(), ask.GetUser(), ask.GetSession(), ports.Farewell{Code: uint16(code), Reason: ask.GetCloseReason()})
@@ -87,6 +98,9 @@ func (r *Registry) handleChange(ask *clusterv1.ChangeAsk) *clusterv1.ChangeAnswe
 		return &clusterv1.ChangeAnswer{Sessions: uint32(sessions)}
 	}
 	change := actors.Change{Tenant: ask.GetTenant(), User: ask.GetUser(), Session: ask.GetSession(), Subscribe: ask.GetSubscribe(), Unsubscribe: ask.GetUnsubscribe(), Data: ask.GetData()}
+	if ms := ask.GetOpenedBeforeMs(); ms != 0 {
+		change.OpenedBefore = time.UnixMilli(ms)
+	}
 	if ask.GetKickMembers() {
 		r.System.KickMembers(ask.GetTenant(), ask.GetUser(), cause.Kicked)
 	}

@@ -2045,7 +2045,9 @@ type RefreshResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Sessions uint32                 `protobuf:"varint,1,opt,name=sessions,proto3" json:"sessions,omitempty"`
 	// Set only if a linked region did not confirm the request.
-	Unreached     *Unreached `protobuf:"bytes,2,opt,name=unreached,proto3" json:"unreached,omitempty"`
+	Unreached *Unreached `protobuf:"bytes,2,opt,name=unreached,proto3" json:"unreached,omitempty"`
+	// Set only if "new_token" has locked the user out, because the user's tokens have no "iat" claim.
+	Warning       *string `protobuf:"bytes,3,opt,name=warning,proto3,oneof" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2092,6 +2094,13 @@ func (x *RefreshResponse) GetUnreached() *Unreached {
 		return x.Unreached
 	}
 	return nil
+}
+
+func (x *RefreshResponse) GetWarning() string {
+	if x != nil && x.Warning != nil {
+		return *x.Warning
+	}
+	return ""
 }
 
 // BlockRequest blocks a user. It replaces any existing block for that user.
@@ -3636,10 +3645,13 @@ const file_app_v1_app_proto_rawDesc = "" +
 	"\n" +
 	"expires_ms\x18\x04 \x01(\x04R\texpiresMs\x12\x16\n" +
 	"\x06claims\x18\x05 \x01(\fR\x06claims\x12\x1b\n" +
-	"\tnew_token\x18\x06 \x01(\bR\bnewToken\"e\n" +
+	"\tnew_token\x18\x06 \x01(\bR\bnewToken\"\x90\x01\n" +
 	"\x0fRefreshResponse\x12\x1a\n" +
 	"\bsessions\x18\x01 \x01(\rR\bsessions\x126\n" +
-	"\tunreached\x18\x02 \x01(\v2\x18.hawser.app.v1.UnreachedR\tunreached\"Q\n" +
+	"\tunreached\x18\x02 \x01(\v2\x18.hawser.app.v1.UnreachedR\tunreached\x12\x1d\n" +
+	"\awarning\x18\x03 \x01(\tH\x00R\awarning\x88\x01\x01B\n" +
+	"\n" +
+	"\b_warning\"Q\n" +
 	"\fBlockRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x15\n" +
@@ -3875,6 +3887,7 @@ func file_app_v1_app_proto_init() {
 		return
 	}
 	file_app_v1_app_proto_msgTypes[23].OneofWrappers = []any{}
+	file_app_v1_app_proto_msgTypes[30].OneofWrappers = []any{}
 	file_app_v1_app_proto_msgTypes[42].OneofWrappers = []any{
 		(*BatchRequest_Command_Publish)(nil),
 		(*BatchRequest_Command_Send)(nil),

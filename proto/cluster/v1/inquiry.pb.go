@@ -548,9 +548,13 @@ type ChangeAsk struct {
 	CloseCode   uint32 `protobuf:"varint,13,opt,name=close_code,json=closeCode,proto3" json:"close_code,omitempty"`
 	CloseReason string `protobuf:"bytes,14,opt,name=close_reason,json=closeReason,proto3" json:"close_reason,omitempty"`
 	// Like close_code, but for raw clients. Release 0.4.0 only clears its cached decisions.
-	RawCloseCode  uint32 `protobuf:"varint,15,opt,name=raw_close_code,json=rawCloseCode,proto3" json:"raw_close_code,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RawCloseCode uint32 `protobuf:"varint,15,opt,name=raw_close_code,json=rawCloseCode,proto3" json:"raw_close_code,omitempty"`
+	// Release 0.4.0 and earlier ignore the following fields.
+	LiftTokenDemand bool `protobuf:"varint,16,opt,name=lift_token_demand,json=liftTokenDemand,proto3" json:"lift_token_demand,omitempty"` // accept the user's revoked tokens again
+	// If not 0, a refresh applies only to the connections from before this time in Unix milliseconds.
+	OpenedBeforeMs int64 `protobuf:"varint,17,opt,name=opened_before_ms,json=openedBeforeMs,proto3" json:"opened_before_ms,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ChangeAsk) Reset() {
@@ -688,13 +692,28 @@ func (x *ChangeAsk) GetRawCloseCode() uint32 {
 	return 0
 }
 
+func (x *ChangeAsk) GetLiftTokenDemand() bool {
+	if x != nil {
+		return x.LiftTokenDemand
+	}
+	return false
+}
+
+func (x *ChangeAsk) GetOpenedBeforeMs() int64 {
+	if x != nil {
+		return x.OpenedBeforeMs
+	}
+	return 0
+}
+
 // ChangeAnswer reports how many sessions were changed and which changes were rejected. Since
 // 1.3.
 type ChangeAnswer struct {
 	state         protoimpl.MessageState  `protogen:"open.v1"`
 	Sessions      uint32                  `protobuf:"varint,1,opt,name=sessions,proto3" json:"sessions,omitempty"`
 	Refusals      []*ChangeAnswer_Refusal `protobuf:"bytes,2,rep,name=refusals,proto3" json:"refusals,omitempty"`
-	TokensRevoked bool                    `protobuf:"varint,3,opt,name=tokens_revoked,json=tokensRevoked,proto3" json:"tokens_revoked,omitempty"` // the node has applied revoke_tokens_ms
+	TokensRevoked bool                    `protobuf:"varint,3,opt,name=tokens_revoked,json=tokensRevoked,proto3" json:"tokens_revoked,omitempty"`   // the node has applied revoke_tokens_ms or lift_token_demand
+	TokensLackIat bool                    `protobuf:"varint,4,opt,name=tokens_lack_iat,json=tokensLackIat,proto3" json:"tokens_lack_iat,omitempty"` // the user whose tokens were revoked has presented a token without iat
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -746,6 +765,13 @@ func (x *ChangeAnswer) GetRefusals() []*ChangeAnswer_Refusal {
 func (x *ChangeAnswer) GetTokensRevoked() bool {
 	if x != nil {
 		return x.TokensRevoked
+	}
+	return false
+}
+
+func (x *ChangeAnswer) GetTokensLackIat() bool {
+	if x != nil {
+		return x.TokensLackIat
 	}
 	return false
 }
@@ -1167,7 +1193,7 @@ const file_cluster_v1_inquiry_proto_rawDesc = "" +
 	"\aChannel\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12 \n" +
 	"\vsubscribers\x18\x02 \x01(\rR\vsubscribersB\x0e\n" +
-	"\f_connections\"\xe3\x03\n" +
+	"\f_connections\"\xb9\x04\n" +
 	"\tChangeAsk\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x18\n" +
@@ -1186,11 +1212,14 @@ const file_cluster_v1_inquiry_proto_rawDesc = "" +
 	"\n" +
 	"close_code\x18\r \x01(\rR\tcloseCode\x12!\n" +
 	"\fclose_reason\x18\x0e \x01(\tR\vcloseReason\x12$\n" +
-	"\x0eraw_close_code\x18\x0f \x01(\rR\frawCloseCode\"\xa2\x02\n" +
+	"\x0eraw_close_code\x18\x0f \x01(\rR\frawCloseCode\x12*\n" +
+	"\x11lift_token_demand\x18\x10 \x01(\bR\x0fliftTokenDemand\x12(\n" +
+	"\x10opened_before_ms\x18\x11 \x01(\x03R\x0eopenedBeforeMs\"\xca\x02\n" +
 	"\fChangeAnswer\x12\x1a\n" +
 	"\bsessions\x18\x01 \x01(\rR\bsessions\x12C\n" +
 	"\brefusals\x18\x02 \x03(\v2'.hawser.cluster.v1.ChangeAnswer.RefusalR\brefusals\x12%\n" +
-	"\x0etokens_revoked\x18\x03 \x01(\bR\rtokensRevoked\x1a\x89\x01\n" +
+	"\x0etokens_revoked\x18\x03 \x01(\bR\rtokensRevoked\x12&\n" +
+	"\x0ftokens_lack_iat\x18\x04 \x01(\bR\rtokensLackIat\x1a\x89\x01\n" +
 	"\aRefusal\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\x12\x12\n" +

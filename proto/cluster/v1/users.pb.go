@@ -179,7 +179,10 @@ type RegionCall struct {
 	//	*RegionCall_ListAfter
 	//	*RegionCall_Change
 	//	*RegionCall_Block
-	Operation     isRegionCall_Operation `protobuf_oneof:"operation"`
+	Operation isRegionCall_Operation `protobuf_oneof:"operation"`
+	// If not 0, a disconnect spares the sessions that began after this time in Unix milliseconds.
+	// Release 0.4.0 and earlier ignore it.
+	BeganBeforeMs int64 `protobuf:"varint,8,opt,name=began_before_ms,json=beganBeforeMs,proto3" json:"began_before_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -278,6 +281,13 @@ func (x *RegionCall) GetBlock() *Block {
 	return nil
 }
 
+func (x *RegionCall) GetBeganBeforeMs() int64 {
+	if x != nil {
+		return x.BeganBeforeMs
+	}
+	return 0
+}
+
 type isRegionCall_Operation interface {
 	isRegionCall_Operation()
 }
@@ -320,8 +330,11 @@ type RegionCallResult struct {
 	Refusals []*ChangeAnswer_Refusal     `protobuf:"bytes,3,rep,name=refusals,proto3" json:"refusals,omitempty"`
 	Listed   []*RegionCallResult_Session `protobuf:"bytes,4,rep,name=listed,proto3" json:"listed,omitempty"`
 	More     bool                        `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
-	// True if all nodes of the region have applied ChangeAsk.revoke_tokens_ms. Since 1.6.
+	// True if all nodes of the region have applied ChangeAsk.revoke_tokens_ms or
+	// ChangeAsk.lift_token_demand. Since 1.6.
 	TokensRevoked bool `protobuf:"varint,6,opt,name=tokens_revoked,json=tokensRevoked,proto3" json:"tokens_revoked,omitempty"`
+	// See ChangeAnswer.tokens_lack_iat.
+	TokensLackIat bool `protobuf:"varint,7,opt,name=tokens_lack_iat,json=tokensLackIat,proto3" json:"tokens_lack_iat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -394,6 +407,13 @@ func (x *RegionCallResult) GetMore() bool {
 func (x *RegionCallResult) GetTokensRevoked() bool {
 	if x != nil {
 		return x.TokensRevoked
+	}
+	return false
+}
+
+func (x *RegionCallResult) GetTokensLackIat() bool {
+	if x != nil {
+		return x.TokensLackIat
 	}
 	return false
 }
@@ -705,7 +725,7 @@ const file_cluster_v1_users_proto_rawDesc = "" +
 	"\x12RegionDirectResult\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1a\n" +
 	"\bsessions\x18\x02 \x01(\rR\bsessions\x12 \n" +
-	"\vunconfirmed\x18\x03 \x01(\bR\vunconfirmed\"\x8c\x02\n" +
+	"\vunconfirmed\x18\x03 \x01(\bR\vunconfirmed\"\xb4\x02\n" +
 	"\n" +
 	"RegionCall\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
@@ -717,8 +737,9 @@ const file_cluster_v1_users_proto_rawDesc = "" +
 	"\n" +
 	"list_after\x18\x05 \x01(\tH\x00R\tlistAfter\x126\n" +
 	"\x06change\x18\x06 \x01(\v2\x1c.hawser.cluster.v1.ChangeAskH\x00R\x06change\x120\n" +
-	"\x05block\x18\a \x01(\v2\x18.hawser.cluster.v1.BlockH\x00R\x05blockB\v\n" +
-	"\toperation\"\xfd\x02\n" +
+	"\x05block\x18\a \x01(\v2\x18.hawser.cluster.v1.BlockH\x00R\x05block\x12&\n" +
+	"\x0fbegan_before_ms\x18\b \x01(\x03R\rbeganBeforeMsB\v\n" +
+	"\toperation\"\xa5\x03\n" +
 	"\x10RegionCallResult\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x01 \x01(\bR\n" +
@@ -727,7 +748,8 @@ const file_cluster_v1_users_proto_rawDesc = "" +
 	"\brefusals\x18\x03 \x03(\v2'.hawser.cluster.v1.ChangeAnswer.RefusalR\brefusals\x12C\n" +
 	"\x06listed\x18\x04 \x03(\v2+.hawser.cluster.v1.RegionCallResult.SessionR\x06listed\x12\x12\n" +
 	"\x04more\x18\x05 \x01(\bR\x04more\x12%\n" +
-	"\x0etokens_revoked\x18\x06 \x01(\bR\rtokensRevoked\x1ah\n" +
+	"\x0etokens_revoked\x18\x06 \x01(\bR\rtokensRevoked\x12&\n" +
+	"\x0ftokens_lack_iat\x18\a \x01(\bR\rtokensLackIat\x1ah\n" +
 	"\aSession\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +

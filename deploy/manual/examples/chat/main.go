@@ -92,6 +92,7 @@ func (c *chat) login(w http.ResponseWriter, r *http.Request) {
 	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{
 		"sub": user,
 		"aud": tenant,
+		"iat": time.Now().Unix(),
 		"exp": time.Now().Add(time.Hour).Unix(),
 		"hw":  map[string][]string{"sub": {"room.*"}, "pub": {"room.*"}},
 	}).SignedString(c.secret)

@@ -467,6 +467,8 @@ export declare namespace Api {
         sessions: number;
         /** Set only if a linked region did not confirm the request. */
         unreached?: Unreached | undefined;
+        /** Set only if "new_token" has locked the user out, because the user's tokens have no "iat" claim. */
+        warning?: string | undefined;
     }
     interface Refusal {
         /** The gRPC or Connect error code, such as not_found. */

@@ -19,6 +19,7 @@ import selectors
 import socket
 import ssl
 import threading
+import warnings
 from collections.abc import AsyncIterable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import timedelta
@@ -355,7 +356,10 @@ class App:
 
     def demand_token(self, user: Id) -> int:
         """Revokes the tokens of a user, whose clients then resume their sessions with new ones. Returns how many were connected."""
-        return int(self._call("refresh", {**target("demand_token", user, ""), "new_token": True}).get("sessions", 0))
+        answer = self._call("refresh", {**target("demand_token", user, ""), "new_token": True})
+        if warning := answer.get("warning"):
+            warnings.warn(f"hawser: {warning}", RuntimeWarning, stacklevel=2)
+        return int(answer.get("sessions", 0))
 
     def block(self, user: Id, seconds: float) -> int:
         """Closes the connections of a user, and lets no new one in for so long. Returns how many there were."""

@@ -25,7 +25,8 @@ func newToken(p command.Process) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "token",
 		Short: "Create and inspect tokens, API keys and secrets",
-	}, newTokenGen(p), newTokenTenant(p), newTokenKeygen(), newTokenCheck(p), newTokenJoin(p), newTokenList(p), newTokenRevoke(p), newTokenAdmin(), newTokenApp(), newTokenWebhook())
+	}, newTokenGen(p), newTokenTenant(p), newTokenKeygen(), newTokenCheck(p), newTokenJoin(p), newTokenList(p), newTokenRevoke(p),
+		newTokenLiftDemand(p), newTokenAdmin(), newTokenApp(), newTokenWebhook())
 }
 
 // keySources returns the configuration sources for the "hawser token" commands. Unlike a
