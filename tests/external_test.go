@@ -202,3 +202,14 @@ func TestStoreOfAnotherMode(t *testing.T) {
 		t.Errorf("the stream after all that: %+v, %v; want its message", info, err)
 	}
 }
+
+func TestTwoClustersOnOnePrefix(t *testing.T) {
+	t.Parallel()
+	n := harness.StartNATS(t)
+	production := startOn(t, n, "production")
+	startOn(t, n, "staging")
+	testkit.Eventually(t, "doctor reports the other cluster", func() bool {
+		output, _, _ := harness.Run(t, nil, "doctor", "--admin=http://"+production.Admin)
+		return strings.Contains(output, "two-clusters-share-nats")
+	})
+}

@@ -91,6 +91,7 @@ func (c *Monitor) handleHeartbeat(subject string, data []byte, reply func([]byte
 	state := c.deps.View().State
 	if err := proto.Unmarshal(data, b); err != nil || subject != "hb."+b.GetNode() || b.GetClusterId() != state.GetClusterId() {
 		c.count.ignored.Add(1)
+		c.noteStranger(b.GetClusterId(), state.GetClusterId())
 		return
 	}
 	b.RttUs = b.RttUs[:min(len(b.RttUs), maxRoundTrips)]

@@ -40,6 +40,7 @@ type Monitor struct {
 	ownIncarnation atomic.Uint64 // incarnation number in the last heartbeat; 0 before the first heartbeat
 	beats          atomic.Uint64 // number of heartbeat intervals that have begun
 	count          counters
+	stranger       atomic.Pointer[stranger] // nil until a heartbeat of another cluster arrives
 
 	mu           sync.Mutex
 	closed       bool

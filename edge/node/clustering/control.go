@@ -76,7 +76,17 @@ func (ct *Control) HeartbeatSeq() uint64 { return ct.monitor.HeartbeatSeq() }
 func (ct *Control) ClockOffset() float64 { return ct.clock.Seconds() }
 
 // Troubles implements component.TroubleReporter.
-func (ct *Control) Troubles(time.Time) []*clusterv1.Trouble { return ct.clock.Troubles() }
+func (ct *Control) Troubles(time.Time) []*clusterv1.Trouble {
+	all := ct.clock.Troubles()
+	if id := ct.monitor.Stranger(); id != "" {
+		all = append(all, &clusterv1.Trouble{
+			What: fmt.Sprintf("the cluster with the ID %.64q uses the same NATS servers and the same nats.prefix, "+
+				"so the two clusters share their channels and streams", id),
+			Runbook: "two-clusters-share-nats",
+		})
+	}
+	return all
+}
 
 // ExtendAdmin implements component.AdminExtender.
 func (ct *Control) ExtendAdmin(d *admin.Deps) { d.Fleet = ct.monitor.Fleet }
