@@ -161,8 +161,8 @@ func (k *checker) checkSigningSecrets(w Webhook, path func(string) string) {
 	}
 }
 
-// webhookWarnings returns warnings about unencrypted webhooks and about events that could
-// expire during retries.
+// webhookWarnings returns warnings about unencrypted webhooks, about events that could
+// expire during retries, and about patterns that select nothing.
 func (c Config) webhookWarnings() (all []string) {
 	for _, w := range resolveWebhooks(slices.Concat(c.Webhooks, c.protocolWebhooks())) {
 		if u, err := url.Parse(w.URL); err == nil && u.Scheme == "http" && !isLoopback(u.Hostname()) {
@@ -171,6 +171,10 @@ func (c Config) webhookWarnings() (all []string) {
 		if w.GiveUp >= c.Journal.Age {
 			all = append(all, fmt.Sprintf("webhook %s: give_up (%s) is not less than journal.age (%s), so events can expire from the journal while they are still being retried", w.Name, textfile.Duration(w.GiveUp), textfile.Duration(c.Journal.Age)))
 		}
+	}
+	hasImpliedRules := c.anyProtocol(func(s module.Summary) bool { return s.AdmitsClients })
+	for _, w := range c.Webhooks {
+		all = append(all, c.WebhookChannelWarnings(w, hasImpliedRules)...)
 	}
 	return all
 }

@@ -8,6 +8,7 @@ import (
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/feed"
 	"hawser/cluster/tenants"
+	"hawser/edge/node/config"
 )
 
 // tenantAdmin implements admin.Tenants.
@@ -25,6 +26,11 @@ func (a tenantAdmin) Check(t *tenants.Tenant) error {
 // Warnings implements admin.Tenants.
 func (a tenantAdmin) Warnings(t *tenants.Tenant) []string {
 	all := a.owner.deps.Protocols.TenantWarnings(t)
+	cfg := a.owner.env.Config()
+	for _, w := range t.Webhooks {
+		selection := config.Webhook{Name: w.Name, Events: w.Events, Channels: w.Channels}
+		all = append(all, cfg.WebhookChannelWarnings(selection, t.EncodeProtocols() != nil)...)
+	}
 	if err := a.owner.backendPorts().CheckAPI(t.Name); err != nil && len(t.APIKeys) > 0 {
 		all = append(all, "the tenant's API keys have no effect yet: "+err.Error())
 	}
