@@ -52,11 +52,19 @@ func serve(w http.ResponseWriter, r *http.Request, f page.File) {
 	if r.URL.Path == sdkPath {
 		w.Header().Set("Access-Control-Allow-Origin", "*") // the SDK is public and usually loaded cross-origin
 	}
+	if r.URL.Path == packagePath { // npm installs a replaced archive only if its name has changed
+		w.Header().Set("Content-Disposition", "attachment; filename="+packageName())
+	}
 	f.Serve(w, r, policy)
 }
 
 // sdkPath is the URL path of the JavaScript SDK on every node.
 const sdkPath = "/hawser.js"
+
+// packagePath is the URL path of the SDK's npm package, whatever its version.
+const packagePath = "/hawser.tgz"
+
+func packageName() string { return "hawser-" + js.Version() + ".tgz" }
 
 // SDK returns a handler for nodes that do not serve the demo page. It serves the JavaScript
 // SDK at /hawser.js for browsers, and at /hawser.tgz and /hawser-VERSION.tgz for npm
@@ -76,7 +84,7 @@ func SDK(next http.Handler) http.Handler {
 // loadSDK returns the SDK files, which every node serves.
 func loadSDK() map[string]page.File {
 	npm := page.NewFile("hawser.tgz", js.Package())
-	return map[string]page.File{sdkPath: page.NewFile(sdkPath, js.Module), "/hawser.tgz": npm, "/hawser-" + js.Version() + ".tgz": npm,
+	return map[string]page.File{sdkPath: page.NewFile(sdkPath, js.Module), packagePath: npm, "/" + packageName(): npm,
 		"/hawser-0.1.0.tgz": npm} // every release before 0.4.0 served its SDK under this name
 }
 

@@ -26,13 +26,18 @@ func TestNPM(t *testing.T) {
 		"from a node":             {"npm install --allow-remote=root " + url + ".tgz"},
 		"a version from a node":   {"npm install --allow-remote=root " + url + "-" + version + ".tgz"},
 		"from a file of the node": {"curl -fO " + url + ".tgz", "npm install ./hawser.tgz", "rm -r node_modules", "npm ci"},
+		"as in a Dockerfile": {
+			"curl -fOJ " + url + ".tgz && npm install ./hawser-*.tgz && test -f hawser-" + version + ".tgz",
+			"mkdir image && cp package*.json hawser-*.tgz image && rm -r node_modules hawser-*.tgz",
+			"cd image && npm ci && mv node_modules ..",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			app := t.TempDir()
 			write(t, filepath.Join(app, "package.json"), `{"name": "app", "version": "1.0.0"}`)
 			write(t, filepath.Join(app, "app.mjs"), string(script))
 			for _, step := range steps {
-				run(t, app, env, strings.Fields(step)...)
+				run(t, app, env, "sh", "-c", step)
 			}
 			// Node.js 20 needs a flag to enable WebSocket.
 			program := append([]string{"node"}, webSocketFlag(t)...)
