@@ -32,7 +32,8 @@ var (
 )
 
 // TestRecipes runs each recipe's demo.mjs, and then its demo.sh if it has one. It compares
-// their output with the recipe's page.
+// their output with the recipe's page. A script in testdata/recipes then uses the recipe's modules with
+// two of each thing, concurrent users, an outage, a reload, and data that has expired.
 func TestRecipes(t *testing.T) {
 	t.Parallel()
 	requireNode(t)
@@ -48,7 +49,7 @@ func TestRecipes(t *testing.T) {
 			if len(outputs) != len(scripts) {
 				t.Fatalf("the page shows %d outputs, want one for each of %v", len(outputs), scripts)
 			}
-			_, dir, _ := startRecipe(t, name)
+			h, dir, _ := startRecipe(t, name)
 			installSDK(t, dir)
 
 			for i, script := range scripts {
@@ -61,6 +62,15 @@ func TestRecipes(t *testing.T) {
 						t.Errorf("got error %v and output:\n%s\nwant:\n%s\nstderr:\n%s", err, got, outputs[i][1], log)
 					}
 				})
+			}
+			if name == "live-board" { // see TestBoardRecipe in tests/browser
+				return
+			}
+			for _, file := range []string{"kit.mjs", name + ".mjs"} {
+				writeRecipeFile(t, dir, file, strings.ReplaceAll(harness.MustRead(t, "testdata/recipes/"+file), "127.0.0.1:8080", h.Edge))
+			}
+			if beyond, log := recipeCommand(t.Context(), dir, name+".mjs"); beyond.Run() != nil {
+				t.Errorf("beyond the example:\n%s", log)
 			}
 		})
 	}
@@ -114,12 +124,28 @@ func TestExpressRecipe(t *testing.T) {
 	}
 	edits.Want(t, []byte(`{"title":"Budget"}`))
 
+	// A second user has both documents open, and a second tab of the first user opens later.
+	annsJar := jar
+	jar, _ = cookiejar.New(nil) // has succeeded before
+	post("/login", `{"user":"bob"}`)
+	bob := harness.DialSDK(t, h, client.Config{Header: http.Header{"Cookie": {jar.Cookies(site)[0].String()}}})
+	first, second := harness.SubscribeSDK(t, bob, "doc.1"), harness.SubscribeSDK(t, bob, "doc.2")
+	tab := harness.DialSDK(t, h, withCookie)
+	bobsJar := jar
+
+	jar = annsJar
 	if !post("/logout", "{}") {
 		t.Fatal("cannot log out")
 	}
-	testkit.Eventually(t, "the logout closes the connection", func() bool {
+	jar = bobsJar
+	post("/docs/1", `{"title":"One"}`)
+	post("/docs/2", `{"title":"Two"}`)
+	first.Want(t, []byte(`{"title":"One"}`))
+	second.Want(t, []byte(`{"title":"Two"}`))
+	testkit.Eventually(t, "the logout closes both tabs", func() bool {
 		state, _ := ann.State()
-		return state == client.Failed
+		tabState, _ := tab.State()
+		return state == client.Failed && tabState == client.Failed
 	})
 	var end *client.DisconnectError
 	if err := harness.NewSDK(t, h, withCookie).Connect(testkit.Context(t)); !errors.As(err, &end) || end.Code != cause.BadToken {

@@ -14,34 +14,41 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"hawser/proto/support/ticks"
 	"hawser/tests/harness"
 	"hawser/tests/testkit"
 )
 
-// watchOrders records the publications before Mirror sees them, because Mirror would repair their faults.
-const watchOrders = `
-Object.assign(window, { last: 0, faults: [] });
-hw.subscribe("orders:1", ({ version, order }) => {
-  if (last && version !== last + 1 || order?.status === "rolled back") faults.push(JSON.stringify({ last, version, order }));
-  last = version;
-});`
+// watchTwoShops keeps the whole rows of two shops, and records the publications that must never arrive.
+const watchTwoShops = `
+Object.assign(window, { client: hw, changes: 0, faults: [], shops: {} });
+for (const shop of [1, 2]) watchOrders(shop, (orders) => (shops[shop] = orders));
+hw.subscribe("orders:1", ({ order }) => {
+  changes++;
+  if (order?.status === "rolled back") faults.push(JSON.stringify(order));
+}, { recover() {} });`
 
-// TestDatabaseRecipe runs the database-page recipe with eight writers, while the node and the database crash.
+// TestDatabaseRecipe runs the database-page recipe for two shops with eight writers, while the node and the
+// database crash. At the end, a page stays offline for longer than history reaches.
 func TestDatabaseRecipe(t *testing.T) {
 	t.Parallel()
 	newBrowser(t) // skips the test if there is no browser
 	const recipe = "database-page"
 	db := harness.StartPostgres(t)
 	db.Run(t, recipeBlock(t, recipe, "orders.sql"))
+	snapshot := func(shop string) string {
+		return db.Text(t, "SELECT coalesce(jsonb_agg(data ORDER BY data->'id'), '[]') FROM page_orders WHERE shop = $1::text::int", shop)
+	}
 	pages := http.NewServeMux()
-	pages.Handle("/", recipeSite(t, recipeBlock(t, recipe, "page.js")+watchOrders, "orders:1"))
-	pages.HandleFunc("/orders", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, db.Text(t, "SELECT snapshot(1)")) })
+	pages.Handle("/", recipeSite(t, recipeBlock(t, recipe, "page.js")+watchTwoShops, "orders:*"))
+	pages.HandleFunc("/orders/{shop}", func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, snapshot(r.PathValue("shop"))) })
 	site := httptest.NewServer(pages)
 	t.Cleanup(site.Close)
 	c := harness.StartCluster(t, harness.ClusterSetup{
 		Nodes:  1,
-		Config: strings.Replace(recipeConfig(t, recipe), "history_messages: 1000", "history_messages: 100000", 1), // a slow reconnect must not cause a gap
+		Config: strings.Replace(recipeConfig(t, recipe), "history_messages: 1000", "history_messages: 5000", 1), // a slow reconnect must not cause a gap
 		Errors: harness.EvictionErrors,
 		Own: func(*harness.Node) []string {
 			return []string{"--edge.origins=" + site.URL, "--edge.recovery_messages=100000", "--outbox.url=" + db.URL()}
@@ -65,8 +72,8 @@ func TestDatabaseRecipe(t *testing.T) {
 	}
 	awaitChanges := func() {
 		var first, last int
-		ann.evaluate("last", &first)
-		testkit.Within(t, 3*testkit.Patience, "the page receives more changes", func() bool { ann.evaluate("last", &last); return last > first+20 })
+		ann.evaluate("changes", &first)
+		testkit.Within(t, 3*testkit.Patience, "the page receives more changes", func() bool { ann.evaluate("changes", &last); return last > first+20 })
 	}
 	for range 3 {
 		awaitChanges()
@@ -82,27 +89,78 @@ func TestDatabaseRecipe(t *testing.T) {
 	awaitChanges()
 	stop()
 	writers.Wait()
-	want := db.Text(t, "SELECT string_agg(id || ': ' || status, ', ' ORDER BY id) FROM orders")
+	wantEqual := func(tab *Tab) {
+		t.Helper()
+		want := fmt.Sprintf("JSON.stringify({ 1: %s, 2: %s })", snapshot("1"), snapshot("2"))
+		var isEqual bool
+		if !testkit.Poll(func() bool { tab.evaluate("JSON.stringify(shops) === "+want, &isEqual); return isEqual }) {
+			var got string
+			tab.evaluate("JSON.stringify([client.state, shops])", &got)
+			t.Errorf("%s shows %s, want %s", tab.name, got, want)
+		}
+	}
 	for _, tab := range []*Tab{ann, bob} {
-		var got string
-		if !testkit.Poll(func() bool { tab.evaluate(`document.querySelector("output").textContent`, &got); return got == want }) {
-			t.Errorf("%s shows %q, want %q", tab.name, got, want)
+		wantEqual(tab)
+		var faults string
+		if tab.evaluate("faults.join()", &faults); faults != "" {
+			t.Errorf("%s has received changes that were rolled back: %s", tab.name, faults)
 		}
-		if tab.evaluate("faults.join()", &got); got != "" {
-			t.Errorf("%s has received changes that are repeated, out of order or rolled back: %s", tab.name, got)
-		}
+	}
+
+	// The changes during this outage are gone when the pages return, as they would be after a month.
+	c.Crash(c.Nodes...)
+	db.Run(t, "UPDATE orders SET status = 'archived'; DELETE FROM hawser.outbox")
+	for _, shop := range []string{"1", "2"} {
+		db.Run(t, `SELECT hawser.enqueue('purge', jsonb_build_object('tenant', 'demo', 'channel', 'orders:' || $1::text))`, shop)
+	}
+	n := c.Nodes[0]
+	edge := n.Edge
+	n.Edge = harness.FreeAddresses(t, 1)[0] // the pages must not find the node before the purge
+	c.Start(n)
+	db.AwaitEmpty(t)
+	c.Crash(n)
+	n.Edge = edge
+	c.Start(n)
+	for _, tab := range []*Tab{ann, bob} {
+		wantEqual(tab)
 		tab.CheckProblems(networkProblem)
 	}
 }
 
+// changeOrder returns a transaction. Some of them move an order to the other shop, which fails if its ID is taken there.
 func changeOrder(random *rand.Rand) string {
-	const upsert = "INSERT INTO orders VALUES (1, %d, '%v') ON CONFLICT (shop, id) DO UPDATE SET status = excluded.status"
-	switch id := random.IntN(50); random.IntN(5) {
+	const upsert = "INSERT INTO orders VALUES (%d, %d, '%v', 'Ann', 19.9) ON CONFLICT (shop, id) DO UPDATE SET status = excluded.status"
+	switch shop, id := 1+random.IntN(2), random.IntN(50); random.IntN(6) {
 	case 0:
-		return fmt.Sprintf("BEGIN; SET CONSTRAINTS ALL IMMEDIATE; "+upsert+"; SELECT pg_sleep(0.02); ROLLBACK", id, "rolled back")
+		return fmt.Sprintf("BEGIN; "+upsert+"; SELECT pg_sleep(0.02); ROLLBACK", shop, id, "rolled back")
 	case 1:
 		return fmt.Sprint("DELETE FROM orders WHERE id = ", id)
+	case 2:
+		return fmt.Sprint("UPDATE orders SET shop = 3 - shop WHERE id = ", id)
 	default:
-		return fmt.Sprintf(upsert, id, random.Uint32())
+		return fmt.Sprintf(upsert, shop, id, random.Uint32())
+	}
+}
+
+// TestDatabaseRecipeAddsNoConflict interleaves two serializable transactions that write to two shops in
+// opposite order. They share no row, so neither may wait or fail, even for a role that cannot use the outbox.
+func TestDatabaseRecipeAddsNoConflict(t *testing.T) {
+	t.Parallel()
+	db := harness.StartPostgres(t)
+	db.Run(t, recipeBlock(t, "database-page", "orders.sql")+"CREATE ROLE writer; GRANT INSERT ON orders TO writer;")
+	sessions := []*pgx.Conn{db.Connect(t), db.Connect(t)}
+	const begin = "BEGIN ISOLATION LEVEL SERIALIZABLE; SET LOCAL ROLE writer; SET LOCAL lock_timeout = '1s'; SET CONSTRAINTS ALL IMMEDIATE"
+	for i, sql := range []string{
+		begin, begin,
+		"INSERT INTO orders VALUES (1, 1, 'new')", "INSERT INTO orders VALUES (2, 2, 'new')",
+		"INSERT INTO orders VALUES (2, 1, 'new')", "INSERT INTO orders VALUES (1, 2, 'new')",
+		"COMMIT", "COMMIT",
+	} {
+		if _, err := sessions[i%2].Exec(t.Context(), sql); err != nil {
+			t.Fatalf("%s: %v", sql, err)
+		}
+	}
+	if got := db.Text(t, "SELECT count(*)::text FROM hawser.outbox"); got != "4" {
+		t.Errorf("got %s rows in the outbox, want 4", got)
 	}
 }

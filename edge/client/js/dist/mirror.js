@@ -3,10 +3,15 @@ var MAX_HELD = 1e4;
 var LOAD_TIMEOUT_MS = 3e4;
 var MIN_RETRY_MS = 250;
 var MAX_RETRY_MS = 1e4;
+function versionOf(value) {
+  const version = value?.version;
+  return Number.isSafeInteger(version) ? version : void 0;
+}
 var Mirror = class {
   /** Resolves after the first `reset`. Rejects if the subscription ends before that. */
   ready;
   #options;
+  #isVersioned;
   #subscription;
   #resolve;
   #reject;
@@ -27,6 +32,7 @@ var Mirror = class {
       if (typeof options?.[name] !== "function") throw new TypeError(`Mirror: ${name} must be a function`);
     }
     this.#options = options;
+    this.#isVersioned = options.versioned !== false;
     this.ready = new Promise((resolve, reject) => [this.#resolve, this.#reject] = [resolve, reject]);
     this.ready.catch(() => {
     });
@@ -41,7 +47,7 @@ var Mirror = class {
     this.#subscription.on("state", ({ state, error }) => state === "ended" ? this.#end(error) : start());
     queueMicrotask(start);
   }
-  /** The version of the application's data, or undefined before the first snapshot. */
+  /** The version of the application's data, or undefined before the first snapshot and without versions. */
   get version() {
     return this.#version;
   }
@@ -68,10 +74,12 @@ var Mirror = class {
     queueMicrotask(() => (this.#options.error ?? console.error)(error));
   }
   #receive(change) {
-    if (!Number.isSafeInteger(change?.version)) return this.#report(new TypeError("Mirror: a publication has no integer version"));
+    if (!this.#isVersioned) return this.#advance(change);
+    const version = versionOf(change);
+    if (version === void 0) return this.#report(new TypeError("Mirror: a publication has no integer version"));
     const before = this.#heard ?? (this.#held ? void 0 : this.#version);
-    this.#heard = change.version;
-    if (before !== void 0 && change.version <= before) {
+    this.#heard = version;
+    if (before !== void 0 && version <= before) {
       this.#held = [];
       return this.reload();
     }
@@ -79,18 +87,26 @@ var Mirror = class {
   }
   #advance(change) {
     if (this.#closed) return;
-    if (!this.#held && change.version > this.#version + 1) this.reload();
+    const version = this.#isVersioned ? versionOf(change) : void 0;
+    const skipsVersion = version !== void 0 && version > this.#version + 1;
+    if (!this.#held && skipsVersion) this.reload();
     if (this.#held) {
-      if (this.#held.push(change) > MAX_HELD) this.#held.shift();
-    } else if (change.version > this.#version) {
+      this.#hold(this.#held, change);
+    } else if (version === void 0 || version > this.#version) {
       try {
-        this.#version = change.version;
+        this.#version = version;
         this.#options.apply(change);
       } catch (error) {
         this.#report(error);
         this.reload();
       }
     }
+  }
+  #hold(held, change) {
+    held.push(change);
+    if (held.length <= MAX_HELD) return;
+    held.shift();
+    if (!this.#isVersioned) this.#outdated = true;
   }
   async #load() {
     const loading = this.#loading = new AbortController();
@@ -100,6 +116,7 @@ var Mirror = class {
     });
     this.#timer = setTimeout(() => loading.abort(), LOAD_TIMEOUT_MS);
     this.#outdated = false;
+    if (!this.#isVersioned) this.#held = [];
     try {
       const snapshot = await Promise.race([this.#options.load(signal), aborted]);
       if (!this.#closed) this.#adopt(snapshot);
@@ -120,8 +137,11 @@ var Mirror = class {
     this.#retryMs = Math.min(2 * this.#retryMs, MAX_RETRY_MS);
   }
   #adopt(snapshot) {
-    if (!Number.isSafeInteger(snapshot?.version)) throw new TypeError("Mirror: load must resolve with an object whose version is an integer, not a string");
-    this.#version = snapshot.version;
+    if (this.#isVersioned) {
+      const version = versionOf(snapshot);
+      if (version === void 0) throw new TypeError("Mirror: load must resolve with an object whose version is an integer, not a string");
+      this.#version = version;
+    }
     this.#options.reset(snapshot);
     this.#resolve();
     if (this.#outdated) return;

@@ -1,4 +1,4 @@
-// hawser/mirror joins a snapshot from an application's database to a channel of numbered changes.
+// hawser/mirror joins a snapshot from an application's database to a channel of changes.
 import type { Hawser, SubscribeOptions, Subscription } from "./hawser.js";
 
 /** A snapshot or a change. Each change increases the version by exactly 1. */
@@ -6,12 +6,17 @@ export interface Versioned {
   readonly version: number;
 }
 
-export interface MirrorOptions<Snapshot extends Versioned, Change extends Versioned> extends Pick<SubscribeOptions, "token"> {
-  /** Reads the data and its version in one statement, from the primary database and past any cache. It is retried if it fails. */
+export interface MirrorOptions<Snapshot, Change> extends Pick<SubscribeOptions, "token"> {
+  /**
+   * If true, which is the default, the snapshot and the changes must be `Versioned`. If false, each change must replace or
+   * delete a whole row, because `apply` also receives the changes that arrive during `load`, which the snapshot may contain.
+   */
+  versioned?: boolean | undefined;
+  /** Reads the data and any version in one statement, from the primary database and past any cache. It is retried if it fails. */
   load: (signal: AbortSignal) => Promise<Snapshot>;
   /** Replaces the application's data. It is called first, and again whenever changes may be missing. */
   reset: (snapshot: Snapshot) => void;
-  /** Applies the change that directly follows the snapshot or the previous change. If it throws, the snapshot is loaded again. */
+  /** Applies the next change. If it throws, the snapshot is loaded again. */
   apply: (change: Change) => void;
   /** Receives the errors of the other functions, and the error that ends the subscription. Default: `console.error`. */
   error?: ((error: unknown) => void) | undefined;
@@ -23,11 +28,17 @@ const LOAD_TIMEOUT_MS = 30_000;
 const MIN_RETRY_MS = 250;
 const MAX_RETRY_MS = 10_000;
 
+function versionOf(value: unknown): number | undefined {
+  const version = (value as Versioned | null | undefined)?.version;
+  return Number.isSafeInteger(version) ? version : undefined;
+}
+
 /** Keeps an application's copy of some data equal to its database. */
-export class Mirror<Snapshot extends Versioned = Versioned, Change extends Versioned = Versioned> {
+export class Mirror<Snapshot = Versioned, Change = Versioned> {
   /** Resolves after the first `reset`. Rejects if the subscription ends before that. */
   readonly ready: Promise<void>;
   readonly #options: MirrorOptions<Snapshot, Change>;
+  readonly #isVersioned: boolean;
   readonly #subscription: Subscription<Change>;
   #resolve!: () => void;
   #reject!: (error: unknown) => void;
@@ -45,6 +56,7 @@ export class Mirror<Snapshot extends Versioned = Versioned, Change extends Versi
       if (typeof options?.[name] !== "function") throw new TypeError(`Mirror: ${name} must be a function`);
     }
     this.#options = options;
+    this.#isVersioned = options.versioned !== false;
     this.ready = new Promise((resolve, reject) => ([this.#resolve, this.#reject] = [resolve, reject]));
     this.ready.catch(() => {}); // the option `error` reports it
     const recover = (): void => {
@@ -59,7 +71,7 @@ export class Mirror<Snapshot extends Versioned = Versioned, Change extends Versi
     queueMicrotask(start); // the client may already be subscribed to the channel
   }
 
-  /** The version of the application's data, or undefined before the first snapshot. */
+  /** The version of the application's data, or undefined before the first snapshot and without versions. */
   get version(): number | undefined {
     return this.#version;
   }
@@ -91,11 +103,13 @@ export class Mirror<Snapshot extends Versioned = Versioned, Change extends Versi
   }
 
   #receive(change: Change): void {
-    if (!Number.isSafeInteger(change?.version)) return this.#report(new TypeError("Mirror: a publication has no integer version"));
+    if (!this.#isVersioned) return this.#advance(change);
+    const version = versionOf(change);
+    if (version === undefined) return this.#report(new TypeError("Mirror: a publication has no integer version"));
     // Versions repeat after the database has lost transactions. Only a new snapshot distinguishes that from a late change.
     const before = this.#heard ?? (this.#held ? undefined : this.#version);
-    this.#heard = change.version;
-    if (before !== undefined && change.version <= before) {
+    this.#heard = version;
+    if (before !== undefined && version <= before) {
       this.#held = [];
       return this.reload();
     }
@@ -104,18 +118,27 @@ export class Mirror<Snapshot extends Versioned = Versioned, Change extends Versi
 
   #advance(change: Change): void {
     if (this.#closed) return;
-    if (!this.#held && change.version > this.#version! + 1) this.reload();
+    const version = this.#isVersioned ? versionOf(change) : undefined;
+    const skipsVersion = version !== undefined && version > this.#version! + 1;
+    if (!this.#held && skipsVersion) this.reload();
     if (this.#held) {
-      if (this.#held.push(change) > MAX_HELD) this.#held.shift();
-    } else if (change.version > this.#version!) {
+      this.#hold(this.#held, change);
+    } else if (version === undefined || version > this.#version!) {
       try {
-        this.#version = change.version;
+        this.#version = version;
         this.#options.apply(change);
       } catch (error) {
         this.#report(error);
         this.reload();
       }
     }
+  }
+
+  #hold(held: Change[], change: Change): void {
+    held.push(change);
+    if (held.length <= MAX_HELD) return;
+    held.shift();
+    if (!this.#isVersioned) this.#outdated = true; // no missing version would reveal the loss
   }
 
   async #load(): Promise<void> {
@@ -125,6 +148,7 @@ export class Mirror<Snapshot extends Versioned = Versioned, Change extends Versi
     aborted.catch(() => {}); // load may throw before the race begins
     this.#timer = setTimeout(() => loading.abort(), LOAD_TIMEOUT_MS);
     this.#outdated = false;
+    if (!this.#isVersioned) this.#held = []; // these changes were committed before the snapshot is read
     try {
       const snapshot = await Promise.race([this.#options.load(signal), aborted]);
       if (!this.#closed) this.#adopt(snapshot);
@@ -146,8 +170,11 @@ export class Mirror<Snapshot extends Versioned = Versioned, Change extends Versi
   }
 
   #adopt(snapshot: Snapshot): void {
-    if (!Number.isSafeInteger(snapshot?.version)) throw new TypeError("Mirror: load must resolve with an object whose version is an integer, not a string");
-    this.#version = snapshot.version;
+    if (this.#isVersioned) {
+      const version = versionOf(snapshot);
+      if (version === undefined) throw new TypeError("Mirror: load must resolve with an object whose version is an integer, not a string");
+      this.#version = version;
+    }
     this.#options.reset(snapshot);
     this.#resolve();
     if (this.#outdated) return;

@@ -99,3 +99,29 @@ test("a second mirror of a subscribed channel loads too", needsNode, async (t) =
   await second.ready;
   assert.equal(second.version, 3);
 });
+
+test("without versions, every change since the start of a load follows its snapshot", needsNode, async (t) => {
+  const { client, channel, network, mirror: versioned, publish } = await open(t);
+  versioned.close();
+  const loads: ((rows: string[]) => void)[] = [];
+  const events: string[] = [];
+  const mirror = new Mirror<string[], Versioned>(client, channel, {
+    versioned: false,
+    load: () => new Promise((resolve) => loads.push(resolve)),
+    reset: (rows) => events.push(`reset ${rows}`),
+    apply: ({ version }) => events.push(`apply ${version}`), // an ordinary column
+  });
+  t.after(() => mirror.close());
+  await eventually(() => loads.length === 1);
+  await publish(7, 7, 2);
+  loads[0]!(["a"]);
+  await publish(1);
+  network.cut(true);
+  await newApp().call("purge", { channel });
+  network.cut(false);
+  await eventually(() => loads.length === 2);
+  loads[1]!(["b"]);
+  await eventually(() => events.length === 6);
+  assert.deepEqual(events, ["reset a", "apply 7", "apply 7", "apply 2", "apply 1", "reset b"]);
+  assert.equal(mirror.version, undefined);
+});
