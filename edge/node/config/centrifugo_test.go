@@ -17,7 +17,7 @@ func TestCentrifugoSection(t *testing.T) {
 		"must be a single name":            func(c *Config) { c.Centrifugo.Tenant = "a.b" },
 		"must differ from auth.hmac":       func(c *Config) { c.Auth.HMACSecret = long },
 		"requires centrifugo.token_secret": func(c *Config) { c.Centrifugo.TokenSecret, c.Centrifugo.TokenPreviousSecret = "", long },
-		"no client could connect":          func(c *Config) { c.Centrifugo.TokenSecret = "" },
+		`token_secret "": required unless`: func(c *Config) { c.Centrifugo.TokenSecret = "" },
 	} {
 		c := Default()
 		c.Centrifugo = centrifugonode.Section{Tenant: "shop", TokenSecret: long, Anonymous: "token"}

@@ -15,6 +15,7 @@ import (
 
 	"hawser/cluster/fabric/history"
 	"hawser/edge/auth"
+	"hawser/edge/protocols/module"
 	"hawser/proto/names"
 	weborigin "hawser/proto/origin"
 	"hawser/proto/support/spell"
@@ -123,9 +124,25 @@ func (k *checker) checkAuth(a Auth) {
 			k.fail("auth.algorithms", alg, "must be %s%s", orWords(known), spell.DidYouMean(alg, known))
 		}
 	}
-	if a.HMACSecret == "" && len(a.PublicKeys) == 0 && a.JWKSURL == "" && !a.AllowAnonymous && !k.otherLogin {
-		k.fail("auth.hmac_secret", a.HMACSecret, "required unless auth.public_keys, auth.jwks_url, auth.allow_anonymous or hooks.connect is set; otherwise no client could connect")
+}
+
+// checkLogin requires a way for clients to log in. If a protocol with its own token format is enabled,
+// the error names the secret of that protocol, because the auth section would reject its tokens.
+func (k *checker) checkLogin(c Config) {
+	hasKey := c.Auth.HMACSecret != "" || len(c.Auth.PublicKeys) > 0 || c.Auth.JWKSURL != ""
+	if hasKey || c.Auth.AllowAnonymous || c.hasIdentifyingHook() || c.anyProtocol(func(s module.Summary) bool { return s.AdmitsClients }) {
+		return
 	}
+	for _, s := range c.ProtocolSummaries() {
+		if isEnabled := s.APITenant != ""; isEnabled && len(s.TokenSecrets) > 0 {
+			secret := s.TokenSecrets[0]
+			k.fail(secret.Key, secret.Value, "required unless %s, a connect proxy, anonymous access or a key in the auth section is set; "+
+				"otherwise no client could connect", secret.PublicKey)
+			return
+		}
+	}
+	k.fail("auth.hmac_secret", c.Auth.HMACSecret,
+		"required unless auth.public_keys, auth.jwks_url, auth.allow_anonymous or hooks.connect is set; otherwise no client could connect")
 }
 
 // checkTenant validates the keys that determine a token's tenant.

@@ -10,7 +10,6 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"hawser/edge/protocols/module"
 	"hawser/proto/support/spell"
 )
 
@@ -64,8 +63,7 @@ func (c Config) Validate() error {
 
 // checker collects the validation errors of one Config.
 type checker struct {
-	problems   []*KeyError
-	otherLogin bool // whether clients can connect without a key from the auth section
+	problems []*KeyError
 }
 
 func (k *checker) fail(key string, value any, reason string, args ...any) {
@@ -73,12 +71,13 @@ func (k *checker) fail(key string, value any, reason string, args ...any) {
 }
 
 func (c Config) check() []*KeyError {
-	k := &checker{otherLogin: c.hasIdentifyingHook() || c.anyProtocol(func(s module.Summary) bool { return s.AdmitsClients })}
+	k := &checker{}
 	k.checkTags(reflect.ValueOf(c), "")
 	k.checkNode(c.Node)
 	k.checkEdge(c.Edge, c.ServesTLS())
 	k.checkACME(c)
 	k.checkAuth(c.Auth)
+	k.checkLogin(c)
 	k.checkRevoked(c)
 	k.checkChannels(c.Channels)
 	k.checkPaths(c)
