@@ -18,7 +18,7 @@ func init() {
 		"apps/event-streams.md":           {runBy("tests/browser.TestEventSource", "function follow")},
 		"apps/grpc-services.md":           {runBy("tests/routes.TestTutorial", "shop.v1.Shop", "```json client", "```json server")},
 		"apps/laravel.md":                 {notExecutable("needs a Laravel application and packages from Packagist", "composer require", "Broadcast::channel", "toOthers")},
-		"apps/migrate/from-centrifugo.md": {runBy("tests/protocols.TestCentrifugoMigrationExample", "```yaml")},
+		"apps/migrate/from-centrifugo.md": {runBy("tests/protocols.TestCentrifugoMigrationExample", "```yaml"), runBy("tests/outbox.TestCentrifugoTrigger", "```sql")},
 		"apps/mobile.md":                  {notExecutable("needs the Dart toolchain and a package from pub.dev", "```dart")},
 		"apps/nats.md":                    {runBy("tests.TestProtocolPermissions", "```conf"), notExecutable("needs nats-py from PyPI, which the tests do not use", "```python")},
 		"apps/outbox.md": {

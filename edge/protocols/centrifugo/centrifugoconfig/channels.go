@@ -36,10 +36,10 @@ func (t *translation) eachNamespace(list, without string, f func(name, prefix st
 
 // hasDefault reports whether a setting is absent or has the given value. If not, it adds a note.
 func (t *translation) hasDefault(path, value, consequence string) bool {
-	if t.values[path] == nil || t.text(path) == value {
+	if t.value(path) == nil || t.text(path) == value {
 		return true
 	}
-	t.note(path, fmt.Sprintf("only %q is supported, so %s", value, consequence))
+	t.block(path, fmt.Sprintf("only %q is supported, so %s", value, consequence))
 	return false
 }
 
@@ -84,7 +84,7 @@ func (t *translation) isTranslatable(prefix string) bool {
 	if t.text(prefix+"subscription_type") != "stream" {
 		paths = append(paths, prefix+"subscription_type")
 	}
-	return !t.noteIfSet("not supported, so the namespace is closed", paths...)
+	return !t.blockIfSet("not supported, so the namespace is closed; use a subscribe proxy or subscription tokens, and write its rules by hand", paths...)
 }
 
 func (t *translation) translateNamespace(name, prefix string) {
@@ -109,7 +109,7 @@ func (t *translation) translateNamespace(name, prefix string) {
 	}
 	hasPresence, hasEvents := t.flag(prefix+"presence"), t.flag(prefix+"join_leave")
 	if forces := t.flag(prefix+"force_push_join_leave") && hasEvents; forces && name == "" && len(t.namespaces) > 1 {
-		t.note(prefix+"force_push_join_leave", "not translated; list these channels in centrifugo.force_push_join_leave")
+		t.block(prefix+"force_push_join_leave", "not translated; list these channels in centrifugo.force_push_join_leave")
 	} else if forces {
 		t.joinLeave = append(t.joinLeave, patternsOf(name)...)
 	}
@@ -129,7 +129,7 @@ func (t *translation) translatePermissions(name, prefix string) (allow []string,
 		allow = slices.DeleteFunc(allow, func(p string) bool { return strings.HasPrefix(p, action) })
 	}
 	if t.text(prefix+"force_recovery_mode") == "cache" {
-		t.note(prefix+"force_recovery_mode", `not supported; add "recovery" to the namespace to let clients recover all missed publications`)
+		t.block(prefix+"force_recovery_mode", `not supported; add "recovery" to the namespace to let clients recover all missed publications`)
 		drop("recovery")
 	}
 	if !t.flag(prefix + "presence") { // join_leave alone does not reveal the list of members
@@ -137,6 +137,8 @@ func (t *translation) translatePermissions(name, prefix string) (allow []string,
 		drop("presence")
 	}
 	t.noteIfSet("a client must subscribe before it can read", prefix+"allow_history_for_client", prefix+"allow_presence_for_client")
+	t.blockIfSet("not supported, so subscriptions end when they expire; refresh them with subscription tokens, or omit expire_at",
+		prefix+t.path("sub_refresh_proxy_enabled", "proxy_sub_refresh"))
 	for _, always := range []string{"force_positioning", "allow_positioning", "allow_tags_filter"} {
 		t.flag(prefix + always)
 	}
@@ -148,7 +150,7 @@ func (t *translation) translatePermissions(name, prefix string) (allow []string,
 		drop("publish")
 	}
 	mayPublish = mayPublish || slices.Contains(allow, "publish_for_client") || slices.Contains(allow, "publish_for_subscriber")
-	return allow, mayPublish && !t.noteIfSet(`hawser does not check the format, so clients cannot publish; add "publish: app, publish_to: channel" to the rule to accept that`,
+	return allow, mayPublish && !t.blockIfSet(`hawser does not check the format, so clients cannot publish; add "publish: app, publish_to: channel" to the rule to accept that`,
 		prefix+"publication_data_format", "channel.publication_data_format")
 }
 

@@ -2,6 +2,7 @@ package centrifugoconfig
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -30,6 +31,10 @@ func (f *fields) add(key string, value any) {
 	}
 }
 
+func (f fields) has(key string) bool {
+	return slices.ContainsFunc(f, func(pair [2]string) bool { return pair[0] == key })
+}
+
 func (f fields) join(separator string) string {
 	var pairs []string
 	for _, pair := range f {
@@ -40,7 +45,7 @@ func (f fields) join(separator string) string {
 
 func (t *translation) format() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "# Translated from a configuration of Centrifugo %s, without its environment variables and flags.\n", t.path("6", "5"))
+	fmt.Fprintf(&b, "# Translated according to the rules of Centrifugo %s.\n", t.path("6", "5"))
 	for _, note := range t.Notes {
 		fmt.Fprintf(&b, "# %s\n", note)
 	}
@@ -65,6 +70,7 @@ func (t *translation) format() string {
 	t.centrifugo.add("force_push_join_leave", t.joinLeave)
 	section("edge", t.edge)
 	section("auth", t.auth)
+	section("nats", t.nats)
 	section("centrifugo", t.centrifugo)
 	list("  proxies:\n", "    - %s\n", "\n      ", proxies)
 	list("  namespaces:\n", "    - {%s}\n", ", ", t.namespaces)

@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"encoding/base64"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
+	"hawser/edge/backend/hooks"
 	"hawser/edge/protocols/centrifugo/centrifugoproxy"
 	"hawser/proto/textfile"
 )
@@ -70,7 +73,7 @@ func (t *translation) translateRPC() {
 		if t.isSet("proxy_rpc_endpoint") {
 			t.use("rpc", t.locate("rpc", "", ""))
 		}
-	case t.hasDefault(rpc+"namespace_boundary", ":", "the RPC proxies are left out"):
+	case t.hasDefault(rpc+"namespace_boundary", ":", "the RPC proxies are left out; add them to centrifugo.proxies"):
 		t.eachNamespace(rpc+"namespaces", t.path("rpc.without_namespace.", ""), func(name, prefix string) {
 			namePath := prefix + t.path("proxy_name", "rpc_proxy_name")
 			if isNamed := t.text(namePath) != ""; t.isV6 && t.flag(prefix+"proxy_enabled") || !t.isV6 && isNamed {
@@ -90,7 +93,7 @@ func (t *translation) use(kind string, at proxyPaths, namespaces ...string) bool
 	}
 	u, err := url.Parse(t.text(at.own + "endpoint"))
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
-		t.note(at.own+"endpoint", "not an HTTP URL, so the requests that need this proxy are refused")
+		t.block(at.own+"endpoint", "not an HTTP URL, so the requests that need this proxy are refused; serve the proxy over HTTP, and translate again")
 		return false
 	}
 	p, static := &proxy{kind: kind, at: at, namespaces: namespaces}, t.staticHeaders(at, u.User)
@@ -98,9 +101,9 @@ func (t *translation) use(kind string, at proxyPaths, namespaces ...string) bool
 	p.options.add("type", word(kind))
 	p.options.add("url", u.String())
 	p.options.add("timeout", word(textfile.Duration(min(max(cmp.Or(t.duration(at.own+"timeout"), time.Second), 10*time.Millisecond), time.Minute))))
-	p.options.add("headers", t.list(at.shared+"http_headers"))
+	p.options.add("headers", t.headerNames(at.shared+"http_headers"))
 	if t.isV6 {
-		p.options.add("emulated_headers", t.list(at.shared+"emulated_headers"))
+		p.options.add("emulated_headers", t.headerNames(at.shared+"emulated_headers"))
 	}
 	p.options.add("static_headers", static)
 	p.options.add("binary", t.flag(at.shared+"binary_encoding"))
@@ -115,14 +118,27 @@ func (t *translation) staticHeaders(at proxyPaths, user *url.Userinfo) (lines []
 	if password, _ := user.Password(); user != nil {
 		lines = append(lines, "Authorization: Basic "+base64.StdEncoding.EncodeToString([]byte(user.Username()+":"+password)))
 	}
-	prefix := at.shared + t.path("http.static_headers.", "static_http_headers.")
-	for _, path := range t.under(prefix) {
-		if strings.Contains(t.text(path), "${") {
-			t.note(path, "variables are not expanded; write the value into static_headers")
+	path := at.shared + t.path("http.static_headers", "static_http_headers")
+	headers := t.textMap(path)
+	for _, name := range slices.Sorted(maps.Keys(headers)) {
+		if strings.Contains(headers[name], "${") {
+			t.block(path, "a header refers to a variable that has no value here; write the value into the proxy's static_headers")
 		}
-		lines = append(lines, http.CanonicalHeaderKey(strings.TrimPrefix(path, prefix))+": "+t.text(path))
+		lines = append(lines, http.CanonicalHeaderKey(name)+": "+headers[name])
 	}
 	return lines
+}
+
+// headerNames returns the valid names in a list. Centrifugo accepts other names, but never finds such a header.
+func (t *translation) headerNames(path string) (names []string) {
+	for i, name := range t.list(path) {
+		if err := hooks.CheckHeader(name); err != nil {
+			t.note(path, fmt.Sprintf("item %d was left out; it %v", i+1, err))
+		} else {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 func (t *translation) translateStatuses(path string) (all []string) {

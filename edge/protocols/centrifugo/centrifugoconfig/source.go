@@ -1,9 +1,7 @@
 package centrifugoconfig
 
 import (
-	"bytes"
-	"encoding/json"
-	"errors"
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,35 +14,33 @@ import (
 // "channel.namespaces[0].name". Like Centrifugo, it ignores the case of keys, and accepts numbers
 // and booleans in quotes.
 type source struct {
-	values map[string]any
-	counts map[string]int // the length of each list of objects
-	read   map[string]bool
-	isV6   bool
-	errs   []error
+	values    map[string]any    // call value instead of reading this map, so that variables apply
+	counts    map[string]int    // the length of each list of objects
+	unused    variables         // the variables that no setting has taken yet
+	origins   map[string]string // the variable or the flag that has set a path
+	itemNames map[string]string // for example, "channel.namespaces.chat" for "channel.namespaces[0]."
+	read      map[string]bool
+	isV6      bool
+	isYAML    bool
+	errs      []error
 }
 
-// sections lists keys that are objects only since version 6.
-var sections = []string{"client", "channel", "rpc", "http_api", "http_server", "engine", "admin", "log", "websocket", "health", "prometheus"}
-
-func parse(text []byte) (*source, error) {
-	var root map[string]any
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.UseNumber()
-	if err := decoder.Decode(&root); err != nil || root == nil || !json.Valid(text) {
-		where := ""
-		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-			where = fmt.Sprintf(" (line %d)", 1+bytes.Count(text[:min(int(syntax.Offset), len(text))], []byte("\n")))
-		}
-		return nil, fmt.Errorf("the file is not a valid JSON object%s; convert YAML or TOML to JSON first", where)
+func newSource(in *input, isV6 bool) *source {
+	s := &source{
+		values:    map[string]any{},
+		counts:    map[string]int{},
+		unused:    maps.Clone(in.variables),
+		origins:   map[string]string{},
+		itemNames: map[string]string{},
+		read:      map[string]bool{},
+		isV6:      isV6,
+		isYAML:    in.isYAML,
 	}
-	s := &source{values: map[string]any{}, counts: map[string]int{}, read: map[string]bool{}}
-	for key, value := range root {
-		_, isObject := value.(map[string]any)
-		section, _, isNested := strings.Cut(strings.ToLower(key), ".")
-		s.isV6 = s.isV6 || (isObject || isNested) && slices.Contains(sections, section)
+	for key, value := range in.root {
 		s.add(strings.ToLower(key), value)
 	}
-	return s, nil
+	s.applyFlags(in.flags)
+	return s
 }
 
 func (s *source) add(path string, value any) {
@@ -54,6 +50,11 @@ func (s *source) add(path string, value any) {
 	case map[string]any:
 		for key, member := range v {
 			s.add(path+"."+strings.ToLower(key), member)
+		}
+		return
+	case map[any]any: // a YAML mapping with a key that is not a string
+		for key, member := range v {
+			s.add(path+"."+strings.ToLower(fmt.Sprint(key)), member)
 		}
 		return
 	case []any:
@@ -72,8 +73,11 @@ func (s *source) add(path string, value any) {
 }
 
 func (s *source) fail(path, want string) {
-	s.errs = append(s.errs, fmt.Errorf("%q must be %s", path, want))
+	s.errs = append(s.errs, fmt.Errorf("%q must be %s", s.nameOf(path), want))
 }
+
+// nameOf returns the name under which the user has set a setting.
+func (s *source) nameOf(path string) string { return cmp.Or(s.origins[path], path) }
 
 // path selects the name that a setting has in the file's version.
 func (s *source) path(v6, v5 string) string {
@@ -85,7 +89,7 @@ func (s *source) path(v6, v5 string) string {
 
 func (s *source) text(path string) string {
 	s.read[path] = true
-	if _, isList := s.values[path].([]any); isList || s.counts[path] > 0 || len(s.under(path+".")) > 0 {
+	if _, isList := s.value(path).([]any); isList || s.counts[path] > 0 || len(s.under(path+".")) > 0 {
 		s.fail(path, "a single value")
 	} else if v := s.values[path]; v != nil {
 		return fmt.Sprint(v)
@@ -103,17 +107,37 @@ func convert[T any](s *source, path, want string, parse func(string) (T, error))
 	return value
 }
 
-func (s *source) flag(path string) bool  { return convert(s, path, "true or false", strconv.ParseBool) }
-func (s *source) number(path string) int { return convert(s, path, "a whole number", strconv.Atoi) }
+// yamlBooleans are the additional booleans of the YAML library in version 5.
+var yamlBooleans = map[string]bool{"y": true, "yes": true, "on": true, "n": false, "no": false, "off": false}
+
+func (s *source) flag(path string) bool {
+	return convert(s, path, "true or false", func(text string) (bool, error) {
+		if value, found := yamlBooleans[strings.ToLower(text)]; found && s.isYAML && !s.isV6 && s.origins[path] == "" {
+			return value, nil
+		}
+		return strconv.ParseBool(text)
+	})
+}
+
+func (s *source) number(path string) int {
+	return convert(s, path, "a whole number", func(text string) (int, error) {
+		n, err := strconv.ParseInt(text, 0, 0)
+		return int(n), err
+	})
+}
 
 func (s *source) duration(path string) time.Duration {
 	return convert(s, path, `a duration such as "30s"`, time.ParseDuration)
 }
 
 func (s *source) list(path string) (all []string) {
-	items, isList := s.values[path].([]any)
+	items, isList := s.value(path).([]any)
 	if !isList {
-		return strings.Fields(s.text(path))
+		text := s.text(path)
+		if s.isV6 && s.origins[path] == "" && text != "" { // version 6 splits only variables
+			return []string{text}
+		}
+		return strings.Fields(text)
 	}
 	s.read[path] = true
 	for _, item := range items {
@@ -124,6 +148,7 @@ func (s *source) list(path string) (all []string) {
 
 // items returns the prefix of the paths in each item of a list of objects.
 func (s *source) items(path string) (prefixes []string) {
+	s.overrideList(path)
 	if s.isSet(path) || len(s.under(path+".")) > 0 {
 		s.fail(path, "a list of objects")
 	}
@@ -144,16 +169,23 @@ func (s *source) under(prefix string) (paths []string) {
 	return paths
 }
 
-func (s *source) isSet(path string) bool {
-	v := s.values[path]
-	return v != nil && v != false && v != "" && v != "0s" && v != json.Number("0")
+// ignore accepts any value of a setting without a note.
+func (s *source) ignore(path string) {
+	s.takeVariable(path)
+	s.read[path] = true
+}
+
+func (s *source) isSet(path string) bool { return hasEffect(s.value(path)) }
+
+func hasEffect(value any) bool {
+	return value != nil && !slices.Contains([]string{"", "false", "False", "FALSE", "0", "0s"}, fmt.Sprint(value))
 }
 
 // unread returns the settings that have an effect and that nothing has asked for.
 func (s *source) unread() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.values)), func(path string) bool {
 		for i, r := range path {
-			if r == '.' && s.values[path[:i]+".enabled"] == false {
+			if enabled := path[:i] + ".enabled"; r == '.' && s.values[enabled] != nil && !s.isSet(enabled) {
 				return true
 			}
 		}

@@ -8,36 +8,50 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
+
+	weborigin "hawser/proto/origin"
 )
 
 // PublicKeyFile is the name under which the configuration expects Translation.PublicKey.
 const PublicKeyFile = "centrifugo-token.pem"
 
+// BlockerPrefix starts each note about a setting that can stop an application.
+const BlockerPrefix = "ACTION NEEDED: "
+
 // Translation is the result of Translate.
 type Translation struct {
 	YAML      string
 	PublicKey string   // in PEM format; may be empty
-	Notes     []string // one for each setting that was not translated exactly
+	Notes     []string // one for each setting that was not translated exactly; those with BlockerPrefix come first
 }
 
 // translation is a Translation in progress.
 type translation struct {
 	*source
 	Translation
-	edge, auth, centrifugo fields
-	proxies                []*proxy
-	namespaces, rules      []fields
-	joinLeave              []string
+	blockers                     []string
+	edge, auth, nats, centrifugo fields
+	proxies                      []*proxy
+	namespaces, rules            []fields
+	joinLeave                    []string
 }
 
-// Translate translates the contents of a config.json.
-func Translate(text []byte) (Translation, error) {
-	s, err := parse(text)
+// Translate reads and translates a deployment. The caller must validate the result, which can
+// be incomplete. For example, the deployment may have no secret.
+func Translate(d Deployment) (Translation, error) {
+	in, err := d.read()
 	if err != nil {
 		return Translation{}, err
 	}
-	t := &translation{source: s}
+	version, err := in.chooseVersion()
+	if err != nil {
+		return Translation{}, err
+	}
+	t := &translation{source: newSource(in, version == 6)}
+	t.noteOtherVersions(in)
+	for _, text := range in.notes {
+		t.addBlocker(text)
+	}
 	t.centrifugo.add("tenant", "app")
 	t.translateServer()
 	t.translateLimits()
@@ -45,26 +59,60 @@ func Translate(text []byte) (Translation, error) {
 	t.translateAPI()
 	t.translateLogin()
 	t.translateChannels()
+	t.fitRules()
+	t.reserveStorage()
 	t.translateRPC()
-	for _, path := range t.unread() {
+	t.noteUnsupported()
+	for _, path := range slices.Concat(t.unread(), t.unusedVariables()) {
 		t.note(path, "not translated")
 	}
+	t.Notes = slices.Concat(t.blockers, t.Notes)
 	t.YAML = t.format()
 	return t.Translation, errors.Join(t.errs...)
 }
 
+// escape keeps a name on one line, so that it cannot end a comment.
+func escape(name string) string {
+	quoted := strconv.Quote(name)
+	return quoted[1 : len(quoted)-1]
+}
+
+func appendOnce(lines []string, line string) []string {
+	if slices.Contains(lines, line) {
+		return lines
+	}
+	return append(lines, line)
+}
+
 func (t *translation) note(path, text string) {
 	t.read[path] = true
-	if line := strings.Trim(strconv.Quote(path), `"`) + ": " + text; !slices.Contains(t.Notes, line) {
-		t.Notes = append(t.Notes, line)
-	}
+	t.Notes = appendOnce(t.Notes, escape(t.nameOf(path))+": "+text)
+}
+
+// block adds a note about a setting that can stop an application. The text must name the remedy.
+func (t *translation) block(path, text string) {
+	t.read[path] = true
+	t.addBlocker(escape(t.nameOf(path)) + ": " + text)
+}
+
+func (t *translation) addBlocker(line string) {
+	t.blockers = appendOnce(t.blockers, BlockerPrefix+line)
 }
 
 // noteIfSet adds a note for each of the settings that has a value, and reports whether there was one.
-func (t *translation) noteIfSet(text string, paths ...string) (found bool) {
+func (t *translation) noteIfSet(text string, paths ...string) bool {
+	return t.reportIfSet(t.note, text, paths)
+}
+
+// blockIfSet is like noteIfSet for settings that can stop an application.
+func (t *translation) blockIfSet(text string, paths ...string) bool {
+	return t.reportIfSet(t.block, text, paths)
+}
+
+func (t *translation) reportIfSet(report func(path, text string), text string, paths []string) (found bool) {
 	for _, path := range paths {
 		if t.isSet(path) {
-			t.note(path, text)
+			report(path, text)
 			found = true
 		}
 	}
@@ -77,25 +125,27 @@ var plainOrigin = regexp.MustCompile(`^(\*|null|file://|[a-z][a-z0-9+.-]*://(\*\
 func (t *translation) translateServer() {
 	server, enabled := t.path("http_server.", ""), t.path(".enabled", "")
 	host := t.text(server + "address")
-	if t.noteIfSet("not translated, so the node listens only on 127.0.0.1; set edge.tls_cert_file or acme.domains, and then edge.listen",
+	if t.blockIfSet("not translated, so the node listens only on 127.0.0.1; set edge.tls_cert_file or acme.domains, and then edge.listen",
 		server+"tls"+enabled, server+"tls_autocert"+enabled) {
 		host = "127.0.0.1"
 	}
-	if t.noteIfSet("hawser serves Centrifugo clients only over WebSocket, so the node listens only on 127.0.0.1", t.path("websocket.disabled", "websocket_disable")) {
+	if t.blockIfSet("hawser serves Centrifugo clients only over WebSocket, so the node listens only on 127.0.0.1; set edge.listen to accept that",
+		t.path("websocket.disabled", "websocket_disable")) {
 		host = "127.0.0.1"
 	}
 	t.edge.add("listen", net.JoinHostPort(host, strconv.Itoa(cmp.Or(t.number(server+"port"), 8000))))
 	path := t.path("client.", "") + "allowed_origins"
 	var origins []string
 	for i, origin := range t.list(path) {
-		if plainOrigin.MatchString(origin) {
+		if _, err := weborigin.ParseRule(origin); err == nil && plainOrigin.MatchString(origin) {
 			origins = append(origins, origin)
 		} else {
-			t.note(fmt.Sprintf("%s[%d]", path, i), `left out; edge.origins accepts exact origins, "https://*.example.org" and "loopback"`)
+			t.block(fmt.Sprintf("%s[%d]", t.nameOf(path), i),
+				`left out, so such pages cannot connect; edge.origins accepts exact origins, "https://*.example.org" and "loopback"`)
 		}
 	}
 	t.edge.add("origins", origins)
-	t.flag("health" + enabled) // the endpoint is always available
+	t.ignore("health" + enabled) // the endpoint is always available
 }
 
 func (t *translation) translateLimits() {
@@ -122,7 +172,7 @@ func (t *translation) translateLimits() {
 
 func (t *translation) translateTokens() {
 	token := t.path("client.token.", "token_")
-	if t.noteIfSet("hawser cannot apply this setting to tokens in Centrifugo's format, so the token keys are left out; "+
+	if t.blockIfSet("hawser cannot apply this setting to tokens in Centrifugo's format, so the token keys are left out; "+
 		"use the auth section, or set centrifugo.token_secret to do without it",
 		token+"audience_regex", token+"issuer_regex", token+"user_id_claim", token+"jwks_public_endpoint",
 		t.path("client.subscription_token.enabled", "separate_subscription_token_config")) {
@@ -130,26 +180,47 @@ func (t *translation) translateTokens() {
 	}
 	t.centrifugo.add("token_audience", t.text(token+"audience"))
 	t.centrifugo.add("token_issuer", t.text(token+"issuer"))
-	secret := t.text(token + "hmac_secret_key")
+	secret := t.secret(token + "hmac_secret_key")
 	t.centrifugo.add("token_secret", secret)
 	if t.isV6 && secret != "" && !t.isSet(token+"hmac_previous_secret_key_valid_until") {
-		t.centrifugo.add("token_previous_secret", t.text(token+"hmac_previous_secret_key"))
+		t.centrifugo.add("token_previous_secret", t.secret(token+"hmac_previous_secret_key"))
 	}
 	for _, path := range []string{token + "rsa_public_key", token + "ecdsa_public_key"} {
-		if t.PublicKey == "" && t.isSet(path) {
-			t.PublicKey = t.text(path)
+		switch key := t.secret(path); {
+		case key == "":
+		case t.PublicKey != "":
+			t.block(path, "hawser accepts only one public key for these tokens, and uses the RSA key; sign all tokens with that key")
+		default:
+			t.PublicKey = key
 			t.centrifugo.add("token_public_key_file", PublicKeyFile)
 		}
 	}
 }
 
+// placeholder matches the values that a deployment script usually replaces.
+var placeholder = regexp.MustCompile(`\$\{[A-Za-z_].*\}|^\$[A-Z][A-Z0-9]*_[A-Z0-9_]+$|^\{\{.*\}\}$`)
+
+// secret returns a credential, unless it is a placeholder, which anyone who has the file could use.
+func (t *translation) secret(path string) string {
+	text := t.text(path)
+	if placeholder.MatchString(text) {
+		t.block(path, "left out, because the value is a placeholder; set "+t.variableOf(path)+" to the real value, and translate again")
+		return ""
+	}
+	return text
+}
+
 func (t *translation) translateAPI() {
 	api, server := t.path("http_api.", "api_"), t.path("http_server.", "")
-	key := t.text(api + "key")
+	key := t.secret(api + "key")
 	if t.flag(api + t.path("disabled", "disable")) {
 		return
 	}
-	if t.flag(api+"external") || !t.noteIfSet("hawser serves /api on the client port, so the API key is left out; set centrifugo.api_key to accept that",
+	isInsecure := t.blockIfSet("hawser always requires an API key; make the backend send centrifugo.api_key in the X-API-Key header", api+"insecure")
+	if !isInsecure && !t.isSet(api+"key") {
+		t.block(api+"key", "not set, so the backend cannot call the HTTP API; set "+t.variableOf(api+"key")+" and translate again, or set centrifugo.api_key")
+	}
+	if t.flag(api+"external") || !t.blockIfSet("hawser serves /api on the client port, so the API key is left out; set centrifugo.api_key to accept that",
 		server+"internal_port", server+"internal_address") {
 		t.centrifugo.add("api_key", key)
 	}
@@ -159,14 +230,34 @@ func (t *translation) translateLogin() {
 	client := t.path("client.", "")
 	allows, refuses := t.flag(client+"allow_anonymous_connect_without_token"), t.flag(client+"disallow_anonymous_connection_tokens")
 	isGuardLost := !t.useClientProxy("connect")
+	hasLogin := len(t.proxies) > 0 || t.centrifugo.has("token_secret") || t.PublicKey != ""
 	t.useClientProxy("refresh")
+	isInsecure := t.flag(t.path("client.", "client_") + "insecure")
+	admitsGuests := (allows || isInsecure && !hasLogin) && !refuses && !isGuardLost
 	switch {
-	case allows && !refuses && !isGuardLost:
+	case admitsGuests:
 		t.centrifugo.add("anonymous", word("allow"))
 	case allows:
-		t.note(client+"allow_anonymous_connect_without_token", `not translated, because "centrifugo.anonymous: allow" would admit more clients than the original`)
+		t.block(client+"allow_anonymous_connect_without_token",
+			`not translated, so clients need a token; set "centrifugo.anonymous: allow" to admit more clients than the original`)
 	}
 	if refuses {
 		t.centrifugo.add("anonymous", word("refuse"))
 	}
+	if isInsecure {
+		t.noteInsecureMode(admitsGuests)
+	}
+	if secret := t.path("client.token.", "token_") + "hmac_secret_key"; !hasLogin && !admitsGuests && !t.isSet(secret) {
+		t.block(secret, "not set, and clients have no other way to log in; set "+t.variableOf(secret)+
+			" or add --centrifugo-env, and translate again, or set centrifugo.token_secret")
+	}
+}
+
+func (t *translation) noteInsecureMode(admitsGuests bool) {
+	remedy := `add "subscribe_for_client", "subscribe_for_anonymous" and the other permissions that clients need to "allow" in centrifugo.namespaces`
+	if !admitsGuests {
+		remedy = `set "centrifugo.anonymous: allow" for clients without a token, and ` + remedy
+	}
+	t.block(t.path("client.", "client_")+"insecure", "hawser has no insecure mode, so it checks all permissions; "+remedy+
+		`. To let clients publish, also add "publish: app, publish_to: channel" to the rules`)
 }

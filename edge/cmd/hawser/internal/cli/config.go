@@ -15,7 +15,7 @@ func newConfig(p command.Process) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "config",
 		Short: "Change the cluster's settings, and create or validate configuration files",
-	}, append(operate.NewSettings(p), newConfigStarter(), newConfigCheck(p), newConfigDefault(), newConfigDoc())...)
+	}, append(operate.NewSettings(p), newConfigStarter(p), newConfigCheck(p), newConfigDefault(), newConfigDoc())...)
 }
 
 func newConfigCheck(p command.Process) *cobra.Command {

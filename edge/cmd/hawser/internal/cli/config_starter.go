@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -15,11 +16,12 @@ import (
 	appapi "hawser/edge/backend/api"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/node/config"
+	"hawser/edge/protocols/centrifugo/centrifugoconfig"
 	"hawser/proto/textfile"
 )
 
-func newConfigStarter() *cobra.Command {
-	out, from := "", ""
+func newConfigStarter(p command.Process) *cobra.Command {
+	out, from := "", centrifugoconfig.Deployment{Environ: p.Environ}
 	cmd := &cobra.Command{
 		Use:   "starter",
 		Short: "Create a short configuration file for a small production setup",
@@ -30,14 +32,20 @@ func newConfigStarter() *cobra.Command {
 			"With --out FILE, the configuration is written to FILE. Two more files are created in the same\n" +
 			"directory: \"secret\" holds the secret for signing tokens, and \"api-key\" holds the API key. Only\n" +
 			"you can read these two files. Existing files are never overwritten.\n\n" +
-			"With --from-centrifugo FILE, the command translates the config.json of Centrifugo 5 or 6 instead.\n" +
-			"The result contains that file's secrets, and allows clients no more than the original. Settings\n" +
-			"that cannot be translated are listed on standard error and at the top of the result.",
+			"With --from-centrifugo FILE, the command instead translates the configuration of Centrifugo 5 or 6,\n" +
+			"including the CENTRIFUGO_* variables in the environment or in the file of --centrifugo-env. The\n" +
+			"result contains the secrets, and allows clients no more than the original. Settings that cannot be\n" +
+			"translated are listed on standard error and at the top of the result. The command fails if a node\n" +
+			"would refuse the result.",
 		Example: "  hawser config starter --out hawser.yml && hawser serve --config hawser.yml\n" +
-			"  hawser config starter --from-centrifugo config.json --out hawser.yml",
+			"  hawser config starter --from-centrifugo config.json --out hawser.yml\n" +
+			"  hawser config starter --from-centrifugo config.yaml --centrifugo-env compose.yml --out hawser.yml",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if cmd.Flags().Changed("from-centrifugo") {
+			if cmd.Flags().Changed("centrifugo-version") && from.Version != 5 && from.Version != 6 {
+				return command.Usage(errors.New("--centrifugo-version must be 5 or 6"))
+			}
+			if slices.ContainsFunc([]string{"from-centrifugo", "centrifugo-env", "centrifugo-version"}, cmd.Flags().Changed) {
 				return translateCentrifugo(cmd.OutOrStdout(), cmd.ErrOrStderr(), from, out)
 			}
 			bearer, _, err := appapi.NewKey("starter", appapi.AnyTenant, appapi.Scopes)
@@ -55,7 +63,9 @@ func newConfigStarter() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&out, "out", "", "write the configuration to this `file`; the token signing secret and the API key are saved next to it")
-	cmd.Flags().StringVar(&from, "from-centrifugo", "", "translate this Centrifugo configuration `file`, which must be JSON")
+	cmd.Flags().StringVar(&from.File, "from-centrifugo", "", "translate this Centrifugo configuration `file`, in JSON, YAML or TOML")
+	cmd.Flags().StringVar(&from.VariableFile, "centrifugo-env", "", "translate the CENTRIFUGO_* variables in this environment `file` or Compose file")
+	cmd.Flags().IntVar(&from.Version, "centrifugo-version", 0, "read the settings as this `version` of Centrifugo does, which must be 5 or 6")
 	return cmd
 }
 

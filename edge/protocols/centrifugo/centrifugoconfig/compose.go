@@ -1,0 +1,169 @@
+package centrifugoconfig
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"hawser/proto/textfile"
+)
+
+var (
+	composeServices = regexp.MustCompile(`(?m)^services:`)
+	centrifugoImage = regexp.MustCompile(`(?:^|/)centrifugo(?:-pro)?(?::v?(\d+)|:[^/]*$|@|$)`)
+	mountedConfig   = regexp.MustCompile(`/centrifugo/?(:| |]|$)|/centrifugo/config\.`)
+)
+
+// service holds the fields of a Compose service that configure Centrifugo.
+type service struct {
+	Image       string    `yaml:"image"`
+	Command     any       `yaml:"command"`
+	Environment yaml.Node `yaml:"environment"`
+	EnvFile     any       `yaml:"env_file"`
+	Volumes     any       `yaml:"volumes"`
+	Extends     any       `yaml:"extends"`
+}
+
+// readCompose reads the variables, the flags and the version of the Centrifugo service. As in
+// Compose, the environment and the .env file in the directory only resolve references.
+func (in *input) readCompose(text, dir string) error {
+	var file struct {
+		Services map[string]service `yaml:"services"`
+	}
+	if err := decodeYAML(text, &file); err != nil {
+		return err
+	}
+	scope, err := readEnvFile(filepath.Join(dir, ".env"), false, in.variables)
+	if err != nil {
+		return err
+	}
+	maps.Copy(scope, in.variables)
+	names := findServices(file.Services, scope)
+	if len(names) == 0 {
+		return errors.New(`no service has a Centrifugo image or the name "centrifugo"`)
+	}
+	if len(names) > 1 {
+		in.notes = append(in.notes, fmt.Sprintf("several services run Centrifugo, and only %q was translated; compare it with the others", names[0]))
+	}
+	s := file.Services[names[0]]
+	if s.Extends != nil {
+		return errors.New(`the service uses "extends"; pass the output of "docker compose config" instead`)
+	}
+	if m := centrifugoImage.FindStringSubmatch(scope.expand(s.Image).value); m != nil && in.version == 0 {
+		in.version, _ = strconv.Atoi(m[1]) // 0 for a tag such as "latest"
+	}
+	if in.version != 0 && in.version != 5 && in.version != 6 {
+		return fmt.Errorf("the service runs Centrifugo %d, but only versions 5 and 6 are supported; "+
+			"update its settings with Centrifugo's migration guides, and add --centrifugo-version 5 or 6", in.version)
+	}
+	if in.flags, err = s.parseFlags(scope); err != nil {
+		return err
+	}
+	if usesFile := in.flags["c"]+in.flags["config"] != "" || mountedConfig.MatchString(fmt.Sprint(s.Volumes)); usesFile && in.root == nil {
+		return errors.New("the service also has a configuration file; name it with --from-centrifugo")
+	}
+	in.variables, err = s.readVariables(dir, scope)
+	return err
+}
+
+// findServices returns the sorted names of the services that run Centrifugo.
+func findServices(all map[string]service, scope variables) (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if name == "centrifugo" || centrifugoImage.MatchString(scope.expand(all[name].Image).value) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func readEnvFile(name string, isRequired bool, scope variables) (variables, error) {
+	text, err := textfile.Read(name)
+	if !isRequired && errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	return parseEnvFile(text, scope), err
+}
+
+// asList returns the items of a field that is either a list or a single item.
+func asList(field any) []any {
+	if items, isList := field.([]any); isList || field == nil {
+		return items
+	}
+	return []any{field}
+}
+
+func (s service) readVariables(dir string, scope variables) (variables, error) {
+	all := variables{}
+	for _, item := range asList(s.EnvFile) {
+		isRequired := true
+		if options, ok := item.(map[string]any); ok {
+			item, isRequired = options["path"], options["required"] != false
+		}
+		name := scope.expand(fmt.Sprint(item)).value
+		if !filepath.IsAbs(name) {
+			name = filepath.Join(dir, name)
+		}
+		found, err := readEnvFile(name, isRequired, scope)
+		if err != nil {
+			return nil, fmt.Errorf("env_file: %w", err)
+		}
+		maps.Copy(all, found)
+	}
+	var list []string
+	values := map[string]*string{} // nil passes a variable of the environment through
+	if !s.Environment.IsZero() && s.Environment.Decode(&list) != nil && s.Environment.Decode(&values) != nil {
+		return nil, fmt.Errorf("line %d: environment must be a list or a mapping of single values", s.Environment.Line)
+	}
+	for _, entry := range list {
+		name, value, hasValue := strings.Cut(entry, "=")
+		if values[name] = nil; hasValue {
+			values[name] = &value
+		}
+	}
+	for name, value := range values {
+		if value == nil {
+			all[name] = scope.expand("$" + name)
+		} else {
+			all[name] = scope.expand(*value)
+		}
+	}
+	return all, nil
+}
+
+// parseFlags returns the flags that follow the word "centrifugo" in the service's command.
+func (s service) parseFlags(scope variables) (map[string]string, error) {
+	var words []string
+	for _, item := range asList(s.Command) {
+		words = append(words, strings.Fields(strings.NewReplacer(`"`, "", "'", "").Replace(fmt.Sprint(item)))...)
+	}
+	words = words[1+slices.IndexFunc(words, func(w string) bool { return path.Base(w) == "centrifugo" }):]
+	flags := map[string]string{}
+	for i, w := range words {
+		if !strings.HasPrefix(w, "-") {
+			continue
+		}
+		name, value, hasValue := strings.Cut(strings.TrimLeft(w, "-"), "=")
+		switch {
+		case hasValue:
+		case i+1 < len(words) && !strings.HasPrefix(words[i+1], "-"):
+			value = words[i+1]
+		default:
+			value = "true"
+		}
+		v := scope.expand(value)
+		if v.isUnresolved {
+			return nil, fmt.Errorf("the flag %q %s", name, unresolvedReference)
+		}
+		flags[name] = v.value
+	}
+	return flags, nil
+}

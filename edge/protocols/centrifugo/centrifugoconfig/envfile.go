@@ -1,0 +1,78 @@
+package centrifugoconfig
+
+import (
+	"cmp"
+	"maps"
+	"regexp"
+	"strings"
+)
+
+// variable is the value of an environment variable.
+type variable struct {
+	value string
+	// isUnresolved is true if the value refers to a variable that is not set. Compose would insert
+	// nothing, but that could remove a restriction or shorten a secret.
+	isUnresolved bool
+}
+
+// variables holds environment variables by name.
+type variables map[string]variable
+
+func splitVariables(environ []string) variables {
+	all := variables{}
+	for _, entry := range environ {
+		name, value, _ := strings.Cut(entry, "=")
+		all[name] = variable{value: value}
+	}
+	return all
+}
+
+var (
+	// assignment captures a name in one of two forms, and a single-quoted, double-quoted or plain value.
+	assignment = regexp.MustCompile(`(?m)^(?:[ \t]*(?:export[ \t]+)?([\w.]+)[ \t]*=|([\w.]+):)` +
+		`(?:[ \t]*(?:'([^']*)'|"((?:[^"\\]|\\[\s\S])*)")[ \t]*(?:#.*)?$|(.*))`)
+	trailingComment = regexp.MustCompile(`[ \t]#.*`)
+	unescapeQuoted  = strings.NewReplacer(`\n`, "\n", `\r`, "\r", `\"`, `"`, `\\`, `\`, `\$`, "$$")
+)
+
+// parseEnvFile parses the .env format of Centrifugo and Compose. A value can refer to the
+// environment and to earlier lines, unless it is in single quotes.
+func parseEnvFile(text string, environment variables) variables {
+	found, scope := variables{}, maps.Clone(environment)
+	for _, m := range assignment.FindAllStringSubmatch(strings.ReplaceAll(text, "\r\n", "\n"), -1) {
+		name, v := m[1]+m[2], variable{value: m[3]}
+		if m[3] == "" {
+			plain := strings.TrimSpace(trailingComment.ReplaceAllString(m[5], ""))
+			v = scope.expand(unescapeQuoted.Replace(m[4]) + strings.ReplaceAll(plain, `\$`, "$$"))
+		}
+		found[name] = v
+		if _, isSet := environment[name]; !isSet {
+			scope[name] = v
+		}
+	}
+	return found
+}
+
+// reference matches $$, $NAME, ${NAME} and the forms of ${NAME:-default}.
+var reference = regexp.MustCompile(`\$(?:\$|([A-Za-z_]\w*)|\{(\w+)(?:(:?)([-+?])((?:[^{}]|\{[^{}]*\})*))?\})`)
+
+// expand replaces the references in a text, as Compose does.
+func (all variables) expand(text string) (result variable) {
+	result.value = reference.ReplaceAllStringFunc(text, func(match string) string {
+		if match == "$$" {
+			return "$"
+		}
+		m := reference.FindStringSubmatch(match)
+		v, isSet := all[cmp.Or(m[1], m[2])]
+		isSet = isSet && (m[3] == "" || v != variable{})
+		switch operator := m[4]; {
+		case operator == "-" && !isSet, operator == "+" && isSet:
+			v = all.expand(m[5])
+		case operator != "+" && !isSet:
+			v.isUnresolved = true
+		}
+		result.isUnresolved = result.isUnresolved || v.isUnresolved
+		return v.value
+	})
+	return result
+}

@@ -1,0 +1,93 @@
+//go:build slow
+
+package outbox
+
+import (
+	"encoding/base64"
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+	"github.com/gorilla/websocket"
+
+	"hawser/tests/harness"
+	"hawser/tests/testkit"
+)
+
+// TestCentrifugoTrigger runs the trigger of the migration page on the table from Centrifugo's manual.
+func TestCentrifugoTrigger(t *testing.T) {
+	t.Parallel()
+	page := harness.MustRead(t, harness.FromRoot("deploy/manual/apps/migrate/from-centrifugo.md"))
+	db := harness.StartPostgres(t)
+	db.Run(t, "CREATE TABLE centrifugo_outbox (id bigserial PRIMARY KEY, method text NOT NULL, payload jsonb NOT NULL, partition int NOT NULL DEFAULT 0)")
+	db.Run(t, regexp.MustCompile("(?s)```sql\n(.*?)```").FindStringSubmatch(page)[1])
+	n := harness.Start(t, harness.Setup{Config: fmt.Sprintf(`
+centrifugo: {tenant: app, token_secret: secret}
+outbox: {url: %q, tenants: [app]}
+channels: [{pattern: "chat:*", subscribe: allow, class: history}]
+`, db.URL())})
+
+	conn, response, err := websocket.DefaultDialer.DialContext(t.Context(), "ws://"+n.Edge+"/connection/websocket", nil)
+	must(t, err)
+	defer response.Body.Close()
+	defer conn.Close()
+	var pending []string
+	want := func(text string) {
+		t.Helper()
+		must(t, conn.SetReadDeadline(time.Now().Add(testkit.Patience)))
+		for len(pending) == 0 {
+			_, data, err := conn.ReadMessage()
+			if err != nil {
+				data = []byte(err.Error())
+			}
+			if string(data) == "{}" { // a ping
+				must(t, conn.WriteMessage(websocket.TextMessage, data))
+			} else {
+				pending = strings.Split(strings.TrimSpace(string(data)), "\n")
+			}
+		}
+		if !regexp.MustCompile(text).MatchString(pending[0]) {
+			t.Fatalf("got %s, want %s; failed rows: %s", pending[0], text, db.Text(t, "SELECT min(reason) FROM hawser.outbox_failed"))
+		}
+		pending = pending[1:]
+	}
+	insert := func(method, payload string) {
+		t.Helper()
+		// An ORM needs the insertion to return its row.
+		var id int
+		must(t, db.Connect(t).QueryRow(t.Context(), "INSERT INTO centrifugo_outbox (method, payload) VALUES ($1, $2) RETURNING id", method, payload).Scan(&id))
+		db.AwaitEmpty(t)
+	}
+	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "ann"}).SignedString([]byte("secret"))
+	must(t, err)
+	must(t, conn.WriteMessage(websocket.TextMessage, []byte(`{"id":1,"connect":{"token":"`+token+`"}}`)))
+	want(`"connect"`)
+
+	insert("subscribe", `{"user": "ann", "channel": "chat:1", "client": ""}`)
+	want(`"chat:1","subscribe"`)
+	db.Run(t, `BEGIN; INSERT INTO centrifugo_outbox (method, payload) VALUES ('publish', '{"channel": "chat:1", "data": "undone"}'); ROLLBACK`)
+	insert("publish", `{"channel": "chat:1", "data": 0, "skip_history": false, "delta": true, "tags": {"a": "b"}}`)
+	want(`"data":0.*"a":"b"`)
+	for range 2 {
+		insert("broadcast", `{"channels": ["chat:2", "chat:1"], "data": {"n": 1}, "idempotency_key": "once"}`)
+	}
+	want(`"data":{"n":1}`)
+	insert("", `{"method": "publish", "payload": {"channel": "chat:1", "b64data": "`+base64.StdEncoding.EncodeToString([]byte("[2]"))+`"}}`)
+	want(`"data":\[2\]`)
+	insert("publish", `{"channel": "chat:1", "data": 3, "skip_history": true}`)
+	insert("unsubscribe", `{"user": "ann", "channel": "chat:1"}`)
+	want(`"chat:1","unsubscribe"`)
+	insert("history_remove", `{"channel": "chat:1"}`)
+	insert("disconnect", `{"user": "ann", "disconnect": {"code": 4000, "reason": "bye"}}`)
+	want("close 3503")
+
+	if got := db.Text(t, "SELECT string_agg(params->>'data', ',') || ' of ' || count(*) FROM hawser.outbox_failed"); got != "3 of 1" {
+		t.Errorf("got the failed rows %q, want only the row with skip_history", got)
+	}
+	if got := db.Text(t, "SELECT count(*) FROM centrifugo_outbox"); got != "0" {
+		t.Errorf("%s rows remain in Centrifugo's table", got)
+	}
+}
