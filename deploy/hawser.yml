@@ -508,8 +508,9 @@ channels:
   # state_age: How long a state channel is retained without updates. Default 720h. After
   # that, all of its keys are deleted. Channels with subscribers are not deleted, and a
   # channel is retained for at least half of this time after its last subscriber has
-  # left. All keys that start with "state_" apply only to rules with "class: state".
-  # Accepts 2m to 87600h.
+  # left. With "forever", a channel is retained until it is purged. Use that for boards
+  # and documents. All keys that start with "state_" apply only to rules with "class:
+  # state". Accepts 2m to 87600h, or forever.
   # state_bytes: The storage for all state channels that match this rule. Default
   # 256MiB. A channel takes up to twice the size of its keys plus 16 KiB, and the number
   # of channels is limited to one per KiB. When three quarters of the storage are used,

@@ -50,6 +50,7 @@ var grown = map[string]string{
 	"channels[].data":       "one word more is accepted",
 	"channels[].publish":    "one word more is accepted",
 	"channels[].publish_to": "one word more is accepted",
+	"channels[].state_age":  "one word more is accepted",
 	"channels[].subscribe":  "one word more is accepted",
 }
 

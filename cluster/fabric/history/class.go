@@ -48,7 +48,8 @@ type Class struct {
 	Broadcast bool
 }
 
-// MaxAge returns how long a publication or an unused state channel is retained, or 0 for no limit.
+// MaxAge returns how long a publication or an unused state channel is retained. Without a limit, it
+// returns 0 for history and channelrule.Forever for state.
 func (c Class) MaxAge() time.Duration { return cmp.Or(c.HistoryAge, c.StateAge) }
 
 // MaxBytes returns the size limit of the whole stream on each server.

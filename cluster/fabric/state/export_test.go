@@ -45,3 +45,11 @@ func (s *Store) Relocate(tombstones uint64, before time.Time) error {
 	}
 	return nil
 }
+
+// SweepAt does what the leader node would do at the given time. That time must not be more than the
+// retention ahead, because the records of the sweep itself would then have expired too.
+func (s *Store) SweepAt(now time.Time) {
+	for _, g := range s.groups {
+		s.sweepAt(g, new(sweeper), now)
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"hawser/cluster/fabric"
 	"hawser/cluster/fabric/natstest"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/channelrule"
 )
 
 func TestUpdatesReachAllNodes(t *testing.T) {
@@ -137,6 +138,26 @@ func TestAbandonedChannelsAreReclaimed(t *testing.T) {
 	b.expectRead("new=1 old=1")
 	if got := log.String(); !strings.Contains(got, "unused for longer than state_age") || !strings.Contains(got, channelNumber(0)) {
 		t.Errorf("the log does not name a deleted channel:\n%s", got)
+	}
+}
+
+func TestRetentionOfUnusedChannels(t *testing.T) {
+	const month, century = 720 * time.Hour, 100 * 365 * 24 * time.Hour
+	for _, c := range []struct {
+		age, unused time.Duration
+		want        string
+	}{
+		{month, month / 2, "a=1"},
+		{month, month, ""},
+		{channelrule.Forever, month, "a=1"},
+		{channelrule.Forever, century, "a=1"},
+	} {
+		t.Run(fmt.Sprint(channelrule.FormatDuration(c.age), " after ", c.unused), func(t *testing.T) {
+			a, b := openPair(t, func(config *fabric.Config) { config.Classes[0].StateAge = c.age })
+			a.write(set("a", "1"))
+			a.SweepAt(time.Now().Add(c.unused))
+			b.expectRead(c.want)
+		})
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/streams"
+	"hawser/proto/support/channelrule"
 	"hawser/proto/support/ticks"
 )
 
@@ -37,7 +38,7 @@ func (s *Store) sweepLoop(list func() []*history.Stream) {
 			}
 			g, w := newGroup(stream), cmp.Or(last[stream], new(sweeper))
 			sweepers[stream] = w
-			s.sweepNow(g, w)
+			s.sweepAt(g, w, time.Now())
 			if began := time.Now(); stream.Name == stream.SharedName() && stream.StateUsage() > surveyUsage && !began.Before(w.surveyAt) {
 				s.logSurvey(g)
 				w.surveyAt = began.Add(max(surveyEvery, surveyPause*time.Since(began)))
@@ -46,14 +47,8 @@ func (s *Store) sweepLoop(list func() []*history.Stream) {
 	}
 }
 
-func (s *Store) sweepNow(g *group, w *sweeper) {
-	now, age := time.Now(), g.stream.Class().MaxAge()
-	err := s.sweep(g, w, now.Add(-age))
-	if err == nil && g.stream.End() > minTombstones && !now.Before(w.scanAt) { // a shorter stream has never been relocated
-		if err = s.sweepRelocated(g, now.Add(-age)); err == nil {
-			w.scanAt = now.Add(age / scansPerAge)
-		}
-	}
+func (s *Store) sweepAt(g *group, w *sweeper, now time.Time) {
+	err := s.reclaimExpired(g, w, now)
 	if err == nil {
 		err = s.relocateQuiet(g, minTombstones)
 	}
@@ -61,6 +56,21 @@ func (s *Store) sweepNow(g *group, w *sweeper) {
 		s.count.failures.Add(1)
 		s.cfg.Log.Debug("abandoned state channels will be reclaimed later", "stream", g.stream.Name, "err", err)
 	}
+}
+
+// reclaimExpired purges the channels that have been unused for the retention of their rule.
+func (s *Store) reclaimExpired(g *group, w *sweeper, now time.Time) error {
+	age := g.stream.Class().MaxAge()
+	if age == channelrule.Forever {
+		return nil
+	}
+	err := s.sweep(g, w, now.Add(-age))
+	if err == nil && g.stream.End() > minTombstones && !now.Before(w.scanAt) { // a shorter stream has never been relocated
+		if err = s.sweepRelocated(g, now.Add(-age)); err == nil {
+			w.scanAt = now.Add(age / scansPerAge)
+		}
+	}
+	return err
 }
 
 // sweep purges the channels whose last record was stored before the given time.

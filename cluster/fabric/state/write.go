@@ -17,6 +17,9 @@ const (
 	// compactionPause is how long a node does not try to compact a log after NATS has refused
 	// the snapshot as too large.
 	compactionPause = 10 * time.Second
+	// maxRewriteAge is half of the default retention. A watched channel is rewritten at this age even if its rule
+	// retains it longer, because the leader may still have the default, as during an upgrade from 0.4.0.
+	maxRewriteAge = 360 * time.Hour
 )
 
 // An attempt is a record and the results that its requests have if the record is stored.
@@ -83,7 +86,7 @@ func (c *channel) wantsCompaction(now time.Time) bool {
 }
 
 func (c *channel) isAging(now time.Time) bool {
-	return c.watched && c.log.keys.Len() > 0 && now.Sub(c.log.written) > c.group.stream.Class().MaxAge()/2
+	return c.watched && c.log.keys.Len() > 0 && now.Sub(c.log.written) > min(c.group.stream.Class().MaxAge()/2, maxRewriteAge)
 }
 
 // plan checks the waiting requests against the copy. A conditional update gets a plan of its

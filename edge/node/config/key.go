@@ -9,6 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"hawser/proto/support/channelrule"
 	"hawser/proto/textfile"
 )
 
@@ -195,7 +196,7 @@ func orWords(words []string) string {
 func format(v reflect.Value) string {
 	switch x := v.Interface().(type) {
 	case time.Duration:
-		return textfile.Duration(x)
+		return channelrule.FormatDuration(x)
 	case Size:
 		return x.String()
 	case Secret:
@@ -231,5 +232,5 @@ func formatItems(items any) string {
 	if err != nil {
 		panic("config: cannot encode list: " + err.Error())
 	}
-	return strings.TrimSpace(string(text))
+	return strings.ReplaceAll(strings.TrimSpace(string(text)), channelrule.Forever.String(), channelrule.ForeverText)
 }

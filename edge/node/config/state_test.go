@@ -1,6 +1,8 @@
 package config
 
 import (
+	"errors"
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -35,6 +37,39 @@ func TestStateRule(t *testing.T) {
 		c.Channels = []ChannelRule{rule}
 		if err := c.Validate(); err == nil || !strings.Contains(err.Error(), key) {
 			t.Errorf("got %v, want an error about %s", err, key)
+		}
+	}
+}
+
+func TestStateAgeForever(t *testing.T) {
+	parse := func(options string) (Config, error) {
+		c, err := ParseShared(`channels: [{pattern: "doc:*", subscribe: allow, `+options+`}]`, nil)
+		whole := Dev()
+		whole.Channels = c.Channels
+		return c, errors.Join(err, whole.Validate())
+	}
+	kept, err := parse("class: state, state_age: forever")
+	if err != nil || kept.Streams()[0].MaxAge() != channelrule.Forever {
+		t.Fatalf("got %v and %+v, want a stream without a time limit", err, kept.Streams())
+	}
+	document, err := kept.Document()
+	options := maps.Collect(kept.Rules()[0].Options)
+	for _, text := range []string{document.Text, formatItems(kept.Channels), "state_age: " + options["state_age"]} {
+		if err != nil || !strings.Contains(text, "state_age: forever") {
+			t.Errorf("got %v and %q, want the word forever", err, text)
+		}
+	}
+	limited, _ := parse("class: state")
+	if raised, lowered := kept.MoveWarnings(limited), limited.MoveWarnings(kept); len(raised) != 0 || len(lowered) != 1 {
+		t.Errorf("got the warnings %q and %q, want one only for the removal of the key", raised, lowered)
+	}
+	for options, want := range map[string]string{
+		"class: state, state_age: 87601h":      "state_age 87601h: must be between 2m and 87600h, or forever",
+		"class: state, state_lease: forever":   "state_lease forever: must be between",
+		"class: history, history_age: forever": "history_age forever: must be between",
+	} {
+		if _, err := parse(options); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
 		}
 	}
 }

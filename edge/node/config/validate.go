@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"hawser/proto/support/channelrule"
 	"hawser/proto/support/spell"
 )
 
@@ -117,7 +118,7 @@ func (k *checker) checkTags(v reflect.Value, prefix string) {
 			k.checkEnum(path, value, strings.Split(words, ","))
 		}
 		if limits := field.Tag.Get("range"); limits != "" {
-			k.checkRange(path, value, limits)
+			k.checkRange(path, value, limits, strings.HasSuffix(field.Tag.Get("accepts"), channelrule.ForeverText))
 		}
 	}
 }
@@ -129,10 +130,14 @@ func (k *checker) checkEnum(path string, value reflect.Value, words []string) {
 }
 
 // checkRange validates a range tag. Durations, sizes and numbers are all compared as int64.
-func (k *checker) checkRange(path string, value reflect.Value, limits string) {
+func (k *checker) checkRange(path string, value reflect.Value, limits string, acceptsForever bool) {
 	low, high, _ := strings.Cut(limits, "..")
-	if n := value.Int(); n < parseRangeBound(low, value.Type()) || n > parseRangeBound(high, value.Type()) {
+	switch n := value.Int(); {
+	case n >= parseRangeBound(low, value.Type()) && n <= parseRangeBound(high, value.Type()):
+	case !acceptsForever:
 		k.fail(path, value.Interface(), "must be between %s and %s", low, high)
+	case n != int64(channelrule.Forever):
+		k.fail(path, value.Interface(), "must be between %s and %s, or %s", low, high, channelrule.ForeverText)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"hawser/proto/support/bytesize"
+	"hawser/proto/support/channelrule"
 	"hawser/proto/support/secret"
 )
 
@@ -24,6 +25,9 @@ const hidden = secret.Hidden
 
 func parseDuration(text string) (time.Duration, error) {
 	text = strings.TrimSpace(text)
+	if text == channelrule.ForeverText { // the range of every key but state_age excludes it
+		return channelrule.Forever, nil
+	}
 	d, err := time.ParseDuration(text)
 	if err == nil {
 		return d, nil

@@ -11,7 +11,6 @@ import (
 
 	"hawser/proto/names"
 	"hawser/proto/support/bytesize"
-	"hawser/proto/textfile"
 )
 
 // Source is the file that declares Rule. The configuration reference is generated from its comments.
@@ -128,7 +127,7 @@ func (r Rule) Options(yield func(key, value string) bool) {
 	for _, o := range options {
 		value := o.in(&r).Interface()
 		if d, ok := value.(time.Duration); ok {
-			value = textfile.Duration(d)
+			value = FormatDuration(d)
 		}
 		if o.appliesTo(r.Class) && !yield(o.key, fmt.Sprint(value)) {
 			return

@@ -1,10 +1,12 @@
 package channelrule
 
 import (
+	"math"
 	"time"
 
 	"hawser/proto/names"
 	"hawser/proto/support/bytesize"
+	"hawser/proto/textfile"
 )
 
 // Rule defines the permissions and features of the channels that match a pattern. The first matching
@@ -112,8 +114,9 @@ type Rule struct {
 	// StateAge is how long a state channel is retained without updates. Default 720h. After
 	// that, all of its keys are deleted. Channels with subscribers are not deleted, and a
 	// channel is retained for at least half of this time after its last subscriber has left.
+	// With "forever", a channel is retained until it is purged. Use that for boards and documents.
 	// All keys that start with "state_" apply only to rules with "class: state".
-	StateAge time.Duration `yaml:"state_age,omitempty" range:"2m..87600h" default:"720h" class:"state" reload:"restart"`
+	StateAge time.Duration `yaml:"state_age,omitempty" range:"2m..87600h" accepts:"2m to 87600h, or forever" default:"720h" class:"state" reload:"restart"`
 	// StateBytes is the storage for all state channels that match this rule. Default 256MiB.
 	// A channel takes up to twice the size of its keys plus 16 KiB, and the number of channels
 	// is limited to one per KiB. When three quarters of the storage are used, updates that add
@@ -137,6 +140,20 @@ type Rule struct {
 	// Number is the 1-based position of the configured rule that an effective rule is or derives
 	// from. It is 0 if there is no such rule.
 	Number int `yaml:"-"`
+}
+
+// Forever is the StateAge of channels that never expire. It is not 0, which selects the default.
+const Forever time.Duration = math.MaxInt64
+
+// ForeverText is Forever in configuration syntax.
+const ForeverText = "forever"
+
+// FormatDuration returns a duration in configuration syntax.
+func FormatDuration(d time.Duration) string {
+	if d == Forever {
+		return ForeverText
+	}
+	return textfile.Duration(d)
 }
 
 // IsHistory reports whether the channels store their publications.
