@@ -219,8 +219,8 @@ func (ts *topics) takeDormantTail(t *topic) *recent.Tail {
 // Rules returns the current rules, which must not be modified.
 func (s *System) Rules() []Rule { return *s.config.rules.Load() }
 
-// ReviewSubscriptions applies the current rules' "subscribe" and "presence" options to the existing
-// subscriptions. The argument holds the rules before the last call to SetRules.
+// ReviewSubscriptions applies the current rules' "subscribe", "publish" and "presence" options to the
+// existing subscriptions. The argument holds the rules before the last call to SetRules.
 func (s *System) ReviewSubscriptions(before []Rule) {
 	changed := map[string]map[string]bool{} // by tenant; see session.RulesChanged
 	s.topics.mu.RLock()
@@ -228,7 +228,8 @@ func (s *System) ReviewSubscriptions(before []Rule) {
 		old, _ := channelrule.Find(before, key.tenant, key.channel)
 		next, _ := s.config.tenantRule(key.tenant, key.channel)
 		changesAccess := old.Subscribe != next.Subscribe || next.Subscribe == channelrule.ByUser && old.Pattern != next.Pattern
-		if changesAccess || old.Presence != next.Presence {
+		changesWriters := next.IsState() && old.Publish != next.Publish
+		if changesAccess || changesWriters || old.Presence != next.Presence {
 			if changed[key.tenant] == nil {
 				changed[key.tenant] = map[string]bool{}
 			}

@@ -207,6 +207,29 @@ func TestStateCommands(t *testing.T) {
 	}
 }
 
+func TestRuleChangeAnnouncesAccess(t *testing.T) {
+	w, _ := newStateWorld(t, nil)
+	c := w.dialQuiet("ann").subscribe("state.a")
+	c.take()
+	for _, step := range []struct {
+		publish channelrule.Access
+		want    string
+	}{
+		{channelrule.Refuse, `{"access":{"channel":"state.a","read_only":true}}`},
+		{channelrule.Allow, `{"access":{"channel":"state.a"}}`},
+	} {
+		before := w.system.Rules()
+		rules := slices.Clone(before)
+		rules[0].Publish = step.publish
+		if err := w.system.SetRules(rules); err != nil {
+			t.Fatal(err)
+		}
+		w.system.ReviewSubscriptions(before)
+		w.settle()
+		c.wants(step.want)
+	}
+}
+
 func TestUpdatesInFlightAreBounded(t *testing.T) {
 	w, f := newStateWorld(t, nil)
 	f.hold = true

@@ -173,6 +173,9 @@ func (s *Session) finishRefresh(e Verified, out []Effect) []Effect {
 			out = s.subs[i].enterPresence(s.ClaimsIn(s.subs[i].channel), nil, out)
 		}
 	}
+	for i := range s.subs {
+		out = s.announceAccess(&s.subs[i], out)
+	}
 	return confirmRefresh(e, out)
 }
 

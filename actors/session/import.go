@@ -141,6 +141,7 @@ func (s *Session) continueImported(e Imported, out []Effect) []Effect {
 			out = append(out, Acquire{Channel: sub.channel, Attempt: sub.attempt, Since: state.Since, Selection: e.selections[i]})
 			continue
 		}
+		sub.readOnly = s.isReadOnly(sub.channel) // the previous process has told the client
 		out = append(out, Rejoin{Join: Join{Channel: sub.channel, Attempt: sub.attempt, ID: state.Id, Since: state.Since, Selection: e.selections[i], Watch: sub.watch},
 			Live: state.Stage == carriedv1.Subscription_STAGE_LIVE, Grant: state.Grant, State: state.State, StateStarted: state.StateStarted,
 			UserEvents: state.UserEvents, User: s.UserIn(sub.channel)})

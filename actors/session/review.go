@@ -28,6 +28,9 @@ func (s *Session) reviewSubscriptions(e RulesChanged, out []Effect) []Effect {
 		rule, known := s.config.rule(sub.channel)
 		acceptsToken := rule.Subscribe == channelrule.ByToken || rule.Subscribe == channelrule.ByApp
 		isAllowed := !changesAccess || known && (sub.byServer || sub.byToken && acceptsToken || s.maySubscribe(rule, sub.channel))
+		if isAllowed {
+			out = s.announceAccess(sub, out)
+		}
 		switch {
 		case !isAllowed && known && !s.config.isDialect: // the client may have a grant or a token, or the backend may approve it
 			out = s.terminate(Terminate{sub.channel, errAccessChanged}, out)

@@ -104,6 +104,8 @@ func (s *story) set(words []string) {
 			r.Sender, r.Presence = true, true
 		case len(words) > 4 && words[4] == "tags":
 			r.Tags = true
+		case len(words) > 4 && words[4] == "state":
+			r.Class = channelrule.State
 		case len(words) > 4:
 			r.PublishTo = ToApp
 		}

@@ -23,6 +23,7 @@ type subscription struct {
 	// contains the ticket of the ServerSubscribe event.
 	byServer bool
 	byToken  bool // a subscription token authorized the subscription
+	readOnly bool // the client has been told that it may not update the state channel
 }
 
 const (
@@ -155,6 +156,7 @@ func (s *Session) handleAcquired(e Acquired, out []Effect) []Effect {
 	}
 	sub.joined = true
 	sub.channel = e.Channel // share the topic's copy of the channel name instead of keeping one copy per subscriber
+	out = s.announceAccess(sub, out)
 	if sub.byServer {
 		out = append(out, Join{Channel: e.Channel, Attempt: e.Attempt, ByServer: true, ByLogin: sub.id == 0, Data: e.Data}, ChangeDone{Ticket: sub.id})
 	} else {

@@ -50,6 +50,7 @@ const (
 	TypeState        byte = 0x92
 	TypeUpdated      byte = 0x93
 	TypeMember       byte = 0x94
+	TypeAccess       byte = 0x95
 )
 
 func clientType(m *clientv1.ClientMessage) byte {
@@ -124,6 +125,8 @@ func serverType(m *clientv1.ServerMessage) byte {
 		return TypeState
 	case *clientv1.ServerMessage_Updated:
 		return TypeUpdated
+	case *clientv1.ServerMessage_Access:
+		return TypeAccess
 	}
 	return TypeUnknown
 }

@@ -297,6 +297,10 @@ type jsonServer struct {
 	} `json:"degraded"`
 	State   *jsonState   `json:"state"`
 	Updated *jsonUpdated `json:"updated"`
+	Access  *struct {
+		Channel  string `json:"channel"`
+		ReadOnly bool   `json:"read_only"`
+	} `json:"access"`
 }
 
 func serverFromJSON(raw []byte) (*clientv1.ServerMessage, error) {
@@ -369,6 +373,8 @@ func (j *jsonServer) laterBody(m *clientv1.ServerMessage) {
 		m.Body = &clientv1.ServerMessage_Leave{Leave: &clientv1.Leave{Channel: j.Leave.Channel, Member: j.Leave.Member.proto()}}
 	case j.Degraded != nil:
 		m.Body = &clientv1.ServerMessage_Degraded{Degraded: &clientv1.Degraded{On: j.Degraded.On, Reason: j.Degraded.Reason}}
+	case j.Access != nil:
+		m.Body = &clientv1.ServerMessage_Access{Access: &clientv1.Access{Channel: j.Access.Channel, ReadOnly: j.Access.ReadOnly}}
 	case j.State != nil:
 		m.Body = &clientv1.ServerMessage_State{State: j.State.proto()}
 	case j.Updated != nil:
@@ -602,6 +608,11 @@ func appendLater(b []byte, m *clientv1.ServerMessage, asBytes bool) []byte {
 		o := object{b: append(b, `"degraded":{`...)}
 		o.writeFlag("on", body.Degraded.On)
 		o.writeText("reason", body.Degraded.Reason)
+		return append(o.b, '}')
+	case *clientv1.ServerMessage_Access:
+		o := object{b: append(b, `"access":{`...)}
+		o.writeText("channel", body.Access.Channel)
+		o.writeFlag("read_only", body.Access.ReadOnly)
 		return append(o.b, '}')
 	case *clientv1.ServerMessage_State:
 		return appendState(append(b, `"state":`...), body.State)

@@ -18,6 +18,7 @@ func TestGoldenState(t *testing.T) {
 	for text, m := range map[string]*clientv1.ServerMessage{
 		`{"id":1,"subscribed":{"channel":"a","recoverable":true,"state":true}}`: {Id: 1, Body: &clientv1.ServerMessage_Subscribed{
 			Subscribed: &clientv1.Subscribed{Channel: "a", Recoverable: true, State: true}}},
+		`{"access":{"channel":"b","read_only":true}}`:                 {Body: &clientv1.ServerMessage_Access{Access: &clientv1.Access{Channel: "b", ReadOnly: true}}},
 		`{"id":2,"updated":{"position":{"incarnation":"i","seq":3}}}`: {Id: 2, Body: &clientv1.ServerMessage_Updated{Updated: &clientv1.Updated{Position: position}}},
 		`{"state":{"channel":"a","seq":4,"ops":[{"op":"append","key":"t","text":"hi"}]}}`: {Body: &clientv1.ServerMessage_State{
 			State: &clientv1.State{Channel: "a", Seq: 4, Ops: []*clientv1.Operation{{Op: "append", Key: "t", Text: "hi"}}}}},

@@ -335,6 +335,7 @@ type ServerMessage struct {
 	//	*ServerMessage_State
 	//	*ServerMessage_Updated
 	//	*ServerMessage_Member
+	//	*ServerMessage_Access
 	Body          isServerMessage_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -564,6 +565,15 @@ func (x *ServerMessage) GetMember() *MemberChanged {
 	return nil
 }
 
+func (x *ServerMessage) GetAccess() *Access {
+	if x != nil {
+		if x, ok := x.Body.(*ServerMessage_Access); ok {
+			return x.Access
+		}
+	}
+	return nil
+}
+
 type isServerMessage_Body interface {
 	isServerMessage_Body()
 }
@@ -657,6 +667,11 @@ type ServerMessage_Member struct {
 	Member *MemberChanged `protobuf:"bytes,21,opt,name=member,proto3,oneof"`
 }
 
+type ServerMessage_Access struct {
+	// Since 1.7.
+	Access *Access `protobuf:"bytes,22,opt,name=access,proto3,oneof"`
+}
+
 func (*ServerMessage_Connected) isServerMessage_Body() {}
 
 func (*ServerMessage_Subscribed) isServerMessage_Body() {}
@@ -696,6 +711,8 @@ func (*ServerMessage_State) isServerMessage_Body() {}
 func (*ServerMessage_Updated) isServerMessage_Body() {}
 
 func (*ServerMessage_Member) isServerMessage_Body() {}
+
+func (*ServerMessage_Access) isServerMessage_Body() {}
 
 // Position identifies a point in a channel's history. Since 1.1.
 type Position struct {
@@ -3446,6 +3463,64 @@ func (x *Updated) GetNumbered() bool {
 	return false
 }
 
+// Access tells a subscriber of a state channel whether it may update the
+// channel. Each subscription starts with read_only false. If that is wrong, the
+// server pushes Access before Subscribed, and it pushes Access again after each
+// change. Since 1.7.
+type Access struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Channel string                 `protobuf:"bytes,1,opt,name=channel,proto3" json:"channel,omitempty"`
+	// True if the channel's rule and the client's token do not allow updates. If
+	// it is false, a hook or a filter can still refuse an update.
+	ReadOnly      bool `protobuf:"varint,2,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Access) Reset() {
+	*x = Access{}
+	mi := &file_client_v1_client_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Access) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Access) ProtoMessage() {}
+
+func (x *Access) ProtoReflect() protoreflect.Message {
+	mi := &file_client_v1_client_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Access.ProtoReflect.Descriptor instead.
+func (*Access) Descriptor() ([]byte, []int) {
+	return file_client_v1_client_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *Access) GetChannel() string {
+	if x != nil {
+		return x.Channel
+	}
+	return ""
+}
+
+func (x *Access) GetReadOnly() bool {
+	if x != nil {
+		return x.ReadOnly
+	}
+	return false
+}
+
 // State carries the contents of a state channel or changes to them. The first
 // State message of a subscription brings the client up to date. It is either a
 // snapshot, or consists of the "set" and "delete" operations for all keys that
@@ -3477,7 +3552,7 @@ type State struct {
 
 func (x *State) Reset() {
 	*x = State{}
-	mi := &file_client_v1_client_proto_msgTypes[39]
+	mi := &file_client_v1_client_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3489,7 +3564,7 @@ func (x *State) String() string {
 func (*State) ProtoMessage() {}
 
 func (x *State) ProtoReflect() protoreflect.Message {
-	mi := &file_client_v1_client_proto_msgTypes[39]
+	mi := &file_client_v1_client_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3502,7 +3577,7 @@ func (x *State) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use State.ProtoReflect.Descriptor instead.
 func (*State) Descriptor() ([]byte, []int) {
-	return file_client_v1_client_proto_rawDescGZIP(), []int{39}
+	return file_client_v1_client_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *State) GetChannel() string {
@@ -3568,7 +3643,7 @@ type Applied struct {
 
 func (x *Applied) Reset() {
 	*x = Applied{}
-	mi := &file_client_v1_client_proto_msgTypes[40]
+	mi := &file_client_v1_client_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3580,7 +3655,7 @@ func (x *Applied) String() string {
 func (*Applied) ProtoMessage() {}
 
 func (x *Applied) ProtoReflect() protoreflect.Message {
-	mi := &file_client_v1_client_proto_msgTypes[40]
+	mi := &file_client_v1_client_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3593,7 +3668,7 @@ func (x *Applied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Applied.ProtoReflect.Descriptor instead.
 func (*Applied) Descriptor() ([]byte, []int) {
-	return file_client_v1_client_proto_rawDescGZIP(), []int{40}
+	return file_client_v1_client_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Applied) GetWriter() string {
@@ -3634,7 +3709,7 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"\n" +
 	"tracestate\x18\x10 \x01(\tR\n" +
 	"tracestateB\x06\n" +
-	"\x04body\"\x86\t\n" +
+	"\x04body\"\xba\t\n" +
 	"\rServerMessage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12;\n" +
 	"\tconnected\x18\x02 \x01(\v2\x1b.hawser.client.v1.ConnectedH\x00R\tconnected\x12>\n" +
@@ -3661,7 +3736,8 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"\bdegraded\x18\x12 \x01(\v2\x1a.hawser.client.v1.DegradedH\x00R\bdegraded\x12/\n" +
 	"\x05state\x18\x13 \x01(\v2\x17.hawser.client.v1.StateH\x00R\x05state\x125\n" +
 	"\aupdated\x18\x14 \x01(\v2\x19.hawser.client.v1.UpdatedH\x00R\aupdated\x129\n" +
-	"\x06member\x18\x15 \x01(\v2\x1f.hawser.client.v1.MemberChangedH\x00R\x06memberB\x06\n" +
+	"\x06member\x18\x15 \x01(\v2\x1f.hawser.client.v1.MemberChangedH\x00R\x06member\x122\n" +
+	"\x06access\x18\x16 \x01(\v2\x18.hawser.client.v1.AccessH\x00R\x06accessB\x06\n" +
 	"\x04body\">\n" +
 	"\bPosition\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12\x10\n" +
@@ -3861,7 +3937,10 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"retrySince\"]\n" +
 	"\aUpdated\x126\n" +
 	"\bposition\x18\x01 \x01(\v2\x1a.hawser.client.v1.PositionR\bposition\x12\x1a\n" +
-	"\bnumbered\x18\x02 \x01(\bR\bnumbered\"\xe9\x01\n" +
+	"\bnumbered\x18\x02 \x01(\bR\bnumbered\"?\n" +
+	"\x06Access\x12\x18\n" +
+	"\achannel\x18\x01 \x01(\tR\achannel\x12\x1b\n" +
+	"\tread_only\x18\x02 \x01(\bR\breadOnly\"\xe9\x01\n" +
 	"\x05State\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\tR\vincarnation\x12\x10\n" +
@@ -3886,7 +3965,7 @@ func file_client_v1_client_proto_rawDescGZIP() []byte {
 	return file_client_v1_client_proto_rawDescData
 }
 
-var file_client_v1_client_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
+var file_client_v1_client_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_client_v1_client_proto_goTypes = []any{
 	(*ClientMessage)(nil), // 0: hawser.client.v1.ClientMessage
 	(*ServerMessage)(nil), // 1: hawser.client.v1.ServerMessage
@@ -3927,10 +4006,11 @@ var file_client_v1_client_proto_goTypes = []any{
 	(*Operation)(nil),     // 36: hawser.client.v1.Operation
 	(*Update)(nil),        // 37: hawser.client.v1.Update
 	(*Updated)(nil),       // 38: hawser.client.v1.Updated
-	(*State)(nil),         // 39: hawser.client.v1.State
-	(*Applied)(nil),       // 40: hawser.client.v1.Applied
-	nil,                   // 41: hawser.client.v1.Publish.TagsEntry
-	nil,                   // 42: hawser.client.v1.Publication.TagsEntry
+	(*Access)(nil),        // 39: hawser.client.v1.Access
+	(*State)(nil),         // 40: hawser.client.v1.State
+	(*Applied)(nil),       // 41: hawser.client.v1.Applied
+	nil,                   // 42: hawser.client.v1.Publish.TagsEntry
+	nil,                   // 43: hawser.client.v1.Publication.TagsEntry
 }
 var file_client_v1_client_proto_depIdxs = []int32{
 	3,  // 0: hawser.client.v1.ClientMessage.connect:type_name -> hawser.client.v1.Connect
@@ -3962,39 +4042,40 @@ var file_client_v1_client_proto_depIdxs = []int32{
 	31, // 26: hawser.client.v1.ServerMessage.join:type_name -> hawser.client.v1.Join
 	32, // 27: hawser.client.v1.ServerMessage.leave:type_name -> hawser.client.v1.Leave
 	35, // 28: hawser.client.v1.ServerMessage.degraded:type_name -> hawser.client.v1.Degraded
-	39, // 29: hawser.client.v1.ServerMessage.state:type_name -> hawser.client.v1.State
+	40, // 29: hawser.client.v1.ServerMessage.state:type_name -> hawser.client.v1.State
 	38, // 30: hawser.client.v1.ServerMessage.updated:type_name -> hawser.client.v1.Updated
 	29, // 31: hawser.client.v1.ServerMessage.member:type_name -> hawser.client.v1.MemberChanged
-	5,  // 32: hawser.client.v1.Connected.limits:type_name -> hawser.client.v1.Limits
-	2,  // 33: hawser.client.v1.Subscribe.since:type_name -> hawser.client.v1.Position
-	7,  // 34: hawser.client.v1.Subscribe.filter:type_name -> hawser.client.v1.Condition
-	2,  // 35: hawser.client.v1.Subscribed.position:type_name -> hawser.client.v1.Position
-	25, // 36: hawser.client.v1.Unsubscribed.error:type_name -> hawser.client.v1.Error
-	41, // 37: hawser.client.v1.Publish.tags:type_name -> hawser.client.v1.Publish.TagsEntry
-	2,  // 38: hawser.client.v1.Published.position:type_name -> hawser.client.v1.Position
-	21, // 39: hawser.client.v1.Publication.sender:type_name -> hawser.client.v1.Sender
-	42, // 40: hawser.client.v1.Publication.tags:type_name -> hawser.client.v1.Publication.TagsEntry
-	27, // 41: hawser.client.v1.MemberChanged.member:type_name -> hawser.client.v1.Member
-	27, // 42: hawser.client.v1.Presence.members:type_name -> hawser.client.v1.Member
-	27, // 43: hawser.client.v1.Join.member:type_name -> hawser.client.v1.Member
-	27, // 44: hawser.client.v1.Leave.member:type_name -> hawser.client.v1.Member
-	2,  // 45: hawser.client.v1.GetHistory.since:type_name -> hawser.client.v1.Position
-	7,  // 46: hawser.client.v1.GetHistory.filter:type_name -> hawser.client.v1.Condition
-	2,  // 47: hawser.client.v1.GetHistory.before:type_name -> hawser.client.v1.Position
-	20, // 48: hawser.client.v1.History.publications:type_name -> hawser.client.v1.Publication
-	2,  // 49: hawser.client.v1.History.position:type_name -> hawser.client.v1.Position
-	2,  // 50: hawser.client.v1.History.earlier:type_name -> hawser.client.v1.Position
-	36, // 51: hawser.client.v1.Update.ops:type_name -> hawser.client.v1.Operation
-	2,  // 52: hawser.client.v1.Update.if_position:type_name -> hawser.client.v1.Position
-	2,  // 53: hawser.client.v1.Update.retry_since:type_name -> hawser.client.v1.Position
-	2,  // 54: hawser.client.v1.Updated.position:type_name -> hawser.client.v1.Position
-	36, // 55: hawser.client.v1.State.ops:type_name -> hawser.client.v1.Operation
-	40, // 56: hawser.client.v1.State.applied:type_name -> hawser.client.v1.Applied
-	57, // [57:57] is the sub-list for method output_type
-	57, // [57:57] is the sub-list for method input_type
-	57, // [57:57] is the sub-list for extension type_name
-	57, // [57:57] is the sub-list for extension extendee
-	0,  // [0:57] is the sub-list for field type_name
+	39, // 32: hawser.client.v1.ServerMessage.access:type_name -> hawser.client.v1.Access
+	5,  // 33: hawser.client.v1.Connected.limits:type_name -> hawser.client.v1.Limits
+	2,  // 34: hawser.client.v1.Subscribe.since:type_name -> hawser.client.v1.Position
+	7,  // 35: hawser.client.v1.Subscribe.filter:type_name -> hawser.client.v1.Condition
+	2,  // 36: hawser.client.v1.Subscribed.position:type_name -> hawser.client.v1.Position
+	25, // 37: hawser.client.v1.Unsubscribed.error:type_name -> hawser.client.v1.Error
+	42, // 38: hawser.client.v1.Publish.tags:type_name -> hawser.client.v1.Publish.TagsEntry
+	2,  // 39: hawser.client.v1.Published.position:type_name -> hawser.client.v1.Position
+	21, // 40: hawser.client.v1.Publication.sender:type_name -> hawser.client.v1.Sender
+	43, // 41: hawser.client.v1.Publication.tags:type_name -> hawser.client.v1.Publication.TagsEntry
+	27, // 42: hawser.client.v1.MemberChanged.member:type_name -> hawser.client.v1.Member
+	27, // 43: hawser.client.v1.Presence.members:type_name -> hawser.client.v1.Member
+	27, // 44: hawser.client.v1.Join.member:type_name -> hawser.client.v1.Member
+	27, // 45: hawser.client.v1.Leave.member:type_name -> hawser.client.v1.Member
+	2,  // 46: hawser.client.v1.GetHistory.since:type_name -> hawser.client.v1.Position
+	7,  // 47: hawser.client.v1.GetHistory.filter:type_name -> hawser.client.v1.Condition
+	2,  // 48: hawser.client.v1.GetHistory.before:type_name -> hawser.client.v1.Position
+	20, // 49: hawser.client.v1.History.publications:type_name -> hawser.client.v1.Publication
+	2,  // 50: hawser.client.v1.History.position:type_name -> hawser.client.v1.Position
+	2,  // 51: hawser.client.v1.History.earlier:type_name -> hawser.client.v1.Position
+	36, // 52: hawser.client.v1.Update.ops:type_name -> hawser.client.v1.Operation
+	2,  // 53: hawser.client.v1.Update.if_position:type_name -> hawser.client.v1.Position
+	2,  // 54: hawser.client.v1.Update.retry_since:type_name -> hawser.client.v1.Position
+	2,  // 55: hawser.client.v1.Updated.position:type_name -> hawser.client.v1.Position
+	36, // 56: hawser.client.v1.State.ops:type_name -> hawser.client.v1.Operation
+	41, // 57: hawser.client.v1.State.applied:type_name -> hawser.client.v1.Applied
+	58, // [58:58] is the sub-list for method output_type
+	58, // [58:58] is the sub-list for method input_type
+	58, // [58:58] is the sub-list for extension type_name
+	58, // [58:58] is the sub-list for extension extendee
+	0,  // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_client_v1_client_proto_init() }
@@ -4037,6 +4118,7 @@ func file_client_v1_client_proto_init() {
 		(*ServerMessage_State)(nil),
 		(*ServerMessage_Updated)(nil),
 		(*ServerMessage_Member)(nil),
+		(*ServerMessage_Access)(nil),
 	}
 	file_client_v1_client_proto_msgTypes[36].OneofWrappers = []any{}
 	type x struct{}
@@ -4045,7 +4127,7 @@ func file_client_v1_client_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_client_v1_client_proto_rawDesc), len(file_client_v1_client_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   43,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
