@@ -1,4 +1,5 @@
 import { type Environment, type Stop } from "./environment.js";
+import { type HawserError } from "./errors.js";
 import type { Degraded } from "./health.js";
 import { type HistoryPage, type HistoryQuery } from "./history.js";
 import type { State } from "./machine.js";
@@ -27,6 +28,8 @@ export declare class Hawser {
      */
     constructor(options: string | Options, environment?: Environment);
     get state(): State;
+    /** The reason why the connection, or the last attempt to connect, has failed. It is undefined once the client is connected or closed. */
+    get error(): HawserError | undefined;
     /** From the last welcome; undefined before the first, and once closed. */
     get session(): Session | undefined;
     /** The priority group of the current or most recent connection: 0 for `url`, and n for `failoverUrls[n - 1]`. */

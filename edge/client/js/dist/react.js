@@ -244,10 +244,12 @@ function followState(client, channel, key, options, show) {
   const update = () => {
     scheduled = false;
     if (stopped) return;
-    const { position, state, error, pending, writeError } = shared;
+    const { position, state, error, pending, writeError, canWrite } = shared;
+    const saved = state === "active" && pending === 0 && !writeError;
     const entries = copy(shared.entries, shown?.entries);
     const confirmed = options.optimistic ? copy(shared.confirmed, shown?.confirmed) : entries;
-    const next = { entries, confirmed, pending, state, ...position && { position }, ...error && { error }, ...writeError && { writeError } };
+    const optional = { ...position && { position }, ...error && { error }, ...writeError && { writeError }, ...canWrite !== void 0 && { canWrite } };
+    const next = { entries, confirmed, pending, saved, state, ...optional };
     if (Object.keys({ ...shown, ...next }).some((name) => next[name] !== shown?.[name])) show(shown = next);
   };
   const scheduleUpdate = () => {
@@ -257,6 +259,7 @@ function followState(client, channel, key, options, show) {
   const shared = client.watch(channel, (_, keys) => (key === void 0 || keys.includes(key)) && scheduleUpdate(), options);
   if (key === void 0) shared.onWrites = (inCall) => inCall ? update() : scheduleUpdate();
   shared.on("state", scheduleUpdate);
+  shared.on("access", scheduleUpdate);
   update();
   return () => {
     stopped = true;
@@ -348,7 +351,7 @@ function connectionOf({ client, error: invalid }) {
       const { state, session, degraded, group } = client;
       set({ state, degraded, ...session && { session }, ...group > 0 && { group }, ...more, ...invalid && { state: "failed", error: invalid } });
     };
-    now();
+    now(client.error && { error: client.error });
     const stops = [
       client.on("state", ({ retryInMs, error }) => now({ ...retryInMs !== void 0 && { retryInMs }, ...error && { error } })),
       client.on("degraded", () => now()),
@@ -356,6 +359,18 @@ function connectionOf({ client, error: invalid }) {
     ];
     return () => stops.forEach((stop) => stop());
   });
+}
+function useFailure({ client }) {
+  const subscribe = useCallback((notify) => client.on("state", notify), [client]);
+  const read = () => {
+    const { error, state, session } = client;
+    return state === "failed" || !session || error?.kind === "token" ? error : void 0;
+  };
+  return useSyncExternalStore(subscribe, read, () => void 0);
+}
+function useWithFailure(scope, result) {
+  const error = useFailure(scope);
+  return useMemo(() => error && !result.error ? { ...result, error } : result, [result, error]);
 }
 function useLatest(value) {
   const latest = useRef(value);
@@ -373,7 +388,7 @@ function useChannel(channel, options) {
   const token = useLatest(options?.token);
   const wanted = { history, token, latest: !!latest || recover === "latest", filter, keep, since, recover, onPublication: typeof onPublication === "function" ? void 0 : onPublication || void 0 };
   const store = useMemo(() => feedOf(scope, channel, wanted, (...heard) => hear.current && hear.current(...heard)), [scope, keyOf({ channel, ...wanted })]);
-  const feed = useStore(store);
+  const feed = useWithFailure(scope, useStore(store));
   const publish = useCallback(
     (data, options2) => client.publish(channel ?? "", data, options2),
     [client, channel]
@@ -407,7 +422,9 @@ function usePresence(channel, options) {
     own.data = options?.member;
     own.send?.();
   });
-  return useStore(useMemo(() => membersOf(scope, channel, token, own), [scope, keyOf(channel), token]));
+  const members = useStore(useMemo(() => membersOf(scope, channel, token, own), [scope, keyOf(channel), token]));
+  const failure = useFailure(scope);
+  return useMemo(() => failure && !members.error ? Object.defineProperty([], "error", { value: failure }) : members, [members, failure]);
 }
 function membersOf({ client, error }, channel, token, own) {
   return new Store([], (set) => {
@@ -471,10 +488,11 @@ function useAnswer(channel, key, options) {
 function useView(channel, key, options, optimistic = false) {
   const scope = useScope();
   const token = useLatest(options?.token);
-  return useStore(useMemo(() => viewOf(scope, channel, key, { token, optimistic }), [scope, keyOf({ channel, key }), token, !optimistic]));
+  const store = useMemo(() => viewOf(scope, channel, key, { token, optimistic }), [scope, keyOf({ channel, key }), token, !optimistic]);
+  return useWithFailure(scope, useStore(store));
 }
 function viewOf({ client, error }, channel, key, options) {
-  const empty = { entries: /* @__PURE__ */ new Map(), confirmed: /* @__PURE__ */ new Map(), pending: 0, state: "pending" };
+  const empty = { entries: /* @__PURE__ */ new Map(), confirmed: /* @__PURE__ */ new Map(), pending: 0, saved: false, state: "pending" };
   return new Store(empty, (set) => {
     try {
       if (error) throw error;

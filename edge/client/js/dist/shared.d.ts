@@ -42,6 +42,11 @@ export declare class SharedState<T = unknown> {
     get pending(): number;
     /** The error of the last write that failed, until a write that was made after the failure is stored. Writes to ephemeral keys do not count. */
     get writeError(): HawserError | undefined;
+    /**
+     * False if the channel's rule and the token do not let this client write. It is undefined until the state has
+     * arrived, and the event `access` reports each change. If it is true, a hook or a filter can still refuse a write.
+     */
+    get canWrite(): boolean | undefined;
     /** The position of `confirmed`, for use as `ifPosition`. It is undefined until the state has arrived. */
     get position(): Position | undefined;
     /** The state of the subscription. It is `active` while `entries` is current. */

@@ -9,11 +9,15 @@ export interface View<T> {
     readonly pending: number;
     /** The error of the last write that failed, until a write that was made after the failure is stored. */
     readonly writeError?: HawserError;
+    /** True if `entries` is current, no write is pending, and `writeError` is not set. */
+    readonly saved: boolean;
+    /** False if the user may only read the channel. It is undefined until the state has arrived. */
+    readonly canWrite?: boolean | undefined;
     /** The position of `confirmed`, for use as `ifPosition`. */
     readonly position?: Position;
     /** `active` while `entries` is current. */
     readonly state: SubscriptionState;
-    /** The reason why the subscription ended or is delayed. */
+    /** The reason why the subscription ended or is delayed, or why the client cannot connect. */
     readonly error?: HawserError;
 }
 /**

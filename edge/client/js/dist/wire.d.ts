@@ -289,6 +289,10 @@ export interface ServerMessage {
     join?: Attended;
     leave?: Attended;
     degraded?: Degraded;
+    access?: {
+        channel: string;
+        read_only?: boolean;
+    };
 }
 /** The frames that carry `commands`, each an object's text, in order. None is longer than `maxBytes`, but for one command that is. */
 export declare function pack(commands: readonly string[], maxBytes: number): string[];

@@ -1,6 +1,6 @@
 // src/yjs.ts
 import { Awareness } from "y-protocols/awareness";
-import * as Y3 from "yjs";
+import * as Y6 from "yjs";
 
 // src/errors.ts
 var HawserError = class extends Error {
@@ -112,15 +112,31 @@ var Emitter = class {
   has(name) {
     return !!this.#listeners.get(name)?.size;
   }
+  /** Reports whether a listener is still registered. */
+  includes(name, listener) {
+    return !!this.#listeners.get(name)?.has(listener);
+  }
   emit(name, detail) {
     for (const listener of this.#listeners.get(name) ?? []) {
       this.#announcer.announce(() => listener(detail));
     }
   }
 };
+var Deferred = class {
+  resolve;
+  reject;
+  promise = new Promise((resolve, reject) => {
+    this.resolve = resolve;
+    this.reject = reject;
+  });
+  constructor() {
+    this.promise.catch(() => {
+    });
+  }
+};
 
 // src/yjs.ts
-import { HawserError as HawserError3 } from "./hawser.js";
+import { HawserError as HawserError5 } from "./hawser.js";
 
 // src/proxies.ts
 var TARGET = /* @__PURE__ */ Symbol("hawser.target");
@@ -139,6 +155,33 @@ function onTarget(method) {
     return method.apply(this?.[TARGET]?.() ?? this, args);
   };
 }
+
+// src/ysubdocuments.ts
+var handled = /* @__PURE__ */ new WeakSet();
+function watchSubdocuments(doc, report) {
+  const check = (_update, _origin, subdocument) => queueMicrotask(() => {
+    if (handled.has(subdocument) || subdocument.store.clients.size === 0) return;
+    handled.add(subdocument);
+    report(subdocument);
+  });
+  const watch = ({ added }) => {
+    for (const subdocument of added) {
+      subdocument.on("update", check);
+      check(void 0, void 0, subdocument);
+    }
+  };
+  handled.add(doc);
+  watch({ added: doc.subdocs });
+  doc.on("subdocs", watch);
+  return () => {
+    doc.off("subdocs", watch);
+    for (const subdocument of doc.subdocs) subdocument.off("update", check);
+  };
+}
+
+// src/ysync.ts
+import * as Y5 from "yjs";
+import { HawserError as HawserError4 } from "./hawser.js";
 
 // src/yawareness.ts
 import { applyAwarenessUpdate, encodeAwarenessUpdate, removeAwarenessStates } from "y-protocols/awareness";
@@ -203,7 +246,7 @@ var AwarenessKeys = class {
   }
 };
 
-// src/ylog.ts
+// src/yformat.ts
 import * as Y2 from "yjs";
 import { HawserError as HawserError2 } from "./hawser.js";
 
@@ -218,71 +261,250 @@ function randomId(length) {
 import * as Y from "yjs";
 function toDocument(updates, gc) {
   const doc = new Y.Doc({ gc });
-  if (updates.length > 0) Y.applyUpdate(doc, Y.mergeUpdates(updates));
+  applyExactly(doc, updates);
   return doc;
 }
-function rewrite(updates, source) {
-  const merged = Y.mergeUpdates(updates);
-  const ranges = [];
-  for (const struct of Y.decodeUpdate(merged).structs) {
-    if (!(struct instanceof Y.Item || struct instanceof Y.GC)) continue;
-    const { client, clock } = struct.id;
-    const last = ranges.at(-1);
-    if (last?.client === client && last.to === clock) last.to += struct.length;
-    else ranges.push({ client, from: clock, to: clock + struct.length });
-  }
-  if (ranges.some(({ client, to }) => to > Y.getState(source.store, client))) return merged;
-  const deletions = Y.diffUpdate(merged, Y.encodeStateVector(source));
-  return Y.mergeUpdates([deletions, ...ranges.map((range) => encodeRange(source, range))]);
+function applyExactly(doc, updates) {
+  if (updates.length === 0) return;
+  doc.transact((transaction) => {
+    Y.applyUpdate(doc, Y.mergeUpdates(updates));
+    transaction.local = true;
+  });
 }
-function encodeRange(source, { client, from, to }) {
+var outlines = /* @__PURE__ */ new WeakMap();
+function outline(update) {
+  if (!outlines.has(update)) {
+    const { structs, ds } = Y.decodeUpdate(update);
+    const edits = structs.filter((struct) => struct instanceof Y.Item || struct instanceof Y.GC);
+    const ranges = join(edits.map(({ id, length }) => ({ client: id.client, from: id.clock, to: id.clock + length })));
+    outlines.set(update, { ranges, deletions: rangesOf(ds), items: structs.length });
+  }
+  return outlines.get(update);
+}
+function outlineTransaction({ beforeState, afterState, deleteSet }) {
+  const ranges = [...afterState].map(([client, to]) => ({ client, from: beforeState.get(client) ?? 0, to }));
+  return { ranges: ranges.filter(({ from, to }) => from < to), deletions: rangesOf(deleteSet) };
+}
+function rangesOf({ clients }) {
+  return [...clients].flatMap(([client, items]) => items.map(({ clock, len }) => ({ client, from: clock, to: clock + len })));
+}
+function join(ranges) {
+  const joined = [];
+  for (const range of [...ranges].sort((a, b) => b.client - a.client || a.from - b.from)) {
+    const last = joined.at(-1);
+    if (last?.client === range.client && last.to >= range.from) last.to = Math.max(last.to, range.to);
+    else joined.push({ ...range });
+  }
+  return joined;
+}
+var includes = (source, ranges) => ranges.every(({ client, to }) => to <= Y.getState(source.store, client));
+function rewrite(updates, source) {
+  const all = updates.map(outline);
+  return all.every(({ ranges }) => includes(source, ranges)) ? encode(all, source) : Y.mergeUpdates(updates);
+}
+var deletionsIn = (update, source) => encode([{ ...outline(update), ranges: [] }], source);
+function countAlive(ranges, source) {
+  if (!includes(source, ranges)) return -1;
+  let alive = 0;
+  for (const range of ranges) {
+    for (const { deleted, id, length } of structsIn(source, range)) {
+      if (!deleted) alive += Math.min(range.to, id.clock + length) - Math.max(range.from, id.clock);
+    }
+  }
+  return alive;
+}
+function structsIn(source, { client, from, to }) {
   const all = source.store.clients.get(client);
-  const structs = all.slice(Y.findIndexSS(all, from), Y.findIndexSS(all, to - 1) + 1);
+  return all.slice(Y.findIndexSS(all, from), Y.findIndexSS(all, to - 1) + 1);
+}
+var HOLE = 10;
+function encode(edits, source) {
   const encoder = new Y.UpdateEncoderV1();
-  encoder.writeLen(1);
-  encoder.writeLen(structs.length);
-  encoder.writeClient(client);
-  encoder.writeLen(from);
-  for (const struct of structs) truncate(struct, to - struct.id.clock).write(encoder, Math.max(0, from - struct.id.clock));
-  encoder.writeLen(0);
+  const added = groupByClient(edits.flatMap(({ ranges }) => ranges));
+  encoder.writeLen(added.size);
+  for (const [client, ranges] of added) {
+    const structs = ranges.map((range) => structsIn(source, range));
+    encoder.writeLen(structs.reduce((sum, { length }) => sum + length, ranges.length - 1));
+    encoder.writeClient(client);
+    encoder.writeLen(ranges[0].from);
+    for (const [index, { from, to }] of ranges.entries()) {
+      if (index > 0) {
+        encoder.writeInfo(HOLE);
+        encoder.writeLen(from - ranges[index - 1].to);
+      }
+      for (const struct of structs[index]) {
+        truncate(source.gc ? dropDeleted(struct) : struct, to - struct.id.clock).write(encoder, Math.max(0, from - struct.id.clock));
+      }
+    }
+  }
+  const deleted = groupByClient(edits.flatMap(({ deletions }) => deletions));
+  encoder.writeLen(deleted.size);
+  for (const [client, ranges] of deleted) {
+    for (const number of [client, ranges.length, ...ranges.flatMap(({ from, to }) => [from, to - from])]) encoder.writeLen(number);
+  }
   return encoder.toUint8Array();
+}
+function groupByClient(ranges) {
+  const groups = /* @__PURE__ */ new Map();
+  for (const range of join(ranges)) {
+    if (!groups.has(range.client)) groups.set(range.client, []);
+    groups.get(range.client).push(range);
+  }
+  return groups;
 }
 function truncate(struct, length) {
   if (struct.length <= length) return struct;
   if (!(struct instanceof Y.Item)) return new Y.GC(struct.id, length);
   const content = struct.content.copy();
   content.splice(length);
-  return new Y.Item(struct.id, null, struct.origin, null, struct.rightOrigin, struct.parent, struct.parentSub, content);
+  return withContent(struct, content);
+}
+function dropDeleted(struct) {
+  const isKept = struct instanceof Y.Item && struct.deleted && !(struct.content instanceof Y.ContentDeleted);
+  return isKept ? withContent(struct, new Y.ContentDeleted(struct.length)) : struct;
+}
+function withContent({ id, origin, rightOrigin, parent, parentSub }, content) {
+  return new Y.Item(id, null, origin, null, rightOrigin, parent, parentSub, content);
 }
 
-// src/ylog.ts
-var KEY2 = /^y:([\w-]+):(\d+):(\d+)$/;
+// src/yformat.ts
+var KEY2 = /^(y2?:[\w-]+):(\d+):(\d+)$/;
 var MAX_STATE_BYTES = 960 << 10;
-var REPLACE_BYTES = 200;
-var ABANDONED_MS = 6e4;
-var STALLED_MS = 1e4;
-var SPACE_POLL_MS = 250;
-var keyOf = ({ id, count }, index) => `y:${id}:${index}:${count}`;
-var sizeOf = (records) => records.reduce((sum, { update }) => sum + update.length, 0);
-var deletionsOf = (keys) => [...keys].map((key) => ({ op: "delete", key }));
-function decode(record, entries) {
+var UPGRADE_GAIN_BYTES = 8 << 10;
+var MIN_GAIN_BYTES = 256;
+var GUARDS = /* @__PURE__ */ new Map([
+  // This update decodes, but cannot be applied, because its only item follows an item that does not exist. Before
+  // 0.4.0 first writes on a connection, it applies all records to a new document. It therefore never writes.
+  ["y:guard:0:1", "AQH/////DwCB/////w8BAQA="],
+  // 0.4.0 reports the name of this invalid record as an error.
+  ["y:upgrade-the-hawser-sdk-to-open-this-document:0:1", ""]
+]);
+var INITIALIZED_KEY = "y-initialized";
+var keyOf = ({ name, count }, index) => `${name}:${index}:${count}`;
+function parseKey(key) {
+  const [, name, index, count] = KEY2.exec(key) ?? [];
+  if (!name || GUARDS.has(key) || Number(index) >= Number(count)) return void 0;
+  const part = { name, index: Number(index), count: Number(count) };
+  return key === keyOf(part, part.index) ? part : void 0;
+}
+var isUpgraded = (entries) => [...GUARDS.keys()].every((key) => entries.has(key));
+function pack(update, smallest) {
+  const needed = smallest ? MIN_GAIN_BYTES : Math.max(UPGRADE_GAIN_BYTES, update.length * 3 / 4);
+  const bytes = update.length > needed ? Y2.convertUpdateFormatV1ToV2(update) : update;
+  return update.length - bytes.length >= needed ? { version: 2, bytes } : { version: 1, bytes: update };
+}
+var fitsInChannel = (update) => pack(update, true).bytes.length * 4 / 3 <= MAX_STATE_BYTES;
+function split({ version, bytes }, partBytes) {
+  const record = { name: `${version === 1 ? "y" : "y2"}:${randomId(12)}`, count: Math.ceil(bytes.length / partBytes) };
+  const parts = Array.from({ length: record.count }, (_, i) => {
+    return { op: "set", key: keyOf(record, i), data: toPayload(bytes.subarray(i * partBytes, (i + 1) * partBytes)).data_base64 };
+  });
+  const guards = version === 1 ? [] : [...GUARDS].map(([key, data]) => ({ op: "set", key, data }));
+  return { record, parts, guards };
+}
+function unpack(record, entries) {
   try {
     let text = "";
     for (let i = 0; i < record.count; i++) text += entries.get(keyOf(record, i)).value;
-    const update = fromPayload({ data_base64: text });
-    Y2.decodeUpdate(update);
-    return update;
+    const stored = fromPayload({ data_base64: text });
+    const update = record.name.startsWith("y2:") ? Y2.convertUpdateFormatV2ToV1(stored) : stored;
+    outline(update);
+    return { update, bytes: stored.length };
   } catch {
     return void 0;
   }
 }
-function readDocument(entries) {
-  const updates = [...entries.keys()].flatMap((key) => {
-    const [, id, index, count] = KEY2.exec(key) ?? [];
-    return index === "0" && decode({ id, count: Number(count) }, entries) || [];
+function readUpdates(entries) {
+  return [...entries.keys()].flatMap((key) => {
+    const part = parseKey(key);
+    return part?.index === 0 && unpack(part, entries)?.update || [];
   });
-  return Y2.mergeUpdates(updates);
 }
+function readDocument(entries) {
+  return Y2.mergeUpdates(readUpdates(entries));
+}
+async function initDocument(app, channel, content) {
+  try {
+    Y2.decodeUpdate(content);
+  } catch (cause) {
+    throw new HawserError2("usage", 400, "initDocument: the content must be a Yjs update, such as the result of Y.encodeStateAsUpdate", false, { cause });
+  }
+  if (readUpdates((await app.state(channel)).entries).length > 0) return false;
+  const packed = pack(content, content.length > MAX_STATE_BYTES / 2);
+  const { parts, guards } = split(packed, packed.bytes.length);
+  const once = [{ op: "check", key: INITIALIZED_KEY, version: 0 }, { op: "set", key: INITIALIZED_KEY, data: true }];
+  try {
+    await app.update(channel, [...once, ...guards, ...parts]);
+    return true;
+  } catch (error) {
+    if (error.code === 409) return false;
+    throw error;
+  }
+}
+
+// src/ylog.ts
+import * as Y4 from "yjs";
+import { HawserError as HawserError3 } from "./hawser.js";
+
+// src/yplan.ts
+import "yjs";
+var MAX_ITEMS = 16e3;
+var IDLE_GAIN_BYTES = 1 << 10;
+var sizeOf = (records) => records.reduce((sum, { bytes }) => sum + bytes, 0);
+function isSmall(record, bytes, { partBytes }) {
+  return bytes < partBytes / 2 && outline(record.update).items < MAX_ITEMS / 2;
+}
+function measure(record, source, smallest) {
+  const alive = countAlive(outline(record.update).ranges, source);
+  if (record.measured?.alive !== alive || record.measured.smallest !== smallest) {
+    record.measured = { alive, smallest, bytes: Math.min(record.bytes, pack(rewrite([record.update], source), smallest).bytes.length) };
+  }
+  return record.measured.bytes;
+}
+function groupRecords(records, source, limits, smallest) {
+  const groups = [];
+  let open;
+  for (const record of records) {
+    const alone = { records: [record], bytes: measure(record, source, smallest), keys: record.count, items: outline(record.update).items };
+    const fits = ({ bytes, keys, items }) => bytes + alone.bytes <= limits.partBytes && keys + alone.keys <= limits.maxKeys && items + alone.items <= MAX_ITEMS;
+    if (!isSmall(record, alone.bytes, limits)) {
+      groups.push(alone);
+    } else if (open && fits(open)) {
+      open.records.push(record);
+      open.bytes += alone.bytes;
+      open.keys += alone.keys;
+      open.items += alone.items;
+    } else {
+      open = alone;
+      groups.push(open);
+    }
+  }
+  return groups;
+}
+function isWorthwhile({ records, bytes }, occasion, { partBytes }) {
+  const gain = sizeOf(records) - bytes;
+  if (occasion === "idle") return gain > Math.max(IDLE_GAIN_BYTES, bytes / 4);
+  if (occasion === "busy") return records.length > 1 || gain > bytes / 4 && bytes <= partBytes;
+  return records.length > 1 || gain > 0;
+}
+function plan(records, source, limits, occasion, smallest) {
+  const groups = groupRecords(records, source, limits, smallest).filter((group) => isWorthwhile(group, occasion, limits));
+  const replacements = groups.map(({ records: records2 }) => {
+    const update = rewrite(records2.map((record) => record.update), source);
+    const bytes = pack(update, smallest).bytes.length;
+    return { records: records2, update, bytes, gain: sizeOf(records2) - bytes };
+  });
+  return replacements.sort((a, b) => b.gain - a.gain);
+}
+
+// src/ylog.ts
+var KEY_BYTES = 18;
+var REPLACE_BYTES = 200;
+var ABANDONED_MS = 6e4;
+var STALLED_MS = 1e4;
+var SPACE_POLL_MS = 250;
+var deletionsOf = (keys) => [...keys].map((key) => ({ op: "delete", key }));
+var keysOf = (record) => Array.from({ length: record.count }, (_, index) => keyOf(record, index));
 var UpdateLog = class {
   /** The position of this client's last write. */
   written;
@@ -290,66 +512,76 @@ var UpdateLog = class {
   #shared;
   #gc;
   #records = /* @__PURE__ */ new Map();
-  // The threshold differs between clients, so that they rarely compact at the same time.
+  // The thresholds differ between clients, so that they rarely compact at the same time.
   #maxSmall = 64 + 32 * Math.random();
+  #maxUnmeasuredBytes = (48 + 48 * Math.random()) * 1024;
+  /** The stored document. It is kept between compactions, so that they need not decode all records. */
+  #source;
+  #unfinished = false;
+  // the last compaction has made way for an edit
   constructor(client, shared, gc) {
     this.#client = client;
     this.#shared = shared;
     this.#gc = gc;
   }
   get needsCompaction() {
-    return this.#complete.filter((record) => this.#isSmall(record)).length > this.#maxSmall || this.#abandoned.length > 0;
+    const records = this.#complete;
+    const limits = this.#limits;
+    const hasManyRecords = records.filter((record) => isSmall(record, record.bytes, limits)).length > this.#maxSmall;
+    const hasGrown = sizeOf(records.filter(({ measured }) => !measured)) > this.#maxUnmeasuredBytes;
+    return hasManyRecords || hasGrown || this.#unfinished || this.#abandoned.length > 0;
   }
   /** Reads changed keys. It returns the updates that are now complete, and the first key of each invalid record. */
   read(keys) {
+    const { entries } = this.#shared;
     const touched = /* @__PURE__ */ new Set();
     for (const key of keys) {
-      const [, id, index, count] = KEY2.exec(key) ?? [];
-      if (!id || Number(index) >= Number(count)) continue;
-      const record = this.#records.get(id) ?? { id, count: Number(count), keys: /* @__PURE__ */ new Set(), changedAt: 0 };
-      if (key !== keyOf(record, Number(index))) continue;
-      this.#records.set(id, record);
+      const part = parseKey(key);
+      if (!part) continue;
+      const record = this.#records.get(part.name) ?? { name: part.name, count: part.count, keys: /* @__PURE__ */ new Set(), changedAt: 0 };
+      if (record.count !== part.count) continue;
+      this.#records.set(record.name, record);
       record.changedAt = performance.now();
-      if (this.#shared.entries.has(key)) record.keys.add(key);
+      if (entries.has(key)) record.keys.add(key);
       else record.keys.delete(key);
       touched.add(record);
     }
     const result = { updates: [], invalid: [], removed: false };
     for (const record of touched) {
-      const complete = record.keys.size === record.count && [...record.keys].every((key) => this.#shared.entries.has(key));
-      result.removed ||= !!record.update && !complete;
-      record.update = complete ? decode(record, this.#shared.entries) : void 0;
-      if (record.update) result.updates.push(record.update);
+      const complete = record.keys.size === record.count && [...record.keys].every((key) => entries.has(key));
+      result.removed ||= !!record.stored && !complete;
+      const content = complete ? unpack(record, entries) : void 0;
+      record.stored = content && { name: record.name, count: record.count, ...content };
+      if (content) result.updates.push(content.update);
       else if (complete) result.invalid.push(keyOf(record, 0));
-      if (record.keys.size === 0) this.#records.delete(record.id);
+      if (record.keys.size === 0) this.#records.delete(record.name);
     }
     return result;
   }
   /** Returns the edits of `doc` that are not stored, or undefined if there are none. */
   diff(doc) {
+    this.#source = void 0;
     const stored = this.#load();
-    const before = Y2.snapshot(stored);
-    const vector = Y2.encodeStateVector(stored);
-    Y2.applyUpdate(stored, Y2.encodeStateAsUpdate(doc, vector));
-    return Y2.equalSnapshots(before, Y2.snapshot(stored)) ? void 0 : Y2.encodeStateAsUpdate(stored, vector);
+    let missing;
+    stored.on("update", (update) => missing = update);
+    applyExactly(stored, [Y4.encodeStateAsUpdate(doc, Y4.encodeStateVector(stored))]);
+    return missing;
   }
-  /** Stores an update, and deletes the records that it replaces in the same step. */
-  async append(update, replaced = []) {
+  /** Stores an update, and deletes the records that it replaces in the same step. With `smallest`, it uses the smaller format. */
+  async append(update, replaced = [], smallest = isUpgraded(this.#shared.entries)) {
     const { partBytes } = this.#limits;
-    const record = { id: randomId(12), count: Math.ceil(update.length / partBytes) };
-    if (record.count > 1 && (sizeOf(this.#complete) + update.length - partBytes) * 4 / 3 > MAX_STATE_BYTES) {
-      throw new HawserError2("usage", 413, `a state channel holds at most ${MAX_STATE_BYTES >> 10} KiB`, false);
+    const packed = pack(update, smallest);
+    const { record, parts, guards } = split(packed, partBytes);
+    if (record.count > 1 && (sizeOf(this.#complete) + packed.bytes.length - partBytes) * 4 / 3 > MAX_STATE_BYTES) {
+      throw new HawserError3("usage", 413, `a state channel holds at most ${MAX_STATE_BYTES >> 10} KiB`, false);
     }
-    const parts = Array.from({ length: record.count }, (_, i) => {
-      return { op: "set", key: keyOf(record, i), data: toPayload(update.subarray(i * partBytes, (i + 1) * partBytes)).data_base64 };
-    });
     const last = parts.pop();
     const checks = replaced.map((old) => ({ op: "check", key: keyOf(old, 0), version: this.#shared.position.seq }));
-    const deletions = replaced.flatMap(({ keys }) => deletionsOf(keys));
+    const deletions = deletionsOf(replaced.flatMap(keysOf));
     try {
-      for (const [index, part] of parts.entries()) await this.#writePart(record.id, index, [{ op: "check", key: last.key, version: 0 }, part]);
+      for (const [index, part] of parts.entries()) await this.#writePart(record.name, index, [{ op: "check", key: last.key, version: 0 }, part]);
       if (parts.length > 0) checks.push({ op: "check", key: parts[0].key, version: this.written.seq });
-      await this.#writePart(record.id, parts.length, [...checks, ...deletions, last]);
+      await this.#writePart(record.name, parts.length, [...checks, ...deletions, ...guards, last]);
     } catch (error) {
       if (parts.length > 0) await this.#discard(record, parts.map(({ key }) => key)).catch(() => {
       });
@@ -361,25 +593,44 @@ var UpdateLog = class {
     const { partBytes, maxKeys } = this.#limits;
     const updates = [update];
     const replaced = [];
-    let room = partBytes - update.length % partBytes;
-    for (const candidate of this.#plan(update).sort((a, b) => b.gain - a.gain)) {
-      if (candidate.gain <= 0 || candidate.update.length > room || replaced.length + candidate.records.length > maxKeys) continue;
-      room -= candidate.update.length;
+    let room = partBytes - pack(update, true).bytes.length % partBytes;
+    for (const candidate of plan(this.#complete, this.#load(update), this.#limits, "full", true)) {
+      if (candidate.gain <= 0 || candidate.bytes > room || replaced.length + candidate.records.length > maxKeys) continue;
+      room -= candidate.bytes;
       updates.push(candidate.update);
       replaced.push(...candidate.records);
     }
-    return this.append(Y2.mergeUpdates(updates), replaced);
+    return this.append(Y4.mergeUpdates(updates), replaced, true);
   }
-  /** Merges small records, and removes deleted content and abandoned uploads. With `thorough`, even a small gain is taken. */
-  async compact(thorough) {
+  /** Returns the deletions of an update if the update fits in the channel once they are stored and compacted. */
+  findRoomFor(update) {
+    const source = this.#load(update);
+    let used = 0;
+    for (const [key, { value }] of this.#shared.entries) used += KEY_BYTES + key.length + (typeof value === "string" ? value : JSON.stringify(value)).length;
+    const free = (MAX_STATE_BYTES - used) * 3 / 4;
+    let freed = 0;
+    for (const record of this.#complete) {
+      const bytes = measure(record, source, true);
+      if (bytes <= free + this.#limits.partBytes) freed += record.bytes - bytes;
+    }
+    const needed = pack(update, true).bytes.length * 1.01;
+    return needed > free && needed <= free + freed ? deletionsIn(update, source) : void 0;
+  }
+  /** Merges small records, and removes deleted content and abandoned uploads. After each step, it stops if `mustYield` returns true. */
+  async compact(occasion, mustYield = () => false) {
     const skip = (error) => {
       if (error.code !== 409 && error.code !== 413) throw error;
     };
+    this.#unfinished = false;
     for (const record of this.#abandoned) await this.#discard(record, record.keys).catch(skip);
     const epoch = this.#shared.position?.incarnation;
-    for (const { records, update, gain } of this.#plan().sort((a, b) => a.update.length - b.update.length)) {
-      if (this.#shared.position?.incarnation !== epoch) return;
-      if (records.length > 1 || gain > (thorough ? 0 : update.length / 4)) await this.append(update, records).catch(skip);
+    const smallest = occasion === "full" || isUpgraded(this.#shared.entries);
+    const steps = plan(this.#complete, this.#updateSource(), this.#limits, occasion, smallest);
+    if (occasion === "full") steps.sort((a, b) => a.bytes - b.bytes);
+    for (const [index, { records, update }] of steps.entries()) {
+      this.#unfinished = index > 0 && mustYield();
+      if (this.#unfinished || this.#shared.position?.incarnation !== epoch) return;
+      await this.append(update, records, smallest).catch(skip);
     }
   }
   /** Half of a message is for one part in base64, and the other half is for replacing keys. */
@@ -388,7 +639,7 @@ var UpdateLog = class {
     return { partBytes: Math.floor(half / 4) * 3, maxKeys: Math.max(2, Math.floor(half / REPLACE_BYTES) - 2) };
   }
   get #complete() {
-    return [...this.#records.values()].filter(({ update }) => update);
+    return [...this.#records.values()].flatMap(({ stored }) => stored ?? []);
   }
   get #uploads() {
     return [...this.#records.values()].filter((record) => !record.keys.has(keyOf(record, record.count - 1)));
@@ -396,31 +647,20 @@ var UpdateLog = class {
   get #abandoned() {
     return this.#uploads.filter(({ changedAt }) => performance.now() - changedAt > ABANDONED_MS);
   }
-  #isSmall({ update }) {
-    return update.length < this.#limits.partBytes / 2;
-  }
   #load(...more) {
     return toDocument([...this.#complete.map(({ update }) => update), ...more], this.#gc);
   }
-  /** Groups the small records so that each group fits in one message, and rewrites each group and each large record. */
-  #plan(...unsaved) {
-    const { partBytes, maxKeys } = this.#limits;
-    const groups = [];
-    let open;
-    for (const record of this.#complete) {
-      if (!this.#isSmall(record)) groups.push([record]);
-      else if (open && open.length < maxKeys && sizeOf([...open, record]) <= partBytes) open.push(record);
-      else groups.push(open = [record]);
-    }
-    const source = this.#load(...unsaved);
-    return groups.map((records) => {
-      const update = rewrite(records.map((record) => record.update), source);
-      return { records, update, gain: sizeOf(records) - update.length };
-    });
+  #updateSource() {
+    this.#source ??= { doc: new Y4.Doc({ gc: this.#gc }), applied: /* @__PURE__ */ new WeakSet() };
+    const { doc, applied } = this.#source;
+    const added = this.#complete.filter((record) => !applied.has(record));
+    applyExactly(doc, added.map(({ update }) => update));
+    for (const record of added) applied.add(record);
+    return doc;
   }
   /** Stores one part of a record. If uploads compete for the remaining space, the one with the most parts continues. */
-  async #writePart(id, index, ops) {
-    const findRivals = () => this.#uploads.filter((record) => record.id !== id);
+  async #writePart(name, index, ops) {
+    const findRivals = () => this.#uploads.filter((record) => record.name !== name);
     for (const deadline = performance.now() + ABANDONED_MS; ; ) {
       const hadRivals = findRivals().length > 0;
       try {
@@ -432,7 +672,7 @@ var UpdateLog = class {
       for (const rival of findRivals()) {
         const lead = rival.keys.size - index;
         if (performance.now() - rival.changedAt > STALLED_MS) await this.#discard(rival, rival.keys);
-        else if (index > 0 && (lead > 0 || lead === 0 && rival.id < id)) throw new HawserError2("server", 409, "another user's upload is using the remaining space", true);
+        else if (index > 0 && (lead > 0 || lead === 0 && rival.name < name)) throw new HawserError3("server", 409, "another user's upload is using the remaining space", true);
       }
     }
   }
@@ -445,150 +685,111 @@ var UpdateLog = class {
   }
 };
 
-// src/ysubdocuments.ts
-var handled = /* @__PURE__ */ new WeakSet();
-function watchSubdocuments(doc, report) {
-  const check = (_update, _origin, subdocument) => queueMicrotask(() => {
-    if (handled.has(subdocument) || subdocument.store.clients.size === 0) return;
-    handled.add(subdocument);
-    report(subdocument);
-  });
-  const watch = ({ added }) => {
-    for (const subdocument of added) {
-      subdocument.on("update", check);
-      check(void 0, void 0, subdocument);
-    }
-  };
-  handled.add(doc);
-  watch({ added: doc.subdocs });
-  doc.on("subdocs", watch);
-  return () => {
-    doc.off("subdocs", watch);
-    for (const subdocument of doc.subdocs) subdocument.off("update", check);
-  };
-}
-
-// src/yjs.ts
-var MAX_QUEUED = 256;
+// src/ysync.ts
+var MAX_QUEUED = 4096;
 var MIN_RETRY_MS = 1e3;
 var MAX_RETRY_MS = 3e4;
-var YjsProvider = class _YjsProvider {
-  doc;
-  awareness;
-  #client;
-  #stopSubdocuments;
-  #ownsAwareness;
+var IDLE_MS = 2e3;
+var DocumentSync = class {
+  #options;
   #shared;
   #log;
   #peers;
-  #events = new Emitter(new Announcer());
-  #status;
   #queue = [];
-  #compare = false;
+  #compare;
   // the document may have unsaved edits that are not in the queue
   #unsaved;
   #author;
   // the user who has made the unsaved edits
   #saveError;
   #readAt;
+  #interrupted = false;
+  // the subscription has been pending since the document was loaded
   #running = false;
-  #destroyed = false;
+  #stopped = false;
   #final;
-  // the document at the time of destroy, if it had unsaved edits
+  // the document at the time of stop, if it had unsaved edits
   #compactAt = 0;
   // the earliest time for the next compaction
   #wake;
   // makes #waitFor check its condition
-  /** @throws HawserError `usage` for an invalid argument. */
-  constructor(client, channel, doc, options = {}) {
-    if (typeof client?.watch !== "function" || typeof doc?.transact !== "function") {
-      throw new HawserError3("usage", 400, "YjsProvider: the arguments must be a Hawser client, a channel name and a Y.Doc", false);
-    }
-    if (!(doc instanceof Y3.Doc)) {
-      throw new HawserError3("usage", 400, "YjsProvider: the document belongs to a second copy of Yjs; install one version, and load yjs and hawser/yjs both with import or both with require", false);
-    }
-    allowProxies(this, _YjsProvider);
-    this.doc = doc;
-    this.#client = client;
-    this.#author = client.session?.user;
-    this.#shared = client.watch(channel, (_, keys) => this.#read(keys), { token: options.token });
-    this.#ownsAwareness = !options.awareness;
-    this.awareness = options.awareness ?? new Awareness(doc);
+  /** @param author The user who has made the unsaved edits in the document, if that is known. */
+  constructor(options, author) {
+    const { client, channel, token, doc, awareness } = options;
+    this.#options = options;
+    this.#author = author ?? client.session?.user;
+    this.#shared = client.watch(channel, (_, keys) => this.#read(keys), { token });
     this.#log = new UpdateLog(client, this.#shared, doc.gc);
-    this.#peers = new AwarenessKeys(client, this.#shared, this.awareness);
-    this.#unsaved = doc.store.clients.size > 0;
-    this.#status = { synced: false, saved: !this.#unsaved, error: void 0 };
-    this.#shared.on("state", () => this.#onSubscription());
-    doc.on("update", this.#onUpdate);
-    doc.on("destroy", this.#onDestroy);
-    this.#stopSubdocuments = watchSubdocuments(doc, ({ guid }) => {
-      this.#report(new HawserError3("usage", 400, `${channel}: the subdocument ${guid} is not saved; give it a YjsProvider with a channel of its own`, false));
-    });
+    this.#peers = new AwarenessKeys(client, this.#shared, awareness);
+    this.#compare = this.#unsaved = doc.store.clients.size > 0;
+    this.#shared.on("state", ({ state }) => this.#onSubscription(state === "active"));
+    this.#shared.on("access", () => this.#onAccess());
+  }
+  get shared() {
+    return this.#shared;
+  }
+  get author() {
+    return this.#author;
+  }
+  get stopped() {
+    return this.#stopped;
   }
   get synced() {
-    return this.#status.synced;
+    return this.#isLoaded && !this.#stopped;
   }
   get saved() {
-    return this.#status.saved;
+    return !this.#unsaved;
   }
   get error() {
-    return this.#status.error;
+    return this.#shared.state === "ended" && this.#shared.error || this.#saveError;
   }
-  /** Resolves when the document has loaded. It rejects if the subscription ends first. */
-  get ready() {
-    return this.#shared.ready;
-  }
-  /** Adds a listener, and returns a function that removes it. */
-  on(name, listener) {
-    return this.#events.on(name, listener);
-  }
-  /** Removes a listener. Editor extensions expect this method. */
-  off(name, listener) {
-    this.#events.on(name, listener)();
-  }
-  /** Detaches the provider from the document. It still saves earlier edits, unless the server refuses them, and then unsubscribes. */
-  destroy() {
-    if (this.#destroyed) return;
-    this.#destroyed = true;
-    this.doc.off("update", this.#onUpdate);
-    this.doc.off("destroy", this.#onDestroy);
-    this.#stopSubdocuments();
-    if (this.#unsaved) this.#final = toDocument([Y3.encodeStateAsUpdate(this.doc)], this.doc.gc);
-    this.#peers.destroy();
-    if (this.#ownsAwareness) this.awareness.destroy();
-    this.#advance();
-  }
-  #onDestroy = () => this.destroy();
-  #onUpdate = (update, origin) => {
-    if (origin === this) return;
+  /** Queues a local edit. */
+  add(transaction) {
     this.#followUser();
-    if (this.#queue.push(update) > MAX_QUEUED) {
-      this.#queue = [update];
+    this.#queue.push(outlineTransaction(transaction));
+    if (this.#queue.length > MAX_QUEUED) {
+      this.#queue = this.#queue.slice(-1);
       this.#compare = true;
     }
     this.#unsaved = true;
     this.#advance();
-  };
-  #followUser() {
-    if (!this.#unsaved || this.#author === void 0) this.#author = this.#client.session?.user ?? this.#author;
   }
-  #onSubscription() {
-    if (this.#shared.state === "active") {
-      this.#compare = true;
-      if (!this.#destroyed) this.#peers.announce();
-    }
+  /** Detaches from the document. Earlier edits are still saved, unless the server refuses them. */
+  stop() {
+    if (this.#stopped) return;
+    this.#stopped = true;
+    const { doc } = this.#options;
+    if (this.#unsaved) this.#final = toDocument([Y5.encodeStateAsUpdate(doc)], doc.gc);
+    this.#peers.destroy();
+    this.#advance();
+  }
+  #followUser() {
+    if (!this.#unsaved || this.#author === void 0) this.#author = this.#options.client.session?.user ?? this.#author;
+  }
+  #onSubscription(active) {
+    this.#compare ||= active && this.#interrupted;
+    this.#interrupted = !active;
+    if (active && !this.#stopped) this.#peers.announce();
+    this.#advance();
+  }
+  #onAccess() {
+    if (this.#shared.canWrite && !this.#stopped) this.#peers.allow();
     this.#advance();
   }
   #read(keys) {
     const { updates, invalid, removed } = this.#log.read(keys);
-    const { position, channel } = this.#shared;
+    const { position } = this.#shared;
+    const { channel, doc, origin, report } = this.#options;
     const previous = this.#readAt;
     this.#readAt = position;
-    if (removed && updates.length === 0 || !isSameStream(previous, position) || position.seq < previous.seq) this.#compare = true;
-    for (const key of invalid) this.#report(new HawserError3("server", 500, `${channel}: the key ${key} is ignored because it is not a Yjs update`, false));
+    const hasRestarted = !!previous && (!isSameStream(previous, position) || position.seq < previous.seq);
+    const isFirstWithEdits = !previous && this.#unsaved;
+    this.#compare ||= removed && updates.length === 0 || hasRestarted || isFirstWithEdits || this.#interrupted;
+    this.#interrupted = false;
+    for (const key of invalid) report(new HawserError4("server", 500, `${channel}: the key ${key} is ignored because it is not a Yjs update`, false));
     try {
-      if (this.#destroyed) return;
-      if (updates.length > 0) Y3.applyUpdate(this.doc, Y3.mergeUpdates(updates), this);
+      if (this.#stopped) return;
+      if (updates.length > 0) Y5.applyUpdate(doc, Y5.mergeUpdates(updates), origin);
       this.#peers.read(keys);
       if (!previous) this.#peers.announce();
     } finally {
@@ -601,30 +802,32 @@ var YjsProvider = class _YjsProvider {
   get #hasWork() {
     return this.#isLoaded && (this.#compare || this.#queue.length > 0);
   }
-  /** Acts on any change: it updates the status, starts to save, or ends a destroyed provider. */
+  /** Acts on any change: it updates the status, starts to save, or unsubscribes after `stop`. */
   #advance() {
     this.#followUser();
-    if (this.#destroyed && (!this.#unsaved || this.#saveError?.temporary === false)) this.#shared.unsubscribe();
-    const previous = this.#status;
-    const synced = this.#isLoaded && !this.#destroyed;
-    const saved = !this.#unsaved;
-    const error = this.#shared.state === "ended" && this.#shared.error || this.#saveError;
-    if (synced !== previous.synced || saved !== previous.saved || error !== previous.error) {
-      this.#events.emit("status", this.#status = { synced, saved, error });
-      if (synced && !previous.synced) this.#events.emit("synced", true);
-      if (error && error !== previous.error) this.#report(error);
-    }
+    if (this.#stopped && (!this.#unsaved || this.#saveError?.temporary === false)) this.#shared.unsubscribe();
+    if (this.#isLoaded && this.#compare && !this.#unsaved) this.#compare = this.#unsaved = this.#hasLostEdits();
+    this.#options.onChange();
     this.#wake?.();
     if (this.#running || !this.#hasWork) return;
     this.#running = true;
     queueMicrotask(() => void this.#run());
   }
+  /** Compares synchronously, so that the status never reports edits as saved that the channel has lost. */
+  #hasLostEdits() {
+    try {
+      return !!this.#log.diff(this.#options.doc);
+    } catch {
+      return true;
+    }
+  }
   /** Saves one update at a time. The edits that are made in the meantime are merged into the next update. */
   async #run() {
     for (let failures = 0; this.#hasWork; ) {
       try {
-        await this.#save();
+        const hasWritten = await this.#save();
         failures = 0;
+        if (hasWritten) await this.#tidy();
       } catch (cause) {
         this.#compare = this.#unsaved = true;
         const error = this.#explain(cause);
@@ -637,35 +840,57 @@ var YjsProvider = class _YjsProvider {
     }
     this.#running = false;
   }
+  /** Saves the edits so far, and reports whether that required a write. */
   async #save() {
     if (this.#compare) await this.#awaitOwnWrites();
-    if (!this.#isLoaded) return;
-    const update = this.#compare ? this.#log.diff(this.#final ?? this.doc) : Y3.mergeUpdates(this.#queue);
+    if (!this.#hasWork) return false;
+    const doc = this.#final ?? this.#options.doc;
+    const update = this.#compare ? this.#log.diff(doc) : encode(this.#queue, doc);
     this.#compare = false;
     this.#queue = [];
     if (update) {
-      if (this.#client.session?.user !== this.#author) throw new HawserError3("usage", 403, "the client has reconnected as a different user; create a new Y.Doc for that user", false);
-      this.#unsaved = true;
-      this.#advance();
+      if (this.#options.client.session?.user !== this.#author) {
+        throw new HawserError4("usage", 403, "the client has reconnected as a different user; create a new Y.Doc for that user", false);
+      }
       await this.#append(update);
-      if (!this.#destroyed) this.#peers.allow();
+      if (!this.#stopped) this.#peers.allow();
     }
     this.#unsaved = this.#queue.length > 0;
     this.#saveError = void 0;
     this.#advance();
-    if (!update || this.#destroyed || performance.now() < this.#compactAt || !this.#log.needsCompaction) return;
-    await this.#log.compact(false).catch(() => this.#compactAt = performance.now() + MAX_RETRY_MS);
+    return !!update;
   }
+  /** Compacts the channel if it has grown, and again if the user pauses. */
+  async #tidy() {
+    if (this.#log.needsCompaction) await this.#compact("busy");
+    await this.#waitFor(() => this.#hasWork, IDLE_MS);
+    if (!this.#hasWork) await this.#compact("idle");
+  }
+  async #compact(occasion) {
+    if (!this.synced || performance.now() < this.#compactAt) return;
+    await this.#log.compact(occasion, () => this.#hasWork).catch(() => this.#compactAt = performance.now() + MAX_RETRY_MS);
+  }
+  /** Stores an update, and makes room for it if the channel is full. */
   async #append(update) {
     try {
-      await this.#log.append(update);
+      return await this.#log.append(update);
     } catch (error) {
-      if (error.code !== 413) throw error;
-      await this.#awaitOwnWrites();
-      await this.#log.compact(true);
-      await this.#awaitOwnWrites();
-      await this.#log.appendInPlace(update);
+      if (error.code !== 413 || !fitsInChannel(update)) throw error;
     }
+    try {
+      return await this.#appendToFull(update);
+    } catch (error) {
+      const deletions = error.code === 413 && this.#log.findRoomFor(update);
+      if (!deletions) throw error;
+      await this.#log.appendInPlace(deletions);
+    }
+    await this.#appendToFull(update);
+  }
+  async #appendToFull(update) {
+    await this.#awaitOwnWrites();
+    await this.#log.compact("full");
+    await this.#awaitOwnWrites();
+    await this.#log.appendInPlace(update);
   }
   /** A response can arrive before its change. Continuing without the change is safe, but repeats work. */
   #awaitOwnWrites() {
@@ -686,7 +911,148 @@ var YjsProvider = class _YjsProvider {
   #explain(cause) {
     const { kind = "usage", code = 400, temporary = false, message = describe(cause) } = cause;
     const reason = code === 413 ? `the document is too large; delete some content (${message})` : message;
-    return new HawserError3(kind, code, `${this.#shared.channel}: the latest edits are not saved: ${reason}`, temporary, { cause });
+    return new HawserError4(kind, code, `${this.#shared.channel}: the latest edits are not saved: ${reason}`, temporary, { cause });
+  }
+};
+
+// src/yjs.ts
+var YjsProvider = class _YjsProvider {
+  doc;
+  awareness;
+  #options;
+  #ownsAwareness;
+  #stops;
+  #announcer = new Announcer();
+  #events = new Emitter(this.#announcer);
+  #status;
+  #sync;
+  // the newest one, which may have stopped
+  #connecting = new Deferred();
+  // resolves at the next call of connect
+  #hasDetachedEdits;
+  // the document has edits that #sync has not seen
+  #destroyed = false;
+  /** @throws HawserError `usage` for an invalid argument. */
+  constructor(client, channel, doc, options = {}) {
+    if (typeof client?.watch !== "function" || typeof doc?.transact !== "function") {
+      throw new HawserError5("usage", 400, "YjsProvider: the arguments must be a Hawser client, a channel name and a Y.Doc", false);
+    }
+    if (!(doc instanceof Y6.Doc)) {
+      throw new HawserError5("usage", 400, "YjsProvider: the document belongs to a second copy of Yjs; install one version, and load yjs and hawser/yjs both with import or both with require", false);
+    }
+    allowProxies(this, _YjsProvider);
+    this.doc = doc;
+    this.#ownsAwareness = !options.awareness;
+    this.awareness = options.awareness ?? new Awareness(doc);
+    this.#options = {
+      client,
+      channel,
+      doc,
+      token: options.token,
+      awareness: this.awareness,
+      origin: this,
+      onChange: () => this.#updateStatus(),
+      report: (error) => this.#report(error)
+    };
+    this.#hasDetachedEdits = doc.store.clients.size > 0;
+    const status = options.connect === false ? "disconnected" : "connecting";
+    this.#status = { synced: false, saved: !this.#hasDetachedEdits, error: void 0, canWrite: void 0, status };
+    try {
+      if (status === "connecting") this.connect();
+    } catch (error) {
+      if (this.#ownsAwareness) this.awareness.destroy();
+      throw error;
+    }
+    doc.on("update", this.#onUpdate);
+    doc.on("destroy", this.#onDestroy);
+    const reportSubdocument = ({ guid }) => {
+      this.#report(new HawserError5("usage", 400, `${channel}: the subdocument ${guid} is not saved; give it a YjsProvider with a channel of its own`, false));
+    };
+    this.#stops = [client.on("state", () => this.#updateStatus()), watchSubdocuments(doc, reportSubdocument)];
+  }
+  get synced() {
+    return this.#status.synced;
+  }
+  get saved() {
+    return this.#status.saved;
+  }
+  get error() {
+    return this.#status.error;
+  }
+  /** False if the user may only read the document. It is undefined until the document has loaded. */
+  get canWrite() {
+    return this.#status.canWrite;
+  }
+  /** Resolves when the document has loaded. It rejects if the subscription ends first. */
+  get ready() {
+    if (this.#isAttached || this.#destroyed && this.#sync) return this.#sync.shared.ready;
+    const ready = this.#connecting.promise.then(() => this.ready);
+    ready.catch(() => {
+    });
+    return ready;
+  }
+  /** Adds a listener, and returns a function that removes it. */
+  on(name, listener) {
+    const stop = this.#events.on(name, listener);
+    if (name === "synced" && this.synced) this.#announcer.announce(() => this.synced && this.#events.includes(name, listener) && listener(true));
+    return stop;
+  }
+  /** Removes a listener. Editor extensions expect this method. */
+  off(name, listener) {
+    this.#events.on(name, listener)();
+  }
+  /** Subscribes to the channel after `disconnect`, or with the option `connect: false`. It does not connect the client. */
+  connect() {
+    if (this.#isAttached || this.#destroyed) return;
+    this.#sync = new DocumentSync(this.#options, this.saved ? void 0 : this.#sync?.author);
+    this.#hasDetachedEdits = false;
+    this.#connecting.resolve();
+    this.#connecting = new Deferred();
+    queueMicrotask(() => this.#updateStatus());
+  }
+  /** Stops exchanging edits until the next call of `connect`. Earlier edits are still saved, and the client stays connected. */
+  disconnect() {
+    this.#sync?.stop();
+  }
+  /** Detaches the provider from the document. It still saves earlier edits, unless the server refuses them, and then unsubscribes. */
+  destroy() {
+    if (this.#destroyed) return;
+    this.#destroyed = true;
+    this.doc.off("update", this.#onUpdate);
+    this.doc.off("destroy", this.#onDestroy);
+    for (const stop of this.#stops) stop();
+    this.disconnect();
+    this.#connecting.reject(new HawserError5("closed", 1e3, "the provider has been destroyed", false));
+    if (this.#ownsAwareness) this.awareness.destroy();
+  }
+  get #isAttached() {
+    return this.#sync?.stopped === false;
+  }
+  #onDestroy = () => this.destroy();
+  #onUpdate = (_update, origin, _doc, transaction) => {
+    if (origin === this) return;
+    if (this.#isAttached) return this.#sync.add(transaction);
+    this.#hasDetachedEdits = true;
+    this.#updateStatus();
+  };
+  #updateStatus() {
+    const { client } = this.#options;
+    const [sync, previous] = [this.#sync, this.#status];
+    const synced = sync?.synced ?? false;
+    const hasEnded = !this.#isAttached || sync.shared.state === "ended" || client.state === "failed" || client.state === "closed";
+    const next = {
+      synced,
+      saved: !this.#hasDetachedEdits && (sync?.saved ?? true),
+      error: client.state === "failed" && client.error || sync?.error,
+      canWrite: sync?.shared.canWrite ?? previous.canWrite,
+      status: synced ? "connected" : hasEnded ? "disconnected" : "connecting"
+    };
+    if (Object.keys(next).every((name) => next[name] === previous[name])) return;
+    this.#status = next;
+    this.#events.emit("status", next);
+    if (synced !== previous.synced) this.#events.emit("sync", synced);
+    if (synced && !previous.synced) this.#events.emit("synced", true);
+    if (next.error && next.error !== previous.error) this.#report(next.error);
   }
   #report(error) {
     this.#events.emit("error", error);
@@ -696,5 +1062,6 @@ var YjsProvider = class _YjsProvider {
 };
 export {
   YjsProvider,
+  initDocument,
   readDocument
 };

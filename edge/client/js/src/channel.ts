@@ -15,6 +15,8 @@ export interface Asking {
   /** The cover that was sent. If it is set, the server may have to be told of an end. */
   cover?: Cover;
   accepted?: boolean;
+  /** True if the server has said on `link` that the client may not update the channel. */
+  readOnly?: boolean;
   /** The member data that was last sent on `link`, as JSON. */
   member?: string | undefined;
   /** True while a `member` command is queued or unanswered. */
@@ -60,6 +62,8 @@ export interface Channel {
   roll: Roll | undefined;
   /** True if the server has said that this is a state channel. */
   hasState: boolean;
+  /** The value of `Asking.readOnly` for the subscription on `source`. */
+  readOnly?: boolean;
   /** The keys of the channel. It is set if `hasState` is true or the channel has a watcher. */
   replica: Replica | undefined;
   /** The subscription token, if a reader has supplied one. */

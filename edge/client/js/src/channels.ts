@@ -244,6 +244,16 @@ export class Channels {
     }
   }
 
+  /** Records whether the client may update a state channel. The message can precede the response to the subscribe. */
+  applyAccess({ channel: name, read_only: readOnly = false }: NonNullable<ServerMessage["access"]>, link: Link): void {
+    const channel = this.#channels.get(name);
+    if (channel?.asking?.link !== link) return;
+    channel.asking.readOnly = readOnly;
+    if (!channel.asking.accepted) return;
+    channel.readOnly = readOnly;
+    for (const s of channel.subscriptions) if (s.joined) s.setAccess(!readOnly);
+  }
+
   /** The server has lost publications to us. */
   skipped(to: Subscribed, link: Link): void {
     const channel = this.#channels.get(to.channel);
@@ -458,6 +468,7 @@ export class Channels {
     asking.accepted = true;
     channel.source = link;
     channel.cover = cover;
+    channel.readOnly = !!asking.readOnly;
     channel.begun = true;
     channel.broken = channel.replacing = false;
     channel.replaying = !!since && !!answer.recovered;
@@ -505,13 +516,14 @@ export class Channels {
   }
 
   /** Starts a reader of a state channel. A watcher starts when the state has arrived, with all keys. */
-  #admitToState({ replica }: Channel, reader: Subscription<any>): void {
+  #admitToState({ replica, readOnly }: Channel, reader: Subscription<any>): void {
     const resumes = reader.joined;
     if (reader.watcher) {
       if (!replica!.synced) return;
       if (!resumes) reader.notify([...replica!.entries.keys()]);
     }
     reader.joined = true;
+    reader.setAccess(!readOnly);
     reader.become("active", undefined, resumes || undefined);
   }
 

@@ -63,6 +63,11 @@ export class Hawser {
     return this.#connection.state;
   }
 
+  /** The reason why the connection, or the last attempt to connect, has failed. It is undefined once the client is connected or closed. */
+  get error(): HawserError | undefined {
+    return this.#connection.error;
+  }
+
   /** From the last welcome; undefined before the first, and once closed. */
   get session(): Session | undefined {
     return this.#connection.session;

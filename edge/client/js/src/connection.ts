@@ -75,6 +75,7 @@ export class Connection {
   #worked = false; // there was a welcome
   #slower = 0; // how often the rate of commands was too high, since the last stable connection
   #session: Session | undefined;
+  #error: HawserError | undefined;
   #resumeToken: string | undefined;
   #connecting = new Deferred<void>(); // what connect() returned
   #closing: Promise<void> = Promise.resolve(); // what close() returned
@@ -103,6 +104,10 @@ export class Connection {
 
   get state(): State {
     return this.#machine.state;
+  }
+
+  get error(): HawserError | undefined {
+    return this.#error;
   }
 
   get session(): Session | undefined {
@@ -374,10 +379,11 @@ export class Connection {
   }
 
   #received(message: ServerMessage, link: Link): void {
-    const { publication, direct, subscribed, unsubscribed, error, move, degraded, join, leave, member, state } = message;
+    const { publication, direct, subscribed, unsubscribed, error, move, degraded, join, leave, member, state, access } = message;
     if (message.id) this.#answered(message, link);
     else if (publication) this.#channels.deliver(publication, link);
     else if (state) this.#channels.applyState(state, link);
+    else if (access) this.#channels.applyAccess(access, link);
     else if (direct) this.#reports.emit("direct", fromPayload(direct));
     else if (subscribed?.grant) this.#channels.given(subscribed, link);
     else if (subscribed) this.#channels.skipped(subscribed, link);
@@ -599,6 +605,8 @@ export class Connection {
 
   #announce(previous: State, error?: HawserError): void {
     const { state } = this;
+    const earlier = previous === "failed" ? undefined : this.#error;
+    this.#error = state === "connected" || state === "closed" ? undefined : (error ?? earlier);
     const retryInMs = state === "suspended" ? { retryInMs: this.#retryAt - this.#env.now() } : {};
     this.#reports.emit("state", { state, previous, ...retryInMs, ...(error && { error }) });
     if (error) this.#reports.error(error, "", this.#worked && state === "suspended" && error.kind === "disconnected" && !WORTH_KNOWING.includes(error.code));

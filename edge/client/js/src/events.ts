@@ -56,6 +56,11 @@ export class Emitter<Events extends object> {
     return !!this.#listeners.get(name)?.size;
   }
 
+  /** Reports whether a listener is still registered. */
+  includes(name: keyof Events, listener: (detail: never) => void): boolean {
+    return !!this.#listeners.get(name)?.has(listener);
+  }
+
   emit<K extends keyof Events>(name: K, detail: Events[K]): void {
     for (const listener of this.#listeners.get(name) ?? []) {
       this.#announcer.announce(() => (listener as (detail: Events[K]) => void)(detail));

@@ -173,7 +173,7 @@ function connectionOf({ client, error: invalid }: Scope): Store<Connection> {
       const { state, session, degraded, group } = client;
       set({ state, degraded, ...(session && { session }), ...(group > 0 && { group }), ...more, ...(invalid && { state: "failed", error: invalid }) });
     };
-    now();
+    now(client.error && { error: client.error });
     const stops = [
       client.on("state", ({ retryInMs, error }) => now({ ...(retryInMs !== undefined && { retryInMs }), ...(error && { error }) })),
       client.on("degraded", () => now()),
@@ -181,6 +181,22 @@ function connectionOf({ client, error: invalid }: Scope): Store<Connection> {
     ];
     return () => stops.forEach((stop) => stop());
   });
+}
+
+/** Returns the reason why the client has given up, has never connected, or has no token. An ordinary outage is not a failure. */
+function useFailure({ client }: Scope): HawserError | undefined {
+  const subscribe = useCallback((notify: () => void) => client.on("state", notify), [client]);
+  const read = (): HawserError | undefined => {
+    const { error, state, session } = client;
+    return state === "failed" || !session || error?.kind === "token" ? error : undefined;
+  };
+  return useSyncExternalStore(subscribe, read, () => undefined);
+}
+
+/** Adds a failure of the connection to a hook's result, unless the result has an error of its own. */
+function useWithFailure<T extends { readonly error?: HawserError }>(scope: Scope, result: T): T {
+  const error = useFailure(scope);
+  return useMemo(() => (error && !result.error ? { ...result, error } : result), [result, error]);
 }
 
 /** Options of every hook that subscribes to a channel. */
@@ -251,7 +267,7 @@ export function useChannel<T = unknown>(channel: string | null | undefined, opti
   const token = useLatest(options?.token);
   const wanted = { history, token, latest: !!latest || recover === "latest", filter, keep, since, recover, onPublication: typeof onPublication === "function" ? undefined : onPublication || undefined };
   const store = useMemo(() => feedOf<T>(scope, channel, wanted, (...heard) => hear.current && hear.current(...heard)), [scope, keyOf({ channel, ...wanted })]);
-  const feed = useStore(store);
+  const feed = useWithFailure(scope, useStore(store));
   const publish = useCallback<Channel["publish"]>(
     (data, options) => client.publish(channel ?? "", data, options),
     [client, channel],
@@ -277,7 +293,7 @@ function feedOf<T>({ client, error }: Scope, channel: string | null | undefined,
   });
 }
 
-/** What `usePresence` returns. If the subscription has ended, the list is empty and `error` is the reason. */
+/** What `usePresence` returns. If the subscription has ended or the connection has failed, the list is empty and `error` is the reason. */
 export type Members = readonly Member[] & { readonly error?: HawserError };
 
 /** Options of `usePresence`. */
@@ -296,7 +312,9 @@ export function usePresence(channel: string | null | undefined, options?: Presen
     own.data = options?.member;
     own.send?.();
   });
-  return useStore(useMemo(() => membersOf(scope, channel, token, own), [scope, keyOf(channel), token]));
+  const members = useStore(useMemo(() => membersOf(scope, channel, token, own), [scope, keyOf(channel), token]));
+  const failure = useFailure(scope);
+  return useMemo(() => (failure && !members.error ? Object.defineProperty([], "error", { value: failure }) : members), [members, failure]);
 }
 
 /** A component's member data, and the function that sends it while the component is subscribed. */
@@ -412,11 +430,12 @@ export function useAnswer(channel: string | null | undefined, key: string | null
 function useView<T>(channel: string | null | undefined, key: string | undefined, options: AccessOptions | undefined, optimistic = false): View<T> {
   const scope = useScope();
   const token = useLatest(options?.token);
-  return useStore(useMemo(() => viewOf<T>(scope, channel, key, { token, optimistic }), [scope, keyOf({ channel, key }), token, !optimistic]));
+  const store = useMemo(() => viewOf<T>(scope, channel, key, { token, optimistic }), [scope, keyOf({ channel, key }), token, !optimistic]);
+  return useWithFailure(scope, useStore(store));
 }
 
 function viewOf<T>({ client, error }: Scope, channel: string | null | undefined, key: string | undefined, options: WatchOptions): Store<View<T>> {
-  const empty: View<T> = { entries: new Map(), confirmed: new Map(), pending: 0, state: "pending" };
+  const empty: View<T> = { entries: new Map(), confirmed: new Map(), pending: 0, saved: false, state: "pending" };
   return new Store<View<T>>(empty, (set) => {
     try {
       if (error) throw error;

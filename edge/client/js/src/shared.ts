@@ -98,6 +98,14 @@ export class SharedState<T = unknown> {
     return this.#writeError;
   }
 
+  /**
+   * False if the channel's rule and the token do not let this client write. It is undefined until the state has
+   * arrived, and the event `access` reports each change. If it is true, a hook or a filter can still refuse a write.
+   */
+  get canWrite(): boolean | undefined {
+    return this.#subscription.canWrite;
+  }
+
   /** The position of `confirmed`, for use as `ifPosition`. It is undefined until the state has arrived. */
   get position(): Position | undefined {
     return this.#replica.position;

@@ -138,6 +138,8 @@ export interface SubscriptionEvents {
   state: SubscriptionChange;
   /** Publications for this subscription may be missing. */
   gap: Gap;
+  /** The value of `SharedState.canWrite` has changed. */
+  access: { readonly canWrite: boolean };
 }
 
 /** One handler on one channel. It survives reconnects. `Hawser.subscribe` makes it. */
@@ -165,6 +167,8 @@ export class Subscription<T = unknown> {
   joined = false;
   /** @internal Every publication up to this position has been queued for the handler, or is not for it. */
   cursor: Position | undefined;
+  /** @internal See `SharedState.canWrite`. */
+  canWrite: boolean | undefined;
   #position: Position | undefined;
   #wants: number; // publications to begin with; 0 once it had them
   #history: HistoryResult | undefined;
@@ -288,6 +292,13 @@ export class Subscription<T = unknown> {
     this.#wants = 0;
     const delivered = publications.length;
     if (requested) this.#announcer.announce(() => (this.#history = { requested, delivered, exhausted: delivered < requested, ...(truncated && { truncated }) }));
+  }
+
+  /** @internal Records whether the client may update the state channel. */
+  setAccess(canWrite: boolean): void {
+    if (canWrite === this.canWrite) return;
+    this.canWrite = canWrite;
+    this.#events.emit("access", { canWrite });
   }
 
   /** @internal Queues a call of the watcher. */

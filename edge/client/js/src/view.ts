@@ -10,11 +10,15 @@ export interface View<T> {
   readonly pending: number;
   /** The error of the last write that failed, until a write that was made after the failure is stored. */
   readonly writeError?: HawserError;
+  /** True if `entries` is current, no write is pending, and `writeError` is not set. */
+  readonly saved: boolean;
+  /** False if the user may only read the channel. It is undefined until the state has arrived. */
+  readonly canWrite?: boolean | undefined;
   /** The position of `confirmed`, for use as `ifPosition`. */
   readonly position?: Position;
   /** `active` while `entries` is current. */
   readonly state: SubscriptionState;
-  /** The reason why the subscription ended or is delayed. */
+  /** The reason why the subscription ended or is delayed, or why the client cannot connect. */
   readonly error?: HawserError;
 }
 
@@ -36,10 +40,12 @@ export function followState<T>(client: Hawser, channel: string, key: string | un
   const update = (): void => {
     scheduled = false;
     if (stopped) return;
-    const { position, state, error, pending, writeError } = shared;
+    const { position, state, error, pending, writeError, canWrite } = shared;
+    const saved = state === "active" && pending === 0 && !writeError;
     const entries = copy(shared.entries, shown?.entries);
     const confirmed = options.optimistic ? copy(shared.confirmed, shown?.confirmed) : entries;
-    const next: View<T> = { entries, confirmed, pending, state, ...(position && { position }), ...(error && { error }), ...(writeError && { writeError }) };
+    const optional = { ...(position && { position }), ...(error && { error }), ...(writeError && { writeError }), ...(canWrite !== undefined && { canWrite }) };
+    const next: View<T> = { entries, confirmed, pending, saved, state, ...optional };
     if (Object.keys({ ...shown, ...next }).some((name) => next[name as keyof View<T>] !== shown?.[name as keyof View<T>])) show((shown = next));
   };
   // One update serves a batch of changes, because it copies the map.
@@ -51,6 +57,7 @@ export function followState<T>(client: Hawser, channel: string, key: string | un
   // React resets a controlled input, and moves its caret, unless the new value is there when the event handler returns.
   if (key === undefined) shared.onWrites = (inCall) => (inCall ? update() : scheduleUpdate());
   shared.on("state", scheduleUpdate);
+  shared.on("access", scheduleUpdate);
   update();
   return () => {
     stopped = true;

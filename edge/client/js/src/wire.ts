@@ -277,6 +277,7 @@ export interface ServerMessage {
   join?: Attended;
   leave?: Attended;
   degraded?: Degraded;
+  access?: { channel: string; read_only?: boolean };
 }
 
 /** The frames that carry `commands`, each an object's text, in order. None is longer than `maxBytes`, but for one command that is. */

@@ -1,44 +1,18 @@
 // hawser/yjs against a real node.
 import assert from "node:assert/strict";
-import { test, type TestContext } from "node:test";
+import { test } from "node:test";
 import * as Y from "yjs";
 import { signToken } from "../src/app.js";
-import type { Options } from "../src/hawser.js";
-import { readDocument, YjsProvider } from "../src/yjs.js";
-import { connect, eventually, needsNode, Network, newApp, newChannel, secret } from "./real.js";
-
-async function open(t: TestContext, channel: string, options: Partial<Options> = {}, doc = new Y.Doc()) {
-  const network = new Network();
-  const client = await connect(t, options, network);
-  const provider = new YjsProvider(client, channel, doc);
-  const errors: number[] = [];
-  provider.on("error", ({ code }) => errors.push(code));
-  t.after(() => provider.destroy());
-  await provider.ready;
-  const text = doc.getText();
-  const undo = new Y.UndoManager(text); // as in an editor, deleted text stays in the local document
-  const saved = () => eventually(() => provider.saved);
-  return { client, network, provider, text, undo, errors, saved };
-}
-
-/** Checks the text that a new reader and a backend load. */
-async function checkStored(t: TestContext, channel: string, want: string): Promise<void> {
-  const { text, provider } = await open(t, channel);
-  assert.ok(text.toString() === want, `got ${text.length} characters, want ${want.length}`);
-  provider.destroy();
-  const copy = new Y.Doc();
-  Y.applyUpdate(copy, readDocument((await newApp().state(channel)).entries));
-  assert.ok(copy.getText().toString() === want, "readDocument returns a different text");
-}
-
-const recordKeys = async (channel: string): Promise<string[]> => [...(await newApp().state(channel)).entries.keys()].filter((key) => key.startsWith("y:"));
+import { initDocument, readDocument, YjsProvider } from "../src/yjs.js";
+import { checkStored, open, recordKeys } from "./documents.js";
+import { connect, eventually, needsNode, newApp, newChannel, secret } from "./real.js";
 
 test("concurrent and offline edits converge, and the log stays short", needsNode, async (t) => {
   const channel = newChannel();
   const users = await Promise.all([open(t, channel), open(t, channel), open(t, channel)]);
   const [ann, bob, offline] = users;
   offline.network.cut(true);
-  for (let i = 0; i < 1_500; i++) offline.text.insert(i, "c");
+  for (let i = 0; i < 5_000; i++) offline.text.insert(i, "c");
   for (let i = 0; i < 150; i++) {
     ann.text.insert(0, "a");
     bob.text.insert(bob.text.length, "b");
@@ -46,7 +20,7 @@ test("concurrent and offline edits converge, and the log stays short", needsNode
   }
   assert.deepEqual([offline.provider.synced, offline.provider.saved], [false, false]);
   offline.network.cut();
-  await eventually(() => users.every(({ text }) => text.length === 1_800 && text.toString() === ann.text.toString()));
+  await eventually(() => users.every(({ text }) => text.length === 5_300 && text.toString() === ann.text.toString()));
   await checkStored(t, channel, ann.text.toString());
   assert.ok((await recordKeys(channel)).length < 110);
   assert.deepEqual(users.flatMap(({ errors }) => errors), []);
@@ -220,4 +194,99 @@ test("a subdocument without a provider is reported", needsNode, async (t) => {
   for (const doc of [child.provider.doc, new Y.Doc()]) parent.provider.doc.getMap("pages").set(doc.guid, doc).getText().insert(0, "x");
   await parent.saved();
   assert.deepEqual(parent.errors, [400]);
+});
+
+function textUpdate(text: string): Uint8Array {
+  const doc = new Y.Doc();
+  doc.getText().insert(0, text);
+  return Y.encodeStateAsUpdate(doc);
+}
+
+test("a document gets its first content once, also from a saved copy", needsNode, async (t) => {
+  const [app, channel, typed] = [newApp(), newChannel(), newChannel()];
+  const early = await open(t, channel);
+  const results = await Promise.all([1, 2, 3, 4].map(() => initDocument(app, channel, textUpdate("Hello"))));
+  assert.equal(results.filter(Boolean).length, 1);
+  await eventually(() => early.text.toString() === "Hello");
+  early.text.insert(5, "!".repeat(600_000));
+  await early.saved();
+  assert.equal(await initDocument(app, channel, textUpdate("Hello")), false);
+
+  const copy = readDocument((await app.state(channel)).entries);
+  early.provider.destroy();
+  await app.call("purge", { channel });
+  assert.equal(await initDocument(app, channel, copy), true);
+  await checkStored(t, channel, `Hello${"!".repeat(600_000)}`);
+
+  const author = await open(t, typed);
+  author.text.insert(0, "typed");
+  await author.saved();
+  assert.equal(await initDocument(app, typed, textUpdate("Hello")), false);
+  await assert.rejects(initDocument(app, newChannel(), "Hello" as never), { code: 400 });
+});
+
+test("the status never reports a document as saved that the channel has lost", needsNode, async (t) => {
+  const channel = newChannel();
+  const { text, provider, network, saved } = await open(t, channel);
+  text.insert(0, "kept");
+  await saved();
+  network.cut(true);
+  await eventually(() => !provider.synced);
+  await newApp().call("purge", { channel });
+  const shown: boolean[] = [];
+  provider.on("status", (status) => status.synced && shown.push(status.saved));
+  network.cut();
+  await eventually(() => shown.includes(true));
+  assert.deepEqual(shown, [false, true]);
+  await checkStored(t, channel, "kept");
+});
+
+test("a provider reports a connection that has failed", needsNode, async (t) => {
+  const user = newChannel();
+  const { provider } = await open(t, newChannel(), { token: () => signToken({ secret, tenant: "demo", user }) });
+  await newApp().call("disconnect", { user });
+  await eventually(() => provider.error?.temporary === false && !provider.synced);
+});
+
+test("canWrite follows the token without a write", needsNode, async (t) => {
+  const channel = newChannel("private");
+  let publish: string[] = [];
+  const { client, provider, network } = await open(t, channel, { token: () => signToken({ secret, tenant: "demo", user: "ann", subscribe: [channel], publish }) });
+  const late = client.watch(channel);
+  assert.deepEqual([provider.canWrite, late.canWrite], [false, false]);
+  for (const change of [() => client.refreshToken(), async () => void (await client.close(), await client.connect())]) {
+    for (publish of [[channel], []]) {
+      await change();
+      await eventually(() => provider.synced && provider.canWrite === publish.length > 0 && late.canWrite === provider.canWrite);
+    }
+  }
+  network.cut(true);
+  await eventually(() => !provider.synced);
+  assert.equal(provider.canWrite, false);
+});
+
+test("a provider connects and disconnects on demand, and a late listener learns that it has synced", needsNode, async (t) => {
+  const channel = newChannel();
+  const bob = await open(t, channel);
+  const provider = new YjsProvider(await connect(t), channel, new Y.Doc(), { connect: false });
+  t.after(() => provider.destroy());
+  const [text, events] = [provider.doc.getText(), [] as unknown[]];
+  provider.on("sync", (synced) => events.push(synced));
+  provider.on("status", ({ status }) => events.includes(status) || events.push(status));
+  const { ready } = provider;
+  provider.connect();
+  await ready;
+  await new Promise((resolve) => provider.on("synced", resolve));
+
+  text.insert(0, "a");
+  provider.disconnect();
+  text.insert(1, "b");
+  await eventually(() => bob.text.toString() === "a");
+  bob.text.insert(0, "c");
+  await bob.saved();
+  assert.deepEqual([text.toString(), provider.saved, events], ["ab", false, ["connecting", "connected", true, "disconnected", false]]);
+  provider.connect();
+  provider.disconnect(); // as in React's StrictMode
+  provider.connect();
+  await eventually(() => provider.saved && text.toString() === "cab" && bob.text.toString() === "cab");
 });

@@ -291,3 +291,55 @@ test("useChannel starts from since, reports a gap, and starts a new list after r
   await act(async () => finish());
   assert.deepEqual([element.textContent, socket.commands.length], ["4,9 gap 8;9 gap 8;", 3]);
 });
+
+test("useSharedState is saved only with a current state, and tells whether the user may write", async () => {
+  let write!: (key: string, value: string) => Promise<unknown>;
+  const Board = () => {
+    const { saved, canWrite, error, set } = useSharedState<string>("c");
+    write = set;
+    return h("p", null, `${saved} ${canWrite} ${error?.code}`);
+  };
+  const element = await render(h(HawserProvider, options(), h(Board)));
+  const [socket] = sockets as [Socket];
+  await act(() => socket.welcome());
+  await say(socket, { access: { channel: "c", read_only: true } });
+  await answer(socket, "subscribe", { subscribed: { channel: "c", state: true } });
+  assert.equal(element.textContent, "false undefined undefined");
+  await say(socket, stateOf(1, [], true));
+  assert.equal(element.textContent, "true false undefined");
+  await say(socket, { access: { channel: "c" } });
+  assert.equal(element.textContent, "true true undefined");
+  await act(() => socket.die());
+  assert.equal(element.textContent, "false true undefined", "an outage is not an error");
+  await act(async () => void write("a", "1"));
+  assert.equal(element.textContent, "false true undefined");
+});
+
+test("all hooks report a failed connection, also in a component that is mounted later", async () => {
+  let mount!: () => void;
+  const Errors = () => {
+    const results = [useConnection(), useSharedState("s"), useAnswer("s", "k"), useChannel("c"), usePresence("c")];
+    return h("p", null, `${results.map(({ error }) => error?.code)};`);
+  };
+  const Page = () => {
+    const [late, setLate] = useState(false);
+    mount = () => setLate(true);
+    return h("div", null, h(Errors), late && h(Errors));
+  };
+  const element = await render(h(HawserProvider, options(), h(Page)));
+  const [socket] = sockets as [Socket];
+  await act(() => socket.welcome());
+  assert.equal(element.textContent, ",,,,;");
+  await act(() => socket.die(4403));
+  await act(async () => mount());
+  assert.equal(element.textContent, "4403,4403,4403,4403,4403;".repeat(2));
+});
+
+test("useSharedState reports that the client has no token", async () => {
+  const Board = () => {
+    const { saved, error } = useSharedState("c");
+    return h("p", null, `${saved} ${error?.kind}`);
+  };
+  const element = await render(h(HawserProvider, { ...options(), token: () => Promise.reject(401) }, h(Board)));
+  assert.equal(element.textContent, "false token");
+});

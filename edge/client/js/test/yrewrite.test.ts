@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as Y from "yjs";
-import { rewrite, toDocument } from "../src/yrewrite.js";
+import { encode, outlineTransaction, rewrite, toDocument, type Outline } from "../src/yrewrite.js";
 import { seeded } from "./editors.js";
 
 function edit(doc: Y.Doc, pick: (n: number) => number): void {
@@ -30,14 +30,19 @@ test("compaction keeps the document for new, connected and returning readers", (
     const original: Uint8Array[] = [];
     let log: Uint8Array[] = [];
     const users = [1, 2, 3].map((id) => {
-      const user = { doc: Object.assign(new Y.Doc(), { clientID: id }), seen: new Set<Uint8Array>(), unsaved: [] as Uint8Array[] };
-      user.doc.on("update", (update, origin) => origin !== "log" && user.unsaved.push(update));
+      const user = { doc: Object.assign(new Y.Doc(), { clientID: id }), seen: new Set<Uint8Array>(), unsaved: [] as Outline[] };
+      // The undo history keeps deleted content in the document.
+      if (id > 1) new Y.UndoManager([user.doc.getArray("list"), user.doc.getMap("map"), user.doc.getText("text")]);
+      user.doc.on("update", (update, origin, _doc, transaction) => {
+        if (origin === "log") return;
+        original.push(update);
+        user.unsaved.push(outlineTransaction(transaction));
+      });
       return user;
     });
     const sync = ({ doc, seen, unsaved }: (typeof users)[number]): void => {
       Y.applyUpdate(doc, Y.mergeUpdates(log.filter((update) => !seen.has(update) && seen.add(update))), "log");
-      original.push(...unsaved);
-      log.push(...unsaved.splice(0));
+      log.push(encode(unsaved.splice(0), doc));
     };
     for (let step = 0; step < 200; step++) {
       const roll = pick(10);
@@ -46,7 +51,8 @@ test("compaction keeps the document for new, connected and returning readers", (
       else {
         const group = log.filter(() => pick(2));
         // The group sometimes stays, as when two clients have stored the same edits.
-        log = [rewrite(group, toDocument(log, true)), ...log.filter((update) => !group.includes(update) || pick(10) === 0)];
+        const stored = Y.convertUpdateFormatV1ToV2(rewrite(group, toDocument(log, true)));
+        log = [Y.convertUpdateFormatV2ToV1(stored), ...log.filter((update) => !group.includes(update) || pick(10) === 0)];
       }
     }
     for (let round = 0; round < 4; round++) users.forEach(sync);

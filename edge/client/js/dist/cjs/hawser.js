@@ -1070,6 +1070,10 @@ var Emitter = class {
   has(name) {
     return !!this.#listeners.get(name)?.size;
   }
+  /** Reports whether a listener is still registered. */
+  includes(name, listener) {
+    return !!this.#listeners.get(name)?.has(listener);
+  }
   emit(name, detail) {
     for (const listener of this.#listeners.get(name) ?? []) {
       this.#announcer.announce(() => listener(detail));
@@ -1198,6 +1202,8 @@ var Subscription = class _Subscription {
   joined = false;
   /** @internal Every publication up to this position has been queued for the handler, or is not for it. */
   cursor;
+  /** @internal See `SharedState.canWrite`. */
+  canWrite;
   #position;
   #wants;
   // publications to begin with; 0 once it had them
@@ -1301,6 +1307,12 @@ var Subscription = class _Subscription {
     this.#wants = 0;
     const delivered = publications.length;
     if (requested) this.#announcer.announce(() => this.#history = { requested, delivered, exhausted: delivered < requested, ...truncated && { truncated } });
+  }
+  /** @internal Records whether the client may update the state channel. */
+  setAccess(canWrite) {
+    if (canWrite === this.canWrite) return;
+    this.canWrite = canWrite;
+    this.#events.emit("access", { canWrite });
   }
   /** @internal Queues a call of the watcher. */
   notify(keys) {
@@ -1943,6 +1955,15 @@ var Channels = class {
       this.#admit(channel, s);
     }
   }
+  /** Records whether the client may update a state channel. The message can precede the response to the subscribe. */
+  applyAccess({ channel: name, read_only: readOnly = false }, link) {
+    const channel = this.#channels.get(name);
+    if (channel?.asking?.link !== link) return;
+    channel.asking.readOnly = readOnly;
+    if (!channel.asking.accepted) return;
+    channel.readOnly = readOnly;
+    for (const s of channel.subscriptions) if (s.joined) s.setAccess(!readOnly);
+  }
   /** The server has lost publications to us. */
   skipped(to, link) {
     const channel = this.#channels.get(to.channel);
@@ -2138,6 +2159,7 @@ var Channels = class {
     asking.accepted = true;
     channel.source = link;
     channel.cover = cover;
+    channel.readOnly = !!asking.readOnly;
     channel.begun = true;
     channel.broken = channel.replacing = false;
     channel.replaying = !!since && !!answer.recovered;
@@ -2180,13 +2202,14 @@ var Channels = class {
     (channel.replica ??= new Replica()).restart(since);
   }
   /** Starts a reader of a state channel. A watcher starts when the state has arrived, with all keys. */
-  #admitToState({ replica }, reader) {
+  #admitToState({ replica, readOnly }, reader) {
     const resumes = reader.joined;
     if (reader.watcher) {
       if (!replica.synced) return;
       if (!resumes) reader.notify([...replica.entries.keys()]);
     }
     reader.joined = true;
+    reader.setAccess(!readOnly);
     reader.become("active", void 0, resumes || void 0);
   }
   /** Ends a reader that does not suit the class of its channel. It does so later, so that the caller can add a listener first. */
@@ -3295,6 +3318,7 @@ var Connection = class {
   #slower = 0;
   // how often the rate of commands was too high, since the last stable connection
   #session;
+  #error;
   #resumeToken;
   #connecting = new Deferred();
   // what connect() returned
@@ -3327,6 +3351,9 @@ var Connection = class {
   }
   get state() {
     return this.#machine.state;
+  }
+  get error() {
+    return this.#error;
   }
   get session() {
     return this.#session;
@@ -3568,10 +3595,11 @@ var Connection = class {
     });
   }
   #received(message, link) {
-    const { publication, direct, subscribed, unsubscribed, error, move, degraded, join, leave, member, state } = message;
+    const { publication, direct, subscribed, unsubscribed, error, move, degraded, join, leave, member, state, access } = message;
     if (message.id) this.#answered(message, link);
     else if (publication) this.#channels.deliver(publication, link);
     else if (state) this.#channels.applyState(state, link);
+    else if (access) this.#channels.applyAccess(access, link);
     else if (direct) this.#reports.emit("direct", fromPayload(direct));
     else if (subscribed?.grant) this.#channels.given(subscribed, link);
     else if (subscribed) this.#channels.skipped(subscribed, link);
@@ -3769,6 +3797,8 @@ var Connection = class {
   }
   #announce(previous, error) {
     const { state } = this;
+    const earlier = previous === "failed" ? void 0 : this.#error;
+    this.#error = state === "connected" || state === "closed" ? void 0 : error ?? earlier;
     const retryInMs = state === "suspended" ? { retryInMs: this.#retryAt - this.#env.now() } : {};
     this.#reports.emit("state", { state, previous, ...retryInMs, ...error && { error } });
     if (error) this.#reports.error(error, "", this.#worked && state === "suspended" && error.kind === "disconnected" && !WORTH_KNOWING.includes(error.code));
@@ -4183,6 +4213,13 @@ var SharedState = class _SharedState {
   /** The error of the last write that failed, until a write that was made after the failure is stored. Writes to ephemeral keys do not count. */
   get writeError() {
     return this.#writeError;
+  }
+  /**
+   * False if the channel's rule and the token do not let this client write. It is undefined until the state has
+   * arrived, and the event `access` reports each change. If it is true, a hook or a filter can still refuse a write.
+   */
+  get canWrite() {
+    return this.#subscription.canWrite;
   }
   /** The position of `confirmed`, for use as `ifPosition`. It is undefined until the state has arrived. */
   get position() {
@@ -4693,6 +4730,10 @@ var Hawser = class _Hawser {
   }
   get state() {
     return this.#connection.state;
+  }
+  /** The reason why the connection, or the last attempt to connect, has failed. It is undefined once the client is connected or closed. */
+  get error() {
+    return this.#connection.error;
   }
   /** From the last welcome; undefined before the first, and once closed. */
   get session() {

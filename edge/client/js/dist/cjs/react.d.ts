@@ -83,7 +83,7 @@ export interface Channel<T = unknown> {
  * const { publications, publish } = useChannel<{ text: string }>("room.1", { history: 50 });
  */
 export declare function useChannel<T = unknown>(channel: string | null | undefined, options?: ChannelOptions<T>): Channel<T>;
-/** What `usePresence` returns. If the subscription has ended, the list is empty and `error` is the reason. */
+/** What `usePresence` returns. If the subscription has ended or the connection has failed, the list is empty and `error` is the reason. */
 export type Members = readonly Member[] & {
     readonly error?: HawserError;
 };

@@ -101,6 +101,10 @@ export interface SubscriptionEvents {
     state: SubscriptionChange;
     /** Publications for this subscription may be missing. */
     gap: Gap;
+    /** The value of `SharedState.canWrite` has changed. */
+    access: {
+        readonly canWrite: boolean;
+    };
 }
 /** One handler on one channel. It survives reconnects. `Hawser.subscribe` makes it. */
 export declare class Subscription<T = unknown> {
