@@ -35,9 +35,8 @@ func recipeBlock(t *testing.T, recipe, file string) string {
 	return block[1]
 }
 
-// recipeSite serves a recipe's script at /USER?url=URL. It also serves
-// tokens that grant the channel.
-func recipeSite(t *testing.T, script, channel string) http.Handler {
+// bundleScript bundles a script with the SDK and the packages in js/node_modules.
+func bundleScript(t *testing.T, script string, flags ...string) string {
 	t.Helper()
 	const esbuild = "node_modules/.bin/esbuild" // in the SDK's directory, where run starts it
 	modules, err := filepath.Abs("js/node_modules")
@@ -47,22 +46,37 @@ func recipeSite(t *testing.T, script, channel string) http.Handler {
 	if _, err := os.Stat(filepath.Join(sdk, esbuild)); err != nil {
 		missing(t, "esbuild: run npm ci in edge/client/js")
 	}
-	// The aliases give Tiptap and the provider the same copy of Yjs.
-	bundle := exec.Command(esbuild, "--bundle", "--format=esm", "--loader=jsx", "--jsx=automatic", "--log-level=error", "--alias:yjs=yjs", "--alias:y-protocols=y-protocols")
+	// The aliases give the editors and the SDK the same copies of Yjs and React.
+	bundle := exec.Command(esbuild, "--bundle", "--format=esm", "--loader=jsx", "--jsx=automatic", "--log-level=error",
+		"--alias:yjs=yjs", "--alias:y-protocols=y-protocols", "--alias:react=react", "--alias:react-dom=react-dom")
+	bundle.Args = append(bundle.Args, flags...)
 	bundle.Env = append(os.Environ(), "NODE_PATH="+modules)
-	bundle.Stdin = strings.NewReader(strings.NewReplacer(
+	bundle.Stdin = strings.NewReader(script)
+	return run(t, bundle)
+}
+
+// recipeSite serves a recipe's script at /USER?url=URL. It also serves tokens for the channels.
+// Ann and Bob may write, Eve may only read, and the user "nobody" is logged out.
+func recipeSite(t *testing.T, script, channels string) http.Handler {
+	t.Helper()
+	files := map[string]string{"/page.js": bundleScript(t, strings.NewReplacer(
 		`url="ws://127.0.0.1:8080/ws/demo"`, `url={new URLSearchParams(location.search).getAll("url")}`,
 		`"ws://127.0.0.1:8080/ws/demo"`, `new URLSearchParams(location.search).getAll("url")`,
 		`"/token"`, `"/token" + location.pathname`,
-	).Replace(script))
-	files := map[string]string{"/page.js": run(t, bundle)}
-	for _, user := range []string{"ann", "bob"} {
+	).Replace(script))}
+	for _, user := range []string{"ann", "bob", "eve", "nobody"} {
 		files["/"+user] = `<!doctype html><meta charset="utf-8"><div id="editor"></div><output></output><script type="module" src="/page.js"></script>`
-		files["/token/"+user] = harness.MintToken(t, "--user", user, "--sub", channel, "--pub", channel)
 	}
+	for _, user := range []string{"ann", "bob"} {
+		files["/token/"+user] = harness.MintToken(t, "--user", user, "--sub", channels, "--pub", channels)
+	}
+	files["/token/eve"] = harness.MintToken(t, "--user", "eve", "--sub", channels)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if path.Ext(r.URL.Path) == ".js" {
 			w.Header().Set("Content-Type", "text/javascript")
+		}
+		if r.URL.Path == "/token/nobody" {
+			w.WriteHeader(http.StatusUnauthorized)
 		}
 		io.WriteString(w, files[r.URL.Path])
 	})
@@ -91,35 +105,99 @@ func (tab *Tab) Press(selector, key string) {
 	tab.browser.do(command{Do: "press", Tab: tab.name, Selector: selector, Value: key}, nil)
 }
 
-// TestBoardRecipe runs the page of the live-board recipe. A user types into a controlled input
+// recipeNode is a node with a recipe's configuration, and the site that serves the recipe's page.
+type recipeNode struct {
+	*harness.Process
+	site, api string
+	setup     harness.Setup
+}
+
+func startRecipeNode(t *testing.T, recipe, script, channels string) *recipeNode {
+	newBrowser(t) // skips the test if there is no browser
+	site := httptest.NewServer(recipeSite(t, script, channels))
+	t.Cleanup(site.Close)
+	n := &recipeNode{site: site.URL, api: harness.FreeAddresses(t, 1)[0]}
+	n.setup = harness.Setup{
+		Command: "dev",
+		Config:  recipeConfig(t, recipe),
+		DataDir: t.TempDir(),
+		Args:    []string{"--nodes=1", "--node.log_format=json", "--edge.origins=" + site.URL, "--applications.listen=" + n.api},
+	}
+	n.Process = harness.Start(t, n.setup)
+	return n
+}
+
+// openAMonthLater restarts the node, and opens the page in a new browser whose clock is a month ahead. The
+// node's clock cannot be set, so this checks that the channel's rule has no time limit instead.
+// TestRetentionOfUnusedChannels in cluster/fabric/state lets the month pass for such a rule.
+func (n *recipeNode) openAMonthLater(t *testing.T, user, channel string) *Tab {
+	n.Stop()
+	n.Process = harness.Start(t, n.setup)
+	rule, problem, _ := harness.Run(t, nil, "explain", "channel", "demo", channel, "--admin", "http://"+n.Admin)
+	if !regexp.MustCompile(`state_age\W+forever`).MatchString(rule) {
+		t.Errorf("%s expires:\n%s%s", channel, rule, problem)
+	}
+	b := newBrowser(t)
+	b.do(command{Do: "date", Value: time.Now().AddDate(0, 0, 31).Format(time.RFC3339)}, nil)
+	return b.Open(user, n.site+"/"+user+"?url=ws://"+n.Edge+"/ws/demo")
+}
+
+// Reload loads the page again.
+func (tab *Tab) Reload() {
+	tab.browser.t.Helper()
+	tab.browser.do(command{Do: "reload", Tab: tab.name}, nil)
+}
+
+// TestBoardRecipe runs the page of the live-board recipe with two boards. A user types into a controlled input
 // and votes while no response arrives. No letter is lost, and the caret stays in place.
 func TestBoardRecipe(t *testing.T) {
 	t.Parallel()
-	newBrowser(t) // skips the test if there is no browser
-	script := recipeBlock(t, "live-board", "Board.jsx") + `import { createRoot } from "react-dom/client"; createRoot(document.querySelector("div")).render(<App />);`
-	site := httptest.NewServer(recipeSite(t, script, "board:1"))
-	t.Cleanup(site.Close)
-	n := harness.Start(t, harness.Setup{Command: "dev", Config: recipeConfig(t, "live-board"), Args: []string{"--nodes=1", "--node.log_format=json", "--edge.origins=" + site.URL}})
-	network := newOutage(t)
-	ann, bob := openRecipe(t, site.URL, "ann", network.forward(n.Edge)), openRecipe(t, site.URL, "bob", n.Edge)
-	ann.Click("main > button")
-	bob.Click("text=Votes: 0")
-	ann.Wait("button", "Votes: 1")
-	ann.Wait("mark", "bob")
+	script := harness.Substitute(t, recipeBlock(t, "live-board", "Board.jsx"),
+		`<Board id="1" />`, `<div id="one"><Board id="1" /></div><div id="two"><Board id="2" /></div>`)
+	script += `import { createRoot } from "react-dom/client"; createRoot(document.querySelector("div")).render(<App />);`
+	n, network := startRecipeNode(t, "live-board", script, "board:*"), newOutage(t)
+	ann, bob := openRecipe(t, n.site, "ann", network.forward(n.Edge)), openRecipe(t, n.site, "bob", n.Edge)
+	ann.Click("#one >> text=Add a card")
+	bob.Click("#one >> text=Votes: 0")
+	ann.Wait("#one button", "Votes: 1")
+	ann.Wait("#one mark", "bob")
 
 	network.begin()
-	ann.Click("input")
+	ann.Click("#one input")
 	ann.Type("brown fox jumps")
-	ann.Press("input", "Home")
+	ann.Press("#one input", "Home")
 	ann.Type("the quick ")
-	ann.Click("text=Votes: 1")
-	ann.Wait("output", "Saving")
-	network.end()
+	ann.Click("#one >> text=Votes: 1")
+	bob.Click("#one >> text=Votes: 1")
 	for _, tab := range []*Tab{ann, bob} {
-		tab.Wait("output", "Saved")
-		tab.Wait(`input[value="the quick brown fox jumps"] + button`, "Votes: 2")
+		tab.Click("#two >> text=Add a card")
+	}
+	ann.Wait("#one output", "Saving")
+	network.end()
+	check := func(tab *Tab) {
+		t.Helper()
+		tab.Wait(`#one input[value="the quick brown fox jumps"] + button`, "Votes: 3")
+		tab.Wait("#two p + p", "Votes: 0")
+		tab.Wait("#one output", "Saved")
+		tab.Wait("#two output", "Saved")
+		if got := tab.Count("input"); got != 3 {
+			t.Errorf("%s has %d cards, want 3", tab.name, got)
+		}
 		tab.CheckProblems(networkProblem)
 	}
+	check(ann)
+	check(bob)
+
+	network.begin()
+	ann.Reload()
+	ann.Wait("#one :disabled output", "Offline")
+	network.end()
+	check(ann)
+	viewer := openRecipe(t, n.site, "eve", n.Edge)
+	check(viewer)
+	viewer.Wait("#one fieldset:disabled", "Saved")
+	openRecipe(t, n.site, "nobody", n.Edge).Wait("#one output", "Cannot connect")
+	check(n.openAMonthLater(t, "bob", "board:1"))
 }
 
 // networkProblem matches what a page logs while a node is unreachable or degraded.
@@ -139,6 +217,7 @@ func TestEditorRecipe(t *testing.T) {
 		direct, forwarded = append(direct, n.Edge), append(forwarded, network.forward(n.Edge))
 	}
 	ann, bob := openRecipe(t, c.site, "ann", direct...), openRecipe(t, c.site, "bob", forwarded...)
+	ann.Wait("output", "Saved")
 	ann.Click(".tiptap")
 	ann.Type("--")
 	ann.evaluate("editor.commands.setTextSelection(2)", nil)

@@ -15,6 +15,7 @@ import (
 
 	"hawser/edge/auth"
 	"hawser/edge/node/config"
+	"hawser/proto/support/channelrule"
 	"hawser/tests/harness"
 )
 
@@ -65,11 +66,19 @@ func TestSDKState(t *testing.T) {
 		c.Applications.Listen = api
 		private := c.Channels[slices.IndexFunc(c.Channels, func(r config.ChannelRule) bool { return r.Class == config.State })]
 		private.Pattern, private.Subscribe, private.Publish = "private:*", "token", "token"
-		c.Channels = slices.Insert(c.Channels, 0, private)
+		small := private
+		small.Pattern, small.Subscribe, small.Publish = "small:*", config.Allow, config.Allow
+		small.StateAge, small.StateBytes = channelrule.Forever, 8*config.MiB
+		c.Channels = slices.Insert(c.Channels, 0, private, small)
 	})
-	for _, name := range []string{"state", "app", "yjs", "mirror"} {
-		runSDK("integration-"+name+".test.js", "HAWSER_URL="+n.addrs.WebSocket("demo"), "HAWSER_API=http://"+api, "HAWSER_SECRET="+harness.Secret)
+	environ := []string{"HAWSER_URL=" + n.addrs.WebSocket("demo"), "HAWSER_API=http://" + api, "HAWSER_SECRET=" + harness.Secret}
+	for _, name := range []string{"state", "app", "yjs", "ycost", "mirror"} {
+		runSDK("integration-"+name+".test.js", environ...)
 	}
+	t.Run("documents and 0.4.0", func(t *testing.T) {
+		release := harness.Releases[3] // the only one that reads just the first format
+		buildSDKTests(t)("integration-yrelease.test.js", append(environ, "HAWSER_RELEASE_TREE="+release.Tree(t))...)
+	})
 }
 
 func mint(t *testing.T, o auth.MintOptions) string {

@@ -32,7 +32,7 @@ func init() {
 
 		"apps/recipes/database-page.md":   {runBy("tests/browser.TestDatabaseRecipe", "# hawser.yml", "-- orders.sql", "// page.js", "-- demo.sql")},
 		"apps/recipes/live-board.md":      {runBy("tests/browser.TestBoardRecipe", "// Board.jsx")},
-		"apps/recipes/shared-editor.md":   {runBy("tests/browser.TestEditorRecipe", "# hawser.yml", "// editor.js")},
+		"apps/recipes/shared-editor.md":   {runBy("tests/browser.TestEditorRecipe", "# hawser.yml", "// editor.js", "// backend.mjs")},
 		"apps/recipes/streamed-answer.md": {runBy("tests.TestRecipes", "# demo.sh")},
 	} {
 		account(page, entries...)

@@ -57,6 +57,7 @@ const commands = {
   problems: ({ problems }) => problems.splice(0),
   shot: ({ page, value }) => page.screenshot({ path: value, fullPage: true }).then(() => null),
   window: ({ page, value }) => page.screenshot({ path: value }).then(() => null),
+  date: ({ profile, value }) => profile.context.clock.setSystemTime(new Date(value)).then(() => null),
   reload: ({ page }) => page.reload().then(() => null),
   close: async ({ profile, page, tab }) => {
     await page.close();

@@ -117,8 +117,8 @@ page("apps/state.md", async (p) => {
   await p.serve("```yaml", "  - {pattern: 'state:*', class: state, subscribe: allow, publish: allow}");
   const hw = await p.connect(), drawn = new Map();
   const read = async (channel = "", key = "text") => (await p.app.state(channel)).entries.get(key);
-  await hw.update("board.1", [{ op: "set", key: "a", data: 1 }]);
-  await assert.rejects(hw.update("answer.1", [{ op: "set", key: "a", data: 1 }]), { code: 403 });
+  await hw.update("board:1", [{ op: "set", key: "a", data: 1 }]);
+  await assert.rejects(hw.update("answer:1", [{ op: "set", key: "a", data: 1 }]), { code: 403 });
   const stream = await p.start("curl -N", '"snapshot"');
   await p.sh("/v1/update");
   await stream.prints('"done":true');
