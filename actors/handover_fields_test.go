@@ -30,7 +30,7 @@ func TestHandoverFields(t *testing.T) {
 		sessionType: {
 			carried: "phase closeCause strikes moving flags superseded byLogin warnedAt setup stateTime user claims subs transient messages bytes",
 			rebuilt: "config refreshing attempts inFlight presenceInFlight group"},
-		fieldType(sessionType, "subs"):   {carried: "channel id joined present watch byServer byToken", rebuilt: "attempt readOnly"},
+		fieldType(sessionType, "subs"):   {carried: "channel id joined present watch byServer byToken wantsAccess", rebuilt: "attempt readOnly"},
 		fieldType(sessionType, "claims"): {carried: "subscribe publish public path permits"},
 		transient: {
 			carried: "handshake connect trace queued login channels memberData",

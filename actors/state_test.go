@@ -209,7 +209,9 @@ func TestStateCommands(t *testing.T) {
 
 func TestRuleChangeAnnouncesAccess(t *testing.T) {
 	w, _ := newStateWorld(t, nil)
-	c := w.dialQuiet("ann").subscribe("state.a")
+	c := w.dialQuiet("ann")
+	c.say(&clientv1.ClientMessage{Id: 1, Body: &clientv1.ClientMessage_Subscribe{Subscribe: &clientv1.Subscribe{Channel: "state.a", Access: true}}})
+	w.settle()
 	c.take()
 	for _, step := range []struct {
 		publish channelrule.Access

@@ -14,7 +14,7 @@ func (s *Session) isReadOnly(channel string) bool {
 
 // announceAccess tells the client if it has gained or lost the permission to update a channel.
 func (s *Session) announceAccess(sub *subscription, out []Effect) []Effect {
-	if !sub.joined || s.config.isDialect || sub.readOnly == s.isReadOnly(sub.channel) {
+	if !sub.joined || !sub.wantsAccess || sub.readOnly == s.isReadOnly(sub.channel) {
 		return out
 	}
 	sub.readOnly = !sub.readOnly

@@ -95,7 +95,8 @@ func (s *Session) connectCommands(outstanding []Effect) []*clientv1.ClientMessag
 // exportSubscription returns nil for a subscription that will never start, because the
 // connection is closing.
 func (s *Session) exportSubscription(sub *subscription, outstanding []Effect) *carriedv1.Subscription {
-	state := &carriedv1.Subscription{Channel: sub.channel, Present: sub.present, Watch: sub.watch, ByServer: sub.byServer, ByToken: sub.byToken}
+	state := &carriedv1.Subscription{Channel: sub.channel, Present: sub.present, Watch: sub.watch, ByServer: sub.byServer, ByToken: sub.byToken,
+		WantsAccess: sub.wantsAccess}
 	if p := s.PermitOf(sub.channel); p.User != "" || p.Claims != nil || p.Data != nil || p.Publish {
 		state.Permit = &carriedv1.Permit{User: p.User, Claims: p.Claims, Data: p.Data, Publish: p.Publish}
 	}

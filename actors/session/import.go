@@ -119,7 +119,7 @@ func (s *Session) importSubscriptions(all []*carriedv1.Subscription) ([]Selectio
 		seen[state.Channel], selections[i] = true, Selection{Filter: filter, Latest: state.Latest}
 		s.attempts++
 		sub := subscription{channel: state.Channel, attempt: s.attempts, id: state.Id, joined: joined,
-			present: state.Present, watch: state.Watch, byServer: state.ByServer, byToken: state.ByToken}
+			present: state.Present, watch: state.Watch, byServer: state.ByServer, byToken: state.ByToken, wantsAccess: state.WantsAccess}
 		if sub.byServer && sub.id != 0 {
 			sub.id = staleTicket
 		}
@@ -141,7 +141,7 @@ func (s *Session) continueImported(e Imported, out []Effect) []Effect {
 			out = append(out, Acquire{Channel: sub.channel, Attempt: sub.attempt, Since: state.Since, Selection: e.selections[i]})
 			continue
 		}
-		sub.readOnly = s.isReadOnly(sub.channel) // the previous process has told the client
+		sub.readOnly = sub.wantsAccess && s.isReadOnly(sub.channel) // the previous process has told the client
 		out = append(out, Rejoin{Join: Join{Channel: sub.channel, Attempt: sub.attempt, ID: state.Id, Since: state.Since, Selection: e.selections[i], Watch: sub.watch},
 			Live: state.Stage == carriedv1.Subscription_STAGE_LIVE, Grant: state.Grant, State: state.State, StateStarted: state.StateStarted,
 			UserEvents: state.UserEvents, User: s.UserIn(sub.channel)})

@@ -357,7 +357,8 @@ func (s *story) command(w words) *clientv1.ClientMessage {
 			ClientName:    strings.ReplaceAll(w.values["name"], "^[", "\x1b"),
 			ClientVersion: strings.ReplaceAll(w.values["version"], "<-", "\u202e")}}
 	case "subscribe":
-		m.Body = &clientv1.ClientMessage_Subscribe{Subscribe: &clientv1.Subscribe{Channel: w.bare, Since: s.position(w), Recover: w.values["recover"], Filter: w.filter(), Grant: w.values["grant"]}}
+		m.Body = &clientv1.ClientMessage_Subscribe{Subscribe: &clientv1.Subscribe{Channel: w.bare, Since: s.position(w), Recover: w.values["recover"], Filter: w.filter(), Grant: w.values["grant"],
+			Access: w.values["access"] == "true"}}
 	case "unsubscribe":
 		m.Body = &clientv1.ClientMessage_Unsubscribe{Unsubscribe: &clientv1.Unsubscribe{Channel: w.bare}}
 	case "publish":

@@ -104,7 +104,8 @@ func (s *Session) adoptSubscription(i int, id uint32, m *clientv1.Subscribe, sel
 		s.removeSubscription(i)
 		return s.startSubscription(id, m, selection, rule, out)
 	}
-	sub.byServer, sub.readOnly, sub.watch = false, false, rule.Presence && m.GetPresence()
+	sub.byServer, sub.watch = false, rule.Presence && m.GetPresence()
+	sub.wantsAccess = m.GetAccess()
 	out = s.announceAccess(sub, out)
 	if len(m.GetData()) > 0 {
 		out = sub.enterPresence(s.ClaimsIn(sub.channel), m.GetData(), out)

@@ -21,9 +21,10 @@ type subscription struct {
 	watch   bool   // the client requested presence join and leave events
 	// byServer is true if the backend created the subscription. In that case, the id field
 	// contains the ticket of the ServerSubscribe event.
-	byServer bool
-	byToken  bool // a subscription token authorized the subscription
-	readOnly bool // the client has been told that it may not update the state channel
+	byServer    bool
+	byToken     bool // a subscription token authorized the subscription
+	wantsAccess bool // the client has asked whether it may update the state channel
+	readOnly    bool // the client has been told that it may not update the state channel
 }
 
 const (
@@ -126,7 +127,7 @@ func (s *Session) startSubscription(id uint32, m *clientv1.Subscribe, selection 
 	channel := m.GetChannel()
 	s.attempts++
 	s.subs = append(s.subs, subscription{channel: channel, attempt: s.attempts, id: id,
-		present: rule.Presence, watch: rule.Presence && m.GetPresence(), byToken: m.GetToken() != ""})
+		present: rule.Presence, watch: rule.Presence && m.GetPresence(), byToken: m.GetToken() != "", wantsAccess: m.GetAccess()})
 	if rule.Presence {
 		s.keepMemberData(channel, m.GetData())
 	}

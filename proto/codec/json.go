@@ -77,6 +77,7 @@ type jsonClient struct {
 		Filter   jsonFilter    `json:"filter"`
 		Grant    string        `json:"grant"`
 		Token    string        `json:"token"`
+		Access   bool          `json:"access"`
 		payload
 	} `json:"subscribe"`
 	Member      *jsonSetMember `json:"member"`
@@ -130,7 +131,7 @@ func (j *jsonClient) proto() (*clientv1.ClientMessage, error) {
 	if s := j.Subscribe; s != nil {
 		bodies++
 		m.Body = &clientv1.ClientMessage_Subscribe{Subscribe: &clientv1.Subscribe{Channel: s.Channel, Since: s.Since.proto(), Presence: s.Presence,
-			Recover: s.Recover, Filter: s.Filter, Grant: s.Grant, Token: s.Token, Data: s.bytes()}}
+			Recover: s.Recover, Filter: s.Filter, Grant: s.Grant, Token: s.Token, Access: s.Access, Data: s.bytes()}}
 	}
 	if u := j.Unsubscribe; u != nil {
 		bodies++
@@ -443,6 +444,7 @@ func appendClientJSON(b []byte, m *clientv1.ClientMessage) []byte {
 		o.writeFilter("filter", body.Subscribe.Filter)
 		o.writeText("grant", body.Subscribe.Grant)
 		o.writeText("token", body.Subscribe.Token)
+		o.writeFlag("access", body.Subscribe.Access)
 		o.writeData(body.Subscribe.Data)
 		b = append(o.b, '}')
 	case *clientv1.ClientMessage_Member:

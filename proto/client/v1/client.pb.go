@@ -1093,6 +1093,9 @@ type Subscribe struct {
 	// The member data with which the session joins the channel's presence list.
 	// It must be JSON. Since 1.4.
 	Data []byte `protobuf:"bytes,7,opt,name=data,proto3" json:"data,omitempty"`
+	// If true, the server tells the client with Access messages whether it may
+	// update the state channel. Since 1.7.
+	Access bool `protobuf:"varint,8,opt,name=access,proto3" json:"access,omitempty"`
 	// The grant from a pushed Subscribed message. It restores a subscription that
 	// the backend created, regardless of the channel rule. Since 1.3.
 	Grant         string `protobuf:"bytes,15,opt,name=grant,proto3" json:"grant,omitempty"`
@@ -1177,6 +1180,13 @@ func (x *Subscribe) GetData() []byte {
 		return x.Data
 	}
 	return nil
+}
+
+func (x *Subscribe) GetAccess() bool {
+	if x != nil {
+		return x.Access
+	}
+	return false
 }
 
 func (x *Subscribe) GetGrant() string {
@@ -3463,9 +3473,9 @@ func (x *Updated) GetNumbered() bool {
 	return false
 }
 
-// Access tells a subscriber of a state channel whether it may update the
-// channel. Each subscription starts with read_only false. If that is wrong, the
-// server pushes Access before Subscribed, and it pushes Access again after each
+// Access tells a subscriber that has set Subscribe.access whether it may update
+// a state channel. A subscription starts with read_only false. If that is wrong,
+// the server pushes Access before Subscribed. It pushes Access again after each
 // change. Since 1.7.
 type Access struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -3766,7 +3776,7 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"\bchannels\x18\x02 \x01(\rR\bchannels\x12.\n" +
 	"\x13commands_per_second\x18\x03 \x01(\rR\x11commandsPerSecond\x12#\n" +
 	"\rcommand_burst\x18\x04 \x01(\rR\fcommandBurst\x12)\n" +
-	"\x10numbered_updates\x18\x05 \x01(\bR\x0fnumberedUpdates\"\x82\x02\n" +
+	"\x10numbered_updates\x18\x05 \x01(\bR\x0fnumberedUpdates\"\x9a\x02\n" +
 	"\tSubscribe\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.hawser.client.v1.PositionR\x05since\x12\x1a\n" +
@@ -3774,7 +3784,8 @@ const file_client_v1_client_proto_rawDesc = "" +
 	"\arecover\x18\x04 \x01(\tR\arecover\x123\n" +
 	"\x06filter\x18\x05 \x03(\v2\x1b.hawser.client.v1.ConditionR\x06filter\x12\x14\n" +
 	"\x05token\x18\x06 \x01(\tR\x05token\x12\x12\n" +
-	"\x04data\x18\a \x01(\fR\x04data\x12\x14\n" +
+	"\x04data\x18\a \x01(\fR\x04data\x12\x16\n" +
+	"\x06access\x18\b \x01(\bR\x06access\x12\x14\n" +
 	"\x05grant\x18\x0f \x01(\tR\x05grant\"_\n" +
 	"\tCondition\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\tR\x03tag\x12\x0e\n" +

@@ -1891,6 +1891,9 @@ var Channels = class {
       outdated ||= !channel.roll;
       (channel.roll ??= new Roll(this.#announcer)).greet(reader.ears);
     }
+    const lacksAccess = !!sent && !channel.asking.access && !channel.grant;
+    const mayHaveState = channel.hasState || !channel.asking?.accepted;
+    outdated ||= !!reader.watcher && lacksAccess && mayHaveState;
     const covered = channel.source && !channel.replacing && (!reader.reads || covers(channel.cover, reader));
     const replays = covered ? channel.replaying : channel.position || channel.prelude?.backlog.head;
     if (replays && reader.reads) reader.start ??= { skipReplay: true };
@@ -2135,10 +2138,12 @@ var Channels = class {
       const { name, grant, roll, permit } = channel;
       const token = permit?.token;
       const mark = channel.renewed || permit || grant ? void 0 : this.tokens?.mark();
+      asking.access = [...channel.subscriptions].some((s) => s.watcher);
       const subscribe = {
         channel: name,
         ...since && { since },
         ...roll && { presence: true },
+        ...asking.access && { access: true },
         ...latest && { recover: "latest" },
         ...filter.toMember(),
         ...grant && { grant },
@@ -2190,7 +2195,7 @@ var Channels = class {
     asking.accepted = true;
     channel.source = link;
     channel.cover = cover;
-    channel.readOnly = !!asking.readOnly;
+    channel.readOnly = asking.access ? !!asking.readOnly : void 0;
     channel.begun = true;
     channel.broken = channel.replacing = false;
     channel.replaying = !!since && !!answer.recovered;
@@ -2240,7 +2245,7 @@ var Channels = class {
       if (!resumes) reader.notify([...replica.entries.keys()]);
     }
     reader.joined = true;
-    reader.setAccess(!readOnly);
+    if (readOnly !== void 0) reader.setAccess(!readOnly);
     reader.become("active", void 0, resumes || void 0);
   }
   /** Ends a reader that does not suit the class of its channel. It does so later, so that the caller can add a listener first. */

@@ -15,6 +15,8 @@ export interface Asking {
   /** The cover that was sent. If it is set, the server may have to be told of an end. */
   cover?: Cover;
   accepted?: boolean;
+  /** True if the subscribe has asked whether the client may update the channel. */
+  access?: boolean;
   /** True if the server has said on `link` that the client may not update the channel. */
   readOnly?: boolean;
   /** The member data that was last sent on `link`, as JSON. */
@@ -62,8 +64,8 @@ export interface Channel {
   roll: Roll | undefined;
   /** True if the server has said that this is a state channel. */
   hasState: boolean;
-  /** The value of `Asking.readOnly` for the subscription on `source`. */
-  readOnly?: boolean;
+  /** The value of `Asking.readOnly` for the subscription on `source`, or undefined if it has not asked. */
+  readOnly?: boolean | undefined;
   /** The keys of the channel. It is set if `hasState` is true or the channel has a watcher. */
   replica: Replica | undefined;
   /** The subscription token, if a reader has supplied one. */

@@ -139,6 +139,9 @@ export class Channels {
       outdated ||= !channel.roll;
       (channel.roll ??= new Roll(this.#announcer)).greet(reader.ears);
     }
+    const lacksAccess = !!sent && !channel.asking!.access && !channel.grant; // the backend's subscription is kept
+    const mayHaveState = channel.hasState || !channel.asking?.accepted;
+    outdated ||= !!reader.watcher && lacksAccess && mayHaveState;
     const covered = channel.source && !channel.replacing && (!reader.reads || covers(channel.cover!, reader));
     const replays = covered ? channel.replaying : channel.position || channel.prelude?.backlog.head;
     if (replays && reader.reads) reader.start ??= { skipReplay: true };
@@ -408,10 +411,12 @@ export class Channels {
       const { name, grant, roll, permit } = channel;
       const token = permit?.token;
       const mark = channel.renewed || permit || grant ? undefined : this.tokens?.mark();
+      asking.access = [...channel.subscriptions].some((s) => s.watcher);
       const subscribe = {
         channel: name,
         ...(since && { since }),
         ...(roll && { presence: true }),
+        ...(asking.access && { access: true }),
         ...(latest && { recover: "latest" as const }),
         ...filter.toMember(),
         ...(grant && { grant }),
@@ -468,7 +473,7 @@ export class Channels {
     asking.accepted = true;
     channel.source = link;
     channel.cover = cover;
-    channel.readOnly = !!asking.readOnly;
+    channel.readOnly = asking.access ? !!asking.readOnly : undefined;
     channel.begun = true;
     channel.broken = channel.replacing = false;
     channel.replaying = !!since && !!answer.recovered;
@@ -523,7 +528,7 @@ export class Channels {
       if (!resumes) reader.notify([...replica!.entries.keys()]);
     }
     reader.joined = true;
-    reader.setAccess(!readOnly);
+    if (readOnly !== undefined) reader.setAccess(!readOnly);
     reader.become("active", undefined, resumes || undefined);
   }
 

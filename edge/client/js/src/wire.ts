@@ -68,7 +68,7 @@ export interface Command {
   traceparent?: string | undefined;
   tracestate?: string | undefined;
   connect?: Connect;
-  subscribe?: { channel: string; since?: Position; presence?: boolean; recover?: "latest"; filter?: Filter; token?: string; data?: unknown };
+  subscribe?: { channel: string; since?: Position; presence?: boolean; access?: boolean; recover?: "latest"; filter?: Filter; token?: string; data?: unknown };
   unsubscribe?: { channel: string };
   publish?: { channel: string; tags?: Tags; event?: string; exclude_self?: boolean } & Payload;
   update?: Update;

@@ -265,6 +265,16 @@ test("canWrite follows the token without a write", needsNode, async (t) => {
   assert.equal(provider.canWrite, false);
 });
 
+test("canWrite is known if the channel was first subscribed without a watcher", needsNode, async (t) => {
+  const channel = newChannel("private");
+  const client = await connect(t, { token: () => signToken({ secret, tenant: "demo", user: "ann", subscribe: [channel] }) });
+  await newApp().update(channel, [{ op: "set", key: "a", data: 1 }]);
+  await client.subscribe(channel, null).ready;
+  const board = client.watch(channel);
+  await board.ready;
+  assert.deepEqual([board.canWrite, board.get("a")], [false, 1]);
+});
+
 test("a provider connects and disconnects on demand, and a late listener learns that it has synced", needsNode, async (t) => {
   const channel = newChannel();
   const bob = await open(t, channel);

@@ -208,7 +208,7 @@ test("useSharedState and useAnswer share one subscription, and an answer ignores
   const element = await render(h(StrictMode, null, h(HawserProvider, options(), h(Board), h(Reply))));
   const [socket] = sockets as [Socket];
   await act(() => socket.welcome());
-  assert.deepEqual(socket.commands.flatMap(({ subscribe }) => subscribe ?? []), [{ channel: "c", token: "t" }]);
+  assert.deepEqual(socket.commands.flatMap(({ subscribe }) => subscribe ?? []), [{ channel: "c", access: true, token: "t" }]);
   await answer(socket, "subscribe", { subscribed: { channel: "c", state: true } });
   await say(socket, stateOf(1, [{ op: "set", key: "reply", data: "The", status: "streaming" }], true), stateOf(2, [{ op: "append", key: "reply", text: " end" }]));
   const before = renders;

@@ -67,7 +67,7 @@ test("after a reconnect the client resumes from its position and drops an incomp
   assert.deepEqual([shared.state, shared.get("a")], ["pending", 1]);
   await redial();
   await socket().welcome({ resumed: true });
-  assert.deepEqual(socket().last("subscribe").subscribe, { channel: "c", since: { incarnation: "e1", seq: 5 } });
+  assert.deepEqual(socket().last("subscribe").subscribe, { channel: "c", access: true, since: { incarnation: "e1", seq: 5 } });
   await accept(socket());
   assert.equal(shared.state, "pending");
   await socket().say(state(9, [{ op: "delete", key: "a" }], { incarnation: "e1" }));

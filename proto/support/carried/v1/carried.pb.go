@@ -1787,7 +1787,9 @@ type Subscription struct {
 	// The content of a subscription token that a dialect has verified.
 	Permit *Permit `protobuf:"bytes,15,opt,name=permit" json:"permit,omitempty"`
 	// True if the client has received the list of users and receives its changes.
-	UserEvents    bool `protobuf:"varint,16,opt,name=user_events,json=userEvents" json:"user_events,omitempty"`
+	UserEvents bool `protobuf:"varint,16,opt,name=user_events,json=userEvents" json:"user_events,omitempty"`
+	// True if the client has asked for Access messages.
+	WantsAccess   bool `protobuf:"varint,17,opt,name=wants_access,json=wantsAccess" json:"wants_access,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1930,6 +1932,13 @@ func (x *Subscription) GetPermit() *Permit {
 func (x *Subscription) GetUserEvents() bool {
 	if x != nil {
 		return x.UserEvents
+	}
+	return false
+}
+
+func (x *Subscription) GetWantsAccess() bool {
+	if x != nil {
+		return x.WantsAccess
 	}
 	return false
 }
@@ -2240,7 +2249,7 @@ const file_support_carried_v1_carried_proto_rawDesc = "" +
 	"\x0eclient_version\x18\x04 \x01(\tR\rclientVersion\x12\x14\n" +
 	"\x05trace\x18\x05 \x01(\tR\x05trace\x12&\n" +
 	"\x0fexpires_unix_ms\x18\x06 \x01(\x03R\rexpiresUnixMs\x12\x1a\n" +
-	"\bchannels\x18\a \x03(\tR\bchannels\"\xfa\x04\n" +
+	"\bchannels\x18\a \x03(\tR\bchannels\"\x9d\x05\n" +
 	"\fSubscription\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12;\n" +
 	"\x05stage\x18\x02 \x01(\x0e2%.hawser.carried.v1.Subscription.StageR\x05stage\x12\x0e\n" +
@@ -2260,7 +2269,8 @@ const file_support_carried_v1_carried_proto_rawDesc = "" +
 	"\rstate_started\x18\x0e \x01(\bR\fstateStarted\x121\n" +
 	"\x06permit\x18\x0f \x01(\v2\x19.hawser.carried.v1.PermitR\x06permit\x12\x1f\n" +
 	"\vuser_events\x18\x10 \x01(\bR\n" +
-	"userEvents\"V\n" +
+	"userEvents\x12!\n" +
+	"\fwants_access\x18\x11 \x01(\bR\vwantsAccess\"V\n" +
 	"\x05Stage\x12\x15\n" +
 	"\x11STAGE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fSTAGE_ACQUIRING\x10\x01\x12\x11\n" +

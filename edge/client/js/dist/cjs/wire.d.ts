@@ -59,6 +59,7 @@ export interface Command {
         channel: string;
         since?: Position;
         presence?: boolean;
+        access?: boolean;
         recover?: "latest";
         filter?: Filter;
         token?: string;
