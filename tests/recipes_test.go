@@ -116,8 +116,8 @@ func TestExpressRecipe(t *testing.T) {
 	withCookie := client.Config{Header: http.Header{"Cookie": {jar.Cookies(site)[0].String()}}}
 
 	ann := harness.DialSDK(t, h, withCookie)
-	edits := harness.SubscribeSDK(t, ann, "doc.1")
-	_, err = ann.Subscribe(testkit.Context(t), "doc.2", func(context.Context, client.Publication) {})
+	edits := harness.SubscribeSDK(t, ann, "doc:1")
+	_, err = ann.Subscribe(testkit.Context(t), "doc:2", func(context.Context, client.Publication) {})
 	harness.WantSDKError(t, err, http.StatusForbidden)
 	if !post("/docs/1", `{"title":"Budget"}`) {
 		t.Fatal("cannot edit the document")
@@ -129,7 +129,7 @@ func TestExpressRecipe(t *testing.T) {
 	jar, _ = cookiejar.New(nil) // has succeeded before
 	post("/login", `{"user":"bob"}`)
 	bob := harness.DialSDK(t, h, client.Config{Header: http.Header{"Cookie": {jar.Cookies(site)[0].String()}}})
-	first, second := harness.SubscribeSDK(t, bob, "doc.1"), harness.SubscribeSDK(t, bob, "doc.2")
+	first, second := harness.SubscribeSDK(t, bob, "doc:1"), harness.SubscribeSDK(t, bob, "doc:2")
 	tab := harness.DialSDK(t, h, withCookie)
 	bobsJar := jar
 

@@ -65,7 +65,7 @@ var maintenanceSteps = []operatorStep{
 	{page: "maintenance", marker: "token join", want: "hwj_"},
 	{page: "manual-setup", marker: "sh\nhawser cert node", run: "rm pki/node-1.*; . example; install_files", check: "grep 'peer certificate reloaded' node-1.log"},
 	{page: "settings", marker: "apply /etc", shows: "```text", run: `cp /etc/hawser/hawser.yml /etc/hawser/old.yml
-		sed -i '/^channels:/a\  - {pattern: "orders.>", subscribe: token, publish: refuse, class: history}' /etc/hawser/hawser.yml`,
+		sed -i '/^channels:/a\  - {pattern: "orders:*", subscribe: token, publish: refuse, class: history}' /etc/hawser/hawser.yml`,
 		check: "hawser config apply /etc/hawser/old.yml; . example"},
 	{page: "core-nodes", marker: "--yes", want: `core nodes +3 requested`},
 	{page: "core-nodes", marker: "cluster core\n```", check: ". example", shows: "```text"},

@@ -84,7 +84,7 @@ var regionSteps = []operatorStep{
 	{page: "regions", marker: "region invite", run: ". example >invitation; cat invitation", want: "hawser region link 'tls://10.0.0.1:7422' hwr_"},
 	{node: 2, page: "regions", marker: "region link", swap: []string{"east-1.example.com", "10.0.0.1", "hwr_…", `"$(grep -oE -m 1 'hwr_\S+' invitation)"`}},
 	{node: 2, page: "regions", marker: "region ls", run: `sed -n 's/^\$ //p' example >command`, check: ". command", shows: "region ls"},
-	{check: "hawser explain channel demo chat.1", want: "stored in west"},
+	{check: "hawser explain channel demo chat:1", want: "stored in west"},
 	{page: "regions", marker: "unlink", check: "hawser region ls >regions; ! grep ^west regions"},
 }
 
@@ -149,4 +149,6 @@ var settingsSteps = []operatorStep{
 	{page: "settings", marker: "rollback", check: "hawser config show | grep 'history_bytes: 6MiB'"},
 	{page: "settings", marker: "--if-version", check: "hawser config history", want: `"version": 8.*deploy 1234`},
 	{page: "settings", marker: "use-files", check: "grep 7MiB current/settings.yml; hawser config show | grep 'history_bytes: 1MiB'"},
+	{page: "security", marker: "--revoke", want: "auth.hmac_secret are revoked",
+		run: `hawser config show | sed "s/hmac_secret: .*/hmac_secret: $(hawser token keygen)/" >settings.yml; . example`},
 }

@@ -20,6 +20,7 @@ func init() {
 		},
 		"configuration":  {runBy("TestReferenceStarter", "config starter")},
 		"nats-backends":  {runBy("TestReferenceMessages", `"members"`, `"closed"`)},
+		"outbox":         {runBy("edge/backend/pgoutbox.TestApplicationRole", "ROW LEVEL SECURITY")},
 		"pusher":         {runBy("TestReferencePusherApps", "shop-key"), runBy("TestReferenceStreams", "cache-*")},
 		"raw":            {runBy("TestReferenceMessageHook", "ocpp1.6")},
 		"simulator":      {validatedBy("TestReferenceScenarios", "\nscenario ").every()},

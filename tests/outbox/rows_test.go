@@ -200,7 +200,7 @@ func TestManual(t *testing.T) {
 	db.Run(t, "CREATE ROLE my_app; CREATE ROLE my_hawser LOGIN PASSWORD 'PASSWORD';"+grants)
 	settings = "auth: {allow_anonymous: true}\n" + strings.Replace(settings, "127.0.0.1:5432/shop", db.Address+"/postgres", 1)
 	n := harness.Start(t, harness.Setup{Config: strings.Replace(settings, "[demo]", "[other]", 1)})
-	orders := harness.SubscribeSDK(t, harness.DialSDK(t, n, client.Config{}), "orders.1")
+	orders := harness.SubscribeSDK(t, harness.DialSDK(t, n, client.Config{}), "orders:1")
 	db.Run(t, "SET ROLE my_app;"+commands)
 	db.AwaitEmpty(t)
 	n.Configure(settings)

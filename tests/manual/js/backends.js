@@ -15,7 +15,7 @@ function readSession(req, _, next) {
 
 page("apps/authentication.md", async (p) => {
   p.write("secret", `${SECRET}\n`);
-  p.write("hawser.yml", p.code("hmac_secret_file").replace("auth:\n", p.code("public_claims")) + "  - {pattern: doc.*, subscribe: token, presence: true}");
+  p.write("hawser.yml", p.code("hmac_secret_file").replace("auth:\n", p.code("public_claims")) + "  - {pattern: doc:*, subscribe: token, presence: true}");
   await p.dev(p.read("hawser.yml"));
   await p.js("jwt.sign", { app: (await p.express()).use(readSession), jwt, fs: { readFileSync: p.read.bind(p) } });
   let fetched = 0;
@@ -30,10 +30,10 @@ page("apps/authentication.md", async (p) => {
   await p.expect("granted");
   const grant = { ...p.json("hawser:demo"), exp: Math.floor(Date.now() / 1000) + 3600 };
   await p.js("channel-token", { hw, fetch: () => new Response(jwt.sign(grant, SECRET)) });
-  await p.app.publish("doc.42", "edited");
+  await p.app.publish("doc:42", "edited");
   await p.expect("edited");
   const eve = await p.connect("", { token: await p.token("eve", { claims: { name: "Eve", role: "admin" } }) });
-  eve.subscribe("doc.1", null, { join: ({ claims }) => p.show(claims) });
+  eve.subscribe("doc:1", null, { join: ({ claims }) => p.show(claims) });
   await p.expect({ name: "Eve" });
 
   const before = fetched;
@@ -141,7 +141,7 @@ page("apps/webhooks.md", async (p) => {
     "auth: {public_claims: [name], app_claims: [name]}\nchannels: [{pattern: room.*, subscribe: allow, presence: true}, {pattern: board.*, subscribe: allow, class: state}]");
   await (await p.connect("ann")).subscribe("room.42", null, { member: { status: "active" } }).ready;
   await (await p.connect("", { token: await p.token("bob") })).close();
-  await p.app.update("board.7", [{ op: "set", key: "a", data: 1 }]);
+  await p.app.update("board:7", [{ op: "set", key: "a", data: 1 }]);
   for (const sample of [p.json("\"session.closed\""), p.json("\"member.joined\""), p.json("\"state.changed\"")]) {
     await until(() => events.has(sample.type));
     assert.deepEqual(shapeOf(events.get(sample.type)), shapeOf(sample));

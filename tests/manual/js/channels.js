@@ -88,8 +88,8 @@ page("apps/history.md", async (p) => {
   await p.app.publish("news.sport", "later");
   await p.expect("later");
 
-  for (const price of [1, 2]) await p.app.publish("price.btc", price);
-  await p.js("price.btc", { hw: await reload() });
+  for (const price of [1, 2]) await p.app.publish("price:btc", price);
+  await p.js("price:btc", { hw: await reload() });
   await p.expect(2);
   await p.sh("/v1/purge");
   await until(async () => (await hw.history("news.sport")).publications.length === 0);
@@ -125,9 +125,9 @@ page("apps/state.md", async (p) => {
 
   await p.js("hw.watch", { hw, draw: drawn.set.bind(drawn) });
   await until(() => drawn.get("card-7").done && drawn.get("votes-7") === 1 && drawn.get(`cursor:${hw.session?.id}`).x === 10);
-  p.placeholders[":41}"] = `:${(await read("state:board.1", "card-7"))?.version}}`;
-  await p.app.update("state:board.1", p.json("```json"));
-  await assert.rejects(p.app.update("state:board.1", p.json("```json")), { code: 409 });
+  p.placeholders[":41}"] = `:${(await read("state:board:1", "card-7"))?.version}}`;
+  await p.app.update("state:board:1", p.json("```json"));
+  await assert.rejects(p.app.update("state:board:1", p.json("```json")), { code: 409 });
 
   const view = await render(p, await p.connect(), `${p.code("```jsx")} function Example() { return <><Board /><Answer /></>; }`);
   await until(() => view.textContent.includes("Ship it today") && !drawn.get("card-7").done);
@@ -142,14 +142,14 @@ page("apps/state.md", async (p) => {
   }
   assert.equal((await p.js("app.append(", { tokens: generate() })).status, "cancelled");
 
-  await p.app.update("state:answer.42", [{ op: "delete", key: "text" }]);
+  await p.app.update("state:answer:42", [{ op: "delete", key: "text" }]);
   p.placeholders["generate-answer"] = "printf 42";
   await p.sh("generate-answer");
   await until(() => view.textContent === "42 ");
 
   await p.spawn('"$MANUAL_GO" watch').prints("= [3,4]");
   await p.shell('"$MANUAL_GO" stream');
-  assert.equal((await read("state:answer.44"))?.value, "The answer is 42.");
+  assert.equal((await read("state:answer:44"))?.value, "The answer is 42.");
 });
 
 page("apps/event-streams.md", async (p) => {
@@ -182,6 +182,6 @@ page("apps/event-streams.md", async (p) => {
 
   const { values } = await p.js("state.snapshot", scope);
   await p.expect(new Map());
-  await p.app.append("state:answer.42", "text", ["4", "2"]);
+  await p.app.append("state:answer:42", "text", ["4", "2"]);
   await until(() => values.get("text") === "42");
 });

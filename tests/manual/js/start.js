@@ -73,7 +73,7 @@ page("apps/sdks.md", async (p) => {
   const ann = await p.connect("ann");
   await p.js("new App");
   await p.expect({ text: "hello" });
-  assert.equal((await p.app.state("state:answer.42")).entries.get("text")?.value, "Streamed in parts.");
+  assert.equal((await p.app.state("state:answer:42")).entries.get("text")?.value, "Streamed in parts.");
   await until(() => ann.state === "failed");
 
   await p.app.publish("chat:room-1", "first", { event: "said" });

@@ -55,9 +55,9 @@ page("apps/filters.md", async (p) => {
   assert.match(await p.sh("```sh"), /\*{4}/);
   await p.serve("```yaml");
   const hw = await p.connect();
-  await p.follow("chat.1", hw);
-  await assert.rejects(hw.publish("chat.1", "spam"), { code: 422 });
-  await hw.publish("chat.1", "darn");
+  await p.follow("chat:1", hw);
+  await assert.rejects(hw.publish("chat:1", "spam"), { code: 422 });
+  await hw.publish("chat:1", "darn");
   await p.expect("****");
 });
 
