@@ -3,6 +3,8 @@ package transport
 import (
 	"crypto/tls"
 	"net"
+
+	"hawser/edge/transport/tlsrecord"
 )
 
 // connKind classifies a connection by what an in-place upgrade can do with it.
@@ -25,7 +27,7 @@ const (
 
 // blockingKind returns the kind of an HTTP/1 connection in the goroutine engine.
 func blockingKind(nc net.Conn) connKind {
-	if secure, ok := nc.(*tls.Conn); ok && secure.ConnectionState().Version < tls.VersionTLS13 {
+	if secure, ok := nc.(*tls.Conn); ok && !tlsrecord.Supports(secure.ConnectionState().CipherSuite) {
 		return kindTLS12
 	}
 	return kindOther
@@ -36,8 +38,8 @@ type Kinds struct {
 	// Number of open connections that an in-place upgrade would keep open. The kind is "websocket", "event_stream" or
 	// "relayed". A relayed client counts on both of its nodes.
 	Carriable map[string]int `metric:"hawser_edge_carriable_connections" label:"kind"`
-	// Number of open connections that an in-place upgrade would move or close. The kind is "tls12", "multiplexed"
-	// (HTTP/2 or HTTP/3), "relayed" (such a client that this node relays) or "other"
+	// Number of open connections that an in-place upgrade would move or close. The kind is "tls12" (a CBC cipher suite),
+	// "multiplexed" (HTTP/2 or HTTP/3), "relayed" (such a client that this node relays) or "other"
 	// (the goroutine engine or FIPS 140 mode).
 	Uncarriable map[string]int `metric:"hawser_edge_uncarriable_connections" label:"kind"`
 }

@@ -15,12 +15,26 @@ import (
 // pollCarrier implements Carrier.
 type pollCarrier struct {
 	*pollEngine
-	front *goroutineEngine // performs the TLS handshakes; nil without TLS
+	front        *goroutineEngine // performs the TLS handshakes; nil without TLS
+	withoutTLS12 bool
 }
 
-func (e *pollEngine) carrier() Carrier { return pollCarrier{e, nil} }
+func (e *pollEngine) carrier() Carrier { return pollCarrier{pollEngine: e} }
 
-func (e *tlsPollEngine) carrier() Carrier { return pollCarrier{e.pollEngine, e.front} }
+func (e *tlsPollEngine) carrier() Carrier {
+	return pollCarrier{pollEngine: e.pollEngine, front: e.front}
+}
+
+// WithoutTLS12 implements Carrier.
+func (e pollCarrier) WithoutTLS12() Carrier {
+	e.withoutTLS12 = true
+	return e
+}
+
+// excludes reports whether a socket must stay behind. The caller must hold the lock of its loop.
+func (e pollCarrier) excludes(s *pollSocket) bool {
+	return e.withoutTLS12 && s.secure && s.tls().records.IsTLS12()
+}
 
 // Listener implements Carrier.
 func (e pollCarrier) Listener() syscall.Conn {
@@ -41,7 +55,24 @@ func (e pollCarrier) Handshakes() (n int) {
 }
 
 // Tunnels implements Carrier.
-func (e pollCarrier) Tunnels() int { return int(e.kinds[kindTunnel].Load()) }
+func (e pollCarrier) Tunnels() int {
+	tunnels := int(e.kinds[kindTunnel].Load())
+	if !e.withoutTLS12 {
+		return tunnels
+	}
+	f := e.lockLoops()
+	defer f.unlock()
+	for _, s := range f.sockets() {
+		if s.isResumableTunnel() && e.excludes(s) {
+			tunnels--
+		}
+	}
+	return max(tunnels, 0)
+}
+
+func (s *pollSocket) isResumableTunnel() bool {
+	return s.stage == stageRelayed && s.state.tunnel.line.IsResumable()
+}
 
 // PauseAccepting implements Carrier.
 func (e pollCarrier) PauseAccepting() (resume func()) {
@@ -82,7 +113,7 @@ func (f *frozenLoops) Conns() map[*actors.Conn]bool {
 	e := f.engine
 	conns := make(map[*actors.Conn]bool, e.admission.Count())
 	for _, s := range f.sockets() {
-		if c := s.actor(); c != nil {
+		if c := s.actor(); c != nil && !e.excludes(s) {
 			conns[c] = true
 		}
 	}
@@ -192,9 +223,11 @@ func (f *frozenLoops) Export(into *handoverv1.Process, carry func(*actors.Conn) 
 	for _, s := range sockets {
 		var state *handoverv1.Socket
 		switch {
+		case e.excludes(s):
+			continue // it is closed with the engine
 		case s.stage == stageHandshake && !s.held:
 			state = s.exportHandshake()
-		case s.stage == stageRelayed && s.state.tunnel.line.IsResumable():
+		case s.isResumableTunnel():
 			if state = s.exportTunnel(); state != nil {
 				tunnels++
 			}

@@ -11,7 +11,7 @@ import (
 )
 
 // tlsPollEngine is the poll engine of a node that terminates TLS. A goroutine engine accepts the
-// sockets and performs their handshakes. It passes TLS 1.3 WebSockets to the epoll loops and
+// sockets and performs their handshakes. It passes WebSockets and event streams to the epoll loops and
 // serves all other connections itself. Both engines share one core.
 type tlsPollEngine struct {
 	*pollEngine
@@ -26,9 +26,11 @@ func newTLSPollEngine(poll *pollEngine, front *goroutineEngine) *tlsPollEngine {
 	e := &tlsPollEngine{pollEngine: poll, front: front, stopSweeping: cancel}
 	e.handover = &tlsHandover{config: handoverConfig(e.config.TLS), pool: newHandshakePool(),
 		ciphers: tlsrecord.NewCache(maxCachedCiphers), adopt: e.adoptTLS, detach: e.detachTLS}
+	sharedTLS := e.config.TLS
 	e.running.Go(func() {
 		for range ticks.Each(ctx, tlsrecord.SweepInterval) {
 			e.handover.ciphers.Sweep()
+			expireTicketKeys(sharedTLS)
 		}
 	})
 	return e
@@ -56,8 +58,12 @@ func (e *tlsPollEngine) listeningSocket() syscall.Conn { return e.front.listenin
 // newTLSSocket returns a socket whose record layer continues a connection of crypto/tls. It appends
 // the input that is waiting in the tap to a copy of early. It does not change the connection.
 func (e *tlsPollEngine) newTLSSocket(tap *tlsTap, suite uint16, early []byte) (*tlsSocket, []byte, error) {
+	read, written, err := tap.positions(suite)
+	if err != nil {
+		return nil, nil, err
+	}
 	s := new(tlsSocket)
-	if err := s.records.Init(e.handover.ciphers, suite, tap.state.read.position(), tap.state.written.position()); err != nil {
+	if err := s.records.Init(e.handover.ciphers, suite, read, written); err != nil {
 		return nil, nil, err
 	}
 	s.secure = true

@@ -15,7 +15,7 @@ import (
 	"hawser/edge/transport/tlsrecord"
 )
 
-// tlsSocket is a pollSocket that carries TLS 1.3 records.
+// tlsSocket is a pollSocket that carries TLS records.
 //
 // The loop's goroutine owns the reading half of the record layer. The writing half is guarded by
 // the lock that serializes writes to the descriptor: the outbox's lock in stageOpen, and

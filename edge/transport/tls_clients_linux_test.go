@@ -11,6 +11,8 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -33,9 +35,9 @@ func (c programConn) Write(p []byte) (int, error) { return c.stdin.Write(p) }
 const nodePipe = `const s = require("tls").connect(+process.argv[1], "127.0.0.1", { rejectUnauthorized: false });
 process.stdin.pipe(s).pipe(process.stdout); s.on("close", () => process.stdin.destroy());`
 
-// TestTLS_OtherImplementations echoes messages through OpenSSL, Node.js and Java. OpenSSL uses each
-// cipher suite and updates its keys on command. Java updates its keys after every 64 KiB. Each
-// program must exit successfully, which for OpenSSL requires close_notify.
+// TestTLS_OtherImplementations echoes messages through OpenSSL, GnuTLS, NSS, Node.js and Java. With
+// TLS 1.3, OpenSSL updates its keys on command, and Java after every 64 KiB. Each
+// program but that of NSS must exit successfully, which for OpenSSL requires close_notify.
 func TestTLS_OtherImplementations(t *testing.T) {
 	files := peertest.NewCA(t).Files(t, "edge")
 	pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
@@ -43,18 +45,28 @@ func TestTLS_OtherImplementations(t *testing.T) {
 		t.Fatal(err)
 	}
 	const openssl = "openssl s_client -quiet -no_ign_eof -connect 127.0.0.1:PORT -ciphersuites "
+	const openssl12 = "openssl s_client -quiet -no_ign_eof -connect 127.0.0.1:PORT -tls1_2 -cipher ECDHE-ECDSA-"
+	const gnutls12 = "gnutls-cli --insecure --logfile /dev/null --port PORT 127.0.0.1 --priority NORMAL:-VERS-ALL:+VERS-TLS1.2:-CIPHER-ALL:+"
+	const nss12 = "tstclnt -4 -D -f -o -h 127.0.0.1 -p PORT -V tls1.2:tls1.2 -c "
+	java := []string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "testdata/Pipe.java", "PORT", files.CA}
 	for name, command := range map[string][]string{
 		"openssl aes128":   strings.Fields(openssl + "TLS_AES_128_GCM_SHA256"),
 		"openssl aes256":   strings.Fields(openssl + "TLS_AES_256_GCM_SHA384 -record_padding 512"),
 		"openssl chacha20": strings.Fields(openssl + "TLS_CHACHA20_POLY1305_SHA256 -max_send_frag 512"),
 		"node":             {"node", "-e", nodePipe, "PORT"},
-		"java":             {"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "testdata/Pipe.java", "PORT", files.CA},
+		"java":             append(slices.Clone(java), "TLSv1.3"),
+
+		"openssl 1.2 aes128":   strings.Fields(openssl12 + "AES128-GCM-SHA256 -max_send_frag 512"),
+		"openssl 1.2 aes256":   strings.Fields(openssl12 + "AES256-GCM-SHA384 -no_ticket"),
+		"openssl 1.2 chacha20": strings.Fields(openssl12 + "CHACHA20-POLY1305"),
+		"gnutls 1.2 aes256":    strings.Fields(gnutls12 + "AES-256-GCM:%NO_SESSION_HASH"),
+		"gnutls 1.2 chacha20":  strings.Fields(gnutls12 + "CHACHA20-POLY1305"),
+		"nss 1.2 aes128":       strings.Fields(nss12 + ":C02B"),
+		"nss 1.2 chacha20":     strings.Fields(nss12 + ":CCA9"),
+		"java 1.2":             append(slices.Clone(java), "TLSv1.2"),
 	} {
 		t.Run(name, func(t *testing.T) {
-			needs := strings.Replace(command[0], "java", "javac", 1) // running a source file requires the JDK
-			if _, err := exec.LookPath(needs); err != nil {
-				t.Skipf("%s is not installed", needs)
-			}
+			requireProgram(t, strings.Replace(command[0], "java", "javac", 1)) // running a source file requires the JDK
 			r := newRig(t, overTLS, rigOptions{echo: true, edge: func(c *Config) {
 				c.TLS.Certificates, c.HeaderTimeout = []tls.Certificate{pair}, patience
 			}})
@@ -68,6 +80,39 @@ func TestTLS_OtherImplementations(t *testing.T) {
 			}
 		})
 	}
+}
+
+func requireProgram(t *testing.T, name string) {
+	t.Helper()
+	if _, err := exec.LookPath(name); err != nil {
+		t.Skipf("%s is not installed", name)
+	}
+}
+
+// TestTLS_OpenSSLResumesAndRenegotiates resumes a TLS 1.2 session. Each connection then asks for a
+// renegotiation, which must end only that connection.
+func TestTLS_OpenSSLResumesAndRenegotiates(t *testing.T) {
+	requireProgram(t, "openssl")
+	r, session := newRig(t, overTLS, rigOptions{echo: true}), filepath.Join(t.TempDir(), "session")
+	for i, option := range []string{"-sess_out", "-sess_in"} {
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		cmd := exec.CommandContext(ctx, "openssl", "s_client", "-tls1_2", "-connect", r.addr, option, session)
+		var output bytes.Buffer
+		cmd.Stdout, cmd.Stderr = &output, &output
+		stdin, _ := cmd.StdinPipe()
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		io.WriteString(stdin, strings.ReplaceAll("GET /ws/demo HTTP/1.1\n"+upgradeHead+"Sec-WebSocket-Protocol: hawser.v1.json\n\n", "\n", "\r\n"))
+		r.awaitPath(TLSPoll, uint64(i+1))
+		io.WriteString(stdin, "R\n")
+		_ = cmd.Wait() // OpenSSL treats the refusal as an error
+		if text := output.String(); !strings.Contains(text, "unexpected message") || strings.Contains(text, "Reused,") != (i == 1) {
+			t.Errorf("connection %d:\n%s", i, text)
+		}
+	}
+	r.until("both refusals are counted", func() bool { return r.server.TLSStats().RecordErrors["renegotiation"] == 2 })
 }
 
 func echoThrough(t *testing.T, command []string) {
@@ -88,7 +133,7 @@ func echoThrough(t *testing.T, command []string) {
 	}
 	c, notes := &testClient{t: t, conn: conn, br: bufio.NewReader(conn)}, bufio.NewScanner(stderr)
 	for i, size := range []int{1, 16380, 16381, 30000, 30000, 30000, 30000, 30000, 30000, 100} {
-		if command[0] == "openssl" {
+		if slices.Contains(command, "-ciphersuites") {
 			c.write([]byte{"kK"[i%2], '\n'}) // K also requests an update from the server
 			for notes.Scan() && notes.Text() != "KEYUPDATE" {
 			}
@@ -102,6 +147,9 @@ func echoThrough(t *testing.T, command []string) {
 	c.write(frame.AppendMasked(nil, frame.Close, []byte{0x03, 0xe8}, [4]byte{}))
 	if op, _, err := c.frame(); op != frame.Close {
 		t.Fatalf("got opcode %d, %v, want a close frame", op, err)
+	}
+	if command[0] == "tstclnt" { // it does not exit when the server closes the connection
+		return
 	}
 	rest, _ := io.ReadAll(stderr)
 	if err := cmd.Wait(); err != nil || bytes.Contains(rest, []byte("unexpected eof")) {

@@ -23,7 +23,7 @@ type TLSPath string
 // A WebSocket on any path other than TLSPoll stays in crypto/tls and uses a goroutine.
 const (
 	TLSPoll        TLSPath = "poll"        // handed over to an epoll loop
-	TLSOldVersion  TLSPath = "tls12"       // the client uses TLS 1.2
+	TLSOldVersion  TLSPath = "tls12"       // the client uses TLS 1.2 with a CBC cipher suite
 	TLSMultiplexed TLSPath = "multiplexed" // the WebSocket is an HTTP/2 or HTTP/3 stream
 	TLSFIPS        TLSPath = "fips"        // the process runs in FIPS 140 mode
 	TLSFailed      TLSPath = "failed"      // the keys could not be verified, or the socket could not be moved
@@ -36,9 +36,9 @@ var TLSPaths = [...]TLSPath{TLSPoll, TLSOldVersion, TLSMultiplexed, TLSFIPS, TLS
 // uses the goroutine engine or does not terminate TLS.
 type TLSStats struct {
 	// Number of WebSockets opened over TLS in the poll engine. Those labeled kind="poll" need no goroutine. The others
-	// use a goroutine and more memory, because of TLS 1.2 ("tls12"), HTTP/2 or HTTP/3 ("multiplexed"), FIPS 140 mode
-	// ("fips") or a failed handover from Go's TLS library ("failed"), for example after an early key update. Such a
-	// connection still works.
+	// use a goroutine and more memory, because of a CBC cipher suite of TLS 1.2 ("tls12"), HTTP/2 or HTTP/3
+	// ("multiplexed"), FIPS 140 mode ("fips") or a failed handover from Go's TLS library ("failed"), for example
+	// after an early key update. Such a connection still works.
 	Paths map[TLSPath]uint64 `metric:"hawser_edge_tls_websockets_total" label:"kind"`
 	// Number of open TLS connections that the poll engine serves without a goroutine.
 	Polled int `metric:"hawser_edge_tls_polled_connections"`
@@ -49,8 +49,8 @@ type TLSStats struct {
 	QueueFull uint64 `metric:"hawser_edge_tls_handshakes_dropped_total" label:"reason=queue_full"`
 	TimedOut  uint64 `metric:"hawser_edge_tls_handshakes_dropped_total" label:"reason=timeout"`
 	// Number of connections that the poll engine closed because of a TLS record. The reason is "bad_mac", "oversized",
-	// "malformed", "bad_key_update", "flood" (too many key updates or empty records) or "peer_alert" (the client
-	// reported an error).
+	// "malformed", "bad_key_update", "flood" (too many key updates or empty records), "renegotiation" or "peer_alert"
+	// (the client reported an error).
 	RecordErrors map[string]uint64 `metric:"hawser_edge_tls_record_errors_total" label:"reason"`
 	// Number of expanded ciphers that the poll engine keeps for busy TLS connections. Each takes about 800 bytes.
 	CachedCiphers int `metric:"hawser_edge_tls_cached_ciphers"`
@@ -84,7 +84,7 @@ func (s *Server) TLSStats() TLSStats {
 	return stats
 }
 
-// tlsHandover moves TLS 1.3 WebSockets from crypto/tls to the epoll loops. See "TLS in the poll
+// tlsHandover moves WebSockets from crypto/tls to the epoll loops. See "TLS in the poll
 // engine" in DESIGN.md.
 type tlsHandover struct {
 	// Immutable after the engine is created.
@@ -123,13 +123,13 @@ func (e *core) handOver(nc net.Conn, s *pendingConn, buf []byte) bool {
 func (e *core) tryHandover(secure *tls.Conn, tap *tlsTap, s *pendingConn, buf []byte) TLSPath {
 	state := secure.ConnectionState()
 	switch {
-	case state.Version < tls.VersionTLS13:
+	case !tlsrecord.Supports(state.CipherSuite):
 		return TLSOldVersion
 	case fips140.Enabled(): // all cryptography must stay in the validated module
 		return TLSFIPS
 	}
 	var drained bool
-	if s.early, drained = tap.drain(secure, s.early, buf); !drained || state.Version != tls.VersionTLS13 {
+	if s.early, drained = tap.drain(secure, s.early, buf); !drained {
 		return TLSFailed
 	}
 	if err := e.handover.adopt(tap, state.CipherSuite, s); err != nil {
@@ -150,7 +150,7 @@ func (e *core) handOverStream(web *webConn, buf []byte) {
 	}
 	secure := web.Conn.(*tls.Conn)
 	state := secure.ConnectionState()
-	if state.Version != tls.VersionTLS13 {
+	if !tlsrecord.Supports(state.CipherSuite) {
 		return
 	}
 	web.omit, _ = io.WriteString(secure, sse.StatusPrefix) // later writes fail too

@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -59,15 +60,24 @@ func (r *rig) awaitPath(path TLSPath, n uint64) {
 	r.until(fmt.Sprintf("%d WebSockets took the path %s", n, path), func() bool { return r.server.TLSStats().Paths[path] == n })
 }
 
-// TestTLS_Paths verifies that TLS 1.3 and TLS 1.2 clients share a port that also offers HTTP/2, and
-// that both can resume sessions, with automatic and with explicit ticket keys.
+// TestTLS_Paths verifies that clients of each cipher suite share a port that also offers HTTP/2, and
+// that they can resume sessions, with automatic and with explicit ticket keys.
 func TestTLS_Paths(t *testing.T) {
-	for path, version := range map[TLSPath]uint16{TLSPoll: tls.VersionTLS13, TLSOldVersion: tls.VersionTLS12} {
-		t.Run(string(path), func(t *testing.T) {
+	for suite, path := range map[uint16]TLSPath{
+		tls.TLS_AES_128_GCM_SHA256:                        TLSPoll,
+		tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256:       TLSPoll,
+		tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384:       TLSPoll,
+		tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256: TLSPoll,
+		tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA:          TLSOldVersion,
+	} {
+		t.Run(tls.CipherSuiteName(suite), func(t *testing.T) {
 			var server *tls.Config
 			r := newRig(t, overTLS, rigOptions{edge: func(c *Config) { server, c.TLS.NextProtos = c.TLS, []string{"h2", "http/1.1"} }})
-			config := &tls.Config{InsecureSkipVerify: true, ServerName: "edge", MaxVersion: version, NextProtos: []string{"http/1.1"},
+			config := &tls.Config{InsecureSkipVerify: true, ServerName: "edge", NextProtos: []string{"http/1.1"},
 				ClientSessionCache: tls.NewLRUClientSessionCache(1)}
+			if suite != tls.TLS_AES_128_GCM_SHA256 {
+				config.MaxVersion, config.CipherSuites = tls.VersionTLS12, []uint16{suite}
+			}
 			for i, resumes := range []bool{false, true, false, true} {
 				if i == 2 {
 					server.SetSessionTicketKeys([][32]byte{{1}})
@@ -79,6 +89,50 @@ func TestTLS_Paths(t *testing.T) {
 				}
 			}
 			r.awaitPath(path, 4)
+		})
+	}
+}
+
+// TestTLS_RejectedTicket verifies that the secret of a valid ticket is not used if crypto/tls does not
+// resume its session, here because the server no longer offers its cipher suite.
+func TestTLS_RejectedTicket(t *testing.T) {
+	var server *tls.Config
+	r := newRig(t, overTLS, rigOptions{edge: func(c *Config) {
+		server = c.TLS
+		server.SetSessionTicketKeys([][32]byte{{1}})
+		suites := []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384}
+		var handshakes atomic.Int32
+		server.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
+			config := server.Clone()
+			config.CipherSuites = suites[handshakes.Add(1)-1:][:1]
+			return config, nil
+		}
+	}})
+	config := &tls.Config{InsecureSkipVerify: true, ServerName: "edge", MaxVersion: tls.VersionTLS12, ClientSessionCache: tls.NewLRUClientSessionCache(1)}
+	for range 2 {
+		secure := tls.Client(r.socket(t), config)
+		if openOn(t, secure).wantConnected(); secure.ConnectionState().DidResume {
+			t.Error("the session was resumed")
+		}
+	}
+	r.awaitPath(TLSPoll, 2)
+}
+
+// eachVersion runs a test with the clients of TLS 1.3, and with those of both record formats of TLS 1.2.
+func eachVersion(t *testing.T, test func(t *testing.T, newRig func(rigOptions) *rig)) {
+	for name, suite := range map[string]uint16{
+		"1.3":          0,
+		"1.2 AES-GCM":  tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
+		"1.2 ChaCha20": tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,
+	} {
+		t.Run(name, func(t *testing.T) {
+			test(t, func(o rigOptions) *rig {
+				r := newRig(t, overTLS, o)
+				if suite != 0 {
+					r.tls.MaxVersion, r.tls.CipherSuites = tls.VersionTLS12, []uint16{suite}
+				}
+				return r
+			})
 		})
 	}
 }
@@ -162,8 +216,10 @@ func pipeline(t *testing.T, wire *heldWrites, secure *tls.Conn, records ...[]byt
 
 // TestTLS_Pipelined verifies that the records that arrive together with the request survive the
 // handover, including an incomplete record and close_notify.
-func TestTLS_Pipelined(t *testing.T) {
-	r := newRig(t, overTLS, rigOptions{echo: true})
+func TestTLS_Pipelined(t *testing.T) { eachVersion(t, testPipelined) }
+
+func testPipelined(t *testing.T, newRig func(rigOptions) *rig) {
+	r := newRig(rigOptions{echo: true})
 	long := strings.Repeat("x", 20_000)
 	wire := &heldWrites{Conn: r.socket(t)}
 	c := pipeline(t, wire, tls.Client(wire, r.tls), masked(frame.Text, "first"), masked(frame.Text, long))
@@ -196,8 +252,10 @@ func TestTLS_ProxyProtocol(t *testing.T) {
 }
 
 // TestTLS_BadRecords verifies that a broken, oversized or unfinished record affects only its sender.
-func TestTLS_BadRecords(t *testing.T) {
-	r := newRig(t, overTLS, rigOptions{})
+func TestTLS_BadRecords(t *testing.T) { eachVersion(t, testBadRecords) }
+
+func testBadRecords(t *testing.T, newRig func(rigOptions) *rig) {
+	r := newRig(rigOptions{})
 	neighbour := r.connected(t)
 	for _, test := range []struct {
 		want   *tlsrecord.Error
@@ -329,9 +387,11 @@ func TestTLS_BurstIsOneRecord(t *testing.T) {
 // TestTLS_SealedFramesAreKept fills the socket, and then discards all frames that may be discarded.
 // The client must still receive a valid stream. The frames of 16,383 bytes would make a full record
 // end after the first byte of a frame.
-func TestTLS_SealedFramesAreKept(t *testing.T) {
+func TestTLS_SealedFramesAreKept(t *testing.T) { eachVersion(t, testSealedFramesAreKept) }
+
+func testSealedFramesAreKept(t *testing.T, newRig func(rigOptions) *rig) {
 	conns := make(chan *echoConn, 1)
-	r := newRig(t, overTLS, rigOptions{echo: true, deps: func(d *Deps) { d.Sessions = exposedEcho{conns} }})
+	r := newRig(rigOptions{echo: true, deps: func(d *Deps) { d.Sessions = exposedEcho{conns} }})
 	for _, size := range []int{100, 16379, 40_000} {
 		c := r.dial(t)
 		conn := <-conns

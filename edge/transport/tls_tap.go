@@ -1,44 +1,15 @@
 package transport
 
 import (
-	"bytes"
-	"crypto/fips140"
 	"crypto/tls"
-	"encoding/hex"
 	"errors"
 	"net"
 	"os"
-	"slices"
 	"sync"
 	"time"
 
 	"hawser/edge/transport/tlsrecord"
 )
-
-// handoverConfig returns the configuration for handshakes on a tlsTap. It makes crypto/tls report
-// each connection's secrets to the connection's own tap. base is cloned for every handshake, so
-// later changes to its session ticket keys take effect.
-func handoverConfig(base *tls.Config) *tls.Config {
-	outer := base.Clone() // generates and rotates the ticket keys unless base has explicit keys
-	outer.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		config := base
-		if base.GetConfigForClient != nil {
-			special, err := base.GetConfigForClient(hello)
-			if err != nil {
-				return nil, err
-			}
-			if special != nil {
-				config = special
-			}
-		}
-		if tap, ok := hello.Conn.(*tlsTap); ok && !fips140.Enabled() && slices.Contains(hello.SupportedVersions, tls.VersionTLS13) {
-			config = config.Clone()
-			config.KeyLogWriter = keyLog{tap}
-		}
-		return config, nil
-	}
-	return outer
-}
 
 // tlsTap sits between crypto/tls and a socket until the WebSocket handshake is complete. It
 // collects what package tlsrecord needs to continue the connection, and it holds a slot of the
@@ -60,7 +31,8 @@ type tapState struct {
 	draining bool           // Read fails instead of passing on more input
 
 	read, written recordTrail
-	buf           [4 << 10]byte // backs tlsTap.ahead
+	master        tlsrecord.Secret // the master secret of TLS 1.2
+	buf           [4 << 10]byte    // backs tlsTap.ahead
 }
 
 var tapStates = sync.Pool{New: func() any { return new(tapState) }}
@@ -70,7 +42,15 @@ type recordTrail struct {
 	secret  tlsrecord.Secret
 	record  []byte // the latest record, which may be incomplete
 	records uint64 // number of records started since the TLS handshake completed
+	// random is the random value of the hello message in the first record. If that record does not
+	// contain it, the value is wrong, which prevents the handover of a TLS 1.2 connection.
+	random    [tlsrecord.RandomBytes]byte
+	hasRandom bool
 }
+
+// randomOffset is where the random value starts in the first record, after the headers of the record
+// and the message, and the protocol version (RFC 5246 §7.4.1).
+const randomOffset = tlsrecord.HeaderBytes + 4 + 2
 
 // missing returns the number of bytes that complete the latest record or its header.
 func (r *recordTrail) missing() int {
@@ -84,6 +64,10 @@ func (r *recordTrail) missing() int {
 // be empty.
 func (r *recordTrail) follow(b []byte) (n int) {
 	if r.missing() == 0 {
+		if !r.hasRandom && len(r.record) > randomOffset {
+			copy(r.random[:], r.record[randomOffset:])
+		}
+		r.hasRandom = true
 		r.record = r.record[:0]
 		r.records++
 	}
@@ -197,6 +181,15 @@ func (t *tlsTap) handshakeEnded() {
 	}
 }
 
+// positions returns the arguments for tlsrecord.Conn.Init.
+func (t *tlsTap) positions(suite uint16) (read, written tlsrecord.Position, err error) {
+	s := t.state
+	if len(s.master) > 0 {
+		s.read.secret, s.written.secret, err = tlsrecord.ExpandMaster(suite, s.master, s.read.random, s.written.random)
+	}
+	return s.read.position(), s.written.position(), err
+}
+
 // stop overwrites the collected secrets and makes the tap pass all calls through. It must be
 // called before another goroutine uses the connection. It does nothing if t is nil or stopped.
 func (t *tlsTap) stop() {
@@ -207,6 +200,8 @@ func (t *tlsTap) stop() {
 	s.releaseSlot()
 	s.read.reset()
 	s.written.reset()
+	clear(s.master[:cap(s.master)])
+	s.master = s.master[:0]
 	t.ahead, t.state = append([]byte(nil), t.ahead...), nil
 	tapStates.Put(s)
 }
@@ -224,26 +219,4 @@ func (t *tlsTap) drain(secure *tls.Conn, dst, buf []byte) (_ []byte, ok bool) {
 			return dst, errors.Is(err, os.ErrDeadlineExceeded) && s.read.missing() == 0 && s.written.missing() == 0
 		}
 	}
-}
-
-// keyLog is the tls.Config.KeyLogWriter of one connection. It keeps the two application traffic
-// secrets in memory and ignores all other lines.
-type keyLog struct{ tap *tlsTap }
-
-// Write implements io.Writer. Each call contains one line of the form "label client_random
-// secret". A line that cannot be parsed leaves the secret unset or wrong, which prevents the
-// handover.
-func (k keyLog) Write(line []byte) (int, error) {
-	var trail *recordTrail
-	switch s := k.tap.state; {
-	case s == nil:
-	case bytes.HasPrefix(line, []byte("CLIENT_TRAFFIC_SECRET_0 ")):
-		trail = &s.read
-	case bytes.HasPrefix(line, []byte("SERVER_TRAFFIC_SECRET_0 ")):
-		trail = &s.written
-	}
-	if trail != nil {
-		trail.secret, _ = hex.AppendDecode(trail.secret[:0], bytes.TrimSpace(line[bytes.LastIndexByte(line, ' '):]))
-	}
-	return len(line), nil
 }

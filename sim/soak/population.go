@@ -3,6 +3,7 @@ package soak
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"slices"
 	"strconv"
@@ -111,7 +112,7 @@ func (r *run) addClient(f *feed, kind subscriber.Kind, v visitor) *member {
 		Front:       &v.region.Front,
 		Node:        v.node,
 		User:        v.user,
-		TLS:         r.tls,
+		TLS:         r.tlsOf(len(r.members)),
 		Joins:       v.joins,
 		ResumeToken: v.session,
 		StableAfter: r.config.StableAfter,
@@ -137,6 +138,17 @@ func (r *run) addClient(f *feed, kind subscriber.Kind, v visitor) *member {
 		}
 	})
 	return m
+}
+
+// tlsOf returns the TLS settings of the client with the given number. In a run without a Combination,
+// every third client uses TLS 1.2.
+func (r *run) tlsOf(number int) *tls.Config {
+	if r.tls == nil || r.config.Combination != nil || number%3 != 2 {
+		return r.tls
+	}
+	older := r.tls.Clone()
+	older.MinVersion, older.MaxVersion = tls.VersionTLS12, tls.VersionTLS12
+	return older
 }
 
 // addClients starts one client of each kind that can subscribe to the feed.

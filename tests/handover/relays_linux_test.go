@@ -60,7 +60,7 @@ func TestRelayedClients(t *testing.T) {
 	entry, home := startRelay(t, harness.HawserBinary(t))
 	ping := harness.Masked(frame.Text, harness.PingCommand)
 	halfFrame, slow := entry.connectRelayed(entry.tls), entry.connectRelayed(entry.tls)
-	oldTLS := entry.connectRelayed(&tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12})
+	oldTLS := entry.connectRelayed(tls12(cbcSuite))
 	must(t, halfFrame.Write(ping[:9]))
 	must(t, slow.Wire.Conn.(*net.TCPConn).SetReadBuffer(64<<10))
 	slow.MustCall(t, `"subscribe":{"channel":"fire.large"}`)
@@ -72,7 +72,7 @@ func TestRelayedClients(t *testing.T) {
 	entry.awaitKinds("uncarriable", map[string]float64{"relayed": 1})
 
 	home.upgrade(4, 0)
-	oldTLS.Ping(t, "a TLS 1.2 client whose home node was upgraded")
+	oldTLS.Ping(t, "a client with a CBC suite whose home node was upgraded")
 	entry.upgrade(0, 1)
 	stop()
 	home.awaitKinds("carriable", map[string]float64{"relayed": 2})
@@ -109,6 +109,37 @@ func TestPreviousRelease(t *testing.T) {
 			var err error
 			r, err = direct.Next()
 			must(t, err)
+		}
+	}
+}
+
+// TestTLS12AndPreviousRelease returns to the previous release, which cannot adopt TLS 1.2 connections. They must
+// be closed beforehand, so that the previous release logs no error.
+func TestTLS12AndPreviousRelease(t *testing.T) {
+	t.Parallel()
+	_, old := harness.Previous.Build(t)
+	entry, home := startRelay(t, harness.HawserBinary(t))
+	config, kept := tls12(tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256), entry.connectRelayed(entry.tls)
+	relayed, direct := entry.connectRelayed(config), home.dial(t, config)
+	must(t, direct.FinishHandshake(harness.Handshake(home.Edge, "")))
+	direct.MustCall(t, `"connect":{}`)
+	entry.awaitKinds("carriable", map[string]float64{"relayed": 2})
+	entry.upgrade(0, 0)
+	relayed.Ping(t, "a relayed TLS 1.2 client after an upgrade")
+
+	entry.install(old)
+	entry.upgrade(0, 1)
+	home.awaitKinds("carriable", map[string]float64{"relayed": 1, "websocket": 1})
+	home.install(old)
+	home.upgrade(1, 1)
+	kept.Ping(t, "a TLS 1.3 client")
+	for {
+		r, err := direct.Next()
+		if must(t, err); r.Disconnect != nil {
+			if !r.Disconnect.Reconnect {
+				t.Errorf("the TLS 1.2 client received %s, want advice to reconnect", r.Text)
+			}
+			return
 		}
 	}
 }

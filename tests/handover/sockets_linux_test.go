@@ -51,7 +51,7 @@ func TestIncompleteIO(t *testing.T) {
 			var halfRequest, oldTLS *harness.PlainClient
 			request := harness.Handshake(n.Edge, "")
 			if secure {
-				oldTLS = n.dial(t, &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12})
+				oldTLS = n.dial(t, tls12(cbcSuite))
 				must(t, oldTLS.FinishHandshake(request))
 				oldTLS.MustCall(t, `"connect":{}`)
 				closed++
@@ -78,13 +78,49 @@ func TestIncompleteIO(t *testing.T) {
 			wantLarge(t, slow, publications)
 			if secure {
 				if r, err := oldTLS.Next(); err != nil || r.Disconnect == nil || r.Disconnect.Code != int(cause.Shutdown) || !r.Disconnect.Reconnect {
-					t.Errorf("the TLS 1.2 client received %s, %v; want advice to reconnect", r.Text, err)
+					t.Errorf("the client with a CBC suite received %s, %v; want advice to reconnect", r.Text, err)
 				}
 			} else {
 				must(t, halfRequest.FinishHandshake(request[40:]))
 				halfRequest.MustCall(t, `"connect":{}`)
 			}
 			n.connect(t).Ping(t, "a new client")
+		})
+	}
+}
+
+// cbcSuite is a cipher suite whose connections cannot be carried.
+const cbcSuite = tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA
+
+func tls12(suite uint16) *tls.Config {
+	return &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12, CipherSuites: []uint16{suite}}
+}
+
+// TestTLS12 carries an event stream, a client in the middle of a record and a client with a full socket
+// through two upgrades.
+func TestTLS12(t *testing.T) {
+	t.Parallel()
+	for _, suite := range []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256} {
+		t.Run(tls.CipherSuiteName(suite), func(t *testing.T) {
+			t.Parallel()
+			const limits = "edge: {outbox_bytes: 16MiB, rate_bytes: 0, rate_messages: 0}\n"
+			n := startNode(t, true, harness.Setup{Args: slowPings(), Config: baseConfig + limits})
+			n.tls = tls12(suite)
+			stream := n.follow("1.1", "channel=room.1", n.tls).wantOpen(`"subscribed"`)
+			halfRecord := n.connect(t)
+			halfRecord.Wire.Hold = true
+			must(t, halfRecord.Write(harness.Masked(frame.Text, harness.PingCommand)))
+			const publications = 40
+			slow := fillSocket(t, n, publications)
+			n.awaitKinds("carriable", map[string]float64{"event_stream": 1, "websocket": 2})
+
+			n.upgrade(3, 0)
+			n.upgrade(3, 0)
+			must(t, halfRecord.Wire.Release())
+			halfRecord.WantPong(t, "half a write")
+			wantLarge(t, slow, publications)
+			slow.MustCall(t, `"publish":{"channel":"room.1","data":1}`)
+			stream.want(`"publication"`)
 		})
 	}
 }

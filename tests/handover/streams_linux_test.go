@@ -157,7 +157,7 @@ func TestEventStreams(t *testing.T) {
 			allowed, refused := n.follow("1.1", "channel=app.allowed", n.tls), n.follow("1.1", "channel=app.refused", n.tls)
 			sdk, closed := n.dialFallback(n), 0
 			if secure {
-				n.follow("1.1", "channel=room.1", &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12}).wantOpen(`"subscribed"`)
+				n.follow("1.1", "channel=room.1", tls12(cbcSuite)).wantOpen(`"subscribed"`)
 				closed++
 			}
 			n.awaitKinds("carriable", map[string]float64{"event_stream": 7, "websocket": 0})

@@ -13,7 +13,7 @@ type Edge struct {
 	Listen string `yaml:"listen"`
 	// Engine selects how the node reads client sockets. Default auto. The "poll" engine
 	// uses one epoll loop per CPU and requires far less memory, but it runs only on Linux.
-	// It serves WebSockets over plain TCP and TLS 1.3 without a goroutine per connection.
+	// It serves WebSockets over plain TCP and TLS without a goroutine per connection.
 	// The "goroutine" engine uses one goroutine per connection, leaves all encryption to
 	// Go's TLS library, and runs on any operating system. With "auto", the node uses the
 	// "poll" engine on Linux.

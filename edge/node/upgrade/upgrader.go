@@ -140,6 +140,7 @@ func (up *Upgrader) checkUpgrade(ctx context.Context) (u api.Upgrade, checked ha
 	if checked, err = handover.Check(ctx, program, upgradeCheckOf(up.env.Config())); err != nil {
 		return u, checked, err
 	}
+	carrier = carrierFor(carrier, checked)
 	others, tunnels := len(up.uncarriable(carrier)), carrier.Tunnels()
 	u.To, u.Carried, u.Closed = checked.Release, max(up.system.Conns()-others, 0), others+max(up.deps.Edge.Tunnels()-tunnels, 0)
 	return u, checked, nil

@@ -42,6 +42,8 @@ type reply struct {
 	Raw      bool `json:"raw,omitempty"`
 	// Fetches is false in release 0.4.0. See Checked.Fetches.
 	Fetches bool `json:"fetches,omitempty"`
+	// TLS12 is false in release 0.4.0. See Checked.TLS12.
+	TLS12 bool `json:"tls12,omitempty"`
 }
 
 const (
@@ -89,7 +91,7 @@ func Check(ctx context.Context, p Program, r Request) (Checked, error) {
 	case answer.Refusal != "":
 		return Checked{}, fmt.Errorf("the new binary %s rejects the configuration: %s", p.Path, answer.Refusal)
 	}
-	checked := Checked{Release: answer.Release, Fetches: answer.Fetches, path: p.Path, file: file}
+	checked := Checked{Release: answer.Release, Fetches: answer.Fetches, TLS12: answer.TLS12, path: p.Path, file: file}
 	return checked, checked.Unchanged()
 }
 
@@ -105,7 +107,7 @@ func Answer(in io.Reader, out io.Writer, release string, check func(Request) err
 	if err := json.NewDecoder(in).Decode(&r); err != nil {
 		return fmt.Errorf("--%s is used only by a running node: %w", CheckFlag, err)
 	}
-	answer := reply{Release: release, Replays: true, AllKinds: true, Raw: true, Fetches: true}
+	answer := reply{Release: release, Replays: true, AllKinds: true, Raw: true, Fetches: true, TLS12: true}
 	if err := check(r); err != nil {
 		answer.Unsupported = errors.Is(err, ErrUnsupported)
 		answer.Refusal = strings.TrimPrefix(err.Error(), ErrUnsupported.Error()+": ")

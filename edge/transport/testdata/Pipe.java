@@ -7,7 +7,7 @@ import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLSocket;
 import javax.net.ssl.TrustManagerFactory;
 
-/** Connects standard input and output to a TLS server. The arguments are a port and a CA file. */
+/** Connects standard input and output to a TLS server. The arguments are a port, a CA file and a protocol. */
 public class Pipe {
     public static void main(String[] args) throws Exception {
         // Update the keys after every 64 KiB instead of every 128 GiB.
@@ -17,7 +17,7 @@ public class Pipe {
         roots.setCertificateEntry("ca", CertificateFactory.getInstance("X.509").generateCertificate(new FileInputStream(args[1])));
         TrustManagerFactory trust = TrustManagerFactory.getInstance("PKIX");
         trust.init(roots);
-        SSLContext context = SSLContext.getInstance("TLSv1.3");
+        SSLContext context = SSLContext.getInstance(args[2]);
         context.init(null, trust.getTrustManagers(), null);
         try (SSLSocket socket = (SSLSocket) context.getSocketFactory().createSocket("127.0.0.1", Integer.parseInt(args[0]))) {
             socket.startHandshake();

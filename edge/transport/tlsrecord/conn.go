@@ -15,12 +15,12 @@ const (
 	// MaxPlaintextBytes is the maximum amount of data in one record.
 	MaxPlaintextBytes = 1 << 14
 	// MaxSealedBytes is the maximum number of bytes that one call to Seal appends: a KeyUpdate
-	// record and a full data record.
+	// record and a full data record. A record of TLS 1.2 is smaller than that.
 	MaxSealedBytes = 2*overheadBytes + keyUpdateBytes + MaxPlaintextBytes
 
 	maxCiphertextBytes = MaxPlaintextBytes + 256
 	tagBytes           = 16
-	overheadBytes      = HeaderBytes + 1 + tagBytes // the header, the content type and the tag
+	overheadBytes      = HeaderBytes + 1 + tagBytes // the header, the content type and the tag in TLS 1.3
 	keyUpdateBytes     = 5
 )
 
@@ -57,13 +57,13 @@ type Conn struct {
 
 // Position describes how far another TLS implementation has advanced in one direction.
 type Position struct {
-	// Secret is the direction's first application traffic secret.
+	// Secret is the direction's first application traffic secret, or a result of ExpandMaster.
 	Secret Secret
 	// Record is the last record that was processed in this direction, including its header. It
 	// must contain application data.
 	Record []byte
 	// MinSequence is a lower bound for the sequence number of Record. The actual number may be
-	// slightly higher, because session tickets also use sequence numbers.
+	// slightly higher, because session tickets and the Finished message of TLS 1.2 also use sequence numbers.
 	MinSequence uint64
 }
 
@@ -73,8 +73,8 @@ const maxTickets = 8
 // ErrUnverified is returned by Init if a Position's secret does not open its record.
 var ErrUnverified = errors.New("tlsrecord: the traffic secret does not open the connection's last record")
 
-// Init continues a connection after the given positions. The suite is a TLS 1.3 cipher suite ID
-// from crypto/tls. Init copies the secrets and does not modify the records.
+// Init continues a connection after the given positions. The suite is a cipher suite ID
+// from crypto/tls; see Supports. Init copies the secrets and does not modify the records.
 //
 // Init does not trust its arguments. It authenticates the last record of each direction, which
 // proves that the key and the sequence number are correct. If Init fails, c is closed, and the
@@ -86,6 +86,9 @@ func (c *Conn) Init(cache *Cache, suite uint16, read, write Position) error {
 	err := c.in.resume(suite, read)
 	if err == nil {
 		err = c.out.resume(suite, write)
+	}
+	if err == nil && !c.out.continuesNonces(write.Record) {
+		err = ErrUnverified
 	}
 	if err != nil {
 		c.Clear()

@@ -1,5 +1,6 @@
-// Package tlsrecord implements the TLS 1.3 record layer (RFC 8446 §5) for the server side of
-// an established connection. It performs no handshake and no I/O. crypto/tls performs the
+// Package tlsrecord implements the record layer of TLS 1.3 (RFC 8446 §5), and of TLS 1.2 with
+// AES-GCM or ChaCha20-Poly1305 (RFC 5246 §6), for the server side of an established connection.
+// It performs no handshake and no I/O. crypto/tls performs the
 // handshake, and [Conn.Init] then continues the connection from its traffic secrets. The ciphers
 // come from the standard library and golang.org/x/crypto.
 //
@@ -20,10 +21,11 @@
 //	plaintext of a record, including padding  16 KiB        ErrOversized
 //	consecutive records without data          16            ErrFlood
 //	key updates per Cache.Sweep interval      32            ErrFlood
-//	records sealed with one key               2^23          the key is updated
+//	records sealed with one key               2^23          the key is updated, except in TLS 1.2
 //
 // The first three limits are those of crypto/tls. Unlike crypto/tls, Open rejects a
-// change_cipher_spec record, as RFC 8446 §5 requires after the handshake.
+// change_cipher_spec record, as RFC 8446 §5 requires after the handshake. Like crypto/tls, it
+// never renegotiates a TLS 1.2 connection, whose keys therefore last as long as the connection.
 //
 // # Invariants
 //

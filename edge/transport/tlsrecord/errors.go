@@ -18,6 +18,9 @@ const (
 	userCanceled      Alert = 90
 )
 
+// The levels of an alert.
+const levelWarning, levelFatal = 1, 2
+
 // Error is a reason for which Open ends a connection.
 type Error struct {
 	Reason  string // metric label
@@ -36,7 +39,9 @@ var (
 	ErrKeyUpdate = &Error{"bad_key_update", illegalParameter, "a key update has an invalid value"} // RFC 8446 §4.6.3
 	ErrFlood     = &Error{"flood", unexpectedMessage, "too many key updates or records without data"}
 	ErrPeerAlert = &Error{"peer_alert", CloseNotify, "the peer sent a fatal alert"}
+
+	ErrRenegotiation = &Error{"renegotiation", unexpectedMessage, "the peer tried to renegotiate a TLS 1.2 connection"}
 )
 
 // Errors lists all values of Error.
-var Errors = [...]*Error{ErrForged, ErrOversized, ErrMalformed, ErrKeyUpdate, ErrFlood, ErrPeerAlert}
+var Errors = [...]*Error{ErrForged, ErrOversized, ErrMalformed, ErrKeyUpdate, ErrFlood, ErrPeerAlert, ErrRenegotiation}

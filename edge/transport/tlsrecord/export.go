@@ -53,7 +53,7 @@ func (k *keys) restore(id uint32, from *handoverv1.Keys) error {
 	if !known || len(from.GetSecret()) != s.secretBytes || len(from.GetKey()) != s.keyBytes || len(from.GetIv()) != len(k.iv) {
 		return fmt.Errorf("tlsrecord: the exported keys do not fit cipher suite %#04x", id)
 	}
-	k.suite, k.sequence = uint16(id), from.GetSequence()
+	k.suite, k.layout, k.sequence = uint16(id), s.layout, from.GetSequence()
 	copy(k.secret[:], from.GetSecret())
 	copy(k.key[:], from.GetKey())
 	copy(k.iv[:], from.GetIv())

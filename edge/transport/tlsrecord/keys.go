@@ -15,18 +15,41 @@ import (
 	"golang.org/x/crypto/chacha20poly1305"
 )
 
-// suite holds the parameters of a cipher suite (RFC 8446 §B.4).
+// layout is the format of a connection's records.
+type layout uint8
+
+const (
+	tls13       layout = iota // RFC 8446 §5.2
+	tls12GCM                  // RFC 5288
+	tls12ChaCha               // RFC 7905
+)
+
+// suite holds the parameters of a cipher suite.
 type suite struct {
+	layout      layout
 	hash        func() hash.Hash
-	secretBytes int
+	secretBytes int // 0 in TLS 1.2, which needs no secret after the keys have been derived
 	keyBytes    int
 	newAEAD     func(key []byte) (cipher.AEAD, error)
 }
 
 var suites = map[uint16]suite{
-	tls.TLS_AES_128_GCM_SHA256:       {sha256.New, sha256.Size, 16, newGCM},
-	tls.TLS_AES_256_GCM_SHA384:       {sha512.New384, sha512.Size384, 32, newGCM},
-	tls.TLS_CHACHA20_POLY1305_SHA256: {sha256.New, sha256.Size, 32, chacha20poly1305.New},
+	tls.TLS_AES_128_GCM_SHA256:       {tls13, sha256.New, sha256.Size, 16, newGCM},
+	tls.TLS_AES_256_GCM_SHA384:       {tls13, sha512.New384, sha512.Size384, 32, newGCM},
+	tls.TLS_CHACHA20_POLY1305_SHA256: {tls13, sha256.New, sha256.Size, 32, chacha20poly1305.New},
+
+	tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256:       {tls12GCM, sha256.New, 0, 16, newGCM},
+	tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256:         {tls12GCM, sha256.New, 0, 16, newGCM},
+	tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384:       {tls12GCM, sha512.New384, 0, 32, newGCM},
+	tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384:         {tls12GCM, sha512.New384, 0, 32, newGCM},
+	tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256: {tls12ChaCha, sha256.New, 0, 32, chacha20poly1305.New},
+	tls.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256:   {tls12ChaCha, sha256.New, 0, 32, chacha20poly1305.New},
+}
+
+// Supports reports whether a Conn can continue a connection with the given cipher suite.
+func Supports(id uint16) bool {
+	_, known := suites[id]
+	return known
 }
 
 func newGCM(key []byte) (cipher.AEAD, error) {
@@ -51,12 +74,13 @@ func (s suite) expandLabel(out, secret []byte, label string) error {
 // keys is the cryptographic state of one direction. Except for the last two fields, which
 // belong to the Cache, it is plain data.
 type keys struct {
-	sequence uint64 // sequence number of the next record
-	iv       [12]byte
+	sequence uint64   // sequence number of the next record
+	iv       [12]byte // with tls12GCM, the salt followed by zeros
 	nonce    [12]byte // scratch space, because a local array would escape to the heap
 	key      [32]byte
 	secret   [sha512.Size384]byte
 	suite    uint16 // 0 if this direction is closed
+	layout   layout
 
 	firstEpoch uint32 // the Cache epoch in which the connection was initialized
 	cached     atomic.Pointer[cacheEntry]
@@ -64,17 +88,11 @@ type keys struct {
 
 // resume derives the keys from p and positions k after the record in p.
 func (k *keys) resume(id uint16, p Position) error {
-	s, known := suites[id]
-	if !known || len(p.Secret) != s.secretBytes {
-		return fmt.Errorf("tlsrecord: unsupported cipher suite %#04x with a secret of %d bytes", id, len(p.Secret))
-	}
-	if len(p.Record) < overheadBytes {
-		return ErrUnverified
-	}
-	k.suite = id
-	copy(k.secret[:], p.Secret)
-	if err := k.derive(); err != nil {
+	if err := k.set(id, p.Secret); err != nil {
 		return err
+	}
+	if len(p.Record) < k.overhead() {
+		return ErrUnverified
 	}
 	aead, err := k.expand()
 	if err != nil {
@@ -88,6 +106,33 @@ func (k *keys) resume(id uint16, p Position) error {
 		}
 	}
 	return ErrUnverified
+}
+
+// set gives k the keys of a Position.Secret.
+func (k *keys) set(id uint16, secret Secret) error {
+	switch s, known := suites[id]; {
+	case known && s.layout == tls13 && len(secret) == s.secretBytes:
+		k.suite, k.layout = id, s.layout
+		copy(k.secret[:], secret)
+		return k.derive()
+	case known && s.layout != tls13 && len(secret) == s.keyBytes+s.ivBytes():
+		k.suite, k.layout = id, s.layout
+		copy(k.key[:], secret[:s.keyBytes])
+		copy(k.iv[:], secret[s.keyBytes:])
+		return nil
+	}
+	return fmt.Errorf("tlsrecord: unsupported cipher suite %#04x with a secret of %d bytes", id, len(secret))
+}
+
+// overhead returns the size of a record without content or padding.
+func (k *keys) overhead() int {
+	switch k.layout {
+	case tls12GCM:
+		return HeaderBytes + explicitBytes + tagBytes
+	case tls12ChaCha:
+		return HeaderBytes + tagBytes
+	}
+	return overheadBytes
 }
 
 // derive computes the key and IV from the secret, and restarts the sequence (RFC 8446 §7.3).

@@ -28,7 +28,7 @@ func (c *Conn) Open(dst, b []byte) ([]byte, error) {
 			break
 		}
 		if aead == nil || c.in.sequence == 0 { // a key update restarts the sequence
-			if aead, c.err = c.cache.cipher(&c.in, len(record)-overheadBytes); c.err != nil {
+			if aead, c.err = c.cache.cipher(&c.in, len(record)-c.in.overhead()); c.err != nil {
 				break
 			}
 		}
@@ -45,7 +45,7 @@ func (c *Conn) Err() error { return c.err }
 // bytes received, never with the length that the header declares.
 func (c *Conn) nextRecord(b []byte) (record, rest []byte, err error) {
 	if c.partial == nil && len(b) >= HeaderBytes && len(b) >= RecordBytes(b) {
-		if err := checkHeader(b); err != nil {
+		if err := c.checkHeader(b); err != nil {
 			return nil, nil, err
 		}
 		return b[:RecordBytes(b)], b[RecordBytes(b):], nil
@@ -53,7 +53,7 @@ func (c *Conn) nextRecord(b []byte) (record, rest []byte, err error) {
 	if b = c.fillPartial(b, HeaderBytes); len(c.partial) < HeaderBytes {
 		return nil, nil, nil
 	}
-	if err := checkHeader(c.partial); err != nil {
+	if err := c.checkHeader(c.partial); err != nil {
 		return nil, nil, err
 	}
 	if b = c.fillPartial(b, RecordBytes(c.partial)); len(c.partial) < RecordBytes(c.partial) {
@@ -71,9 +71,10 @@ func (c *Conn) fillPartial(b []byte, size int) []byte {
 	return b[n:]
 }
 
-func checkHeader(header []byte) error {
+func (c *Conn) checkHeader(header []byte) error {
+	isKnownType := header[0] == typeData || c.IsTLS12() && (header[0] == typeAlert || header[0] == typeHandshake)
 	switch {
-	case header[0] != typeData || header[1] != 3 || header[2] != 3:
+	case !isKnownType || header[1] != 3 || header[2] != 3:
 		return ErrMalformed
 	case RecordBytes(header) > HeaderBytes+maxCiphertextBytes:
 		return ErrOversized
@@ -84,6 +85,9 @@ func checkHeader(header []byte) error {
 // open authenticates and decrypts one record. It appends the content to dst, without the padding
 // and the content type (RFC 8446 §5.2 and §5.4).
 func (k *keys) open(aead cipher.AEAD, dst, record []byte) (out []byte, kind byte, err error) {
+	if k.layout != tls13 {
+		return k.open12(aead, dst, record)
+	}
 	out, err = aead.Open(dst, k.nextNonce(), record[HeaderBytes:], record[:HeaderBytes])
 	switch {
 	case err != nil:
@@ -106,6 +110,8 @@ func (c *Conn) openRecord(aead cipher.AEAD, dst, record []byte) ([]byte, error) 
 		return dst, err
 	}
 	switch content := out[len(dst):]; {
+	case kind == typeHandshake && c.IsTLS12():
+		return dst, ErrRenegotiation
 	case kind == typeHandshake:
 		return dst, c.handleHandshake(content)
 	case c.messageBytes > 0: // RFC 8446 §5.1: no other record may interrupt a handshake message
@@ -132,6 +138,8 @@ func (c *Conn) handleAlert(content []byte) error {
 	switch {
 	case len(content) != 2:
 		return ErrMalformed
+	case c.IsTLS12():
+		return c.handleAlert12(content[0], Alert(content[1]))
 	case Alert(content[1]) == CloseNotify:
 		return io.EOF
 	case Alert(content[1]) == userCanceled: // Java sends this alert before close_notify

@@ -13,7 +13,8 @@ const maxRecordsPerKey = 1 << 23
 // must not exceed MaxPlaintextBytes. If a key update is due, a KeyUpdate record precedes it. The
 // parts must not overlap dst.
 func (c *Conn) Seal(dst []byte, parts ...[]byte) ([]byte, error) {
-	if c.out.sequence >= maxRecordsPerKey || c.updateRequested.Load() {
+	isUpdateDue := c.out.sequence >= maxRecordsPerKey || c.updateRequested.Load()
+	if isUpdateDue && c.out.layout == tls13 {
 		c.updateRequested.Store(false)
 		var err error
 		if dst, err = c.sealRecord(dst, typeHandshake, []byte(keyUpdatePrefix+"\x00")); err != nil {
@@ -29,10 +30,9 @@ func (c *Conn) Seal(dst []byte, parts ...[]byte) ([]byte, error) {
 // SealAlert appends an alert record to dst and closes the writing half.
 func (c *Conn) SealAlert(dst []byte, a Alert) ([]byte, error) {
 	defer c.out.clear()
-	const warning, fatal = 1, 2
-	level := byte(fatal)
+	level := byte(levelFatal)
 	if a == CloseNotify {
-		level = warning
+		level = levelWarning
 	}
 	return c.sealRecord(dst, typeAlert, []byte{level, byte(a)})
 }
@@ -49,6 +49,9 @@ func (c *Conn) sealRecord(dst []byte, kind byte, parts ...[]byte) ([]byte, error
 	aead, err := c.cache.cipher(&c.out, size)
 	if err != nil {
 		return dst, err
+	}
+	if c.out.layout != tls13 {
+		return c.out.seal12(aead, dst, kind, size, parts), nil
 	}
 	length := size + 1 + tagBytes
 	dst = append(slices.Grow(dst, HeaderBytes+length), typeData, 3, 3, byte(length>>8), byte(length))

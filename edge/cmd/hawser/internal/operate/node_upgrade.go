@@ -33,8 +33,8 @@ func newNodeUpgrade(p command.Process) *cobra.Command {
 			"With an unchanged binary, the command applies settings that otherwise require a restart.\n\n" +
 			"The node first runs the new binary to check it and the configuration. If that fails, nothing\n" +
 			"changes. If the new binary cannot start later, the old binary takes the connections back.\n\n" +
-			"Connections that use TLS 1.2, HTTP/2 or HTTP/3 cannot stay open. Their clients move to another\n" +
-			"node or reconnect. The ID is optional if the cluster has only one node. The node must run on\n" +
+			"Connections that use HTTP/2, HTTP/3 or a CBC cipher suite cannot stay open. Their clients move to\n" +
+			"another node or reconnect. The ID is optional if the cluster has only one node. The node must run on\n" +
 			"Linux, and the caller needs the admin role.",
 		Example: "  install -m 755 hawser-new /usr/local/bin/hawser\n" +
 			"  hawser node upgrade node-2 --dry-run\n" +
@@ -146,7 +146,7 @@ func upgradeTable(w io.Writer, u *api.Upgrade) {
 	}
 	command.Row(w, closed, strconv.Itoa(u.Closed))
 	if u.Closed > 0 {
-		command.Row(w, "usual causes", "TLS 1.2 (also between a proxy and the node), HTTP/2, HTTP/3, an older release")
+		command.Row(w, "usual causes", "HTTP/2, HTTP/3, a CBC cipher suite, TLS 1.2 with release 0.4.0")
 	}
 	if u.State != api.UpgradeChecked {
 		command.Row(w, "pause", (time.Duration(u.PauseMs) * time.Millisecond).String())
