@@ -10,10 +10,11 @@ import (
 func (c Config) Assumptions() []string {
 	all := append(c.describeFaults(), c.describeDeploys(), c.describeCore())
 	for _, k := range c.Clients.Kinds {
-		all = append(all, k.describe())
+		all = append(all, k.describe(c.Edge))
 	}
 	return append(all,
-		"Clients that cannot move have no SDK, or use the Pusher or Centrifugo protocol. Connections that are not carried use TLS 1.2, HTTP/2 or HTTP/3.",
+		"Clients that cannot move have no SDK, or use the Pusher or Centrifugo protocol.",
+		"Connections that are not carried use a CBC cipher suite of TLS 1.2, or HTTP/2 or HTTP/3 if the configuration enables them.",
 		fmt.Sprintf("A connection attempt takes %d round trips and %v of CPU with a full TLS handshake, plus %v to resume a session. All clients reconnect with the SDKs' delays.",
 			c.Costs.RoundTrips, c.Costs.Handshake, c.Costs.Resume),
 		"The CPU times come from hawser's benchmarks. The built-in failure rates, client shares and round-trip times are estimates.",
@@ -65,9 +66,9 @@ func (c Config) describeDeploys() string {
 	return text
 }
 
-func (k Kind) describe() string {
+func (k Kind) describe(e Edge) string {
 	return fmt.Sprintf("%.3g%% %s clients: round-trip time %s; network change %s; path reset %s; %.3g%% cannot move; %.2g%% of the others fail to move; %.3g%% are not carried by an upgrade.",
-		100*k.Share, k.Name, formatDuration(k.RTT), formatInterval(k.NetworkChange), formatInterval(k.PathReset), 100*k.CannotMove, 100*k.MoveMiss, 100*k.NotCarried)
+		100*k.Share, k.Name, formatDuration(k.RTT), formatInterval(k.NetworkChange), formatInterval(k.PathReset), 100*k.CannotMove, 100*k.MoveMiss, 100*k.uncarriedShare(e))
 }
 
 func (c Config) writeAssumptions(w io.Writer) {

@@ -51,6 +51,7 @@ type Edge struct {
 	ResumeWindow   time.Duration `json:"resume_window_ns"` // how long a session can be resumed
 	DrainTimeout   time.Duration `json:"drain_timeout_ns"` // time limit for a graceful stop
 	DrainRate      int           `json:"drain_rate"`       // sessions moved per second during a drain; if 0, 2% of the node's sessions per second
+	Multiplexing   bool          `json:"multiplexing"`     // whether the nodes offer HTTP/2 or HTTP/3
 	BoundedPercent uint32        `json:"bounded_percent"`  // maximum load as a percentage of a node's weighted share; defaults to 125 if 0
 }
 

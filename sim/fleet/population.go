@@ -32,9 +32,20 @@ type Kind struct {
 	// MoveMiss is the fraction of the remaining clients that do not reconnect in time when
 	// asked to move to another node. Such a client may be asleep, for example.
 	MoveMiss float64 `json:"move_miss"`
-	// NotCarried is the fraction of connections that an in-place upgrade cannot carry:
-	// TLS 1.2, HTTP/2 and HTTP/3. It is independent of CannotMove.
+	// NotCarried is the fraction of connections that an in-place upgrade cannot carry with any
+	// settings, because they use a CBC cipher suite of TLS 1.2. It is independent of CannotMove.
 	NotCarried float64 `json:"not_carried"`
+	// Multiplexed is the fraction of the other connections that use HTTP/2 or HTTP/3 if the nodes offer
+	// them. An upgrade cannot carry these either.
+	Multiplexed float64 `json:"multiplexed"`
+}
+
+// uncarriedShare returns the fraction of connections that an upgrade cannot carry with the given settings.
+func (k Kind) uncarriedShare(e Edge) float64 {
+	if !e.Multiplexing {
+		return k.NotCarried
+	}
+	return k.NotCarried + (1-k.NotCarried)*k.Multiplexed
 }
 
 // moveShare returns the fraction of clients that move when asked.
@@ -72,17 +83,21 @@ var Populations = []Population{
 // is usually at most 2 ms.
 const regionRTT = 2 * time.Millisecond
 
-// Estimates for all built-in populations except "lab". Few connections cannot be carried,
-// because HTTP/2 and HTTP/3 are off by default and current clients negotiate TLS 1.3.
+// Estimates for all built-in populations except "lab".
 const (
 	cannotMoveShare = 0.2
-	notCarriedShare = 0.02
+	tls12Share      = 0.02
+	cbcShare        = 0.05 // of the TLS 1.2 clients; they offer neither AES-GCM nor ChaCha20
+	notCarriedShare = tls12Share * cbcShare
+	// browserMultiplexed is below 1, because a browser opens a WebSocket over HTTP/2 only in some cases,
+	// such as when it already has a connection to the host.
+	browserMultiplexed = 0.5
 )
 
 func webKind(share float64) Kind {
 	return Kind{Name: "web", Share: share, RTT: 30 * time.Millisecond, RTTSpread: 0.6, Session: 25 * time.Minute,
 		NetworkChange: 24 * time.Hour, NetworkGap: 3 * time.Second, PathReset: 14 * 24 * time.Hour, MoveMiss: 0.0005,
-		CannotMove: cannotMoveShare, NotCarried: notCarriedShare}
+		CannotMove: cannotMoveShare, NotCarried: notCarriedShare, Multiplexed: browserMultiplexed}
 }
 
 func mobileKind(share float64) Kind {
@@ -134,6 +149,7 @@ func (k Kind) validate() error {
 		{"move_miss", k.MoveMiss, 0, 1},
 		{"cannot_move", k.CannotMove, 0, 1},
 		{"not_carried", k.NotCarried, 0, 1},
+		{"multiplexed", k.Multiplexed, 0, 1},
 		{"rtt_spread", k.RTTSpread, 0, 2},
 		{"rtt (seconds)", k.RTT.Seconds(), 0, 10},
 		{"network_gap (seconds)", k.NetworkGap.Seconds(), 0, 3600},

@@ -84,7 +84,7 @@ func (f *fleetFlags) add(cmd *cobra.Command) {
 	flags.IntVar(&f.subscriptions, "subscriptions", d.Subscriptions, "number of channels of each client")
 	flags.StringVar(&f.clients, "clients", d.Clients.Name, "mix of clients to simulate: \"lab\", \"mixed\", \"web\", \"mobile\", \"service\", or the path of a JSON file")
 	flags.Float64Var(&f.cannotMove, "cannot-move", d.Clients.Kinds[0].CannotMove, "fraction of clients that have no SDK or use the Pusher or Centrifugo protocol; if set, it overrides --clients")
-	flags.Float64Var(&f.notCarried, "not-carried", d.Clients.Kinds[0].NotCarried, "fraction of connections that an in-place upgrade cannot carry; if set, it overrides --clients")
+	flags.Float64Var(&f.notCarried, "not-carried", d.Clients.Kinds[0].NotCarried, "fraction of connections that an in-place upgrade cannot carry; if set, it overrides --clients and the effect of HTTP/2 and HTTP/3")
 	flags.StringVar(&f.weights, "weights", "", "file that lists one node weight per line; nodes without a line have weight 100")
 	f.sources.AddFileFlag(cmd)
 	flags.IntVar(&f.acceptRate, "accept-rate", d.Edge.AcceptRate, "maximum number of new connections per second on each node (0 means no limit)")
@@ -151,6 +151,9 @@ func (f *fleetFlags) config(cmd *cobra.Command) (fleet.Config, error) {
 			return cfg, err
 		}
 		cfg.Edge = edgeOf(own)
+		if own.Edge.Engine == "goroutine" && !cmd.Flags().Changed("upgrade") {
+			f.upgrade = false // that engine cannot upgrade in place
+		}
 	}
 	if cmd.Flags().Changed("accept-rate") {
 		cfg.Edge.AcceptRate = f.acceptRate
@@ -172,7 +175,7 @@ func (f *fleetFlags) config(cmd *cobra.Command) (fleet.Config, error) {
 			cfg.Clients.Kinds[i].CannotMove = f.cannotMove
 		}
 		if cmd.Flags().Changed("not-carried") {
-			cfg.Clients.Kinds[i].NotCarried = f.notCarried
+			cfg.Clients.Kinds[i].NotCarried, cfg.Clients.Kinds[i].Multiplexed = f.notCarried, 0
 		}
 	}
 	cfg.Weights, err = readWeights(f.weights)
@@ -186,6 +189,7 @@ func edgeOf(c config.Config) fleet.Edge {
 		PingInterval: c.Edge.PingInterval, PongTimeout: c.Edge.PongTimeout,
 		ResumeWindow: c.Auth.ResumeWindow,
 		DrainTimeout: c.Node.DrainTimeout, DrainRate: c.Node.DrainRate,
+		Multiplexing: c.Edge.HTTP2 == "on" || c.Edge.HTTP3 == "on",
 	}
 }
 
