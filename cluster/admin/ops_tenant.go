@@ -168,7 +168,6 @@ func (s *Server) describeTenant(r *clusterv1.TenantRecord) *api.Tenant {
 	}
 	convertJSON(tenants.FromRecord(r).Redact(r.GetSalt()), &t.Settings)
 	delete(t.Settings, identityKey)
-	delete(t.Settings, revokedKey)
 	if s.deps.Tenants != nil {
 		convertJSON(s.deps.Tenants.Usage(r.GetName()), &t.Usage)
 	}

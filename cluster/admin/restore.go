@@ -29,7 +29,7 @@ func (s *Server) restoreSnapshot(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	backup.Tenants = tenants.KeepRevoked(now.State.GetTenants(), backup.GetTenants())
+	backup.Tenants = tenants.KeepRevoked(now.State, backup.GetTenants())
 	restored, absent, err := ring.Restore(now.State, backup)
 	if err != nil {
 		return nil, api.Errorf(api.ReasonConflict, "the backup was not restored: %v", err)

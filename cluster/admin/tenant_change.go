@@ -183,8 +183,7 @@ func (c *call) parseSettings(name string, body []byte) (tenants.Settings, error)
 	}
 	keys := dottedKeys("", fields)
 	// Package json matches keys in any case, but a merge patch does not.
-	isUnknown := func(key string) bool { return key != strings.ToLower(key) || key == identityKey || key == revokedKey }
-	if i := slices.IndexFunc(keys, isUnknown); i >= 0 {
+	if i := slices.IndexFunc(keys, func(key string) bool { return key != strings.ToLower(key) || key == identityKey }); i >= 0 {
 		return settings, api.Errorf(api.ReasonInvalid, "unknown setting %q", keys[i])
 	}
 	c.detail = tenantAudit{Tenant: name[:min(len(name), ring.MaxKeyBytes)], Changed: keys, Settings: settings.Redact(nil)}
@@ -228,12 +227,10 @@ func (s *Server) putCommand(name string, settings tenants.Settings, old *cluster
 	if settings.Identity = stored.Identity; !ring.IsRegistered(old) {
 		settings.Identity = s.chooseIdentity(name, old)
 	}
-	settings.Revoked = nil // the list has its own limit
-	if size := len(settings.Encode()); size > tenants.MaxSettingsBytes {
-		return nil, settingsTooLarge(size)
-	}
-	settings.Revoked = stored.Revoked
 	document := settings.Encode()
+	if len(document) > tenants.MaxSettingsBytes {
+		return nil, settingsTooLarge(len(document))
+	}
 	t := &tenants.Tenant{Name: name, Settings: settings}
 	if err = t.Validate(); err == nil && s.deps.Tenants != nil {
 		err = s.deps.Tenants.Check(t)
@@ -272,6 +269,9 @@ func (c *call) changeTenant(name string, build func(old *clusterv1.TenantRecord)
 	err := c.withTenantLock(func() error {
 		old = ring.FindTenant(c.view.State.GetTenants(), name)
 		cmd, err := build(old)
+		if err == nil {
+			err = c.checkRevoked(cmd.GetPutTenant(), old)
+		}
 		if err != nil {
 			return err
 		}

@@ -80,9 +80,9 @@ func settingsOf(r *clusterv1.TenantRecord) tenants.Settings {
 }
 
 // flattenSettings returns the values by their dotted keys. It omits the suspension, which the
-// tenant's state shows, and the hidden settings.
+// tenant's state shows, and the identity.
 func flattenSettings(s tenants.Settings) map[string]any {
-	s.Suspended, s.Reason, s.Identity, s.Revoked = false, "", 0, nil
+	s.Suspended, s.Reason, s.Identity = false, "", 0
 	var fields map[string]any
 	convertJSON(json.RawMessage(s.Encode()), &fields)
 	flat := make(map[string]any)

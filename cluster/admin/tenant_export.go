@@ -58,7 +58,7 @@ func (s *Server) importTenants(c *call) (any, error) {
 		if result.Message, err = c.enableTenants(slices.ContainsFunc(records, hasProtocols)); err != nil {
 			return err
 		}
-		records = tenants.KeepRevoked(c.view.State.GetTenants(), records)
+		records = tenants.KeepRevoked(c.view.State, records)
 		// Check the whole import first, so that a conflict does not leave it partly applied.
 		outcome, err := c.dryRunCommand(c.importCommand(records))
 		if err != nil {

@@ -125,6 +125,7 @@ func (r *restore) plan(ctx context.Context) error {
 	if b.settings.GetClusterId() != r.View().State.GetClusterId() {
 		if r.change != nil {
 			r.warn("a backup has no CA, admin tokens, TLS certificates or listen addresses, so this cluster keeps its own")
+			r.warn("this cluster will call any webhooks and hooks in the restored settings; for a drill, block its access to them")
 		}
 		if len(b.settings.GetRegions().GetLinks()) > 0 {
 			r.warn("the links to other regions are not restored; link this cluster to them again")

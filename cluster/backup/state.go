@@ -24,7 +24,7 @@ func (s *Service) mergeSettings(ctx context.Context, backup *clusterv1.State) (n
 	}
 	now, backup = view.State, proto.CloneOf(backup)
 	backup.JoinTokens = now.GetJoinTokens() // a token that was used up or revoked must not become valid again
-	backup.Tenants = tenants.KeepRevoked(now.GetTenants(), backup.GetTenants())
+	backup.Tenants = tenants.KeepRevoked(now, backup.GetTenants())
 	if merged, absent, err = ring.Restore(now, backup); err != nil {
 		return nil, nil, nil, api.Errorf(api.ReasonConflict, "cannot restore the cluster settings: %v", err)
 	}

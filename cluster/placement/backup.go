@@ -40,6 +40,7 @@ func (g *Group) StateForBackup() *clusterv1.State {
 	now := g.View().State
 	s := ring.Public(now)
 	s.JoinTokens, s.Answered, s.Tenants, s.SettingsHash = now.GetJoinTokens(), now.GetAnswered(), now.GetTenants(), 0
+	s.Revoked = now.GetRevoked()
 	return s
 }
 

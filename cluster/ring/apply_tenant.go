@@ -12,6 +12,8 @@ import (
 // TenantSet is the command set that introduced the tenant commands.
 const TenantSet = 3
 
+const maxFingerprintBytes = 32
+
 // putTenant registers a tenant or replaces its document.
 func (ch *change) putTenant(p *clusterv1.PutTenant) outcome {
 	old := FindTenant(ch.state.GetTenants(), p.GetName())
@@ -26,7 +28,32 @@ func (ch *change) putTenant(p *clusterv1.PutTenant) outcome {
 	case bytes.Equal(old.GetDocument(), r.GetDocument()):
 		return unchanged
 	}
+	if o := ch.revoke(p.GetRevoke()); !o.ok() {
+		return o
+	}
 	return ch.storeTenants(r)
+}
+
+// revoke adds fingerprints to the revoked credentials.
+func (ch *change) revoke(fingerprints []string) outcome {
+	if len(fingerprints) == 0 {
+		return done
+	}
+	if have := ch.state.GetCommandSet(); have < RevocationSet {
+		return unsupportedOutcome("revoked credentials require command set %d, but the cluster uses %d", RevocationSet, have)
+	}
+	known := make(map[string]bool, len(ch.state.GetRevoked()))
+	var all []string
+	for _, fingerprint := range slices.Concat(ch.state.GetRevoked(), fingerprints) {
+		if len(fingerprint) > maxFingerprintBytes {
+			return conflictOutcome("a fingerprint has %d bytes, but the maximum is %d", len(fingerprint), maxFingerprintBytes)
+		}
+		if !known[fingerprint] {
+			known[fingerprint], all = true, append(all, fingerprint)
+		}
+	}
+	ch.state.Revoked = all[max(0, len(all)-MaxRevoked):]
+	return done
 }
 
 // removeTenant replaces a tenant with a tombstone, or deletes a tombstone.

@@ -36,7 +36,7 @@ func shallowCopy(s *clusterv1.State) *clusterv1.State {
 		Frozen: s.GetFrozen(), FrozenReason: s.GetFrozenReason(), Rebalance: s.GetRebalance(), RingHash: s.GetRingHash(),
 		JoinTokens: s.GetJoinTokens(), Answered: s.GetAnswered(), TicketKeys: s.GetTicketKeys(),
 		Tenants: s.GetTenants(), TenantsHash: s.GetTenantsHash(), Regions: s.GetRegions(),
-		Settings: s.GetSettings(), SettingsHash: s.GetSettingsHash(), Core: s.GetCore(),
+		Settings: s.GetSettings(), SettingsHash: s.GetSettingsHash(), Core: s.GetCore(), Revoked: s.GetRevoked(),
 	}
 	if unknown := s.ProtoReflect().GetUnknown(); len(unknown) > 0 {
 		shared.ProtoReflect().SetUnknown(unknown)
@@ -44,11 +44,11 @@ func shallowCopy(s *clusterv1.State) *clusterv1.State {
 	return shared
 }
 
-// Public returns a shallow copy of s that omits the join tokens, the cached results and the
+// Public returns a shallow copy of s that omits the join tokens, the cached results, the revoked credentials and the
 // records of tenants and settings, because they are large or secret. The copy is used for ring updates and by the admin API.
 func Public(s *clusterv1.State) *clusterv1.State {
 	p := shallowCopy(s)
-	p.JoinTokens, p.Answered, p.Tenants, p.Settings = nil, nil, nil, nil
+	p.JoinTokens, p.Answered, p.Tenants, p.Settings, p.Revoked = nil, nil, nil, nil, nil
 	return p
 }
 

@@ -7,11 +7,11 @@ package ring
 //	2 SetTicketKeys
 //	3 PutTenant, RemoveTenant, ImportTenants, SetRegions
 //	4 ChangeSettings, SetCore, SetNatsClient
-//	5 SetCore with a choice of voters; revoked credentials in the documents of ChangeSettings and PutTenant
+//	5 SetCore with a choice of voters; revoked credentials in PutTenant and in the documents of ChangeSettings
 const CommandSet = 5
 
 // RevocationSet is the command set that a cluster enables before it stores a revoked credential. Earlier
-// releases would apply the commands, but they would accept the credential again.
+// releases would accept the credential again.
 const RevocationSet = 5
 
 // Limits on the values in the cluster state. They determine which log entries are accepted,
@@ -24,7 +24,8 @@ const (
 
 	MaxNodes      = 10_000
 	MaxPins       = 65_536
-	MaxJoinTokens = 1024 // expired tokens do not count toward this limit
+	MaxJoinTokens = 1024    // expired tokens do not count toward this limit
+	MaxRevoked    = 100_000 // revoked credentials of tenants; the oldest is forgotten first
 	MaxTransfers  = 20_000
 	MaxAnswers    = 1024 // number of results cached by idempotency key; the oldest is evicted first
 	MaxTicketKeys = 8

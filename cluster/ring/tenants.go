@@ -106,6 +106,12 @@ func restoreTenants(s, backup *clusterv1.State) error {
 			return fmt.Errorf("the backup contains tenants, but %s", o.message)
 		}
 	}
+	// A cluster with older nodes cannot store the list. The backup's tenants have none of these credentials.
+	if len(backup.GetRevoked()) > 0 && (s.GetCommandSet() >= RevocationSet || ch.setCommandSet(RevocationSet).ok()) {
+		if o := ch.revoke(backup.GetRevoked()); !o.ok() {
+			return errors.New(o.message)
+		}
+	}
 	if o := ch.importTenants(backup.GetTenants()); !o.ok() && o != unchanged {
 		return errors.New(o.message)
 	}

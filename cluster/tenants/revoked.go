@@ -1,7 +1,6 @@
 package tenants
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -12,9 +11,6 @@ import (
 	"hawser/cluster/settings"
 	clusterv1 "hawser/proto/cluster/v1"
 )
-
-// maxRevoked keeps Settings.Revoked within 15 KB, so that it always fits into ring.MaxTenantBytes.
-const maxRevoked = 1000
 
 // credentials returns the names of the credentials that log in to hawser, by their fingerprints.
 func (s Settings) credentials() map[string]string {
@@ -39,66 +35,81 @@ func (s Settings) credentials() map[string]string {
 
 func (k APIKey) canonicalHash() Secret { return Secret(strings.ToLower(k.Hash.Reveal())) }
 
-// IsRevoked reports whether s lists a secret or a hash as revoked.
-func (s Settings) IsRevoked(secret Secret) bool {
-	return secret != "" && slices.Contains(s.Revoked, settings.Fingerprint(secret.Reveal()))
-}
-
-// RevokeRemoved returns a copy of s that also revokes the credentials that only "before" has.
-func (s Settings) RevokeRemoved(before Settings) Settings {
-	removed := before.credentials()
-	for fingerprint := range s.credentials() {
+// RemovedBy returns the sorted fingerprints of the credentials that s has and "next" lacks.
+func (s Settings) RemovedBy(next Settings) []string {
+	removed := s.credentials()
+	for fingerprint := range next.credentials() {
 		delete(removed, fingerprint)
 	}
-	return s.withRevoked(slices.Sorted(maps.Keys(removed)))
+	return slices.Sorted(maps.Keys(removed))
 }
 
-func (s Settings) withRevoked(fingerprints []string) Settings {
-	s.Revoked = slices.Clone(s.Revoked)
-	for _, fingerprint := range fingerprints {
-		if !slices.Contains(s.Revoked, fingerprint) {
-			s.Revoked = append(s.Revoked, fingerprint)
+// Revoked is a set of fingerprints of revoked credentials.
+type Revoked map[string]bool
+
+// RevokedIn returns the revoked credentials of the tenants and of the stored settings. The state must
+// be complete, unlike the result of ring.Public.
+func RevokedIn(state *clusterv1.State) Revoked {
+	all := Revoked{}
+	for _, fingerprint := range state.GetRevoked() {
+		all[fingerprint] = true
+	}
+	for _, r := range settings.CurrentRevocations(state.GetSettings()) {
+		all[r.Fingerprint] = true
+	}
+	return all
+}
+
+func (r Revoked) has(secret Secret) bool {
+	return secret != "" && r[settings.Fingerprint(secret.Reveal())]
+}
+
+// FindAdded returns the name of a revoked credential that only "next" has, or "".
+func (r Revoked) FindAdded(before, next Settings) string {
+	names := next.credentials()
+	for _, fingerprint := range next.RemovedBy(before) {
+		if r[fingerprint] {
+			return names[fingerprint]
 		}
 	}
-	s.Revoked = s.Revoked[max(0, len(s.Revoked)-maxRevoked):]
-	return s
+	return ""
 }
 
-func (t *Tenant) validateRevoked() error {
-	current := t.credentials()
-	for _, fingerprint := range t.Revoked {
-		if name, found := current[fingerprint]; found {
-			return fmt.Errorf("%s was revoked and can never be used again; the settings are probably outdated", name)
-		}
-	}
-	return nil
-}
-
-// KeepRevoked returns the records of a backup without the credentials that the cluster has revoked since.
-// A revoked signing secret is replaced by the current keys, so that the tenant does not fall back to
-// the node-wide keys.
-func KeepRevoked(current, saved []*clusterv1.TenantRecord) []*clusterv1.TenantRecord {
-	saved = slices.Clone(saved)
+// KeepRevoked returns the records of a backup without the credentials that the cluster has revoked. In place
+// of a revoked secret, a tenant gets its current keys, or else a random secret, so that it never falls back
+// to the node-wide keys.
+func KeepRevoked(state *clusterv1.State, saved []*clusterv1.TenantRecord) []*clusterv1.TenantRecord {
+	revoked, saved := RevokedIn(state), slices.Clone(saved)
 	for i, r := range saved {
-		old := ring.FindTenant(current, r.GetName())
-		if r.GetRemoved() || !ring.IsRegistered(old) {
+		if r.GetRemoved() || revoked.FindAdded(Settings{}, FromRecord(r).Settings) == "" {
 			continue
 		}
-		now, s := FromRecord(old).Settings, FromRecord(r).Settings
-		if len(now.Revoked) == 0 || slices.Equal(now.Revoked, s.Revoked) {
-			continue
+		var current Settings
+		if old := ring.FindTenant(state.GetTenants(), r.GetName()); ring.IsRegistered(old) {
+			current = FromRecord(old).Settings
 		}
-		s = s.withRevoked(now.Revoked)
-		if s.IsRevoked(s.Auth.HMACSecret) || s.IsRevoked(s.Auth.HMACPrevious) {
-			s.Auth = now.Auth
-		}
-		if s.IsRevoked(s.Pusher.Secret) || s.IsRevoked(s.Pusher.PreviousSecret) {
-			s.Pusher = now.Pusher
-		}
-		s.APIKeys = slices.DeleteFunc(s.APIKeys, func(k APIKey) bool { return s.IsRevoked(k.canonicalHash()) })
-		s.NATS.Credentials = slices.DeleteFunc(s.NATS.Credentials, func(c NATSCredential) bool { return s.IsRevoked(c.Hash) })
 		saved[i] = proto.CloneOf(r)
-		saved[i].Document = s.Encode()
+		saved[i].Document = revoked.removeFrom(FromRecord(r).Settings, current).Encode()
 	}
 	return saved
+}
+
+func (r Revoked) removeFrom(s, current Settings) Settings {
+	switch {
+	case !r.has(s.Auth.HMACSecret) && !r.has(s.Auth.HMACPrevious):
+	case current.Auth.HasKeys():
+		s.Auth = current.Auth
+	default:
+		s.Auth.HMACSecret, s.Auth.HMACPrevious = NewSigningSecret(), ""
+	}
+	switch {
+	case !r.has(s.Pusher.Secret) && !r.has(s.Pusher.PreviousSecret):
+	case current.Pusher.ID != "":
+		s.Pusher = current.Pusher
+	default:
+		s.Pusher.Secret, s.Pusher.PreviousSecret = NewPusherApp().Secret, ""
+	}
+	s.APIKeys = slices.DeleteFunc(s.APIKeys, func(k APIKey) bool { return r.has(k.canonicalHash()) })
+	s.NATS.Credentials = slices.DeleteFunc(s.NATS.Credentials, func(c NATSCredential) bool { return r.has(c.Hash) })
+	return s
 }

@@ -19,20 +19,26 @@ func TestKeepRevoked(t *testing.T) {
 		NATS:    NATS{Credentials: []NATSCredential{password}},
 		Pusher:  NewPusherApp(),
 	}
-	now := Settings{Auth: Auth{HMACSecret: NewSigningSecret()}, APIKeys: []APIKey{kept}, Pusher: NewPusherApp()}.RevokeRemoved(saved)
+	now := Settings{Auth: Auth{HMACSecret: NewSigningSecret()}, APIKeys: []APIKey{kept}, Pusher: NewPusherApp()}
 	recordOf := func(s Settings) []*clusterv1.TenantRecord {
 		return []*clusterv1.TenantRecord{{Name: "acme", Document: s.Encode()}}
 	}
+	state := &clusterv1.State{Tenants: recordOf(now), Revoked: saved.RemovedBy(now)}
 	want := now
 	want.Pool = saved.Pool
-	got := FromRecord(KeepRevoked(recordOf(now), recordOf(saved))[0]).Settings
-	if len(now.Revoked) != 4 || !reflect.DeepEqual(got, want) {
+	got := FromRecord(KeepRevoked(state, recordOf(saved))[0]).Settings
+	if len(state.Revoked) != 4 || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %s, want %s", got.Encode(), want.Encode())
 	}
+
+	state.Tenants = nil // the tenant has been removed and purged
+	got = FromRecord(KeepRevoked(state, recordOf(saved))[0]).Settings
+	if name := RevokedIn(state).FindAdded(Settings{}, got); name != "" || !got.Auth.HasKeys() || len(got.APIKeys) != 1 {
+		t.Errorf("a removed tenant returns with %s, of which %q is revoked", got.Encode(), name)
+	}
 	leaked.Name, leaked.Hash = "renamed", Secret(strings.ToUpper(leaked.Hash.Reveal()))
-	now.APIKeys = []APIKey{leaked}
-	if err := (&Tenant{Name: "acme", Settings: now}).Validate(); err == nil || !strings.Contains(err.Error(), "was revoked") {
-		t.Errorf("a revoked key under another name: got %v", err)
+	if name := RevokedIn(state).FindAdded(now, Settings{APIKeys: []APIKey{leaked}}); name != "the API key renamed" {
+		t.Errorf("a revoked key under another name: got %q", name)
 	}
 }
 

@@ -47,15 +47,12 @@ type Settings struct {
 	// Identity is set if the name has belonged to another tenant; see Registration. The cluster
 	// assigns it, and the admin API neither shows nor accepts it.
 	Identity int64 `json:"identity,omitempty"`
-	// Revoked has the fingerprints of the credentials that must never be valid again, oldest first. Like
-	// Identity, it is hidden. It requires ring.RevocationSet.
-	Revoked []string `json:"revoked,omitempty"`
 }
 
 // Validate reports the settings that cannot work.
 func (t *Tenant) Validate() error {
 	return errors.Join(names.CheckTenant(t.Name), CheckReason(t.Reason), CheckPool(t.Pool),
-		t.validateAuth(), t.validateNATS(), t.validateHooks(), t.Pusher.validate(), t.validateLimits(), t.validateRevoked())
+		t.validateAuth(), t.validateNATS(), t.validateHooks(), t.Pusher.validate(), t.validateLimits())
 }
 
 // CheckReason returns an error unless the reason for a suspension is one short line of text.

@@ -148,6 +148,7 @@ func TestDatabaseRecipeAddsNoConflict(t *testing.T) {
 	t.Parallel()
 	db := harness.StartPostgres(t)
 	db.Run(t, recipeBlock(t, "database-page", "orders.sql")+"CREATE ROLE writer; GRANT INSERT ON orders TO writer;")
+	db.Run(t, "ALTER TABLE orders RENAME customer_name TO buyer") // a migration must not break the trigger
 	sessions := []*pgx.Conn{db.Connect(t), db.Connect(t)}
 	const begin = "BEGIN ISOLATION LEVEL SERIALIZABLE; SET LOCAL ROLE writer; SET LOCAL lock_timeout = '1s'; SET CONSTRAINTS ALL IMMEDIATE"
 	for i, sql := range []string{

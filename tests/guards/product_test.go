@@ -31,7 +31,6 @@ var outsideMatrix = map[string][]string{
 	"it takes the same path as a suspension, and package tests/tenants tests it": {"cause tenant_removed"},
 	"the streams enforce it behind all entrances":                                {"tenant limit history_bytes", "tenant limit state_bytes"},
 	"it refuses nothing": {"tenant setting reason", "tenant setting pool", "tenant setting webhooks"},
-	"it restricts the settings, and tests/regions.TestRemovalIsFinal tests it": {"tenant setting revoked"},
 }
 
 // TestMatrixCoversTheProduct checks that each feature that may be an entrance or a guard is claimed

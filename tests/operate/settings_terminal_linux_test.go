@@ -15,9 +15,9 @@ import (
 	"hawser/tests/harness"
 )
 
-// runOnTerminal runs a command whose standard input and standard error are a terminal, on which the
-// given line has been typed. It reports whether the command has succeeded.
-func runOnTerminal(t *testing.T, typed string, args ...string) bool {
+// runOnTerminal runs a command on a terminal, on which the given line has been typed. If "piped" is
+// not empty, it is the standard input. The result is true if the command has succeeded.
+func runOnTerminal(t *testing.T, typed, piped string, args ...string) bool {
 	t.Helper()
 	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
@@ -39,6 +39,10 @@ func runOnTerminal(t *testing.T, typed string, args ...string) bool {
 	fmt.Fprintln(keyboard, typed)
 	command := exec.CommandContext(t.Context(), harness.HawserBinary(t), args...)
 	command.Stdin, command.Stderr = terminal, terminal
+	command.SysProcAttr = &unix.SysProcAttr{Setsid: true, Setctty: true, Ctty: 2}
+	if piped != "" {
+		command.Stdin = strings.NewReader(piped)
+	}
 	return command.Run() == nil
 }
 
@@ -53,7 +57,9 @@ func TestSettingsAskOnTerminal(t *testing.T) {
 		args    []string
 		applies bool
 	}{
+		{"no", []string{"apply", writeTemporary(t, settingsText(1, "")), "--revoke"}, false},
 		{"no", []string{"apply", writeTemporary(t, settingsText(1, ""))}, true},
+		{"no", []string{"apply", "-"}, false},
 		{"no", []string{"rollback"}, false},
 		{"no", []string{"use-files"}, false},
 		{"", []string{"apply", writeTemporary(t, shorter)}, false},
@@ -61,7 +67,11 @@ func TestSettingsAskOnTerminal(t *testing.T) {
 		{"no", []string{"rollback", "1", "--yes"}, true},
 	} {
 		before := runAdmin(t, n, "config", "show")
-		succeeded := runOnTerminal(t, c.typed, slices.Concat([]string{"config"}, c.args, []string{admin})...)
+		var piped string
+		if slices.Contains(c.args, "-") {
+			piped = shorter
+		}
+		succeeded := runOnTerminal(t, c.typed, piped, slices.Concat([]string{"config"}, c.args, []string{admin})...)
 		if changed := runAdmin(t, n, "config", "show") != before; succeeded != c.applies || changed != c.applies {
 			t.Fatalf("config %v with %q: succeeded %v and changed %v, want %v", c.args, c.typed, succeeded, changed, c.applies)
 		}

@@ -217,6 +217,15 @@ func (s removalStory) removals(acme string) []removal {
 			isPresent: s.acceptsToken(keptTenantSecret, "kept", "eve"),
 		},
 		{
+			name:   "the secret of a tenant that was then removed",
+			create: func() { s.East.run(0, "tenant", "add", "left", "--set", "auth.hmac_secret=leaked-"+keptTenantSecret) },
+			remove: func() {
+				s.East.run(0, "tenant", "rotate-secret", "left", "--revoke")
+				s.East.run(0, "tenant", "remove", "left", "--yes")
+			},
+			isPresent: s.acceptsToken("leaked-"+keptTenantSecret, "left", "ann"),
+		},
+		{
 			name: "a tenant",
 			create: func() {
 				for _, r := range []*region{s.East, s.West} {
@@ -317,7 +326,11 @@ func TestRemovalIsFinal(t *testing.T) {
 			renamed := strings.Replace(removalConfig(earlierRules, true), "leaked:", "renamed:", 1)
 			wantRefusal("config", "apply", s.write(strings.Replace(renamed, leakedSecret, harness.Secret, 1)))
 			wantRefusal("config", "apply", s.write(strings.Replace(removalConfig(earlierRules, false), "auth: {", "auth: {hmac_previous: "+leakedSecret+", ", 1)))
+			wantRefusal("config", "apply", s.write(strings.Replace(removalConfig(earlierRules, false), harness.Secret, leakedTenantSecret, 1)))
 			wantRefusal("tenant", "set", "acme", "--file", acme)
+			wantRefusal("tenant", "add", "other", "--file", acme)
+			wantRefusal("tenant", "add", "other", "--set", "auth.hmac_secret="+leakedSecret)
+			wantRefusal("tenant", "add", "left", "--set", "auth.hmac_secret=leaked-"+keptTenantSecret)
 			if _, err := s.East.Admin().ImportTenants(testkit.Context(t), export); err != nil {
 				t.Fatal(err)
 			}

@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"encoding/pem"
 	"reflect"
+	"slices"
 	"strings"
 
 	"hawser/cluster/settings"
@@ -87,6 +88,17 @@ func (c Config) RemovedBy(next Config) (removed []settings.Revocation) {
 		}
 	}
 	return removed
+}
+
+// FindAdded returns the key of a credential that c has and "before" lacks, and whose fingerprint is in a
+// list. It returns "" if there is none.
+func (c Config) FindAdded(before Config, fingerprints []string) string {
+	for _, r := range c.RemovedBy(before) {
+		if slices.Contains(fingerprints, r.Fingerprint) {
+			return r.Key
+		}
+	}
+	return ""
 }
 
 // IsRevoked reports whether the cluster has revoked a secret.

@@ -75,7 +75,7 @@ func (c *change) store(ctx context.Context) error {
 		c.outcome.Outcome = "unchanged"
 		return nil
 	}
-	if err := c.checkReleases(); err != nil {
+	if err := cmp.Or(c.checkReleases(), c.checkRevokedByTenants(d.Text)); err != nil {
 		return err
 	}
 	plan, err := c.plan(v, d)

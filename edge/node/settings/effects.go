@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"hawser/cluster/admin/api"
 	"hawser/cluster/settings"
 	"hawser/edge/node/config"
 )
@@ -71,6 +72,16 @@ func (c *change) revoke(text string) []settings.Revocation {
 	removed := before.RemovedBy(next)
 	c.outcome.Revoked = revokedKeys(removed)
 	return slices.Concat(next.Revoked, removed)
+}
+
+// checkRevokedByTenants returns an error if the text adds a credential that a tenant has revoked. Only the
+// leader has that list. Config.Validate checks the node-wide list.
+func (c *change) checkRevokedByTenants(text string) error {
+	next, _ := config.ParseShared(text, nil) // as in compare
+	if key := next.FindAdded(c.current, c.state.GetRevoked()); key != "" {
+		return api.Errorf(api.ReasonInvalid, "nothing was changed, because %s has a credential that was revoked for a tenant", key)
+	}
+	return nil
 }
 
 func revokedKeys(all []settings.Revocation) (keys []string) {

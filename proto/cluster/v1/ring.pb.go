@@ -274,7 +274,10 @@ type State struct {
 	SettingsHash uint64 `protobuf:"fixed64,21,opt,name=settings_hash,json=settingsHash,proto3" json:"settings_hash,omitempty"`
 	// The core nodes that the operator wants. If it is absent, every node runs a NATS server. It requires
 	// command set 4.
-	Core          *Core `protobuf:"bytes,22,opt,name=core,proto3" json:"core,omitempty"`
+	Core *Core `protobuf:"bytes,22,opt,name=core,proto3" json:"core,omitempty"`
+	// The fingerprints of the tenants' credentials that must never be valid again, oldest first. The
+	// list outlasts the tenants. Ring updates omit it. Since command set 5.
+	Revoked       []string `protobuf:"bytes,23,rep,name=revoked,proto3" json:"revoked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -459,6 +462,13 @@ func (x *State) GetSettingsHash() uint64 {
 func (x *State) GetCore() *Core {
 	if x != nil {
 		return x.Core
+	}
+	return nil
+}
+
+func (x *State) GetRevoked() []string {
+	if x != nil {
+		return x.Revoked
 	}
 	return nil
 }
@@ -3595,7 +3605,9 @@ type PutTenant struct {
 	// If true, the tenant must not exist yet. If false, it must exist.
 	Create bool `protobuf:"varint,3,opt,name=create,proto3" json:"create,omitempty"`
 	// Ignored unless create is true.
-	Salt          []byte `protobuf:"bytes,4,opt,name=salt,proto3" json:"salt,omitempty"`
+	Salt []byte `protobuf:"bytes,4,opt,name=salt,proto3" json:"salt,omitempty"`
+	// Fingerprints to add to State.revoked. They require command set 5.
+	Revoke        []string `protobuf:"bytes,5,rep,name=revoke,proto3" json:"revoke,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3654,6 +3666,13 @@ func (x *PutTenant) GetCreate() bool {
 func (x *PutTenant) GetSalt() []byte {
 	if x != nil {
 		return x.Salt
+	}
+	return nil
+}
+
+func (x *PutTenant) GetRevoke() []string {
+	if x != nil {
+		return x.Revoke
 	}
 	return nil
 }
@@ -3953,7 +3972,7 @@ var File_cluster_v1_ring_proto protoreflect.FileDescriptor
 
 const file_cluster_v1_ring_proto_rawDesc = "" +
 	"\n" +
-	"\x15cluster/v1/ring.proto\x12\x11hawser.cluster.v1\"\xd4\a\n" +
+	"\x15cluster/v1/ring.proto\x12\x11hawser.cluster.v1\"\xee\a\n" +
 	"\x05State\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x18\n" +
@@ -3981,7 +4000,8 @@ const file_cluster_v1_ring_proto_rawDesc = "" +
 	"\aregions\x18\x13 \x01(\v2\x1a.hawser.cluster.v1.RegionsR\aregions\x12;\n" +
 	"\bsettings\x18\x14 \x03(\v2\x1f.hawser.cluster.v1.TenantRecordR\bsettings\x12#\n" +
 	"\rsettings_hash\x18\x15 \x01(\x06R\fsettingsHash\x12+\n" +
-	"\x04core\x18\x16 \x01(\v2\x17.hawser.cluster.v1.CoreR\x04core\"o\n" +
+	"\x04core\x18\x16 \x01(\v2\x17.hawser.cluster.v1.CoreR\x04core\x12\x18\n" +
+	"\arevoked\x18\x17 \x03(\tR\arevoked\"o\n" +
 	"\x04Core\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\rR\x04size\x12\x1c\n" +
 	"\tpreferred\x18\x02 \x03(\tR\tpreferred\x12\x16\n" +
@@ -4228,12 +4248,13 @@ const file_cluster_v1_ring_proto_rawDesc = "" +
 	"ticketKeys\"B\n" +
 	"\n" +
 	"SetRegions\x124\n" +
-	"\aregions\x18\x01 \x01(\v2\x1a.hawser.cluster.v1.RegionsR\aregions\"g\n" +
+	"\aregions\x18\x01 \x01(\v2\x1a.hawser.cluster.v1.RegionsR\aregions\"\x7f\n" +
 	"\tPutTenant\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bdocument\x18\x02 \x01(\fR\bdocument\x12\x16\n" +
 	"\x06create\x18\x03 \x01(\bR\x06create\x12\x12\n" +
-	"\x04salt\x18\x04 \x01(\fR\x04salt\"8\n" +
+	"\x04salt\x18\x04 \x01(\fR\x04salt\x12\x16\n" +
+	"\x06revoke\x18\x05 \x03(\tR\x06revoke\"8\n" +
 	"\fRemoveTenant\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05purge\x18\x02 \x01(\bR\x05purge\"J\n" +

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -43,7 +44,7 @@ func newSettingsApply(p command.Process) *cobra.Command {
 			"auth.resume_secret keeps its value. Keys that describe one node are skipped. As with \"hawser serve\",\n" +
 			"a node.env file next to FILE and HAWSER_ environment variables override the file. Relative paths\n" +
 			"start from the directory of FILE. If FILE is -, the settings are read from standard input.\n\n" +
-			"On a terminal, the command asks before it brings back a removed key or discards data.\n\n" +
+			"On a terminal, the command asks before it revokes a key, brings back a removed key or discards data.\n\n" +
 			"From then on, the nodes ignore the shared settings in their own files. See\n" +
 			"deploy/manual/operate/settings.md.",
 		Example: "  hawser config apply /etc/hawser/hawser.yml\n" +
@@ -132,8 +133,8 @@ func changeSettings(p command.Process, cmd *cobra.Command, build func(args []str
 		if flags.Changed("if-version") {
 			request.IfVersion = ifVersion
 		}
-		if !*dry && !*yes && isInteractive(cmd) {
-			if err := confirmRisks(cmd, access, &request); err != nil {
+		if !*dry && !*yes {
+			if err := confirmRisks(cmd, access, &request, slices.Contains(args, pipe)); err != nil {
 				return err
 			}
 		}

@@ -19,21 +19,36 @@ import (
 
 var errNotConfirmed = errors.New("nothing was changed, because the change was not confirmed")
 
-// isInteractive reports whether a person can see a prompt and respond to it.
-func isInteractive(cmd *cobra.Command) bool {
+// openKeyboard returns the terminal on which a person can respond to a prompt, or nil if there is none.
+func openKeyboard(cmd *cobra.Command, usesStdin bool) *os.File {
 	in, isFile := cmd.InOrStdin().(*os.File)
-	return isFile && isTerminal(in) && isTerminal(cmd.ErrOrStderr())
+	canRespond := usesStdin || isFile && isTerminal(in)
+	if !canRespond || !isTerminal(cmd.ErrOrStderr()) {
+		return nil
+	}
+	if !usesStdin {
+		return in
+	}
+	keyboard, _ := os.Open("/dev/tty") // fails for a process without a controlling terminal
+	return keyboard
 }
 
-// confirmRisks does a dry run, and asks if the change would bring back a removed key or discard data.
-// It ties the request to the version that the dry run has seen.
-func confirmRisks(cmd *cobra.Command, access *remote.Access, request *api.ChangeSettings) error {
+// confirmRisks does a dry run on a terminal, and asks if the change would revoke a key, bring back a removed
+// key or discard data. It ties the request to the version that the dry run has seen.
+func confirmRisks(cmd *cobra.Command, access *remote.Access, request *api.ChangeSettings, usesStdin bool) error {
+	keyboard := openKeyboard(cmd, usesStdin)
+	if keyboard == nil {
+		return nil
+	}
+	if usesStdin {
+		defer keyboard.Close()
+	}
 	var outcome *api.SettingsOutcome
 	err := access.Call(cmd.Context(), func(ctx context.Context, c *adminclient.Client) (err error) {
 		outcome, err = sendSettings(ctx, c, *request, true)
 		return err
 	})
-	if err != nil || len(outcome.Risks) == 0 {
+	if err != nil || len(outcome.Risks)+len(outcome.Revoked) == 0 {
 		return err
 	}
 	request.IfVersion = &outcome.Version
@@ -42,8 +57,11 @@ func confirmRisks(cmd *cobra.Command, access *remote.Access, request *api.Change
 	for _, risk := range outcome.Risks {
 		fmt.Fprintln(prompt, "hawser: warning:", command.Printable(risk))
 	}
+	if len(outcome.Revoked) > 0 {
+		fmt.Fprintf(prompt, "The removed credentials of %s can never be used again.\n", strings.Join(outcome.Revoked, ", "))
+	}
 	fmt.Fprint(prompt, "Apply this change? [y/N] ")
-	switch strings.ToLower(readLine(cmd.Context(), cmd.InOrStdin())) {
+	switch strings.ToLower(readLine(cmd.Context(), keyboard)) {
 	case "y", "yes":
 		return nil
 	}
