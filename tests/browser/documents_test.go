@@ -84,6 +84,37 @@ func TestEditorRecipeKeepsDocuments(t *testing.T) {
 	check(n.openAMonthLater(t, "bob", "doc:1"), "Saved", merged)
 }
 
+// TestEditorRecipeWithoutConnection starts a reader while offline, and closes a writer's second tab before it can save.
+func TestEditorRecipeWithoutConnection(t *testing.T) {
+	t.Parallel()
+	script := recipeBlock(t, "shared-editor", "editor.js") + "Object.assign(window, { editor, Y, IndexeddbPersistence });"
+	n, network := startRecipeNode(t, "shared-editor", script, "doc:*"), newOutage(t)
+	n.runEditorBackend(t, `await createDocument("doc:1", { type: "doc", content: [{ type: "heading", attrs: { level: 1 }, content: [{ type: "text", text: "Title" }] }] });`)
+	reader := openRecipe(t, n.site, "eve", network.forward(n.Edge))
+	reader.Wait(".tiptap", "Title")
+	reader.Wait("output", "Saved")
+	ann, bob := openRecipe(t, n.site, "ann", network.forward(n.Edge)), openRecipe(t, n.site, "bob", n.Edge)
+	ann.Wait(".tiptap", "Title")
+	ann.Wait("output", "Saved")
+
+	network.begin()
+	reader.Reload()
+	reader.Wait(`#editor [contenteditable="false"]`, "Title")
+	ann.Wait("output", "Offline")
+	// The second tab is a second document on the same local store.
+	ann.evaluate(`void (async () => {
+		const doc = new Y.Doc(), copy = await new IndexeddbPersistence("doc:1", doc).whenSynced;
+		doc.getXmlFragment("default").get(0).get(0).insert(0, "New ");
+		await copy.set("flushed", 1);
+		window.closedTab = "yes";
+	})()`, nil)
+	ann.awaitValue(`window.closedTab ?? ""`, "yes")
+	network.end()
+	bob.Wait(".tiptap", "New Title")
+	reader.Wait(".tiptap", "New Title")
+	reader.Wait("output", "Saved")
+}
+
 // TestTiptapUniqueID adds an extension that waits for the provider's event to an editor whose document has already loaded.
 func TestTiptapUniqueID(t *testing.T) {
 	t.Parallel()
