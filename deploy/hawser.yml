@@ -65,7 +65,7 @@ edge:
   listen: 127.0.0.1:8080
   # Selects how the node reads client sockets. Default auto. The "poll" engine uses one
   # epoll loop per CPU and requires far less memory, but it runs only on Linux. It
-  # serves WebSockets over plain TCP and TLS 1.3 without a goroutine per connection. The
+  # serves WebSockets over plain TCP and TLS without a goroutine per connection. The
   # "goroutine" engine uses one goroutine per connection, leaves all encryption to Go's
   # TLS library, and runs on any operating system. With "auto", the node uses the "poll"
   # engine on Linux. Accepts auto, poll or goroutine.
