@@ -292,7 +292,7 @@ func TestTrimmedPositionIsNotRecovered(t *testing.T) {
 	p := follow(t, f, s, "h.room")
 	say(t, f, "h.room", numbers(1, 5)...)
 	s.wait("h.room", numbers(1, 5)...)
-	for seq, want := range map[uint64]bool{1: false, 2: false, 3: true, 4: true} {
+	for seq, want := range map[uint64]bool{1: false, 2: true, 3: true, 4: true} {
 		got := catchUp(t, f, "h.room", &clientv1.Position{Incarnation: p.Incarnation, Seq: seq})
 		if got.err != nil || got.recovered != want {
 			t.Errorf("since %d: got %+v, want recovered %v", seq, got, want)

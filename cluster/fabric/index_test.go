@@ -161,6 +161,71 @@ func TestRecoveryBesideAFullChannel(t *testing.T) {
 	r.wantGap("h.busy", busy)
 }
 
+// retainOne makes every publication displace its predecessor.
+func retainOne(cfg *Config) { cfg.Classes[0].HistoryMessages = 1 }
+
+// storeApart is like store, but the sequence number is not adjacent to any earlier position.
+func (r *indexRig) storeApart(channel, text string) *clientv1.Position {
+	r.t.Helper()
+	r.store("h.other", "separates")
+	return r.store(channel, text)
+}
+
+func TestFullChannelRecovers(t *testing.T) {
+	r := newIndexRig(t, retainOne)
+	start := r.end("h.room")
+	first := r.storeApart("h.room", "1")
+	r.wantRecovered("h.room", start, "1")
+	second := r.storeApart("h.room", "2")
+	r.wantRecovered("h.room", first, "2")
+	r.wantGap("h.room", start)
+	r.storeApart("h.room", "3")
+	r.storeApart("h.room", "4")
+	r.wantGap("h.room", second)
+}
+
+// TestUnindexedDisplacementHidesNoGap covers a message that its channel removes while no node maintains
+// the index. Release 0.4.0 does not record such an omission in the head.
+func TestUnindexedDisplacementHidesNoGap(t *testing.T) {
+	for _, byOlderRelease := range []bool{false, true} {
+		t.Run(fmt.Sprint("older=", byOlderRelease), func(t *testing.T) {
+			r := newIndexRig(t, retainOne)
+			r.store("h.first", "keeps the beginning of the stream")
+			start := r.end("h.room")
+			seen := r.storeApart("h.room", "seen")
+			r.wantRecovered("h.room", start, "seen")
+			closeFabric(t, r.leader)
+			r.storeApart("h.room", "removed")
+			last := r.storeApart("h.room", "retained")
+			if byOlderRelease {
+				r.rewriteHead(fmt.Sprintf(`{"stream":%q,"floor":0,"through":%d,"time":%q}`, historyStream, last.Seq, time.Now().Format(time.RFC3339)))
+			}
+			r.startLeader()
+			r.wantGap("h.room", seen)
+			r.storeApart("h.late", "removed")
+			r.storeApart("h.late", "retained")
+			r.wantGap("h.late", start) // makes the leader update the index
+			r.wantGap("h.room", seen)
+			r.storeApart("h.new", "1")
+			r.wantRecovered("h.new", start, "1")
+		})
+	}
+}
+
+// rewriteHead replaces the only head in the index.
+func (r *indexRig) rewriteHead(text string) {
+	stream := natstest.StreamOf(r.t, r.nc, indexStream)
+	for seq := stream.CachedInfo().State.LastSeq; seq > 0; seq-- {
+		if m, err := stream.GetMsg(r.t.Context(), seq); err == nil && strings.HasPrefix(string(m.Data), `{"stream":`) {
+			if _, err := r.js.Publish(r.t.Context(), m.Subject, []byte(text)); err != nil {
+				r.t.Fatal(err)
+			}
+			return
+		}
+	}
+	r.t.Fatal("the index has no head")
+}
+
 func TestEmptyChannelStartsAtTheEndOfTheStream(t *testing.T) {
 	r := newIndexRig(t, nil)
 	r.store("h.other", "1")
@@ -306,7 +371,7 @@ func TestRecoveryAgainstModel(t *testing.T) {
 					switch got := catchUp(t, r.other, channel, &clientv1.Position{Incarnation: epoch, Seq: since}); {
 					case got.recovered && (!complete || len(got.texts) != len(missed)):
 						t.Fatalf("%s since %d: recovered %d publications, but missed %v", channel, since, len(got.texts), missed)
-					case !got.recovered && stable && complete && len(missed) < 10:
+					case !got.recovered && stable && complete:
 						t.Fatalf("%s since %d: not recovered (%v), although %v are retained", channel, since, got.err, missed)
 					}
 				}

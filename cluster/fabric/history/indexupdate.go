@@ -85,7 +85,7 @@ func (u *indexUpdate) openHead(ctx context.Context) (revision uint64, err error)
 	if u.head, revision, err = u.store.loadHead(ctx, u.epoch); err != nil || revision > 0 {
 		return revision, err
 	}
-	u.head = index.Head{Stream: u.stream.Name}
+	u.head = index.Head{Stream: u.stream.Name, Linked: 1}
 	return u.store.replaceHead(ctx, u.epoch, u.head, 0)
 }
 
@@ -153,9 +153,10 @@ func (u *indexUpdate) skipThrough(seq uint64) {
 
 // explainMissing raises the floor above the missing messages that the byte limit may have removed.
 // That limit removes the oldest messages first. Any other missing message was removed by the limit
-// of its own channel, which a proof detects without the index.
+// of its own channel. Its successor has then been stored already, so the head stops vouching for the
+// predecessors of all messages up to the end of the stream.
 func (u *indexUpdate) explainMissing(ctx context.Context) error {
-	if u.missing.Last <= u.head.Floor && u.read == 0 {
+	if u.missing.Last <= u.head.Floor && u.read == 0 && u.head.Linked > 0 {
 		return nil
 	}
 	info, err := u.store.history.fetchInfo(ctx, u.stream.Name)
@@ -167,6 +168,9 @@ func (u *indexUpdate) explainMissing(ctx context.Context) error {
 	}
 	if u.missing.First > 0 && info.State.FirstSeq > u.missing.First {
 		u.head.Floor = max(u.head.Floor, min(u.missing.Last, info.State.FirstSeq-1))
+	}
+	if u.missing.Last > u.head.Floor || u.head.Linked == 0 {
+		u.head.Linked = max(u.head.Linked, info.State.LastSeq+1)
 	}
 	return nil
 }

@@ -30,6 +30,7 @@ type proof struct {
 	done func(proven bool, unread uint64, err *status.Error)
 
 	check   CheckResult // from a stream check that started after the read
+	isFull  bool        // the channel's own limit may have removed the predecessor of next
 	retries int
 }
 
@@ -48,11 +49,17 @@ func (r *Reader) proveNoGap(s *Stream, subject string, position uint64, messages
 
 // evaluate rules out the channel's own message limit, and then the limits of the whole stream.
 func (p *proof) evaluate(v CheckResult, err *status.Error) {
-	if p.check = v; err != nil || v.State.LastSeq < p.position || int64(p.count) >= v.limitAt(storedAt(p.next.Time)) {
+	p.check, p.isFull = v, int64(p.count) >= v.limitAt(storedAt(p.next.Time))
+	switch {
+	case err != nil || v.State.LastSeq < p.position || p.isFull && p.next.Seq == 0:
 		p.done(false, 0, err)
-		return
+	case !p.isFull:
+		p.requireRetained(p.position, p.consultIndex)
+	case p.next.Seq == p.position+1:
+		p.done(true, 0, nil)
+	default:
+		p.consultIndex()
 	}
-	p.requireRetained(p.position, p.consultIndex)
 }
 
 // requireRetained completes the proof if neither the age limit nor the byte limit has removed a
@@ -101,6 +108,7 @@ func (p *proof) consultIndex() {
 
 // evaluateIndex verifies that the channel has had no message between the position and the next
 // retained message. The stream must still retain the part of that range that the index does not cover.
+// That does not rule out the channel's own limit, so the index must cover the whole range for a full channel.
 func (p *proof) evaluateIndex(e indexEntry, err *status.Error) {
 	v, end := p.check, p.check.State.LastSeq
 	if p.next.Seq > 0 {
@@ -111,7 +119,7 @@ func (p *proof) evaluateIndex(e indexEntry, err *status.Error) {
 		p.retries++
 		p.consultIndex()
 	case err != nil:
-		p.done(false, 0, err)
+		p.fail(err)
 	case end <= p.position:
 		p.done(true, 0, nil)
 	case missed && p.next.Seq == 0 && e.spans.Newest() >= v.State.FirstSeq:
@@ -119,8 +127,8 @@ func (p *proof) evaluateIndex(e indexEntry, err *status.Error) {
 	case missed || p.position < e.head.Floor:
 		p.done(false, 0, nil)
 	case e.head.Through >= end:
-		p.done(true, 0, nil)
-	case e.head.Through <= p.position:
+		p.done(!p.isFull || e.head.Links(p.next.Seq), 0, nil)
+	case e.head.Through <= p.position || p.isFull:
 		p.awaitIndex()
 	case v.State.FirstSeq <= e.head.Through+1 && !mayHaveExpired(e.head.Time, v.maxAge, p.reader.Now()):
 		p.done(true, 0, nil)
@@ -142,9 +150,18 @@ func (p *proof) awaitIndex() {
 		case status.ErrNoStream: // no node maintains the index at present
 			p.done(false, 0, nil)
 		default:
-			p.done(false, 0, err)
+			p.fail(err)
 		}
 	})
+}
+
+// fail ends a proof for which the index is unavailable. A full channel has usually lost messages, so its
+// reader is told of a gap instead of having to wait for the index.
+func (p *proof) fail(err *status.Error) {
+	if p.isFull && err != status.ErrStopping {
+		err = nil
+	}
+	p.done(false, 0, err)
 }
 
 // AllowAhead marks q as coming from a client that is ahead of this node, which happens when

@@ -40,9 +40,16 @@ type Head struct {
 	// omit a message that was removed by the message limit of its own channel.
 	Floor   uint64 `json:"floor"`
 	Through uint64 `json:"through"`
+	// Linked is the sequence number from which the buckets omit no message's predecessor in its channel,
+	// unless that predecessor is at or below Floor. It is 0 if unknown, because release 0.4.0 drops it.
+	Linked uint64 `json:"linked,omitempty"`
 	// Time is no later than the timestamps of the messages after Through.
 	Time time.Time `json:"time,omitzero"`
 }
+
+// Links reports whether the buckets list the predecessor of the message at seq, provided that
+// the head covers that predecessor.
+func (h Head) Links(seq uint64) bool { return h.Linked > 0 && seq >= h.Linked }
 
 // A Bucket is the encoded form of the spans of several channels. The zero value is an empty bucket.
 //
