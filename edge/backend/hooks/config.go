@@ -56,6 +56,8 @@ type Config struct {
 	// rate-limiting the warnings. Log may be nil.
 	Log *slog.Logger
 
+	isDirect bool // ignore the HTTP proxy that the environment names
+
 	tls *tls.Config // custom TLS settings, used only by tests
 }
 

@@ -32,19 +32,19 @@ type Post struct {
 // minOrderedWait lets a burst of one session's requests wait for each other.
 const minOrderedWait = 10 * time.Second
 
-// NewPoster returns a Client that is used only with Send. It posts to exactly cfg.URL. If inOrder
-// is true, it sends the requests of a session one at a time.
+// NewPoster returns a Client that is used only with Send. It posts to exactly cfg.URL, without an
+// HTTP proxy, and follows redirects. If inOrder is true, it sends the requests of a session one at a time.
 func NewPoster(cfg Config, inOrder bool, r Recorder, report func(error)) (*Client, error) {
 	u, err := url.Parse(cfg.URL)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, fmt.Errorf("%s is not an HTTP URL", names.RedactURLs(cfg.URL))
 	}
-	cfg.URL = u.Scheme + "://" + u.Host
+	cfg.URL, cfg.isDirect = u.Scheme+"://"+u.Host, true
 	c, err := New(cfg, r, report)
 	if err != nil {
 		return nil, err
 	}
-	c.caller = &postCaller{observedClient{c.transport.Client()}, c.transport.Origin() + u.RequestURI()}
+	c.caller = &postCaller{observedClient{newRedirectingClient(c.transport)}, c.transport.Origin() + u.RequestURI()}
 	if inOrder {
 		c.scheduler.perSession, c.scheduler.maxWait = 1, max(c.scheduler.maxWait, minOrderedWait)
 	}

@@ -30,7 +30,11 @@ func newCaller(cfg Config) (caller, *outbound.Transport, error) {
 	if subject, ok := Subject(cfg.URL); ok {
 		return &natsCaller{cfg.RequestNATS, subject}, nil, nil
 	}
-	transport, err := outbound.New(outbound.Config{URL: cfg.URL, Proxy: http.ProxyFromEnvironment, TLS: cfg.tls})
+	route := outbound.Config{URL: cfg.URL, Proxy: http.ProxyFromEnvironment, TLS: cfg.tls}
+	if cfg.isDirect {
+		route.Proxy = nil
+	}
+	transport, err := outbound.New(route)
 	if err != nil {
 		return nil, nil, fmt.Errorf("hooks.url: %w", err)
 	}
