@@ -42,7 +42,8 @@ func newTranslator(d ports.Dialect, tenant string, h ports.Handshake) ports.Tran
 
 // translate calls the connection's translator and returns the results without applying them.
 func (c *Conn) translate(call func(ports.Translator, *ports.Translation)) *ports.Translation {
-	t, out := c.translated(), &ports.Translation{Now: c.system.clock.Now()}
+	t, limits := c.translated(), c.system.config.limits()
+	out := &ports.Translation{Now: c.system.clock.Now(), MaxCalls: limits.MaxRPCInFlight, MaxChannels: limits.MaxChannels}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	call(t.translator, out)

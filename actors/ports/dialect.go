@@ -117,6 +117,8 @@ type Reply struct {
 type Translation struct {
 	// Now is the time of the call. It is an input.
 	Now time.Time
+	// MaxCalls and MaxChannels are the node's MaxRPCInFlight and MaxChannels. They are inputs.
+	MaxCalls, MaxChannels int
 	// Messages are the payloads of WebSocket data messages to send to the client.
 	Messages [][]byte
 	// Commands are passed to the session. Commands that do not result from FromClient are exempt

@@ -53,8 +53,12 @@ channels: [{pattern: ">", subscribe: app, publish: app, publish_to: channel, cla
 func TestCentrifugoTokenRestrictions(t *testing.T) {
 	t.Parallel()
 	b := startCFBackend(t)
-	s := dialWith(t, cfURL(startTranslated(t, b.config(t), t.TempDir()).Edge))
+	url := cfURL(startTranslated(t, b.config(t), t.TempDir()).Edge)
+	s := dialWith(t, url)
 	s.send(`{"id":1,"connect":{"token":%q}}`, cfToken(jwt.MapClaims{"sub": "ann", "channels": []string{"chat:a", "unknown:a"}}))
+	s.want(`{"id":1,"error":{"code":102,…`)
+	s = dialWith(t, url)
+	s.send(`{"id":1,"connect":{"token":%q}}`, cfToken(jwt.MapClaims{"sub": "ann", "channels": []string{"chat:a"}}))
 	s.want(`…"subs":{"chat:a":{}}…`)
 	hidden := map[string]any{"presence": map[string]bool{"value": false}}
 	s.send(`{"id":2,"subscribe":{"channel":"news:a","token":%q}}`, cfToken(jwt.MapClaims{"sub": "ann", "channel": "news:a", "override": hidden}))

@@ -124,6 +124,8 @@ func errorCodeOf(k kind, e *clientv1.Error) uint32 {
 	switch e.Code {
 	case statusTokenExpired:
 		return errorTokenExpired
+	case statusUnknownChannel:
+		return errorUnknownChannel
 	case status.Unauthorized:
 		if k == kindSubscribe || k == kindSubRefresh { // see auth.Verifier.VerifySubscription
 			return errorTokenExpired

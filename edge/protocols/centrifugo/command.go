@@ -7,6 +7,7 @@ import (
 	"github.com/centrifugal/protocol"
 
 	"hawser/actors/ports"
+	"hawser/edge/protocols/centrifugo/centrifugoproxy"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/names"
@@ -25,23 +26,23 @@ func (t *translator) translateCommand(c *protocol.Command, out *ports.Translatio
 	case c.Connect != nil:
 		t.rejectConnection(`the client has already sent a "connect" command`, out)
 	case c.Send != nil:
-		out.Run(rpcCommand(defaultService+".send", c.Send.Data))
+		t.admit(&protocol.Command{Send: c.Send}, out)
 	case c.Id == 0 && c.SizeCF() == 0: // a pong; the connection has already noted the activity
 	case c.Id == 0:
 		t.rejectConnection("the command has no id", out)
-	case t.work != nil && len(t.work.calls)+len(t.work.waiting) >= maxCalls:
-		t.fail(c.Id, errorTooManyRequests, "too many commands are in flight", out)
 	default:
-		t.translateRequest(c, out)
+		t.admit(c, out)
 	}
 }
 
-// translateRequest translates a command that needs a response.
+// translateRequest translates a command that follows the connect command.
 func (t *translator) translateRequest(c *protocol.Command, out *ports.Translation) {
 	run := func(k kind, m *clientv1.ClientMessage) { t.run(&call{clientID: c.Id, kind: k}, m, out) }
 	switch refusal := t.checkNamespace(c); {
 	case refusal != nil:
 		t.send(&protocol.Reply{Id: c.Id, Error: refusal}, out)
+	case c.Send != nil:
+		run(kindRPC, rpcCommand(defaultService+".send", c.Send.Data))
 	case c.Subscribe != nil:
 		t.subscribe(c.Id, c.Subscribe, out)
 	case c.Unsubscribe != nil:
@@ -52,6 +53,8 @@ func (t *translator) translateRequest(c *protocol.Command, out *ports.Translatio
 		t.readHistory(c.Id, c.History, out)
 	case c.Publish != nil && c.Publish.Type != 0:
 		t.fail(c.Id, errorNotAvailable, "map publications are not available", out)
+	case c.Publish != nil && len(c.Publish.Data) == 0 && t.dialect.policy().Lists(c.Publish.Channel):
+		t.fail(c.Id, errorBadRequest, "the publication has no data", out)
 	case c.Publish != nil:
 		run(kindPublish, &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Publish{Publish: &clientv1.Publish{Channel: c.Publish.Channel, Data: c.Publish.Data}}})
 	case c.Presence != nil:
@@ -60,6 +63,8 @@ func (t *translator) translateRequest(c *protocol.Command, out *ports.Translatio
 		run(kindPresenceStats, presenceCommand(c.PresenceStats.Channel))
 	case c.Rpc != nil:
 		t.callMethod(c.Id, c.Rpc, out)
+	case c.Refresh != nil && t.dialect.policy().Find(centrifugoproxy.Refresh, "") != nil: // a token must not overrule the proxy
+		t.rejectConnection("the refresh proxy extends this connection", out)
 	case c.Refresh != nil && c.Refresh.Token == "":
 		t.fail(c.Id, errorBadRequest, "the refresh command has no token", out)
 	case c.Refresh != nil:
@@ -111,6 +116,8 @@ func presenceCommand(channel string) *clientv1.ClientMessage {
 func (t *translator) translateResponse(c *call, r ports.Reply, out *ports.Translation) {
 	m, reply := r.Message, &protocol.Reply{Id: c.clientID}
 	switch e := m.GetError(); {
+	case c.kind == kindRPC && c.clientID == 0: // a send command
+		return
 	case c.kind == kindUnsubscribe && (e == nil || e.Code == status.NotFound): // clients reconnect if unsubscribing fails
 		reply.Unsubscribe = &protocol.UnsubscribeResult{}
 		t.forgetSubscription(c.channel)

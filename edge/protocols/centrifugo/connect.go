@@ -91,7 +91,7 @@ func (t *translator) handleConnected(c *call, m *clientv1.ServerMessage, out *po
 	}
 	out.Hold, o.result.Subs = true, make(map[string]*protocol.SubscribeResult, o.missing)
 	for _, channel := range o.channels {
-		s := &subscribeCall{command: &clientv1.Subscribe{Channel: channel, Since: positionOf(o.positions[channel]), Presence: true}}
+		s := &subscribeCall{command: &clientv1.Subscribe{Channel: channel, Since: positionOf(o.positions[channel]), Presence: !t.dialect.policy().Lists(channel)}}
 		s.command.Data = t.dialect.compactInfo(o.options[channel].Info(), false)
 		t.startSubscription(&call{kind: kindRestore, channel: channel, subscribe: s}, out)
 	}
@@ -110,6 +110,8 @@ func (t *translator) refuseConnect(clientID uint32, e *clientv1.Error, out *port
 		}
 	case e.Code == statusTokenExpired:
 		t.work.farewell = explain(cause.TokenExpired, e.Message)
+	case e.Code == statusUnknownChannel:
+		t.work.farewell = explain(cause.Forbidden, e.Message)
 	case e.Code == status.Forbidden:
 		t.work.farewell = explain(cause.Forbidden, e.Message)
 		return
@@ -137,7 +139,7 @@ func (t *translator) handleRestored(c *call, m *clientv1.ServerMessage, out *por
 	case s.GetState():
 		out.Run(unsubscribeCommand(c.channel))
 	case s != nil:
-		o.result.Subs[c.channel] = resultOf(s, c.subscribe.command.Since != nil)
+		o.result.Subs[c.channel] = t.resultOf(c.channel, s, c.subscribe.command.Since != nil || c.subscribe.lost)
 		o.result.Subs[c.channel].Data = t.dialect.payloadOf(o.options[c.channel].Data(), false)
 		t.setSubscription(subscription{channel: c.channel, byServer: true})
 	}

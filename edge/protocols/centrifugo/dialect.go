@@ -68,6 +68,11 @@ func (d *Dialect) infoOf(m *clientv1.Member) *protocol.ClientInfo {
 // translator. A Centrifugo client replaces an expired token, but gives up on any other bad token.
 const statusTokenExpired = 419
 
+// statusUnknownChannel is like statusTokenExpired for a login that lists a channel of an unknown namespace.
+const statusUnknownChannel = 420
+
+var errOtherClient = status.Permanent(status.Forbidden, `the token's "client" claim names another connection`)
+
 // errTenantChanged rejects a client whose handshake preceded a change of the tenant.
 var errTenantChanged = status.Temporary(status.Unavailable, "centrifugo.tenant has changed; reconnect")
 
@@ -91,7 +96,10 @@ func (d *Dialect) Verify(c ports.Credential, done func(ports.Identity, error)) {
 		if auth.ReasonOf(err) == auth.ReasonExpired {
 			err = status.Permanent(statusTokenExpired, err.Error())
 		}
-		done(d.completeChannels(id), err)
+		if err == nil {
+			id, err = d.completeChannels(id)
+		}
+		done(id, err)
 	})
 }
 
@@ -101,6 +109,15 @@ func (d *Dialect) VerifySubscription(c ports.Credential, done func(session.Permi
 		if err == nil {
 			err = CheckTokenOptions(c.Token)
 		}
+		if err == nil && !isForClient(c.Token, c.Session) {
+			err = errOtherClient
+		}
 		done(session.Permit{Data: s.Info}, err)
 	})
+}
+
+// isForClient returns false if a subscription token is bound to another connection.
+func isForClient(token, client string) bool {
+	claim := string(decodeClaims(token)["client"])
+	return claim == "" || claim == "null" || claim == `""` || claim == `"`+client+`"`
 }

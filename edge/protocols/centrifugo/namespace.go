@@ -12,8 +12,8 @@ import (
 
 // checkNamespace returns an error if the namespace forbids a command, whatever the channel's rule allows.
 func (t *translator) checkNamespace(c *protocol.Command) *protocol.Error {
-	if c.Subscribe != nil {
-		if e := t.dialect.policy().CheckName(c.Subscribe.Channel); e != nil {
+	for _, channel := range channelsOf(c) {
+		if e := t.dialect.policy().CheckName(channel); e != nil {
 			return &protocol.Error{Code: e.Code, Message: e.Message}
 		}
 	}
@@ -25,6 +25,26 @@ func (t *translator) checkNamespace(c *protocol.Command) *protocol.Error {
 		return &protocol.Error{Code: errorPermissionDenied, Message: "permission denied"}
 	}
 	return nil
+}
+
+// channelsOf returns the channels that a command wants to use.
+func channelsOf(c *protocol.Command) (channels []string) {
+	if c.Subscribe != nil {
+		channels = append(channels, c.Subscribe.Channel)
+	}
+	if c.Publish != nil {
+		channels = append(channels, c.Publish.Channel)
+	}
+	if c.History != nil {
+		channels = append(channels, c.History.Channel)
+	}
+	if c.Presence != nil {
+		channels = append(channels, c.Presence.Channel)
+	}
+	if c.PresenceStats != nil {
+		channels = append(channels, c.PresenceStats.Channel)
+	}
+	return channels
 }
 
 // countDeniedReads returns how many of a command's requests for history and presence are not permitted.

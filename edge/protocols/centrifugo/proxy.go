@@ -2,7 +2,9 @@ package centrifugo
 
 import (
 	"cmp"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -127,6 +129,9 @@ func (d *Dialect) ask(p ports.Peer, proxy *centrifugoproxy.Proxy, id uint32, r c
 		}
 		if c := t.findCall(id); c != nil && c.kind == kindSubscribe {
 			r.Payload = c.data
+		}
+		if proxy.Kind == centrifugoproxy.Connect && t.phase == phaseConnecting {
+			r.Channels = slices.Sorted(maps.Keys(t.work.opening.positions))
 		}
 	})
 	proxy.Send(r, func(response *centrifugoproxy.Response, err error) {

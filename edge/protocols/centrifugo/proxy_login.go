@@ -18,9 +18,10 @@ import (
 )
 
 var (
-	errNoProxy      = status.Temporary(status.Unavailable, "centrifugo.proxies has changed; try again")
-	errLoginExpired = status.Permanent(statusTokenExpired, "the proxy reports that the login has expired")
-	errNeedsUser    = status.Permanent(status.Forbidden, "the token has no user")
+	errNoProxy        = status.Temporary(status.Unavailable, "centrifugo.proxies has changed; try again")
+	errLoginExpired   = status.Permanent(statusTokenExpired, "the proxy reports that the login has expired")
+	errUnknownChannel = status.Permanent(statusUnknownChannel, "the login lists a channel of an unknown namespace")
+	errNeedsUser      = status.Permanent(status.Forbidden, "the token has no user")
 )
 
 // Introduce implements ports.Proxy.
@@ -55,19 +56,23 @@ func (d *Dialect) Connect(p ports.Peer, l ports.LoginRequest, session string, do
 		id, err := d.applyLogin(p, ports.Identity{User: result.User, Channels: result.Channels}, result)
 		if err != nil {
 			err = refuse(p, connectID, &centrifugoproxy.Response{Error: &centrifugoproxy.Error{Code: errorExpired, Message: "expired"}})
+			done(id, err)
+			return
 		}
-		done(d.completeChannels(id), err)
+		done(d.completeChannels(id))
 	})
 }
 
-// completeChannels adds the personal channel, and leaves out the channels of unknown namespaces.
-func (d *Dialect) completeChannels(id ports.Identity) ports.Identity {
-	id.Channels = slices.DeleteFunc(slices.Clone(id.Channels), d.policy().IsUnknown)
+// completeChannels adds the personal channel, and rejects the channels of unknown namespaces.
+func (d *Dialect) completeChannels(id ports.Identity) (ports.Identity, error) {
+	if slices.ContainsFunc(id.Channels, d.policy().IsUnknown) {
+		return ports.Identity{}, errUnknownChannel
+	}
 	prefix := d.policy().PersonalPrefix
 	if prefix != "" && id.User != "" && names.CheckChannel(prefix+id.User) == nil && !slices.Contains(id.Channels, prefix+id.User) {
 		id.Channels = append(slices.Clip(id.Channels), prefix+id.User)
 	}
-	return id
+	return id, nil
 }
 
 // Renew implements ports.Proxy.

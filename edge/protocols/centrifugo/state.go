@@ -25,6 +25,7 @@ type savedState struct {
 	Listed        string              `json:"listed,omitempty"`
 	Subscriptions []savedSubscription `json:"subs,omitempty"`
 	Calls         []savedCall         `json:"calls,omitempty"`
+	Backlog       [][]byte            `json:"backlog,omitempty"` // each is a protocol.Command in protobuf
 
 	Caller         centrifugoproxy.Caller `json:"caller,omitzero"`
 	RenewedByProxy bool                   `json:"renewed_by_proxy,omitempty"`
@@ -78,6 +79,13 @@ func (t *translator) AppendState(dst []byte) (state []byte, ok bool) {
 			}
 			saved.Calls = append(saved.Calls, one)
 		}
+		for _, c := range t.work.backlog {
+			one, err := c.MarshalCF()
+			if err != nil {
+				return dst, false
+			}
+			saved.Backlog = append(saved.Backlog, one)
+		}
 	}
 	encoded, err := json.Marshal(saved)
 	if err != nil {
@@ -129,6 +137,13 @@ func (d *Dialect) RestoreTranslator(tenant string, state []byte) (ports.Translat
 		} else {
 			w.calls = append(w.calls, c)
 		}
+	}
+	for _, encoded := range saved.Backlog {
+		c := new(protocol.Command)
+		if err := c.UnmarshalCF(encoded); err != nil {
+			return nil, fmt.Errorf("centrifugo: decoding a saved command: %w", err)
+		}
+		t.ensureWork().enqueue(c)
 	}
 	return t, nil
 }

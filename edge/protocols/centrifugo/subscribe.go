@@ -21,13 +21,17 @@ const (
 type subscribeCall struct {
 	command           *clientv1.Subscribe // only the Since field remains once the call is running
 	rejectUnrecovered bool
-	lost              bool         // the client's position cannot be trusted; see translator.Lost
+	lost              bool         // the client's position is not used; see translator.Lost and restrictSubscription
 	terms             subscription // the user and the expiry time of the command's token
 }
 
 func (t *translator) subscribe(id uint32, r *protocol.SubscribeRequest, out *ports.Translation) {
 	if r.Type != 0 {
 		t.fail(id, errorNotAvailable, "map and shared poll subscriptions are not available", out)
+		return
+	}
+	if known := t.findSubscription(r.Channel); known != nil && known.byServer && !t.isUnsubscribing(r.Channel) {
+		t.fail(id, errorAlreadySubscribed, "the server has already subscribed the client to this channel", out)
 		return
 	}
 	s := &subscribeCall{
@@ -77,6 +81,11 @@ func (t *translator) isSubscribing(channel string) bool {
 	return t.work != nil && slices.ContainsFunc(t.work.calls, func(c *call) bool { return c.subscribe != nil && c.channel == channel })
 }
 
+func (t *translator) isUnsubscribing(channel string) bool {
+	matches := func(c *call) bool { return c.kind == kindUnsubscribe && c.channel == channel }
+	return t.work != nil && (slices.ContainsFunc(t.work.calls, matches) || slices.ContainsFunc(t.work.waiting, matches))
+}
+
 // runWaiting runs the channel's waiting calls, up to and including the next subscribe call.
 func (t *translator) runWaiting(channel string, out *ports.Translation) {
 	blocked := false
@@ -96,8 +105,9 @@ func (t *translator) runWaiting(channel string, out *ports.Translation) {
 
 func (t *translator) startSubscription(c *call, out *ports.Translation) {
 	s := c.subscribe
+	isRecovering, known := s.command.Since != nil, t.findSubscription(c.channel)
 	t.restrictSubscription(s.command)
-	if known := t.findSubscription(c.channel); known != nil && known.lost && s.command.Since != nil {
+	if isRecovering && (s.command.Since == nil || known != nil && known.lost) {
 		s.lost, s.command.Since = true, nil
 	}
 	m := &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Subscribe{Subscribe: s.command}}
@@ -126,7 +136,7 @@ func (t *translator) handleSubscribed(c *call, m *clientv1.ServerMessage, out *p
 		t.forgetSubscription(c.channel)
 		t.fail(c.clientID, errorUnrecoverablePosition, "unrecoverable position", out)
 	default:
-		result := resultOf(s, asked.command.Since != nil || asked.lost)
+		result := t.resultOf(c.channel, s, asked.command.Since != nil || asked.lost)
 		result.Expires, result.Ttl = t.dialect.subscriptionTTL(asked.terms.expires, out.Now)
 		result.Data = t.dialect.payloadOf(c.answer, false)
 		t.setSubscription(asked.terms)
@@ -137,8 +147,9 @@ func (t *translator) handleSubscribed(c *call, m *clientv1.ServerMessage, out *p
 
 // resultOf translates the start of a subscription. Recovered publications follow as pushes, so the
 // offset is the one from which the client advances.
-func resultOf(s *clientv1.Subscribed, wasRecovering bool) *protocol.SubscribeResult {
-	return &protocol.SubscribeResult{Recoverable: s.Recoverable, Positioned: s.Recoverable, Epoch: s.Position.GetIncarnation(),
+func (t *translator) resultOf(channel string, s *clientv1.Subscribed, wasRecovering bool) *protocol.SubscribeResult {
+	recoverable := s.Recoverable && t.dialect.policy().MayRecover(channel, t.hasUser)
+	return &protocol.SubscribeResult{Recoverable: recoverable, Positioned: s.Recoverable, Epoch: s.Position.GetIncarnation(),
 		Offset: s.Position.GetSeq(), WasRecovering: wasRecovering, Recovered: wasRecovering && s.Recovered}
 }
 
@@ -202,7 +213,8 @@ func (t *translator) isEndingAfterGap(channel string) bool {
 
 // pushSubscribe announces a server-side subscription. The position is nil if the channel has no history.
 func (t *translator) pushSubscribe(channel string, p *clientv1.Position, data []byte, out *ports.Translation) {
-	s := &protocol.Subscribe{Recoverable: p != nil, Positioned: p != nil, Epoch: p.GetIncarnation(), Offset: p.GetSeq(), Data: t.dialect.payloadOf(data, false)}
+	recoverable := p != nil && t.dialect.policy().MayRecover(channel, t.hasUser)
+	s := &protocol.Subscribe{Recoverable: recoverable, Positioned: p != nil, Epoch: p.GetIncarnation(), Offset: p.GetSeq(), Data: t.dialect.payloadOf(data, false)}
 	t.send(&protocol.Reply{Push: &protocol.Push{Channel: channel, Subscribe: s}}, out)
 }
 

@@ -47,11 +47,13 @@ type work struct {
 	opening  *opening        // set in phaseConnecting
 	farewell *ports.Farewell // replaces the dialect's farewell, if set
 
+	backlog      []*protocol.Command // see admit
+	backlogBytes int
+
 	explanation *explanation // see Dialect.ExplainClose
 }
 
-// maxCalls limits the commands in flight on one connection. The session has lower limits for the
-// commands that take long.
+// maxCalls limits the commands that are in flight or waiting on one connection.
 const maxCalls = 2 * maxFrameCommands
 
 // A call is a command that has not been answered yet.
@@ -140,6 +142,7 @@ func (t *translator) ToClient(r ports.Reply, out *ports.Translation) {
 	default:
 		t.translateResponse(c, r, out)
 	}
+	t.runBacklog(out)
 }
 
 // translatePush translates a message that does not answer a call. The translator gives the id 0 to
@@ -190,6 +193,9 @@ func (t *translator) send(r *protocol.Reply, out *ports.Translation) {
 }
 
 func (t *translator) fail(clientID, code uint32, message string, out *ports.Translation) {
+	if clientID == 0 { // a send command has no reply
+		return
+	}
 	t.send(&protocol.Reply{Id: clientID, Error: &protocol.Error{Code: code, Message: message, Temporary: code == errorTooManyRequests}}, out)
 }
 
@@ -207,7 +213,7 @@ func (t *translator) ensureWork() *work {
 }
 
 func (t *translator) releaseWork() {
-	if w := t.work; w != nil && len(w.calls)+len(w.waiting) == 0 && w.opening == nil && w.farewell == nil && w.explanation == nil {
+	if w := t.work; w != nil && len(w.calls)+len(w.waiting)+len(w.backlog) == 0 && w.opening == nil && w.farewell == nil && w.explanation == nil {
 		t.work = nil
 	}
 }

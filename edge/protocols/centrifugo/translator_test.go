@@ -55,7 +55,7 @@ func openStory(t *testing.T) *story {
 
 func (s *story) step(call func(*ports.Translation), want ...string) {
 	s.Helper()
-	out := &ports.Translation{Now: s.now}
+	out := &ports.Translation{Now: s.now, MaxCalls: 2, MaxChannels: 2}
 	call(out)
 	var got []string
 	for flag, set := range map[string]bool{"hold": out.Hold, "release": out.Release, "close " + out.Close.String(): out.Close != 0} {
@@ -151,6 +151,29 @@ func TestCallsAreLimited(t *testing.T) {
 		if s.translator.FromClient([]byte(command), out); len(out.Messages) != 1 || !bytes.Contains(out.Messages[0], []byte(`"code":111`)) {
 			t.Errorf("%s: got %s, want error 111", command, out.Messages)
 		}
+	}
+}
+
+func TestBurstWaitsInOrder(t *testing.T) {
+	s := openStory(t)
+	s.client(`{"id":5,"rpc":{"method":"a.b"}}`, `> {"id":2,"rpc":{"method":"a.b"}}`)
+	s.client(`{"send":{}}`, `> {"id":3,"rpc":{"method":"centrifugo.send"}}`)
+	s.client(`{"id":6,"rpc":{"method":"a.c"}}`)
+	s.client(`{"id":7,"unsubscribe":{"channel":"a"}}`)
+	s.client(`{"id":8,"rpc":{"method":"a.d"}}`)
+	s.server(`{"id":3,"rpc":{}}`, `> {"id":4,"rpc":{"method":"a.c"}}`, `> {"id":5,"unsubscribe":{"channel":"a"}}`)
+	s.server(`{"id":2,"rpc":{}}`, `< {"id":5,"rpc":{}}`, `> {"id":6,"rpc":{"method":"a.d"}}`)
+}
+
+func TestBacklogIsLimitedInBytes(t *testing.T) {
+	const size = 60 << 10
+	s, out := openStory(t), &ports.Translation{MaxCalls: 1}
+	command := []byte(`{"id":2,"rpc":{"data":"` + strings.Repeat("x", size) + `"}}`)
+	for range 1 + maxBacklogBytes/size + 1 {
+		s.translator.FromClient(command, out)
+	}
+	if len(out.Commands) != 1 || len(out.Messages) != 1 || !bytes.Contains(out.Messages[0], []byte(`"code":111`)) {
+		t.Errorf("got %d commands and the replies %s, want one command and one error 111", len(out.Commands), out.Messages)
 	}
 }
 

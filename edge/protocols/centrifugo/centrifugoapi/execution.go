@@ -70,6 +70,7 @@ func (c invalidCommand) start(*execution) outcome { return completed(nil, c.err)
 type execution struct {
 	call      *api.Call
 	cluster   Cluster
+	isUnknown func(channel string) bool
 	items     int
 	readBytes int
 }
@@ -137,9 +138,18 @@ func (x *execution) checkScope(scope api.Scope) error {
 	return nil
 }
 
+// checkNamespace checks that the key has the given scope, and that the channel's namespace exists.
+func (x *execution) checkNamespace(scope api.Scope, channel string) error {
+	err := x.checkScope(scope)
+	if err == nil && x.isUnknown(channel) {
+		return unknownChannel.plain()
+	}
+	return err
+}
+
 // findRule checks that the key has the given scope, and returns the rule of a channel.
 func (x *execution) findRule(scope api.Scope, channel string) (*channelrule.Rule, error) {
-	if err := x.checkScope(scope); err != nil {
+	if err := x.checkNamespace(scope, channel); err != nil {
 		return nil, err
 	}
 	rule, err := x.call.Rule(channel)

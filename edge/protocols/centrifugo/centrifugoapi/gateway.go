@@ -23,6 +23,8 @@ type Gateway struct {
 	tenant  string
 	ownKeys []api.Key // empty, or the key for centrifugo.api_key
 	cluster Cluster
+
+	isUnknown func(channel string) bool
 }
 
 var _ api.Gateway = (*Gateway)(nil)
@@ -30,11 +32,18 @@ var _ api.Gateway = (*Gateway)(nil)
 // New returns a Gateway. If apiKey is not empty, it is accepted for all methods, in addition to the
 // keys of the application API.
 func New(tenant, apiKey string, cluster Cluster) *Gateway {
-	g := &Gateway{tenant: tenant, cluster: cluster}
+	g := &Gateway{tenant: tenant, cluster: cluster, isUnknown: func(string) bool { return false }}
 	if apiKey != "" {
 		g.ownKeys = []api.Key{{Name: "centrifugo", Tenant: tenant, Scopes: api.Scopes, Hash: sha256.Sum256([]byte(apiKey))}}
 	}
 	return g
+}
+
+// WithNamespaces returns a copy of g that refuses the channels for which isUnknown returns true.
+func (g *Gateway) WithNamespaces(isUnknown func(channel string) bool) *Gateway {
+	restricted := *g
+	restricted.isUnknown = isUnknown
+	return &restricted
 }
 
 const (
@@ -99,7 +108,7 @@ func presentedKey(r *http.Request) string {
 // Serve implements api.Gateway.
 func (g *Gateway) Serve(w http.ResponseWriter, r *http.Request, c *api.Call) error {
 	name, named := strings.CutPrefix(r.URL.Path, methodsPath)
-	x := &execution{call: c, cluster: g.cluster}
+	x := &execution{call: c, cluster: g.cluster, isUnknown: g.isUnknown}
 	switch {
 	case named && !isMethod(name):
 		return api.NewError(404, fmt.Sprintf("unknown method %q", names.Clip(name)))

@@ -61,6 +61,9 @@ func (c *historyCommand) read(x *execution) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.Reverse && c.Since != nil && c.Since.Offset == 0 {
+		return nil, badRequest.errorf("no publication precedes offset 0")
+	}
 	last, err := x.readPage(&appv1.HistoryRequest{Channel: c.Channel, Newest: true, Limit: 1})
 	if err != nil {
 		return nil, err

@@ -107,6 +107,9 @@ func (c *unsubscribeCommand) start(x *execution) outcome {
 	if c.Channel == "" {
 		return completed(nil, notAvailable.errorf(`hawser cannot unsubscribe from all channels at once; set "channel", or use disconnect`))
 	}
+	if err := x.checkNamespace(api.ScopeUsers, c.Channel); err != nil {
+		return completed(nil, err)
+	}
 	return c.apply(x, func(t target) error {
 		_, err := x.call.Do(&appv1.UnsubscribeRequest{User: t.user, Session: t.session, Channels: []string{c.Channel}})
 		return err

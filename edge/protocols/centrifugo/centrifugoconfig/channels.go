@@ -160,8 +160,7 @@ func (t *translation) translateHistory(prefix string, allow []string) (rule fiel
 	case size <= 0 || age <= 0:
 		return nil
 	case age < minHistoryAge && slices.ContainsFunc(allow, func(p string) bool { return p == "recovery" || strings.HasPrefix(p, "history") }):
-		t.note(prefix+"history_ttl", `the minimum is 2m, so the channels have no history; add "class: history, history_age: 2m" to the rule if clients may read that far back`)
-		return nil
+		t.note(prefix+"history_ttl", "raised to the minimum of 2m, so clients can read and recover publications for that long")
 	case age < minHistoryAge || age > maxHistoryAge || size > maxHistoryMessages:
 		t.note(prefix+"history_ttl", "the retention was adjusted to hawser's range of 2m to 720h and at most 100000 publications")
 	}

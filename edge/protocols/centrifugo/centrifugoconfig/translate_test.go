@@ -39,7 +39,7 @@ func TestTranslate(t *testing.T) {
 		"audience":                 {settings: v5 + `"token_audience_regex":"a","allow_anonymous_connect_without_token":true`, want: "anonymous: allow", unwanted: "token_secret", note: "token_audience"},
 		"internal port":            {settings: v5 + `"internal_port":9000`, unwanted: "api_key", note: "internal_port"},
 		"TLS":                      {settings: v6 + `"http_server":{"tls":{"enabled":true,"key_pem":"hush"}}`, want: "127.0.0.1:8000", note: "tls.key_pem"},
-		"short history":            {settings: v5 + `"history_size":1,"history_ttl":"30s","force_recovery":true`, unwanted: "class: history", note: "history_ttl"},
+		"short history":            {settings: v5 + `"history_size":1,"history_ttl":"30s","force_recovery":true`, want: "history_age: 2m", note: "history_ttl"},
 		"insecure mode":            {settings: v5 + `"client_insecure":true,"disallow_anonymous_connection_tokens":true`, want: "anonymous: refuse", unwanted: "allow", note: "client_insecure"},
 		"invalid header name":      {settings: v5 + `"proxy_connect_endpoint":"http://a/c","proxy_http_headers":["Cookie","a b"]`, want: `["Cookie"]`, note: "item 2"},
 		"WebSocket origin":         {settings: v5 + `"allowed_origins":["ws://a.org"]`, unwanted: "origins", note: "allowed_origins[0]"},

@@ -42,7 +42,8 @@ func (s *Section) Open(h module.Host) (module.Service, error) {
 		},
 		Gateway: func(current module.Section) api.Gateway {
 			if s := current.(*Section); s.Tenant != "" {
-				return centrifugoapi.New(s.Tenant, s.APIKey.Reveal(), h.Cluster.Sessions())
+				policy := s.policy()
+				return centrifugoapi.New(s.Tenant, s.APIKey.Reveal(), h.Cluster.Sessions()).WithNamespaces(policy.IsUnknown)
 			}
 			return nil
 		},

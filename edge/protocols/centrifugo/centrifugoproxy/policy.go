@@ -78,6 +78,12 @@ func (p *Policy) CheckName(channel string) *Error {
 // IsUnknown reports whether the channel's namespace does not exist.
 func (p *Policy) IsUnknown(channel string) bool { return p.CheckName(channel) == errUnknownChannel }
 
+// Lists reports whether the policy has the channel's namespace.
+func (p *Policy) Lists(channel string) bool {
+	name, _ := split(channel)
+	return p.Namespaces[name] != nil
+}
+
 // Verdict is the result of Policy.Decide. The zero value permits the command.
 type Verdict struct {
 	Refusal *Error

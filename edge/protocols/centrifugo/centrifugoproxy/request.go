@@ -54,11 +54,13 @@ type Caller struct {
 type Request struct {
 	Client   string `json:"client"`
 	Protocol string `json:"protocol"`
-	User     string `json:"user,omitempty"`
+	User     string `json:"-"`
 	Name     string `json:"name,omitempty"`
 	Version  string `json:"version,omitempty"`
 	Channel  string `json:"channel,omitempty"`
 	Method   string `json:"method,omitempty"`
+
+	Channels []string `json:"channels,omitempty"` // the server-side subscriptions of the client's previous connection
 
 	Payload               []byte `json:"-"`
 	Caller                Caller `json:"-"`
@@ -108,6 +110,7 @@ func (p *Proxy) Send(r Request, done func(*Response, error)) {
 func (p *Proxy) encode(r Request) (body []byte, ok bool) {
 	wire := struct {
 		Request
+		User      *string         `json:"user,omitempty"`
 		Transport string          `json:"transport"`
 		Encoding  string          `json:"encoding"`
 		Data      json.RawMessage `json:"data,omitempty"`
@@ -117,7 +120,10 @@ func (p *Proxy) encode(r Request) (body []byte, ok bool) {
 	if p.Binary {
 		wire.Encoding, wire.Data, wire.B64Data = "binary", nil, r.Payload
 	}
-	if p.IncludeMeta {
+	if p.Kind != Connect { // a backend may recognize a guest by the empty string
+		wire.User = &r.User
+	}
+	if p.IncludeMeta && p.Kind != Connect {
 		wire.Meta = r.Caller.Meta
 	}
 	var b bytes.Buffer

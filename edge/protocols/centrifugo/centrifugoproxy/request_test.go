@@ -1,6 +1,17 @@
 package centrifugoproxy
 
-import "testing"
+import (
+	"bytes"
+	"testing"
+)
+
+func TestGuestHasAnEmptyUser(t *testing.T) {
+	for _, kind := range []Kind{Connect, Refresh, Subscribe, Publish, RPC} {
+		if body, _ := (&Proxy{Kind: kind}).encode(Request{}); bytes.Contains(body, []byte(`"user":""`)) == (kind == Connect) {
+			t.Errorf("got the %s request %s, want an empty user in all requests except connect", kind, body)
+		}
+	}
+}
 
 // A protobuf client can send any bytes as data, and any text as a header.
 func TestClientCannotShapeTheRequest(t *testing.T) {
