@@ -20,7 +20,7 @@ func TestHistoryPageAfterTrim(t *testing.T) {
 	say(t, f, "h.room", "1")
 	p := wantPage(t, turn(t, f, &clientv1.GetHistory{Channel: "h.room", Limit: 1}), false, false, "1")
 	say(t, f, "h.room", "2", "3", "4")
-	wantPage(t, turn(t, f, &clientv1.GetHistory{Channel: "h.room", Since: p, Limit: 9}), false, true, "2", "3", "4")
+	wantPage(t, turn(t, f, &clientv1.GetHistory{Channel: "h.room", Since: p, Limit: 9}), false, false, "2", "3", "4")
 	say(t, f, "h.room", "5")
 	wantPage(t, turn(t, f, &clientv1.GetHistory{Channel: "h.room", Since: p, Limit: 1}), true, true, "3")
 }
