@@ -21,7 +21,11 @@ func TestOutboxUsers(t *testing.T) {
 	t.Parallel()
 	db := harness.StartPostgres(t)
 	p := startPair(t, setup{Config: usersConfig, Errors: harness.EvictionErrors,
-		Args: []string{"--applications.listen=" + harness.Loopback() + ":0", "--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ",")}})
+		Args: []string{
+			"--applications.listen=" + harness.Loopback() + ":0",
+			"--applications.keys=" + strings.Join(config.Dev().Applications.Keys, ","),
+			"--edge.ping_interval=4m", "--edge.pong_timeout=2m", // the clients do not read while the regions change
+		}})
 	s := &userStory{p, p.East.Nodes[0], p.West.Nodes[0], map[string]string{}}
 	restartEast := func() {
 		p.East.Crash(s.east)

@@ -45,6 +45,7 @@ func removalConfig(rules string, hasLeaked bool) string {
 	}
 	text := fmt.Sprintf(`
 auth: {hmac_secret: %q, resume_secret: "resume-%s"}
+edge: {ping_interval: 4m, pong_timeout: 2m}
 applications: {keys: ["%s"]}
 channels: [%s,
   {pattern: "news.>", class: history, history_messages: 5}, {pattern: "board.>", class: state},
@@ -174,17 +175,14 @@ func (s removalStory) deleteNamedStreams(message string) {
 
 func (s removalStory) removals(acme string) []removal {
 	perRegion := map[string]string{"linked region": "Each region has its own keys"}
-	var open, unaffected *harness.PlainClient
 	return []removal{
 		s.purged("acme", "chat.ann"), s.purged("acme", "doc.ann"), s.purged("acme", "news.ann"), s.purged("acme", "board.ann"),
 		s.purged("demo", "chat.ann"), s.purged("demo", "doc.ann"), s.purged("demo", "news.ann"), s.purged("demo", "board.ann"),
 		s.purged("demo", "news.bob"), s.purged("demo", "both.ann"),
 		{
 			name: "the node-wide signing secret",
-			create: func() {
-				open, unaffected = s.login(s.East.Nodes[0], leakedSecret, "demo", "ann"), s.login(s.East.Nodes[0], keptTenantSecret, "kept", "ann")
-			},
 			remove: func() {
+				open, unaffected := s.login(s.East.Nodes[0], leakedSecret, "demo", "ann"), s.login(s.East.Nodes[0], keptTenantSecret, "kept", "ann")
 				s.East.run(0, "config", "apply", s.write(removalConfig(laterRules, false)), "--revoke")
 				if reply, _ := open.Call(`"subscribe":{"channel":"probe"}`); reply.Subscribed != nil {
 					s.t.Error("a connection that logged in with the revoked secret is still open")
