@@ -138,7 +138,7 @@ page("apps/webhooks.md", async (p) => {
   });
   p.placeholders["whsec_…"] = `whsec_${btoa(SECRET)}`;
   await p.serve("name: app", (p.code("name: rooms") + p.code("name: boards")).replaceAll("webhooks:\n", "") +
-    "auth: {public_claims: [name], app_claims: [name]}\nchannels: [{pattern: room.*, subscribe: allow, presence: true}, {pattern: board.*, subscribe: allow, class: state}]");
+    "auth: {public_claims: [name], app_claims: [name]}\nchannels: [{pattern: room.*, subscribe: allow, presence: true}, {pattern: 'board:*', subscribe: allow, class: state}]");
   await (await p.connect("ann")).subscribe("room.42", null, { member: { status: "active" } }).ready;
   await (await p.connect("", { token: await p.token("bob") })).close();
   await p.app.update("board:7", [{ op: "set", key: "a", data: 1 }]);

@@ -62,7 +62,7 @@ page("apps/publishing.md", async (p) => {
 });
 
 page("apps/history.md", async (p) => {
-  await p.serve("```yaml", "  - {pattern: price.*, subscribe: allow, class: history}");
+  await p.serve("```yaml", "  - {pattern: 'price:*', subscribe: allow, class: history}");
   for (let n = 1; n <= 25; n++) await p.app.publish("news.sport", n);
   let hw = await p.connect();
   const reload = async () => (hw = await hw.close().then(() => p.connect()));

@@ -13,8 +13,8 @@ page("apps/regions.md", async (p) => {
   await p.dev(`${rules}region: {name: east, secret: east${SECRET}, listen: "${p.at(7422)}"}\napplications: {keys: ["${/backend:demo:[\w:]+/.exec(created.log)}"]}`);
   await west.dev(`${rules}region: {name: west, secret: west${SECRET}}`);
   await west.shell(String(/hawser region link .*/.exec(await p.shell("hawser region invite"))));
-  await p.follow("chat.lobby", await p.connect("bob"));
-  await until(() => west.app.publish("chat.lobby", "from west", { idempotencyKey: "1" })); // waits for the link
+  await p.follow("chat:lobby", await p.connect("bob"));
+  await until(() => west.app.publish("chat:lobby", "from west", { idempotencyKey: "1" })); // waits for the link
   await p.expect("from west");
 
   p.placeholders[`https://east.example.com:${p.port(8060)}`] = `http://${p.at(8060)}`;

@@ -88,6 +88,7 @@ page("apps/recipes/README.md", async (p) => {
   p.write("helpers.mjs", p.code("// helpers.mjs"));
   p.write("hawser.yml", p.code("# hawser.yml", "apps/recipes/notifications.md"));
   p.write("backend.mjs", p.code("// backend.mjs", "apps/recipes/notifications.md"));
+  p.write("client.mjs", p.code("// client.mjs", "apps/recipes/notifications.md"));
   p.write("demo.mjs", p.code("// demo.mjs", "apps/recipes/notifications.md"));
   await p.start("token keygen");
   assert.match(await p.sh("npm init"), /Your order has shipped$/);
