@@ -27,7 +27,8 @@ type Config struct {
 	// period reports departures sooner.
 	Grace time.Duration
 	// Batch is how long changes are collected before they are sent. The default is 20ms. A
-	// join is reported within two such intervals, plus the latency of two NATS messages.
+	// join is reported within two such intervals, plus the latency of two NATS messages. A
+	// node that has changes for many other nodes waits up to five times as long.
 	Batch time.Duration
 	// Refresh is how often a node sends a checksum of its sessions to the nodes that
 	// maintain their member lists, even when nothing has changed. The default is 10s. A

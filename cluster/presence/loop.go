@@ -13,6 +13,15 @@ import (
 // tickEvery is how often the loop checks the ring and its deadlines.
 const tickEvery = 200 * time.Millisecond
 
+// Each message of a flush delays the next flush by messagePause, up to maxBatchFactor times Config.Batch in total. A
+// busy node has changes for every other node, so its messages per second would otherwise grow with the cluster.
+const messagePause, maxBatchFactor = 5 * time.Millisecond, 5
+
+// pauseAfter returns the time that must pass after a flush of the given number of messages.
+func (c Config) pauseAfter(messages int) time.Duration {
+	return min(time.Duration(messages)*messagePause, maxBatchFactor*c.Batch)
+}
+
 // loop runs the service until ctx is canceled. It is the service's only goroutine and makes
 // all calls to the Sink.
 func (s *Service) loop(ctx context.Context) {
@@ -22,10 +31,11 @@ func (s *Service) loop(ctx context.Context) {
 	batch := time.NewTimer(0) // send the full state immediately at startup
 	defer batch.Stop()
 	armed := true
+	var pausedUntil time.Time // see messagePause
 	arm := func() {
 		if !armed {
 			armed = true
-			batch.Reset(s.config.Batch)
+			batch.Reset(max(s.config.Batch, time.Until(pausedUntil)))
 		}
 	}
 	watchPause := time.NewTimer(watchInterval)
@@ -57,7 +67,8 @@ func (s *Service) loop(ctx context.Context) {
 			arm()
 		case <-batch.C:
 			armed = false
-			s.flush(s.deps.Now())
+			messages := s.flush(s.deps.Now())
+			pausedUntil = time.Now().Add(s.config.pauseAfter(messages))
 			if s.hasRecentUpdates() {
 				arm()
 			}
@@ -159,19 +170,22 @@ func (s *Service) refreshRing(now time.Time) {
 }
 
 // flush sends pending changes to the nodes that own member lists and to the nodes that
-// watch them. It also completes any requests whose results are available.
-func (s *Service) flush(now time.Time) {
+// watch them. It also completes any requests whose results are available. It returns the number of
+// messages within the region, counting the two directions of an exchange once.
+func (s *Service) flush(now time.Time) (messages int) {
 	s.refreshRing(now)
 	s.mu.Lock()
 	claims := s.local.flush(now)
 	s.mu.Unlock()
 	s.sendAllClaims(now, claims)
-	for _, l := range s.registry.flush(now) {
+	rolls := s.registry.flush(now)
+	for _, l := range rolls {
 		s.sendRoll(l)
 	}
 	s.flushRegions(now)
 	s.processRequests(now)
 	s.updateSizes()
+	return max(len(claims), len(rolls))
 }
 
 // sendAllClaims sends messages to their owners. A transfer precedes each full state.

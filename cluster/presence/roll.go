@@ -113,7 +113,7 @@ const maxRepeats = 6
 
 // repeatChecksums resends the checksums of recently changed member lists.
 func (r *registry) repeatChecksums(now time.Time, p *outbox) {
-	if now.Sub(r.repeatedAt) < tickEvery {
+	if now.Sub(r.repeatedAt) < 2*tickEvery { // the lists that are due share one message for each node
 		return
 	}
 	r.repeatedAt = now

@@ -14,7 +14,8 @@ const (
 	// watchHold is how long PrepareWatch keeps a watch that no call to Watch takes over.
 	watchHold = 5 * time.Second
 	// watchInterval is how long the next watches wait for each watch that has just been sent, up to
-	// Config.Batch in total. A single subscription is thus not delayed, and a burst shares its messages.
+	// Config.Batch in total, or longer if the watches had several owners. A single subscription is thus
+	// not delayed, and a burst shares its messages.
 	watchInterval = 2 * time.Millisecond
 )
 
@@ -92,6 +93,9 @@ func (s *Service) flushWatches(now time.Time) (pause time.Duration) {
 	pause = min(time.Duration(s.addedWatches)*watchInterval, s.config.Batch)
 	s.addedWatches = 0
 	s.mu.Unlock()
+	if len(claims) > 1 {
+		pause = max(pause, s.config.pauseAfter(len(claims)))
+	}
 	s.sendAllClaims(now, claims)
 	return pause
 }
