@@ -105,6 +105,9 @@ type Config struct {
 	// not connected ("gone"). The default is 200ms. A shorter delay speeds up the response,
 	// but makes a false "gone" more likely when the recipient's node is busy.
 	GoneDelay time.Duration
+	// Home, if set, returns the node that the placement ring assigns to a session, or "". SendSession tries that
+	// node first. It must not block.
+	Home func(tenant, session string) string
 
 	// DataConns is the number of NATS connections that receive messages. The default is 2.
 	// More connections let the node use more cores. Each connection requires one queue and

@@ -67,6 +67,8 @@
 //	_hw.latest                          mark of a node; see package live/catchup
 //	_hw.missed.<process>                request for the missed messages of a node
 //	_hw.again.<process>.<lane>.<rest>   response to such a request
+//	_hw.direct.<node>.<tenant>.<session>  to a session on one node; see package live/locate
+//	_hw.listeners.<node>.<tenant>       asks a core node whether a backend subscribes to hw.session
 //	_hw.<other>                         between nodes; see Fabric.Tell
 //
 // Messages on hw.in and hw.rpc carry the Hw-User and Hw-Session headers, and messages on

@@ -159,6 +159,7 @@ func (f *Fabric) newLive() *live.Delivery {
 		Interval:   cfg.CanaryInterval,
 		Timeout:    cfg.CanaryTimeout,
 		GoneDelay:  cfg.GoneDelay,
+		Home:       cfg.Home,
 		Dispatch:   f.dispatch,
 		WakeExpiry: f.wakeExpiry,
 	})

@@ -213,13 +213,9 @@ func (f *Fabric) SendUser(tenant, user string, data []byte, done func(delivered 
 	f.live.SendDirect(live.Direct{Tenant: tenant, User: user, Data: data}, func(sessions int, err error) { done(sessions > 0, err) })
 }
 
-// SendSession is like SendUser, but sends to a single session on hw.session.
+// SendSession is like SendUser, but sends to a single session. See live.Delivery.SendSession.
 func (f *Fabric) SendSession(tenant, session string, data []byte, done func(delivered bool, err error)) {
-	if err := bus.CheckSession(session); err != nil {
-		done(false, status.BadName(err))
-		return
-	}
-	f.live.SendDirect(live.Direct{Tenant: tenant, Session: session, Data: data}, func(sessions int, err error) { done(sessions > 0, err) })
+	f.live.SendSession(tenant, session, data, done)
 }
 
 // RelayDirects makes the cluster pass each direct message of a backend to the other regions. See live.Delivery.SetRelay.

@@ -48,6 +48,11 @@ type Stats struct {
 	// Number of NATS responses that were duplicates or arrived after their request had timed out.
 	LateReplies uint64 `metric:"hawser_fabric_late_replies_total"`
 
+	// Number of API messages to a session that this node sent to the session's probable node instead of to all nodes.
+	DirectsAddressed uint64 `metric:"hawser_fabric_directs_addressed_total"`
+	// Number of those messages that then had to be sent to all nodes, because the session was elsewhere or not connected,
+	// or its node did not respond.
+	DirectsSearched uint64 `metric:"hawser_fabric_directs_searched_total"`
 	// Number of times that this node told the sender of a direct message that the recipient is not connected (a "gone"
 	// response).
 	GoneAnswers  uint64 `metric:"hawser_fabric_gone_answers_total"`
@@ -184,7 +189,7 @@ func (f *Fabric) Stats() Stats {
 		PendingPublishes:  e.Publisher.Pending(),
 		RequestsInFlight:  e.Requests.InFlight(),
 		RequestTimeouts:   e.Requests.Timeouts.Load(),
-		RequestsRefused:   e.Requests.Refused.Load(),
+		RequestsRefused:   e.Requests.Refused.Load() + delivery.Sessions.Refused,
 		LateReplies:       e.Requests.Late.Load(),
 		Dropped:           e.Nodes.Drops() + f.peers.nodes.Drops(),
 		AsksRefused:       e.Nodes.Requests.Refused.Load(),
@@ -197,6 +202,8 @@ func (f *Fabric) Stats() Stats {
 		InterestsRefused:  f.count.Refused.Load(),
 		BrokenLinks:       len(state.Broken),
 		Losses:            state.Losses,
+		DirectsAddressed:  delivery.Sessions.Addressed,
+		DirectsSearched:   delivery.Sessions.Searched,
 		GoneAnswers:       delivery.Gone,
 		VerdictsOpen:      delivery.VerdictsOpen,
 		VerdictsDropped:   delivery.VerdictsDropped,

@@ -93,9 +93,17 @@ func (f *Fabric) dispatch(n *bus.Lane, m *nats.Msg, age time.Duration) {
 	}
 	switch kind, tenant, name := e.Subjects.Parse(m.Subject); kind {
 	case bus.KindFire, bus.KindUser, bus.KindSession:
-		if !f.repeats.IsRepeat(m, kind, name) && !f.replay.Intercept(m, kind, tenant, name) {
+		switch {
+		case f.repeats.IsRepeat(m, kind, name) || f.replay.Intercept(m, kind, tenant, name):
+		case kind == bus.KindSession && f.live.HasAddressedCopy(m):
+			f.live.PassOver(m)
+		default:
 			f.live.Deliver(m, kind, tenant, name, age)
 		}
+	case bus.KindAddressed: // a replay keeps the order only of the messages that its stand-in receives
+		f.live.DeliverAddressed(m, tenant, name, age, !f.replay.IsActive())
+	case bus.KindListeners:
+		f.live.ReportListeners(m, tenant)
 	case bus.KindCanary:
 		f.receiveCanary(n, m)
 	default:

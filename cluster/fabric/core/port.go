@@ -56,6 +56,9 @@ func (m *Manager) RouteResets() uint64 { return ServerOf(m).RouteResets() }
 // IsAlone reports whether nothing but this node subscribes to the subject of a direct message.
 func (m *Manager) IsAlone(subject string) bool { return ServerOf(m).IsAlone(subject) }
 
+// Interest counts the subscriptions that match a subject on the node's own server.
+func (m *Manager) Interest(subject string) int { return ServerOf(m).Interest(subject) }
+
 // An OwnServer provides the node's own server, whichever server its links use.
 type OwnServer struct{ manager *Manager }
 

@@ -19,11 +19,12 @@ import (
 
 // privateFields holds the type of each unexported field, by the type that contains the field.
 var privateFields = map[string]map[string]string{
-	"Server":    {"listener": "net.Listener", "rnMu": "sync.RWMutex", "raftNodes": "map[string]server.RaftNode"},
-	"raft":      {"RWMutex": "sync.RWMutex", "removed": "map[string]time.Time", "initializing": "bool"},
-	"Account":   {"mu": "sync.RWMutex", "js": "*server.jsAccount"},
-	"jsAccount": {"mu": "sync.RWMutex", "streams": "map[string]*server.stream"},
-	"fileStore": {"mu": "sync.RWMutex", "syncTmr": "*time.Timer", "syncMu": "sync.Mutex"},
+	"Server":        {"listener": "net.Listener", "rnMu": "sync.RWMutex", "raftNodes": "map[string]server.RaftNode"},
+	"raft":          {"RWMutex": "sync.RWMutex", "removed": "map[string]time.Time", "initializing": "bool"},
+	"Account":       {"mu": "sync.RWMutex", "js": "*server.jsAccount", "sl": "*server.Sublist"},
+	"SublistResult": {"psubs": "[]*server.subscription", "qsubs": "[][]*server.subscription"},
+	"jsAccount":     {"mu": "sync.RWMutex", "streams": "map[string]*server.stream"},
+	"fileStore":     {"mu": "sync.RWMutex", "syncTmr": "*time.Timer", "syncMu": "sync.Mutex"},
 }
 
 // checkedRelease is the release series of nats-server whose peers.idx format setFirstMember writes.
@@ -44,7 +45,11 @@ func checkInternals(version string, serverType reflect.Type) error {
 	if !strings.HasPrefix(version, checkedRelease) {
 		return fmt.Errorf("%w: the format of peers.idx is known only for %sx", errInternals, checkedRelease)
 	}
-	return checkFields(serverType, "Server", errInternals)
+	return errors.Join(
+		checkFields(serverType, "Server", errInternals),
+		checkFields(reflect.TypeFor[server.Account](), "Account", errInternals),
+		checkFields(reflect.TypeFor[server.SublistResult](), "SublistResult", errInternals),
+	)
 }
 
 // checkGroupInternals is like checkInternals for the type of a Raft group, which is known only from
@@ -136,6 +141,20 @@ func setInitializing(group server.RaftNode, on bool) {
 func removedPeers(group server.RaftNode) []string {
 	defer readLock(group, "RWMutex")()
 	return slices.Collect(maps.Keys(*fieldOf[map[string]time.Time](group, "removed")))
+}
+
+// countSubscriptions counts the subscriptions of an account that match a subject. Account.Interest stops at the first
+// wildcard that matches, unless the subject is in the server's cache.
+func countSubscriptions(a *server.Account, subject string) int {
+	unlock := readLock(a, "mu")
+	list := *fieldOf[*server.Sublist](a, "sl")
+	unlock()
+	matches := list.Match(subject) // the server never modifies a result
+	count, groups := fieldValue(matches, "psubs").Len(), fieldValue(matches, "qsubs")
+	for i := range groups.Len() {
+		count += groups.Index(i).Len()
+	}
+	return count
 }
 
 // storeOwner is the exported part of nats-server's stream type.

@@ -435,3 +435,12 @@ func (e *Server) IsAlone(subject string) bool {
 	}
 	return interests <= 1 && e.IsSole() // IsSole is slow, and another node normally subscribes
 }
+
+// Interest counts the subscriptions that match a subject. Those that another server has with the same subject count as one.
+// It returns 0 unless the server is running in a cluster.
+func (e *Server) Interest(subject string) int {
+	if e == nil || !e.running.Load() || !e.clustered {
+		return 0
+	}
+	return countSubscriptions(e.server.GlobalAccount(), subject)
+}

@@ -11,6 +11,7 @@ import (
 
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/live/catchup"
+	"hawser/cluster/fabric/live/locate"
 	"hawser/cluster/fabric/peers"
 	clientv1 "hawser/proto/client/v1"
 	pausev1 "hawser/proto/support/pause/v1"
@@ -43,6 +44,8 @@ type Server interface {
 	RouteResets() uint64
 	// IsAlone reports whether nothing but this node subscribes to a subject.
 	IsAlone(subject string) bool
+	// Interest counts the subscriptions that match a subject on the node's own server. It returns 0 if there is no server.
+	Interest(subject string) int
 }
 
 // Config configures a Delivery.
@@ -61,6 +64,8 @@ type Config struct {
 	// Interval and Timeout are those of the heartbeats.
 	Interval, Timeout time.Duration
 	GoneDelay         time.Duration
+	// Home returns the node that the placement ring assigns to a session, or "". It may be nil, and must not block.
+	Home func(tenant, session string) string
 	// Dispatch handles a message that Admit has delayed, as if Admit had just accepted it.
 	Dispatch func(n *bus.Lane, m *nats.Msg, age time.Duration)
 	// WakeExpiry requests a call of Expire. It must not block.
@@ -78,8 +83,10 @@ type Delivery struct {
 	sender   *catchup.Sender // nil unless Config.IsNumbered
 	lanes    []*lane         // in the order of Endpoint.Lanes; nil unless Config.IsNumbered
 	verdicts *verdicts
+	locator  *locate.Router
 
 	counters   catchup.Counters
+	listeners  listeners
 	losses     losses
 	unnumbered unnumberedSubjects
 	relay      atomic.Pointer[DirectRelay]
@@ -94,6 +101,8 @@ func New(ctx context.Context, cfg Config) *Delivery {
 	e := cfg.Endpoint
 	d := &Delivery{ctx: ctx, cfg: cfg, endpoint: e, stamps: catchup.NewSubjects(e.Prefix), verdicts: newVerdicts(cfg.GoneDelay, cfg.WakeExpiry)}
 	d.origin = e.Process
+	d.listeners.endpoint, d.listeners.server = e, cfg.Server
+	d.locator = locate.New(locate.Config{Transport: sessionTransport{d}, Patience: cfg.GoneDelay})
 	for _, n := range e.Lanes {
 		n.OnDrop = d.handleOverflow
 	}
@@ -135,7 +144,7 @@ func (d *Delivery) Open() (err error) {
 		}
 	}
 	users, sessions := d.directLanes()
-	return errors.Join(err, d.subscribeDirect(users, d.endpoint.Subjects.User), d.subscribeDirect(sessions, d.endpoint.Subjects.Session))
+	return errors.Join(err, d.subscribeDirect(users, d.endpoint.Subjects.User), d.subscribeSessions(sessions))
 }
 
 // Run starts the loops. They last until Close, so that a stopping node still serves its last messages.
@@ -189,6 +198,7 @@ type Stats struct {
 	RetainedBytes                     int64
 	Gone, VerdictsDropped             uint64
 	VerdictsOpen                      int
+	Sessions                          locate.Stats
 }
 
 // Stats returns the current counters.
@@ -201,6 +211,7 @@ func (d *Delivery) Stats() Stats {
 		Gone:            d.verdicts.gone.Load(),
 		VerdictsDropped: d.verdicts.dropped.Load(),
 		VerdictsOpen:    d.verdicts.size(),
+		Sessions:        d.locator.Stats(),
 	}
 	if d.sender != nil {
 		s.RetainedBytes = d.sender.Retained()

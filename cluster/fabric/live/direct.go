@@ -62,26 +62,37 @@ func (d *Delivery) buildDirect(direct Direct) (bus.Outgoing, error) {
 }
 
 func (d *Delivery) request(o bus.Outgoing, done func(sessions int, err error)) {
+	d.ask(o, func(r directResponse, err error) { done(r.sessions(), err) })
+}
+
+// A directResponse is a node's response to a direct message.
+type directResponse struct {
+	Status, Error, Node string
+	Sessions            int
+}
+
+func (r directResponse) sessions() int {
+	if r.Status != "delivered" {
+		return 0
+	}
+	return max(r.Sessions, 1)
+}
+
+// ask sends a direct message as a request, and returns the ID of that request.
+func (d *Delivery) ask(o bus.Outgoing, done func(directResponse, error)) (id uint64) {
 	sentAt := time.Now()
 	o.IsDelayed = func() bool { // the message may have waited for another core node
 		return d.cfg.Server.IsClient() && (d.Err() != nil || d.cfg.Peers.State().Since.After(sentAt))
 	}
-	d.endpoint.Requests.SendTo(o.Subject, o, "the cluster", sentAt, func(answer []byte, err error) {
-		if err != nil {
-			done(0, err)
-			return
-		}
-		var result struct {
-			Status, Error string
-			Sessions      int
-		}
+	return d.endpoint.Requests.SendTo(o.Subject, o, "the cluster", sentAt, func(answer []byte, err error) {
+		var r directResponse
 		switch {
-		case json.Unmarshal(answer, &result) != nil || result.Status == "invalid":
-			done(0, &status.Error{Code: status.CodeBadName, Message: "the message was rejected: " + result.Error})
-		case result.Status == "delivered":
-			done(max(result.Sessions, 1), nil)
+		case err != nil:
+			done(r, err)
+		case json.Unmarshal(answer, &r) != nil || r.Status == "invalid":
+			done(directResponse{}, &status.Error{Code: status.CodeBadName, Message: "the message was rejected: " + r.Error})
 		default:
-			done(0, nil)
+			done(r, nil)
 		}
 	})
 }
@@ -120,6 +131,14 @@ func (d *Delivery) isArbiter(m *nats.Msg) bool {
 	return !d.cfg.Peers.State().Older.HasPeer // those nodes have the queue group, and otherwise this node is alone
 }
 
+// PassOver handles a message for a session without delivering it, because this node has its addressed copy. The
+// node may still be the message's arbiter.
+func (d *Delivery) PassOver(m *nats.Msg) {
+	if reply := d.stamps.ReplyOf(m.Reply); bus.IsInbox(reply) && d.isArbiter(m) {
+		d.verdicts.record(reply, time.Now(), true, false)
+	}
+}
+
 // handleDirect handles a message for a user or a session.
 func (d *Delivery) handleDirect(m *nats.Msg, direct Direct, delay time.Duration) {
 	isArbiter, relay, reply := d.isArbiter(m), d.relayFor(m), d.stamps.ReplyOf(m.Reply)
@@ -143,7 +162,7 @@ func (d *Delivery) handleDirect(m *nats.Msg, direct Direct, delay time.Duration)
 	switch {
 	case !isRequest:
 	case sessions > 0:
-		d.endpoint.Respond(reply, ResponseDelivered(sessions))
+		d.endpoint.Respond(reply, d.responseTo(m, sessions))
 		d.verdicts.record(reply, time.Now(), false, true)
 	case !isArbiter || relay != nil:
 	case d.cfg.Server.IsAlone(m.Subject):

@@ -13,6 +13,8 @@
 //  4. [Delivery.Deliver] passes it to the Receiver. If a direct message expects a response, every node that has the
 //     recipient responds. The origin is the arbiter: it responds "gone" after Config.GoneDelay.
 //
+// A message of the application API to a session goes to that session's node first; see package locate.
+//
 // A node with a standalone server skips the numbers, because nothing can break between its publishers and its subscribers.
 // The messages of backends on external NATS have no origin, so a queue group selects their arbiter. See also package unnumbered.
 //

@@ -1,6 +1,7 @@
 package live
 
 import (
+	"strings"
 	"sync"
 	"time"
 
@@ -47,7 +48,7 @@ func (l *losses) recordDirects() {
 func (d *Delivery) RecordLoss(subject string) {
 	if kind, tenant, channel := d.endpoint.Subjects.Parse(subject); kind == bus.KindFire {
 		d.losses.record(channelName{tenant, channel})
-	} else if d.endpoint.Subjects.IsDirect(subject) {
+	} else if s := &d.endpoint.Subjects; s.IsDirect(subject) || strings.HasPrefix(subject, s.Addressed) {
 		d.losses.recordDirects()
 	}
 }

@@ -110,7 +110,9 @@ type lane struct {
 func (l *lane) Age(key string) time.Duration {
 	e := l.delivery.endpoint
 	users, sessions := l.delivery.directLanes()
-	if l.Lane == users && strings.HasPrefix(key, e.Subjects.User) || l.Lane == sessions && strings.HasPrefix(key, e.Subjects.Session) {
+	isForUsers := l.Lane == users && strings.HasPrefix(key, e.Subjects.User)
+	isForSessions := l.Lane == sessions && (strings.HasPrefix(key, e.Subjects.Session) || strings.HasPrefix(key, e.Subjects.Addressed))
+	if isForUsers || isForSessions {
 		return time.Since(e.Start)
 	}
 	return l.UsedFor(key)

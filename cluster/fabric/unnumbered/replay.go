@@ -54,6 +54,9 @@ func (r *Replay) Delay() {
 	r.isActive.Store(true)
 }
 
+// IsActive reports whether a stand-in is recording for this node, or the node has yet to deliver its backlog.
+func (r *Replay) IsActive() bool { return r.isActive.Load() }
+
 // Intercept reports whether a publication without history or a direct message must not be delivered now.
 func (r *Replay) Intercept(m *nats.Msg, kind bus.Kind, tenant, name string) bool {
 	if !r.isActive.Load() || live.IsForArbiter(m) {

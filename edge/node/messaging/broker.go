@@ -23,6 +23,7 @@ import (
 	"hawser/edge/observe/host"
 	"hawser/edge/observe/metrics"
 	"hawser/edge/observe/otlp"
+	"hawser/edge/sessions/place"
 	clusterv1 "hawser/proto/cluster/v1"
 	pausev1 "hawser/proto/support/pause/v1"
 )
@@ -107,12 +108,21 @@ func (br *Broker) configure(cfg config.Config) (f fabric.Config, err error) {
 	f.Reconcile = func() bool { return !d.Hold.IsActive() && (d.Leader.IsLocal() || startsAlone && !br.HasGrown()) }
 	f.Members = func() map[string]bool { return br.otherMembers(startsAlone) }
 	f.Version, f.IsCatchingUp, f.Subscribers = cfg.Version, br.env.IsCatchingUp, subscribers{br}
-	f.Forward, f.Tenants = br.isForwarder, d.Tenants
+	f.Forward, f.Tenants, f.Home = br.isForwarder, d.Tenants, br.homeOf
 	f.Claims, f.OnStateChange = br.inbox.privateClaims, br.inbox.StateChanged
 	f.OnStateLimit = func(tenant string) { d.Usage.CountRefusal(tenant, tenants.LimitStateBytes) }
 	f.OnDiskLimit = func(tenant string) { d.Usage.CountRefusal(tenant, tenants.LimitDisk) }
 	f.Embedded.TLS, err = br.natsTLS(cfg)
 	return f, err
+}
+
+// homeOf implements fabric.Config.Home.
+func (br *Broker) homeOf(tenant, session string) string {
+	member := br.deps.Member()
+	if member == nil {
+		return ""
+	}
+	return place.Pools{Tenants: br.deps.Tenants.Current}.HomeOf(member.View(), tenant, session)
 }
 
 // Fabric returns the NATS layer.

@@ -33,6 +33,12 @@ func (p Pools) viewFor(v *ring.View, tenant, session string) *ring.View {
 	return v.ForSession(p.Of(tenant), tenant, session)
 }
 
+// HomeOf returns the node that the ring assigns to a session, whatever the loads are. It returns "" if the ring is empty.
+func (p Pools) HomeOf(v *ring.View, tenant, session string) string {
+	owner, _ := p.viewFor(v, tenant, session).Ring.Owner(ring.Key(tenant, session))
+	return owner
+}
+
 // effective maps each tenant whose named pool accepts sessions to that pool.
 func (p Pools) effective(v *ring.View) map[string]string {
 	if p.Tenants == nil || !v.HasPools() {

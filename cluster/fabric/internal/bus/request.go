@@ -23,7 +23,7 @@ const (
 )
 
 // Requests tracks the requests in flight. Each request completes exactly once, when its
-// response arrives, its deadline passes, or Close is called.
+// response arrives, its deadline passes, or Cancel or Close is called.
 type Requests struct {
 	// Immutable after the first request.
 	publisher    *Publisher
@@ -63,7 +63,8 @@ type call struct {
 
 	isDelayed func() bool // see Outgoing.IsDelayed; nil after it has been called
 
-	delivery bool // true if the call was made by Deliver
+	isFetched bool // see Outgoing.IsFetched
+	delivery  bool // true if the call was made by Deliver
 }
 
 // NewRequests returns a table of requests with the given capacity and per-request timeout.
@@ -95,7 +96,7 @@ func (r *Requests) Send(o Outgoing, method string, now time.Time, done func([]by
 // SendTo is like Send, but for a subject that may also be stored in a backend's JetStream
 // stream. It does not mistake that stream's acknowledgement for the response.
 func (r *Requests) SendTo(subject string, o Outgoing, method string, now time.Time, done func([]byte, error)) uint64 {
-	id, refused := r.register(&call{method: method, subject: subject, done: done, isDelayed: o.IsDelayed}, now)
+	id, refused := r.register(&call{method: method, subject: subject, done: done, isDelayed: o.IsDelayed, isFetched: o.IsFetched}, now)
 	if refused != nil {
 		done(nil, refused)
 		return 0
@@ -154,6 +155,17 @@ func (r *Requests) remove(element *list.Element) *call {
 	return c
 }
 
+// Cancel ends a request without calling its callback.
+func (r *Requests) Cancel(id uint64) { r.removeByID(id) }
+
+// isFetched reports whether a request is open and was sent with Outgoing.IsFetched.
+func (r *Requests) isFetched(id uint64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	element := r.pending[id]
+	return element != nil && element.Value.(*call).isFetched
+}
+
 // fail completes a call with an error, unless it has already completed.
 func (r *Requests) fail(id uint64, why *status.Error) {
 	if c := r.removeByID(id); c != nil {
@@ -190,12 +202,16 @@ func (r *Requests) handleResponse(m *nats.Msg) {
 
 // Finish completes the request with the given ID, using m as its response.
 func (r *Requests) Finish(id uint64, m *nats.Msg) {
+	hasNoResponder := len(m.Data) == 0 && m.Header.Get(headerStatus) == statusNoResponder
+	if hasNoResponder && r.isFetched(id) {
+		return
+	}
 	c := r.removeByID(id)
 	if c == nil {
 		r.Late.Add(1) // late or duplicate response
 		return
 	}
-	if len(m.Data) == 0 && m.Header.Get(headerStatus) == statusNoResponder {
+	if hasNoResponder {
 		c.done(nil, r.NoResponders(c.method))
 		return
 	}

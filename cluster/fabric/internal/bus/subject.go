@@ -15,14 +15,18 @@ type Subjects struct {
 	Fire, In, Rpc, User, Session string // subject prefixes, each with a trailing dot
 	Pub, Live                    string // subject prefixes for messages into and out of a history stream
 	Canary                       string // full subject for the test messages that this node sends to itself
+	Addressed                    string // subject prefix of the messages for sessions that are sent to this node only
+	Listeners                    string // full subject to which only nodes subscribe, and on which nothing is sent
 	Public                       string // the common beginning of the subjects above, such as "hw."
 	Send                         string // an embedded server maps this subject prefix to Public; see Bypass
 	Stream                       string // prefix of the names of hawser's JetStream streams
+
+	internal, ownListeners string
 }
 
 // NewSubjects returns the subjects for the given prefix and node.
 func NewSubjects(prefix, node string) Subjects {
-	return Subjects{
+	s := Subjects{
 		Fire:    prefix + ".fire.",
 		In:      prefix + ".in.",
 		Rpc:     prefix + ".rpc.",
@@ -34,8 +38,19 @@ func NewSubjects(prefix, node string) Subjects {
 		Public:  prefix + ".",
 		Send:    "_" + prefix + ".send.",
 		Stream:  streams.Prefix(prefix),
+
+		Listeners: "_" + prefix + ".listeners",
+		internal:  "_" + prefix + ".",
 	}
+	s.Addressed, s.ownListeners = s.AddressedTo(node), s.ListenersOn(node)
+	return s
 }
+
+// AddressedTo returns the value of Addressed on the given node. The tenant and the session follow it.
+func (s *Subjects) AddressedTo(node string) string { return s.internal + "direct." + node + "." }
+
+// ListenersOn returns the prefix of the subjects on which a node reports whether a tenant's messages for sessions have listeners.
+func (s *Subjects) ListenersOn(node string) string { return s.Listeners + "." + node + "." }
 
 // IsDirect reports whether a subject addresses a user or a session.
 func (s *Subjects) IsDirect(subject string) bool {
@@ -62,6 +77,8 @@ const (
 	KindUser
 	KindSession
 	KindCanary
+	KindAddressed // for a session, and sent to this node only
+	KindListeners // see Subjects.ListenersOn
 )
 
 // TenantOf returns the tenant in a valid hw.pub or hw.fire subject.
@@ -87,6 +104,10 @@ func (s *Subjects) Parse(subject string) (k Kind, tenant, name string) {
 		k, subject = KindSession, subject[len(s.Session):]
 	case strings.HasPrefix(subject, s.User):
 		k, subject = KindUser, subject[len(s.User):]
+	case strings.HasPrefix(subject, s.Addressed):
+		k, subject = KindAddressed, subject[len(s.Addressed):]
+	case strings.HasPrefix(subject, s.ownListeners):
+		k, subject = KindListeners, subject[len(s.ownListeners):]
 	case subject == s.Canary:
 		return KindCanary, "", ""
 	default:
@@ -100,7 +121,7 @@ func (s *Subjects) Parse(subject string) (k Kind, tenant, name string) {
 	switch k {
 	case KindFire, KindPub:
 		name, err = names.ParseSubject(name)
-	case KindSession:
+	case KindSession, KindAddressed:
 		err = CheckSession(name)
 	case KindUser:
 		name, err = names.UnescapeUser(name) // a user ID may contain dots

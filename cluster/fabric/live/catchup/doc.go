@@ -9,6 +9,7 @@
 //   - A message's number is the sender's uptime in microseconds. Numbers are unique and increase.
 //   - A key identifies the messages whose order is kept. Each channel is a key. The messages to a
 //     tenant's users share one key, and so do those to its sessions, because every node receives them all.
+//     The messages that are addressed to one node have a key for each node and tenant.
 //   - A stamp contains the sender, the number, and the number of the key's previous message. It is the
 //     message's reply subject.
 //   - A lane is a receiving NATS connection. Each lane has a [Tracker].

@@ -8,6 +8,7 @@ import (
 // Subjects builds and parses the subjects and stamps under one prefix. It is immutable.
 type Subjects struct {
 	fire, user, session string // the released subject prefixes
+	addressed           string // begins the subject of a message for a session on one node
 	internal            string // for example, "_hw."
 	plainStamp          string // begins a stamp that expects no response
 	inboxStamp          string // begins a stamp that contains a reply subject
@@ -19,6 +20,7 @@ func NewSubjects(prefix string) *Subjects {
 		fire:       prefix + ".fire.",
 		user:       prefix + ".user.",
 		session:    prefix + ".session.",
+		addressed:  "_" + prefix + ".direct.",
 		internal:   "_" + prefix + ".",
 		plainStamp: "_" + prefix + ".sent.",
 		inboxStamp: "_INBOX._" + prefix + ".",
@@ -32,7 +34,8 @@ func (s *Subjects) requests(process string) string { return s.internal + "missed
 
 // Carries reports whether a subject is that of a publication without history or of a direct message.
 func (s *Subjects) Carries(subject string) bool {
-	return strings.HasPrefix(subject, s.fire) || strings.HasPrefix(subject, s.user) || strings.HasPrefix(subject, s.session)
+	return strings.HasPrefix(subject, s.fire) || strings.HasPrefix(subject, s.user) ||
+		strings.HasPrefix(subject, s.session) || strings.HasPrefix(subject, s.addressed)
 }
 
 // keyOf returns the tenant and the key of a subject for which Carries is true.
@@ -42,6 +45,9 @@ func (s *Subjects) keyOf(subject string) (tenant, key string) {
 		prefix = s.user
 	} else if strings.HasPrefix(subject, s.session) {
 		prefix = s.session
+	} else if rest, isAddressed := strings.CutPrefix(subject, s.addressed); isAddressed {
+		_, rest, _ = strings.Cut(rest, ".") // the node is part of the key
+		prefix = subject[:len(subject)-len(rest)]
 	}
 	tenant, _, _ = strings.Cut(strings.TrimPrefix(subject, prefix), ".")
 	if prefix == s.fire {
