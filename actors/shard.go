@@ -191,6 +191,8 @@ func (s *shard) Receive(ctx actor.Context) {
 		s.detach(m.conn)
 	case closeRequest:
 		m.conn.Kick(m.code, s.system.config.RetryAfter)
+	case milestone:
+		close(m)
 	case flushRequest:
 		s.scheduleFlush(m.conn)
 	case onset:

@@ -1,6 +1,7 @@
 package fabric
 
 import (
+	"context"
 	"strings"
 	"time"
 
@@ -117,4 +118,12 @@ func (f *Fabric) checkChannels() {
 	if f.ordered != nil {
 		f.ordered.CheckAll()
 	}
+}
+
+// AwaitDeliveries waits until the Receiver has been given the publications that the cluster had confirmed before the call.
+func (f *Fabric) AwaitDeliveries(ctx context.Context) error {
+	if err := f.endpoint.Control.Flush(ctx); err != nil { // for those that this node has confirmed
+		return err
+	}
+	return f.endpoint.FlushLanes(ctx)
 }

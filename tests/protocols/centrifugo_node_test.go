@@ -90,7 +90,9 @@ func (n *cfNode) call(t *testing.T, method string, request map[string]any) {
 }
 
 func (n *cfNode) try(t *testing.T, method string, request map[string]any) error {
-	request["tenant"] = "demo"
+	if method != "batch" { // its commands name the tenant
+		request["tenant"] = "demo"
+	}
 	body, err := json.Marshal(request)
 	if err != nil {
 		return err

@@ -100,6 +100,7 @@ func testCentrifugoWire(t *testing.T, n *cfNode) {
 		"malformed": testCFMalformed, "connection tokens": testCFConnectionTokens, "subscription tokens": testCFSubscriptionTokens,
 		"expiry": testCFExpiry, "payloads": testCFPayloads, "declined": testCFDeclined, "lost history": testCFLostHistory,
 		"refreshed channels": testCFRefreshedChannels, "offset 0": testCFOffsetZero, "protobuf by URL": testCFProtobufByURL, "chat": testCFChat,
+		"last message": testCFLastMessage,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -129,6 +130,38 @@ func testCFMalformed(t *testing.T, n *cfNode) {
 	s := n.open(t, "")
 	s.send(`{"id":2,"publish":{"channel":"fire:a","data":"%s"}}`, strings.Repeat("x", 32<<10))
 	s.want("close 1009 …")
+}
+
+// testCFLastMessage publishes to a user and removes that user in one batch. The node waits only briefly for
+// the publication, so a stall of the machine may cost a few attempts.
+func testCFLastMessage(t *testing.T, n *cfNode) {
+	const attempts, tolerated = 10, 3
+	for _, namespace := range []string{"fire", "room"} {
+		for _, method := range []string{"unsubscribe", "disconnect", "block"} {
+			missed := 0
+			for i := range attempts {
+				user := fmt.Sprintf("last-%s-%s-%d", namespace, method, i)
+				channel := namespace + ":" + user
+				s := n.open(t, cfSign(cfSecret, jwt.MapClaims{"sub": user}))
+				s.send(`{"id":2,"subscribe":{"channel":%q}}`, channel)
+				s.want(`{"id":2,"subscribe":…`)
+				removal := map[string]map[string]any{"unsubscribe": {"channels": []string{channel}}, "disconnect": {}, "block": {"for_ms": 1000}}[method]
+				removal["tenant"], removal["user"] = "demo", user
+				publication := map[string]any{"tenant": "demo", "channel": channel, "data": "bye"}
+				n.call(t, "batch", map[string]any{"commands": []map[string]any{{"publish": publication}, {method: removal}}})
+				got := s.next()
+				for got == "{}" {
+					got = s.next()
+				}
+				if !strings.Contains(got, `"data":"bye"`) {
+					missed++
+				}
+			}
+			if missed > tolerated {
+				t.Errorf("%s, then %s: %d of %d publications were missed", namespace, method, missed, attempts)
+			}
+		}
+	}
 }
 
 func testCFConnectionTokens(t *testing.T, n *cfNode) {

@@ -15,6 +15,7 @@ import (
 // number of closed connections and a list of the nodes that did not respond. Those nodes
 // receive the block the next time they sync their access lists.
 func (r *Registry) Block(ctx context.Context, tenant, user string, until time.Time) (sessions int, unanswered []string, err error) {
+	r.settle(tenant, user, "")
 	b, sessions, err := r.Access.Block(tenant, user, until)
 	if err != nil {
 		return 0, nil, err

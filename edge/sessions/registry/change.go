@@ -78,6 +78,9 @@ func (r *Registry) findUser(ctx context.Context, tenant, session string) string 
 
 // handleChange applies a change to the matching sessions on this node.
 func (r *Registry) handleChange(ask *clusterv1.ChangeAsk) *clusterv1.ChangeAnswer {
+	if len(ask.GetUnsubscribe()) > 0 || ask.GetKickMembers() || ask.GetRevokeTokensMs() != 0 {
+		r.settle(ask.GetTenant(), ask.GetUser(), ask.GetSession())
+	}
 	if at := ask.GetRevokeTokensMs(); at != 0 {
 		sessions, lacksIssueTime := r.Access.RevokeTokens(ask.GetTenant(), ask.GetUser(), at)
 		return &clusterv1.ChangeAnswer{Sessions: uint32(sessions), TokensRevoked: true, TokensLackIat: lacksIssueTime}
