@@ -165,7 +165,7 @@ var differences = []accepted{
 		},
 	},
 	{
-		behavior: "A client that may read a channel's presence and asks for joins and leaves receives them, even without `join_leave`. No client receives its own join, and [short visits and lost connections](#presence) are reported later or not at all.",
+		behavior: "A client that may read a channel's presence and asks for joins and leaves receives them, even without `join_leave`. A client can miss its own join or receive that of a member who has just subscribed, and [short visits and lost connections](#presence) are reported later or not at all.",
 		reason:   "The events are derived from the list of members.",
 		matches: func(d difference) bool {
 			n := d.namespace()

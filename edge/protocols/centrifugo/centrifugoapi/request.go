@@ -132,7 +132,7 @@ func (x *execution) serveSequence(w http.ResponseWriter) error {
 			return api.NewError(400, fmt.Sprintf("command %d has an unknown method", len(commands)+1))
 		case len(commands) == maxItems:
 			return errTooManyCommands
-		case envelope.Params == nil:
+		case envelope.Params == nil || string(envelope.Params) == "[]": // PHP encodes an empty object in this way
 		default:
 			if err := json.Unmarshal(envelope.Params, c); err != nil {
 				c = invalidCommand{malformed(err)}

@@ -16,6 +16,8 @@ func (t *translation) noteUnsupported() {
 	t.blockIfSet("not supported; make the backend call the HTTP API", "grpc_api"+enabled)
 	t.hasDefault(t.path("websocket.", "websocket_")+"handler_prefix", "/connection/websocket", "change the clients' URL or rewrite the path in a reverse proxy")
 	t.hasDefault(t.path("http_api.", "api_")+"handler_prefix", "/api", "change the backend's URL or rewrite the path in a reverse proxy")
+	t.blockIfSet("not supported; make the backend send the header X-Centrifugo-Error-Mode: transport",
+		t.path("http_api.", "api_")+"error_mode")
 	t.noteConsumers()
 }
 

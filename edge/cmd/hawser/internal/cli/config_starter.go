@@ -48,6 +48,9 @@ func newConfigStarter(p command.Process) *cobra.Command {
 			if slices.ContainsFunc([]string{"from-centrifugo", "centrifugo-env", "centrifugo-version"}, cmd.Flags().Changed) {
 				return translateCentrifugo(cmd.OutOrStdout(), cmd.ErrOrStderr(), from, out)
 			}
+			if slices.ContainsFunc(p.Environ, func(entry string) bool { return strings.HasPrefix(entry, "CENTRIFUGO_") }) {
+				fmt.Fprintln(cmd.ErrOrStderr(), "The CENTRIFUGO_* variables were not translated. To translate them, add --centrifugo-version 5 or 6.")
+			}
 			bearer, _, err := appapi.NewKey("starter", appapi.AnyTenant, appapi.Scopes)
 			if err != nil {
 				return err
