@@ -2,6 +2,7 @@ package fabric
 
 import (
 	"strconv"
+	"sync"
 	"testing"
 
 	"github.com/nats-io/nats.go"
@@ -65,13 +66,13 @@ func TestSessionMessagesReachOneNode(t *testing.T) {
 
 	// A backend on the other server sees every message, however it spells its subscription.
 	backend := natstest.Connect(t, a.URL())
-	for _, filter := range []string{"hw.session.>", "hw.session.demo.*", "hw.>"} {
-		before, heard := b.role.Interest("hw.session.demo.s"), make(chan *nats.Msg, 10)
+	for _, filter := range []string{"hw.session.>", "hw.session.demo.*", "hw.>", "hw.session.demo.n1-home"} {
+		before, heard := b.role.Interest("hw.session.demo.n1-home"), make(chan *nats.Msg, 10)
 		subscription, err := backend.ChanSubscribe(filter, heard)
 		if err != nil {
 			t.Fatal(err)
 		}
-		natstest.Eventually(t, "the subscription has spread", func() bool { return b.role.Interest("hw.session.demo.s") > before })
+		natstest.Eventually(t, "the subscription has spread", func() bool { return b.role.Interest("hw.session.demo.n1-home") > before })
 		sendNumbers(t, b, "n1-home", 1)(first)
 		if m := natstest.Take(t, filter, heard); m.Subject != "hw.session.demo.n1-home" {
 			t.Errorf("%s: got %s", filter, m.Subject)
@@ -79,7 +80,7 @@ func TestSessionMessagesReachOneNode(t *testing.T) {
 		if err := subscription.Unsubscribe(); err != nil {
 			t.Fatal(err)
 		}
-		natstest.Eventually(t, "the subscription has ended", func() bool { return b.role.Interest("hw.session.demo.s") == before })
+		natstest.Eventually(t, "the subscription has ended", func() bool { return b.role.Interest("hw.session.demo.n1-home") == before })
 	}
 }
 
@@ -126,5 +127,41 @@ func TestSessionMessagesSurviveSilence(t *testing.T) {
 		if d.data != want {
 			t.Fatalf("got %q, want %q", d.data, want)
 		}
+	}
+}
+
+// TestLastMessagesBeforePauseAreConfirmed keeps a lane busy until its node has stopped sending.
+func TestLastMessagesBeforePauseAreConfirmed(t *testing.T) {
+	t.Parallel()
+	c := &inside{t: t}
+	patient := func(other string) func(*Config) {
+		return func(cfg *Config) { memberOf(other)(cfg); cfg.GoneDelay = testkit.Patience }
+	}
+	a, b := c.open("n1", patient("n2")), c.open("n2", patient("n1"))
+	eventuallyReady(t, a)
+	eventuallyReady(t, b)
+	a.receiver.(*recorder).hold("demo", "ann", 1)
+	a.ExportOnClose(true)
+	if err := a.BeginPause(t.Context(), true, noSessions); err != nil {
+		t.Fatal(err)
+	}
+
+	var running sync.WaitGroup
+	defer running.Wait()
+	users, isBusy, release := a.endpoint.Lanes[0], make(chan bool, 1), make(chan struct{})
+	defer close(release)
+	running.Go(func() { users.Call(func() { isBusy <- true; <-release }) })
+	natstest.Take(t, "the lane is busy", isBusy)
+	result := make(chan bool, 1)
+	b.SendUser("demo", "ann", []byte("last"), func(isDelivered bool, _ error) { result <- isDelivered })
+	natstest.Eventually(t, "the message has been sent", func() bool { return b.Stats().VerdictsOpen == 1 })
+	if err := a.endpoint.Sync(t.Context(), a.endpoint.Control); err != nil {
+		t.Fatal(err)
+	}
+	running.Go(func() { _ = a.Close(testkit.Context(t)) })
+	natstest.Eventually(t, "the lane's link is closed", users.Link.Connection.IsClosed)
+	release <- struct{}{}
+	if !natstest.Take(t, "the result", result) {
+		t.Error("a delivered message was not confirmed")
 	}
 }

@@ -329,6 +329,7 @@ func (f *Fabric) shutdown(ctx context.Context) {
 			for _, n := range e.Lanes { // the subscribers stay connected, and need what the server still has for them
 				_ = n.Link.Flush(ctx)
 			}
+			f.confirmLastMessages(ctx)
 		}
 	}
 	f.closeLinks()

@@ -97,6 +97,17 @@ func (f *Fabric) servePausedPeers(ctx context.Context) {
 	})
 }
 
+// confirmLastMessages closes the lanes before the control link, so that the node can respond to every direct message that it
+// delivers. The next process does not deliver those again, so their senders would otherwise be told that the recipient is gone.
+func (f *Fabric) confirmLastMessages(ctx context.Context) {
+	for _, n := range f.endpoint.Lanes {
+		n.Link.Close()
+	}
+	if f.endpoint.DrainLanes(ctx) == nil {
+		_ = f.endpoint.Control.Flush(ctx) // the messages are delivered in any case
+	}
+}
+
 // completePlan is called at the end of the shutdown.
 func (f *Fabric) completePlan(positions []*livev1.Progress) {
 	if plan := f.pause.plan.Load(); plan != nil {

@@ -72,16 +72,16 @@ type sessionTransport struct{ *Delivery }
 
 // Home implements locate.Transport.
 func (t sessionTransport) Home(to locate.Session) string {
-	if t.cfg.Home == nil || t.repairsNothing() || t.listeners.exist(to.Tenant) {
+	if t.cfg.Home == nil || t.repairsNothing() || t.listeners.exist(to.Tenant, to.ID) {
 		return ""
 	}
 	return t.cfg.Home(to.Tenant, to.ID)
 }
 
 // SendTo implements locate.Transport.
-func (t sessionTransport) SendTo(node string, to locate.Session, data []byte, done func(locate.Result)) (cancel func()) {
+func (t sessionTransport) SendTo(node string, to locate.Session, data []byte, onAbsent func(), done func(locate.Result)) func() {
 	subject := t.endpoint.Subjects.AddressedTo(node) + to.Tenant + "." + to.ID
-	id := t.sendRequest(bus.Outgoing{Subject: subject, Data: data, IsFetched: true}, done)
+	id := t.sendRequest(bus.Outgoing{Subject: subject, Data: data, OnAbsent: onAbsent}, done)
 	return func() { t.endpoint.Requests.Cancel(id) }
 }
 

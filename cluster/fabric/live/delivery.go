@@ -20,6 +20,9 @@ import (
 // maxSwitchWait is how long a message waits while a client changes its core node. It is less than the clients' timeout.
 const maxSwitchWait = 8 * time.Second
 
+// stallWait is how much longer a message waits for a session's node that has fallen silent. A longer stall counts as a failure.
+const stallWait = 2500 * time.Millisecond
+
 // A Receiver handles the messages. See fabric.Receiver.
 type Receiver interface {
 	Deliver(tenant string, p *clientv1.Publication)
@@ -102,7 +105,7 @@ func New(ctx context.Context, cfg Config) *Delivery {
 	d := &Delivery{ctx: ctx, cfg: cfg, endpoint: e, stamps: catchup.NewSubjects(e.Prefix), verdicts: newVerdicts(cfg.GoneDelay, cfg.WakeExpiry)}
 	d.origin = e.Process
 	d.listeners.endpoint, d.listeners.server = e, cfg.Server
-	d.locator = locate.New(locate.Config{Transport: sessionTransport{d}, Patience: cfg.GoneDelay})
+	d.locator = locate.New(locate.Config{Transport: sessionTransport{d}, Patience: cfg.GoneDelay, StallWait: stallWait})
 	for _, n := range e.Lanes {
 		n.OnDrop = d.handleOverflow
 	}

@@ -18,6 +18,8 @@ const (
 	maxListenerTenants = 4096
 
 	responseListeners, responseNoListeners = "1", "0"
+	// anySession is a valid session ID that only wildcards match, because no node generates it.
+	anySession = "-"
 )
 
 // listeners finds out whether anything but the nodes of this release subscribes to a tenant's hw.session subjects, such as a
@@ -43,11 +45,12 @@ func (l *listeners) filters() []string {
 	return []string{s.Session + "*", s.Session + "*.>", s.ListenersOn(l.endpoint.Node) + "*", s.Listeners}
 }
 
-// exist reports whether a tenant may have listeners. It does not block.
-func (l *listeners) exist(tenant string) bool {
+// exist reports whether a session's messages may have listeners. A node without a server notices only those of the
+// whole tenant. It does not block.
+func (l *listeners) exist(tenant, session string) bool {
 	core := l.server.CoreInUse()
 	if core == "" {
-		return l.existOnOwnServer(tenant)
+		return l.existOnOwnServer(tenant, session)
 	}
 	now := time.Now()
 	l.mu.Lock()
@@ -63,10 +66,10 @@ func (l *listeners) exist(tenant string) bool {
 	return !now.Before(report.absentUntil)
 }
 
-func (l *listeners) existOnOwnServer(tenant string) bool {
+func (l *listeners) existOnOwnServer(tenant, session string) bool {
 	s := &l.endpoint.Subjects
 	nodes := l.server.Interest(s.Listeners)
-	return nodes == 0 || l.server.Interest(s.Session+tenant+".-") > nodes
+	return nodes == 0 || l.server.Interest(s.Session+tenant+"."+session) > nodes
 }
 
 func (l *listeners) ask(core, tenant string, now time.Time) {
@@ -95,7 +98,7 @@ func (l *listeners) record(tenant string, report listenersReport) {
 // ReportListeners responds to a node that asks whether a tenant has listeners.
 func (d *Delivery) ReportListeners(m *nats.Msg, tenant string) {
 	response := responseNoListeners
-	if d.listeners.existOnOwnServer(tenant) {
+	if d.listeners.existOnOwnServer(tenant, anySession) {
 		response = responseListeners
 	}
 	if bus.IsInbox(m.Reply) {

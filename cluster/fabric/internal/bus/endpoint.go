@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"hawser/cluster/fabric/status"
 	"hawser/proto/support/conditions"
 	"hawser/proto/support/ticks"
 )
@@ -51,7 +52,9 @@ func (e *Endpoint) CountIn(m *nats.Msg) {
 // Respond queues the response to a request. If the queue is full or NATS is down, the response is
 // dropped and counted in Publisher.Refused.
 func (e *Endpoint) Respond(reply, response string) {
-	_ = e.Publisher.Push(Outgoing{Subject: reply, Data: []byte(response)})
+	if e.Publisher.Push(Outgoing{Subject: reply, Data: []byte(response)}) == status.ErrStopping {
+		_ = e.Publisher.Write(&nats.Msg{Subject: reply, Data: []byte(response)}) // the lanes outlast the queue
+	}
 }
 
 // Sync waits until all servers know the link's subscriptions, and the link has received every message that
@@ -77,6 +80,11 @@ func (e *Endpoint) SyncLanes(ctx context.Context) error {
 // FlushLanes waits until every message that was sent to this node before the call has been dispatched.
 func (e *Endpoint) FlushLanes(ctx context.Context) error {
 	unsynced := e.SyncLanes(ctx)
+	return errors.Join(unsynced, e.DrainLanes(ctx))
+}
+
+// DrainLanes waits until the messages in the lanes' queues have been dispatched.
+func (e *Endpoint) DrainLanes(ctx context.Context) error {
 	for _, n := range e.Lanes {
 		e.unflushed.Add(1)
 		select {
@@ -86,7 +94,7 @@ func (e *Endpoint) FlushLanes(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
-	return errors.Join(unsynced, ticks.Await(ctx, FlushPoll, e.IsFlushed))
+	return ticks.Await(ctx, FlushPoll, e.IsFlushed)
 }
 
 // CountFlush must be called when a lane's dispatch goroutine reads FlushMessage.

@@ -50,7 +50,7 @@ type Outgoing struct {
 	Request        uint64      // ID of the request in the Requests table
 	Dials          uint64      // if not 0, the message fails unless Link.Dials still has this value
 	Urgent         bool        // if true, the message is queued even if the queue is full; only for heartbeats and barriers
-	IsFetched      bool        // if true, a request stays open although nothing subscribes, because its recipient can fetch it later
+	OnAbsent       func()      // if set, it is called when nothing subscribes to a request, which then stays open
 	IsDelayed      func() bool // if it returns true when a request times out, the request gets that time once more; may be nil
 	Sent           func(error) // called after the attempt to send; may be nil
 	Received       func(error) // called when the server has received the message, or may have missed it; may be nil

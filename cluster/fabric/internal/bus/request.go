@@ -63,8 +63,8 @@ type call struct {
 
 	isDelayed func() bool // see Outgoing.IsDelayed; nil after it has been called
 
-	isFetched bool // see Outgoing.IsFetched
-	delivery  bool // true if the call was made by Deliver
+	onAbsent func() // see Outgoing.OnAbsent
+	delivery bool   // true if the call was made by Deliver
 }
 
 // NewRequests returns a table of requests with the given capacity and per-request timeout.
@@ -96,7 +96,7 @@ func (r *Requests) Send(o Outgoing, method string, now time.Time, done func([]by
 // SendTo is like Send, but for a subject that may also be stored in a backend's JetStream
 // stream. It does not mistake that stream's acknowledgement for the response.
 func (r *Requests) SendTo(subject string, o Outgoing, method string, now time.Time, done func([]byte, error)) uint64 {
-	id, refused := r.register(&call{method: method, subject: subject, done: done, isDelayed: o.IsDelayed, isFetched: o.IsFetched}, now)
+	id, refused := r.register(&call{method: method, subject: subject, done: done, isDelayed: o.IsDelayed, onAbsent: o.OnAbsent}, now)
 	if refused != nil {
 		done(nil, refused)
 		return 0
@@ -158,12 +158,16 @@ func (r *Requests) remove(element *list.Element) *call {
 // Cancel ends a request without calling its callback.
 func (r *Requests) Cancel(id uint64) { r.removeByID(id) }
 
-// isFetched reports whether a request is open and was sent with Outgoing.IsFetched.
-func (r *Requests) isFetched(id uint64) bool {
+// reportAbsence calls the Outgoing.OnAbsent of an open request, and reports whether there is one.
+func (r *Requests) reportAbsence(id uint64) bool {
 	r.mu.Lock()
-	defer r.mu.Unlock()
 	element := r.pending[id]
-	return element != nil && element.Value.(*call).isFetched
+	r.mu.Unlock()
+	if element == nil || element.Value.(*call).onAbsent == nil {
+		return false
+	}
+	element.Value.(*call).onAbsent()
+	return true
 }
 
 // fail completes a call with an error, unless it has already completed.
@@ -203,7 +207,7 @@ func (r *Requests) handleResponse(m *nats.Msg) {
 // Finish completes the request with the given ID, using m as its response.
 func (r *Requests) Finish(id uint64, m *nats.Msg) {
 	hasNoResponder := len(m.Data) == 0 && m.Header.Get(headerStatus) == statusNoResponder
-	if hasNoResponder && r.isFetched(id) {
+	if hasNoResponder && r.reportAbsence(id) {
 		return
 	}
 	c := r.removeByID(id)

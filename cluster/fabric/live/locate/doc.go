@@ -16,6 +16,7 @@
 //  1. A round goes to the session's last known node, or else to its home.
 //  2. When that node has responded to all messages, or after Config.Patience, the undelivered ones are searched for in order.
 //  3. A search excludes a node that has not responded. Its copy is numbered, so it arrives even after a pause or a reconnect.
+//     If the search finds nothing, a node that is still connected is awaited for Config.StallWait, because it may only be slow.
 //  4. A message is given up if the node has delivered a later one. The session was then away when the message arrived.
 //
 // # Goroutines

@@ -28,8 +28,9 @@ type Result struct {
 type Transport interface {
 	// Home returns the home of a session, or "" if its messages must be sent to all nodes.
 	Home(Session) string
-	// SendTo sends a message to one node. After a call of cancel, done need not be called.
-	SendTo(node string, to Session, data []byte, done func(Result)) (cancel func())
+	// SendTo sends a message to one node. It calls onAbsent if the node is not connected, in which case the node
+	// may still fetch the message and respond. After a call of cancel, done need not be called.
+	SendTo(node string, to Session, data []byte, onAbsent func(), done func(Result)) (cancel func())
 	// Search sends a message to all nodes. The node with the given ID, if any, does not deliver it.
 	Search(except string, to Session, data []byte, done func(Result))
 	// SendToAll sends a message to all nodes, as a backend would.
@@ -41,6 +42,8 @@ type Config struct {
 	Transport Transport
 	// Patience is how long the first node may stay silent before the others are asked.
 	Patience time.Duration
+	// StallWait is how much longer that node is awaited if no other one has the session.
+	StallWait time.Duration
 }
 
 // A Router sends messages to sessions. It is safe for concurrent use.

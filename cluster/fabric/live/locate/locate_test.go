@@ -13,7 +13,7 @@ import (
 	"hawser/cluster/fabric/status"
 )
 
-const patience = 200 * time.Millisecond
+const patience, stallWait = 200 * time.Millisecond, time.Second
 
 var ann = Session{"demo", "s1"}
 
@@ -31,7 +31,7 @@ type rig struct {
 func withRig(t *testing.T, run func(*rig)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &rig{t: t, home: "n1", pending: make(map[string]func(Result))}
-		r.Router = New(Config{Transport: r, Patience: patience})
+		r.Router = New(Config{Transport: r, Patience: patience, StallWait: stallWait})
 		run(r)
 		time.Sleep(time.Minute)
 		if r.want(); len(r.waiting) != 0 {
@@ -48,8 +48,11 @@ func (r *rig) record(step string, done func(Result)) {
 
 func (r *rig) Home(Session) string { return r.home }
 
-func (r *rig) SendTo(node string, _ Session, data []byte, done func(Result)) func() {
+func (r *rig) SendTo(node string, _ Session, data []byte, onAbsent func(), done func(Result)) func() {
 	step := string(data) + " to " + node
+	if node == "absent" {
+		onAbsent()
+	}
 	r.record(step, done)
 	return func() { r.record("cancel "+step, nil) }
 }
@@ -132,6 +135,32 @@ func TestSilentNodeIsExcluded(t *testing.T) {
 		r.respond("c to n2", declined) // a second search could deliver the message twice
 		r.respond("search c except n2", declined)
 		r.want("c to n2", "search c except n2", "c false <nil>")
+	})
+}
+
+func TestStalledNodeIsAwaited(t *testing.T) {
+	withRig(t, func(r *rig) {
+		searchInVain := func(text string) {
+			r.send(text)
+			time.Sleep(patience)
+			r.respond("search "+text+" except "+r.home, declined)
+		}
+		searchInVain("a")
+		r.respond("a to n1", delivered)
+		r.want("a to n1", "search a except n1", "a true <nil>")
+
+		searchInVain("b")
+		r.respond("b to n1", declined)
+		r.want("b to n1", "search b except n1", "b false <nil>")
+
+		searchInVain("c")
+		r.want("c to n1", "search c except n1")
+		time.Sleep(stallWait)
+		r.want("cancel c to n1", "c false <nil>")
+
+		r.home = "absent"
+		searchInVain("d")
+		r.want("d to absent", "search d except absent", "cancel d to absent", "d false <nil>")
 	})
 }
 

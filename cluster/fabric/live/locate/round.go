@@ -1,6 +1,7 @@
 package locate
 
 import (
+	"slices"
 	"strings"
 	"time"
 )
@@ -10,10 +11,11 @@ type message struct {
 	done func(isDelivered bool, err error)
 
 	// Guarded by Router.mu.
-	cancel      func() // ends the wait for the first node
-	isAnswered  bool   // by the first node
-	isDelivered bool   // by the first node
-	isFinished  bool
+	cancel        func() // ends the wait for the first node
+	isAnswered    bool   // by the first node
+	isDelivered   bool   // by the first node
+	isNowhereElse bool   // a search has not found the session
+	isFinished    bool
 }
 
 // A round holds the messages to one session that are in flight. The package documentation has its rules.
@@ -27,6 +29,7 @@ type round struct {
 	// Guarded by Router.mu.
 	unanswered, open int
 	isSearching      bool
+	hasGivenUp       bool // the first node is absent, or has been silent for too long
 	timer            *time.Timer
 }
 
@@ -42,7 +45,7 @@ func (rd *round) sendToNode() {
 	r.addressed.Add(uint64(len(rd.messages)))
 	cancels := make([]func(), len(rd.messages))
 	for i, m := range rd.messages {
-		cancels[i] = r.cfg.Transport.SendTo(rd.node, rd.to, m.data, func(result Result) { rd.handleAnswer(m, result) })
+		cancels[i] = r.cfg.Transport.SendTo(rd.node, rd.to, m.data, rd.giveUp, func(result Result) { rd.handleAnswer(m, result) })
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -58,10 +61,10 @@ func (rd *round) handleAnswer(m *message, result Result) {
 	rd.router.mu.Lock()
 	m.isAnswered, m.isDelivered = true, result.IsDelivered
 	rd.unanswered--
-	isLast := rd.unanswered == 0
+	isLast, isFinal := rd.unanswered == 0, result.IsDelivered || result.Err != nil || m.isNowhereElse
 	rd.router.mu.Unlock()
 
-	if result.IsDelivered || result.Err != nil {
+	if isFinal {
 		rd.finish(m, result)
 	}
 	if isLast {
@@ -83,10 +86,33 @@ func (rd *round) search() {
 	}
 	rd.router.searched.Add(uint64(len(lookups)))
 	for _, l := range lookups {
-		rd.router.cfg.Transport.Search(l.except, rd.to, l.data, func(result Result) {
-			rd.remember(result.Node)
-			rd.finish(l.message, result)
-		})
+		rd.router.cfg.Transport.Search(l.except, rd.to, l.data, func(result Result) { rd.handleSearch(l.message, result) })
+	}
+}
+
+func (rd *round) handleSearch(m *message, result Result) {
+	rd.remember(result.Node)
+	rd.router.mu.Lock()
+	m.isNowhereElse = !result.IsDelivered && result.Err == nil
+	isAwaited := m.isDelivered || !(m.isAnswered || rd.hasGivenUp) // if delivered, handleAnswer is about to finish it
+	isFinal := !m.isNowhereElse || !isAwaited
+	rd.router.mu.Unlock()
+	if isFinal {
+		rd.finish(m, result)
+	}
+}
+
+// giveUp ends the wait for the first node as soon as the search has ended.
+func (rd *round) giveUp() {
+	var searched []*message
+	rd.router.mu.Lock()
+	if !rd.hasGivenUp {
+		searched = slices.DeleteFunc(slices.Clone(rd.messages), func(m *message) bool { return !m.isNowhereElse || m.isDelivered })
+	}
+	rd.hasGivenUp = true
+	rd.router.mu.Unlock()
+	for _, m := range searched {
+		rd.finish(m, Result{})
 	}
 }
 
@@ -116,6 +142,7 @@ func (rd *round) beginSearch() (overtaken []*message, lookups []lookup) {
 	}
 	if len(lookups) > 0 {
 		rd.router.known.forget(rd.to)
+		rd.timer = time.AfterFunc(rd.router.cfg.StallWait, rd.giveUp)
 	}
 	return overtaken, lookups
 }
@@ -142,6 +169,9 @@ func (rd *round) finish(m *message, result Result) {
 	rd.open--
 	isLast, cancel := rd.open == 0, m.cancel
 	isAwaited := cancel != nil && !m.isAnswered
+	if isLast && rd.timer != nil {
+		rd.timer.Stop()
+	}
 	rd.router.mu.Unlock()
 
 	if isAwaited {
