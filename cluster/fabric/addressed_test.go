@@ -141,10 +141,7 @@ func TestLastMessagesBeforePauseAreConfirmed(t *testing.T) {
 	eventuallyReady(t, a)
 	eventuallyReady(t, b)
 	a.receiver.(*recorder).hold("demo", "ann", 1)
-	a.ExportOnClose(true)
-	if err := a.BeginPause(t.Context(), true, noSessions); err != nil {
-		t.Fatal(err)
-	}
+	a.ExportOnClose(true) // as for an in-place upgrade
 
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -155,9 +152,6 @@ func TestLastMessagesBeforePauseAreConfirmed(t *testing.T) {
 	result := make(chan bool, 1)
 	b.SendUser("demo", "ann", []byte("last"), func(isDelivered bool, _ error) { result <- isDelivered })
 	natstest.Eventually(t, "the message has been sent", func() bool { return b.Stats().VerdictsOpen == 1 })
-	if err := a.endpoint.Sync(t.Context(), a.endpoint.Control); err != nil {
-		t.Fatal(err)
-	}
 	running.Go(func() { _ = a.Close(testkit.Context(t)) })
 	natstest.Eventually(t, "the lane's link is closed", users.Link.Connection.IsClosed)
 	release <- struct{}{}
