@@ -51,7 +51,7 @@ func newCommand(launch server.Launcher) *cobra.Command {
 	add("all", "Run connect, idle, fanout and echo in sequence", scenarios)
 	parent.AddCommand(
 		newCrowdCommand(o, launch), newCrowdClientCommand(o), newClusterCommand(o, launch), newAPICommand(o, launch),
-		newScaleCommand(o, launch), newScaleWorkerCommand(),
+		newScaleCommand(o, launch), newScaleWorkerCommand(), newAppCommand(o, launch),
 		newBareCommand("bare-gws", bare.ServeGWS), newBareCommand("bare-epoll", bare.ServeEpoll))
 	return parent
 }

@@ -42,6 +42,7 @@ const (
 	centrifugoConnect         = 4
 	centrifugoSubscribe       = 5
 	centrifugoPublish         = 7
+	centrifugoPresence        = 8
 	centrifugoChannel         = 1 // field of the SubscribeRequest and PublishRequest messages
 	centrifugoPublishData     = 2 // field of the PublishRequest message
 	centrifugoError           = 2 // field of the Reply message
@@ -49,15 +50,19 @@ const (
 	centrifugoSubscribeResult = 6
 	centrifugoPub             = 4 // field of the Push message
 	centrifugoPushChannel     = 2
+	centrifugoJoin            = 5
+	centrifugoLeave           = 6
 	centrifugoUnsubscribe     = 7
 	centrifugoData            = 4 // field of the Publication message
 	centrifugoOffset          = 6
 	centrifugoToken           = 1 // field of the ConnectRequest message
 	centrifugoRecover         = 3 // field of the SubscribeRequest message
 	centrifugoSinceOffset     = 7
+	centrifugoJoinLeave       = 11
 	centrifugoEpoch           = 6 // field of the SubscribeRequest and SubscribeResult messages
 	centrifugoRecovered       = 8 // field of the SubscribeResult message
 	centrifugoResultOffset    = 9
+	centrifugoPublications    = 7
 	centrifugoUnsubscribeCode = 2 // field of the Unsubscribe message
 )
 

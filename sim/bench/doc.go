@@ -20,6 +20,9 @@
 //     upgrade (scale.go). Each of its worker processes has a population: roamers, their
 //     publishers and their ledger. An audit connects one roamer to that ledger, in hawser's
 //     protocol (scale_audit.go) or in Centrifugo's (scale_centrifugo.go).
+//   - The app benchmark measures a typical application on three nodes of hawser and of
+//     Centrifugo (app.go). It has one population, in the command's own process, whose rooms
+//     also have presence (app_clients.go).
 //   - A dialect is the client protocol of another product: Centrifugo (dialect.go and
 //     dialect_json.go), Pusher (dialect_json.go) or the Bun server (product_bun.go). With
 //     --dialects, the same clients also measure hawser (target_dialects.go).
@@ -59,6 +62,10 @@
 // fault, clients wait up to 50 ms as the protocol requires, and the reported reconnect
 // times include that delay. The number of relayed sessions comes from the nodes' metrics.
 //
+// The app benchmark reads the CPU and memory usage of every server, including Redis, from /proc.
+// It reports the publications that a crash has lost or repeated, but does not fail because of them.
+// Its load balancer skips a node that refuses connections, for clients and for API calls alike.
+//
 // # Goroutines
 //
 //   - The command's goroutine drives the scenario and reads the meters.
@@ -69,7 +76,8 @@
 //   - Each child process has the goroutines of a testbed.Process, which server.Process.Stop waits for.
 //   - The dialLoop and expireLoop goroutines run until roamers.close is called.
 //   - A population has two publishLoop goroutines and one goroutine for each unconfirmed
-//     publication. population.close waits for them.
+//     publication. population.close waits for them. A timer repeats a failed request for a member
+//     list, and does nothing if the connection has ended.
 //   - A bare server's goroutines end with its process. A crowd client reads commands on its
 //     main goroutine and exits at the end of its input.
 //
@@ -79,6 +87,7 @@
 //   - roamers.calls holds scheduled dials. It is bounded by the number of clients and the
 //     move requests that they receive.
 //   - A population skips publications while maxPublishing of the same class are unconfirmed.
+//     In the app benchmark, the limit is one publication for each channel.
 //
 // # Limits
 //

@@ -98,24 +98,19 @@ func (o scaleOptions) validate() error {
 	if err := o.options.validate(); err != nil {
 		return err
 	}
-	for _, n := range []struct {
-		flag               string
-		value, least, most float64
-	}{
-		{"nodes", float64(o.nodes), minScaleNodes, maxScaleNodes},
-		{"conns", float64(o.conns), 1, maxScaleConns},
-		{"centrifugo-share", o.centrifugoShare, 0, 1},
-		{"channels", float64(o.channels), 0, maxPrivateChannels},
-		{"room-size", float64(o.roomSize), 1, maxConns},
-		{"worker-conns", float64(o.workerConns), 1, maxConns},
-		{"publish-rate", o.publishRate, 1, maxRate},
-		{"room-rate", o.roomRate, 1, maxRate},
-	} {
-		if !(n.value >= n.least && n.value <= n.most) {
-			return fmt.Errorf("--%s %v: must be between %.0f and %.0f", n.flag, formatNumber(n.value), n.least, n.most)
-		}
-	}
+	err := checkRanges(
+		flagRange{"nodes", float64(o.nodes), minScaleNodes, maxScaleNodes},
+		flagRange{"conns", float64(o.conns), 1, maxScaleConns},
+		flagRange{"centrifugo-share", o.centrifugoShare, 0, 1},
+		flagRange{"channels", float64(o.channels), 0, maxPrivateChannels},
+		flagRange{"room-size", float64(o.roomSize), 1, maxConns},
+		flagRange{"worker-conns", float64(o.workerConns), 1, maxConns},
+		flagRange{"publish-rate", o.publishRate, 1, maxRate},
+		flagRange{"room-rate", o.roomRate, 1, maxRate},
+	)
 	switch {
+	case err != nil:
+		return err
 	case o.duration <= 0 || o.duration > maxDuration:
 		return fmt.Errorf("--duration %v: must be greater than 0 and at most %v", o.duration, maxDuration)
 	case o.timeout <= 0:
@@ -134,6 +129,22 @@ func (o scaleOptions) validate() error {
 		}
 	}
 	return o.checkMachine()
+}
+
+// flagRange is the value of a numeric flag with its limits.
+type flagRange struct {
+	flag               string
+	value, least, most float64
+}
+
+// checkRanges returns an error for the first flag that is outside its limits or is not a number.
+func checkRanges(all ...flagRange) error {
+	for _, n := range all {
+		if !(n.value >= n.least && n.value <= n.most) {
+			return fmt.Errorf("--%s %v: must be between %.0f and %.0f", n.flag, formatNumber(n.value), n.least, n.most)
+		}
+	}
+	return nil
 }
 
 // checkMachine returns an error if this machine cannot hold the clients.

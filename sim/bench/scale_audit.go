@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"hawser/edge/auth"
@@ -40,6 +41,9 @@ type subscriptions struct {
 	confirmed int    // number of subscriptions that the server has confirmed
 	seq       uint64 // the connection's own offset in the personal channel
 	degraded  bool
+
+	askedMembers time.Time // when the client first requested the member list of its room
+	hasMembers   bool
 }
 
 // audited implements hawser's protobuf protocol for clients that have an audit. Like an SDK, they recover
@@ -61,10 +65,14 @@ func (audited) appendPublish(b []byte, channel string, data []byte) []byte {
 
 func (audited) encodeHello(p *peer) []byte {
 	a := p.visit.client.audit
+	isApp, grants := a.population.plan.App != nil, []string{">"}
+	if isApp {
+		grants = []string{p.channel, a.room.Feed().Name}
+	}
 	token, err := auth.Mint(auth.MintOptions{
 		Tenant:    scaleTenant,
-		User:      p.channel,
-		Subscribe: []string{">"},
+		User:      strings.TrimPrefix(p.channel, appPersonalPrefix),
+		Subscribe: grants,
 		Secret:    a.population.secret,
 		TTL:       24 * time.Hour,
 	})
@@ -79,7 +87,7 @@ func (audited) encodeHello(p *peer) []byte {
 	connect := &clientv1.Connect{Token: token, ResumeToken: p.visit.resumeToken(), ClientName: "hawser-bench"}
 	b := codec.AppendClient(nil, codec.Proto, &clientv1.ClientMessage{Id: 1, Body: &clientv1.ClientMessage_Connect{Connect: connect}})
 	b = appendSubscribe(b, &clientv1.Subscribe{Channel: p.channel, Since: a.position})
-	b = appendSubscribe(b, &clientv1.Subscribe{Channel: a.room.Feed().Name})
+	b = appendSubscribe(b, &clientv1.Subscribe{Channel: a.room.Feed().Name, Presence: isApp})
 	for i := range a.population.plan.Channels {
 		b = appendSubscribe(b, &clientv1.Subscribe{Channel: p.channel + "." + strconv.Itoa(i)})
 	}
@@ -110,7 +118,15 @@ func (audited) handleMessage(p *peer, payload []byte) error {
 			if p.visit.subscriptions.degraded = body.Degraded.On; p.phase == ready {
 				a.setDegraded(body.Degraded.On)
 			}
+		case *clientv1.ServerMessage_Presence:
+			a.handleMembers(p)
+		case *clientv1.ServerMessage_Join, *clientv1.ServerMessage_Leave:
+			a.countPresenceEvent()
 		case *clientv1.ServerMessage_Error:
+			if m.Id == memberListID {
+				a.retryMembers(p)
+				continue
+			}
 			return fmt.Errorf("rejected by the server: %d %s", body.Error.Code, body.Error.Message)
 		case *clientv1.ServerMessage_Unsubscribed:
 			return fmt.Errorf("unsubscribed by the server: %s", body.Unsubscribed.GetError().GetMessage())
@@ -164,6 +180,10 @@ func (a *audit) activate(p *peer) {
 	a.setDegraded(p.visit.subscriptions.degraded)
 	p.phase = ready
 	p.loop.recordJoined(p)
+	if a.population.plan.App != nil {
+		p.visit.subscriptions.askedMembers = time.Now()
+		a.requestMembers(p)
+	}
 }
 
 // handlePublication passes a publication to the ledger, unless the other connection of a move has delivered it.
@@ -174,6 +194,9 @@ func (a *audit) handlePublication(p *peer, m *clientv1.Publication) {
 	case a.room.Feed().Name:
 		if active == p || active == nil {
 			a.room.Received(m.Data)
+		}
+		if active == p && a.population.plan.App != nil {
+			a.recordRoomDelay(m.Data)
 		}
 	case p.channel:
 		isNewOnConnection := m.Seq > own.seq

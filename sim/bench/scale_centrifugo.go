@@ -35,7 +35,11 @@ func (a *audit) encodeCentrifugoHello(p *peer, token string) []byte {
 		personal = appendVarintField(personal, centrifugoSinceOffset, a.position.Seq)
 	}
 	b = appendCentrifugoCommand(b, personalID, centrifugoSubscribe, personal)
-	b = append(b, centrifugal{}.encodeSubscribe(roomID, a.room.Feed().Name)...)
+	room := appendBytesField(nil, centrifugoChannel, []byte(a.room.Feed().Name))
+	if a.population.plan.App != nil {
+		room = appendVarintField(room, centrifugoJoinLeave, 1)
+	}
+	b = appendCentrifugoCommand(b, roomID, centrifugoSubscribe, room)
 	for i := range a.population.plan.Channels {
 		b = append(b, centrifugal{}.encodeSubscribe(uint32(firstIdleID+i), p.channel+"."+strconv.Itoa(i))...)
 	}
@@ -43,12 +47,17 @@ func (a *audit) encodeCentrifugoHello(p *peer, token string) []byte {
 }
 
 // handleCentrifugoReply translates a reply into hawser's messages, so that both protocols have the same audit.
-// Recovered publications need no case of their own, because hawser sends them as pushes.
 func (a *audit) handleCentrifugoReply(p *peer, reply []byte) error {
 	if push, ok := findField(reply, centrifugoPush); ok {
 		return a.handleCentrifugoPush(p, push)
 	}
-	if refusal, ok := findField(reply, centrifugoError); ok {
+	refusal, isRefused := findField(reply, centrifugoError)
+	switch isMemberList := findVarint(reply, centrifugoID) == memberListID; {
+	case isMemberList && isRefused:
+		a.retryMembers(p)
+	case isMemberList:
+		a.handleMembers(p)
+	case isRefused:
 		return fmt.Errorf("rejected by the server: %q", refusal)
 	}
 	result, ok := findField(reply, centrifugoSubscribeResult)
@@ -62,15 +71,27 @@ func (a *audit) handleCentrifugoReply(p *peer, reply []byte) error {
 		s.Position = &clientv1.Position{Incarnation: string(epoch), Seq: findVarint(result, centrifugoResultOffset)}
 	}
 	a.handleSubscribed(p, s, true)
+	// Centrifugo includes the recovered publications in the result, whereas hawser sends them as pushes.
+	for _, publication := range findFields(result, centrifugoPublications) {
+		a.handleCentrifugoPublication(p, s.Channel, publication)
+	}
 	return nil
+}
+
+func (a *audit) handleCentrifugoPublication(p *peer, channel string, publication []byte) {
+	data, _ := findField(publication, centrifugoData)
+	a.handlePublication(p, &clientv1.Publication{Channel: channel, Seq: findVarint(publication, centrifugoOffset), Data: data})
 }
 
 // handleCentrifugoPush audits a publication. As in hawser's protocol, the end of a subscription ends the connection.
 func (a *audit) handleCentrifugoPush(p *peer, push []byte) error {
 	channel, _ := findField(push, centrifugoPushChannel)
-	if publication, ok := findField(push, centrifugoPub); ok {
-		data, _ := findField(publication, centrifugoData)
-		a.handlePublication(p, &clientv1.Publication{Channel: string(channel), Seq: findVarint(publication, centrifugoOffset), Data: data})
+	_, isJoin := findField(push, centrifugoJoin)
+	_, isLeave := findField(push, centrifugoLeave)
+	if isJoin || isLeave {
+		a.countPresenceEvent()
+	} else if publication, ok := findField(push, centrifugoPub); ok {
+		a.handleCentrifugoPublication(p, string(channel), publication)
 	} else if end, ok := findField(push, centrifugoUnsubscribe); ok {
 		return fmt.Errorf("unsubscribed from %s by the server: code %d", channel, findVarint(end, centrifugoUnsubscribeCode))
 	}
@@ -79,6 +100,21 @@ func (a *audit) handleCentrifugoPush(p *peer, push []byte) error {
 
 func appendVarintField(b []byte, number protowire.Number, value uint64) []byte {
 	return protowire.AppendVarint(protowire.AppendTag(b, number, protowire.VarintType), value)
+}
+
+// findFields returns the values of a repeated protobuf field of messages.
+func findFields(b []byte, number protowire.Number) (values [][]byte) {
+	for len(b) > 0 {
+		_, _, size := protowire.ConsumeField(b)
+		if size < 0 {
+			break
+		}
+		if value, ok := findField(b[:size], number); ok {
+			values = append(values, value)
+		}
+		b = b[size:]
+	}
+	return values
 }
 
 // findVarint returns the value of an integer or boolean protobuf field, or 0 if the field is absent.

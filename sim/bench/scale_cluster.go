@@ -111,7 +111,16 @@ func (s *scaleRun) clusterConfig() (cfg testbed.Config, err error) {
 
 // addNode sets up a node, starts it and waits until it is ready.
 func (s *scaleRun) addNode(ctx context.Context, certificate testbed.Certificate) error {
-	n, err := s.cluster.SetUp(ctx, func(n *testbed.Node) testbed.Settings {
+	n, err := setUpNode(ctx, s.cluster, certificate, &s.plan)
+	if err != nil {
+		return err
+	}
+	return s.startNode(ctx, n)
+}
+
+// setUpNode configures another node with TLS for clients, and adds its addresses to the plan.
+func setUpNode(ctx context.Context, c *testbed.Cluster, certificate testbed.Certificate, plan *populationPlan) (*testbed.Node, error) {
+	n, err := c.SetUp(ctx, func(n *testbed.Node) testbed.Settings {
 		return testbed.Settings{
 			"edge.tls_cert_file": certificate.CertFile,
 			"edge.tls_key_file":  certificate.KeyFile,
@@ -119,11 +128,11 @@ func (s *scaleRun) addNode(ctx context.Context, certificate testbed.Certificate)
 		}
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	s.plan.Edges = append(s.plan.Edges, netip.MustParseAddrPort(n.Edge))
-	s.plan.APIs = append(s.plan.APIs, "http://"+n.API)
-	return s.startNode(ctx, n)
+	plan.Edges = append(plan.Edges, netip.MustParseAddrPort(n.Edge))
+	plan.APIs = append(plan.APIs, "http://"+n.API)
+	return n, nil
 }
 
 // isCrowded reports whether the machine has so few CPUs that the idle nodes alone use much of them.

@@ -3,9 +3,11 @@ package bench
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"net/netip"
 	"net/url"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -18,7 +20,8 @@ import (
 )
 
 const (
-	scaleTenant = "demo"
+	scaleTenant    = "demo"
+	hmacSecretFile = "secrets/hmac.secret" // relative to populationPlan.ConfigDir
 	// ledgerTimeout is how long a check waits for outstanding publications. It exceeds the 45 seconds
 	// within which a node verifies an idle channel with history.
 	ledgerTimeout = 90 * time.Second
@@ -46,6 +49,16 @@ type populationPlan struct {
 
 	// Rates per second. A ConnectRate of 0 means no limit.
 	ConnectRate, PublishRate, RoomRate float64
+
+	App *appPlan // nil except in the app benchmark
+}
+
+// prefixes returns the beginnings of the names of the personal channels and of the rooms.
+func (p populationPlan) prefixes() (personal, room string) {
+	if p.App != nil {
+		return appPersonalPrefix, appRoomPrefix
+	}
+	return "user.", "fire.room."
 }
 
 func (p populationPlan) rooms() int { return (p.Clients + p.RoomSize - 1) / p.RoomSize }
@@ -73,7 +86,7 @@ type population struct {
 
 // newPopulation starts to connect the clients. The caller must call close unless there is an error.
 func newPopulation(plan populationPlan) (*population, error) {
-	secret, secretErr := textfile.Read(filepath.Join(plan.ConfigDir, "secrets", "hmac.secret"))
+	secret, secretErr := textfile.Read(filepath.Join(plan.ConfigDir, hmacSecretFile))
 	u := &url.URL{Scheme: "wss", Host: "127.0.0.1", Path: "/ws/" + scaleTenant} // the name in the certificate
 	secure, tlsErr := tlsOptions{keyExchange: "x25519", caFile: plan.CAFile}.clientConfig(u)
 	if err := errors.Join(secretErr, tlsErr); err != nil {
@@ -97,7 +110,8 @@ func newPopulation(plan populationPlan) (*population, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.clients = newRoamers(p.swarm, plan.Edges, plan.Clients, func(i int) string { return "user." + strconv.Itoa(plan.First+i) })
+	prefix, _ := plan.prefixes()
+	p.clients = newRoamers(p.swarm, plan.Edges, plan.Clients, func(i int) string { return prefix + strconv.Itoa(plan.First+i) })
 	p.clients.spare.Store(int64(plan.SpareNodes))
 	p.clients.turns.Store(int64(plan.First))
 	p.clients.inSeries.Store(plan.InSeries)
@@ -116,10 +130,15 @@ func intervalOf(rate float64) time.Duration {
 
 // openAccounts adds the channels and their subscribers to the ledger.
 func (p *population) openAccounts() {
+	_, prefix := p.plan.prefixes()
+	clients := slices.Clone(p.clients.all)
+	if p.plan.App != nil { // the members of a room must not connect together, or a server could combine their joins
+		rand.New(rand.NewPCG(1, 1)).Shuffle(len(clients), func(i, j int) { clients[i], clients[j] = clients[j], clients[i] })
+	}
 	var room *scaleFeed
-	for i, client := range p.clients.all {
+	for i, client := range clients {
 		if i%p.plan.RoomSize == 0 {
-			room = &scaleFeed{Feed: p.ledger.AddFeed(ledger.Feed{Name: "fire.room." + strconv.Itoa(p.plan.First+i), Class: ledger.Fire})}
+			room = &scaleFeed{Feed: p.ledger.AddFeed(ledger.Feed{Name: prefix + strconv.Itoa(p.plan.First+i), Class: ledger.Fire})}
 			p.traffic.rooms = append(p.traffic.rooms, room)
 		}
 		personal := &scaleFeed{Feed: p.ledger.AddFeed(ledger.Feed{Name: client.channel, Class: ledger.History}), owner: client}
@@ -178,6 +197,10 @@ func (p *population) check(ctx context.Context) scaleCounts {
 		counts.FirstError = connections.firstError.Error()
 	}
 	counts.Confirmed = int(p.traffic.confirmed.Swap(0))
+	counts.FailedCalls = int(p.traffic.failed.Swap(0))
+	if text := p.traffic.firstError.Swap(nil); text != nil {
+		counts.FirstCallError = *text
+	}
 	p.addLedgerCounts(&counts)
 	return counts
 }

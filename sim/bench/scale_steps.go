@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"hawser/cluster/admin/api"
-	"hawser/proto/latency"
 	"hawser/sim/testbed"
 )
 
@@ -41,7 +40,7 @@ func (s *scaleRun) killNode(ctx context.Context) error {
 
 // killCore kills and restarts the core node that leads the stream of the personal channels.
 func (s *scaleRun) killCore(ctx context.Context) error {
-	leader, err := s.streamLeader(ctx)
+	leader, err := streamLeader(ctx, s.cluster)
 	if err != nil {
 		return err
 	}
@@ -49,8 +48,8 @@ func (s *scaleRun) killCore(ctx context.Context) error {
 }
 
 // streamLeader returns the node that leads historyStream.
-func (s *scaleRun) streamLeader(ctx context.Context) (*testbed.Node, error) {
-	nodes := s.cluster.Nodes()
+func streamLeader(ctx context.Context, c *testbed.Cluster) (*testbed.Node, error) {
+	nodes := c.Nodes()
 	status, err := testbed.Admin(nodes...).Cluster(ctx)
 	if err != nil {
 		return nil, err
@@ -143,10 +142,7 @@ func (s *scaleRun) step(ctx context.Context, name string, action func(*Run) erro
 
 // addCounts adds the results of one step.
 func (r *Run) addCounts(c scaleCounts) {
-	var delays latency.Histogram
-	for _, d := range c.Delays {
-		delays.Add(d, 1)
-	}
+	delays := histogramOf(c.Delays)
 	r.add("confirmed_count", float64(c.Confirmed))
 	r.add("deliveries_count", float64(c.Deliveries.Received))
 	r.add("violations_count", float64(c.Violations))

@@ -23,7 +23,7 @@ const (
 // store measures how many publications per second the stream of one history rule can store, and the
 // CPU time that each costs the stream's leader.
 func (s *scaleRun) store(ctx context.Context) error {
-	leader, err := s.streamLeader(ctx)
+	leader, err := streamLeader(ctx, s.cluster)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -37,13 +38,18 @@ type scaleTraffic struct {
 	// Immutable after start.
 	apis            []*app.Client
 	urls            []string // of the apis
+	key             string
+	app             *appPlan // nil except in the app benchmark
 	transport       *http.Transport
 	personal, rooms []*scaleFeed
-	stop            context.CancelFunc
+	stop            context.CancelFunc // ends the publishLoop goroutines and their publications
+	stopLoops       context.CancelFunc // ends only the publishLoop goroutines
 
-	running   sync.WaitGroup // the two publishLoop goroutines and their publications
-	turns     atomic.Uint64
-	confirmed atomic.Int64
+	running    sync.WaitGroup // the two publishLoop goroutines and their publications
+	turns      atomic.Uint64
+	confirmed  atomic.Int64
+	failed     atomic.Int64 // attempts
+	firstError atomic.Pointer[string]
 }
 
 func newScaleTraffic(plan populationPlan) (*scaleTraffic, error) {
@@ -52,6 +58,9 @@ func newScaleTraffic(plan populationPlan) (*scaleTraffic, error) {
 		return nil, err
 	}
 	t := &scaleTraffic{urls: plan.APIs, transport: &http.Transport{MaxIdleConnsPerHost: storeBatches}, stop: func() {}}
+	if plan.App != nil {
+		t.key, t.app, t.transport.MaxIdleConnsPerHost = strings.TrimSpace(key), plan.App, maxPublishing
+	}
 	t.turns.Store(uint64(rand.IntN(len(plan.APIs))))
 	for _, url := range plan.APIs {
 		api, err := app.New(app.Config{URLs: []string{url}, Key: key, Transport: t.transport})
@@ -66,8 +75,17 @@ func newScaleTraffic(plan populationPlan) (*scaleTraffic, error) {
 // start publishes at the planned rates until close is called.
 func (t *scaleTraffic) start(ctx context.Context, plan populationPlan) {
 	ctx, t.stop = context.WithCancel(ctx)
-	t.running.Go(func() { t.publishLoop(ctx, t.personal, plan.PublishRate) })
-	t.running.Go(func() { t.publishLoop(ctx, t.rooms, plan.RoomRate) })
+	loops, stopLoops := context.WithCancel(ctx)
+	t.stopLoops = stopLoops
+	t.running.Go(func() { t.publishLoop(ctx, loops, t.personal, plan.PublishRate) })
+	t.running.Go(func() { t.publishLoop(ctx, loops, t.rooms, plan.RoomRate) })
+}
+
+// finish starts no further publications, and waits up to ledgerTimeout for those in progress.
+func (t *scaleTraffic) finish() {
+	t.stopLoops()
+	defer time.AfterFunc(ledgerTimeout, t.stop).Stop()
+	t.running.Wait()
 }
 
 func (t *scaleTraffic) close() {
@@ -80,14 +98,17 @@ func (t *scaleTraffic) nextNode() int { return int(t.turns.Add(1) % uint64(len(t
 
 func (t *scaleTraffic) nextAPI() *app.Client { return t.apis[t.nextNode()] }
 
-// publishLoop starts publications at a fixed rate, without waiting for earlier ones.
-func (t *scaleTraffic) publishLoop(ctx context.Context, feeds []*scaleFeed, rate float64) {
-	interval := intervalOf(rate)
+// publishLoop starts publications at a fixed rate until loop is done, without waiting for earlier ones.
+func (t *scaleTraffic) publishLoop(ctx, loop context.Context, feeds []*scaleFeed, rate float64) {
+	interval, limit := intervalOf(rate), int64(maxPublishing)
+	if t.app != nil { // a server that stalls must not receive less work
+		limit = int64(len(feeds))
+	}
 	var publishing atomic.Int64
 	due := time.Now().Add(rand.N(interval)) // the populations must not publish in step
-	for ; ticks.Sleep(ctx, time.Until(due)); due = due.Add(interval) {
+	for ; ticks.Sleep(loop, time.Until(due)); due = due.Add(interval) {
 		f := feeds[rand.IntN(len(feeds))]
-		if publishing.Load() >= maxPublishing || f.busy.Swap(true) {
+		if publishing.Load() >= limit || f.busy.Swap(true) {
 			continue
 		}
 		publishing.Add(1)
@@ -103,22 +124,35 @@ func (t *scaleTraffic) publishLoop(ctx context.Context, feeds []*scaleFeed, rate
 func (t *scaleTraffic) publish(ctx context.Context, f *scaleFeed) {
 	n := f.Begin()
 	request := &appv1.PublishRequest{Tenant: scaleTenant, Channel: f.Name, Data: f.Payload(n)}
+	if t.app != nil {
+		request.Data = t.app.extend(request.Data)
+	}
 	if f.Class == ledger.History {
 		request.IdempotencyKey = f.Name + "-" + strconv.FormatUint(n, 10)
 		f.owner.expect(request.Data)
 	}
 	for {
-		attempt, cancel := context.WithTimeout(ctx, publishTimeout)
-		node := t.nextNode()
-		err := t.apis[node].Call(attempt, "publish", request, nil)
-		cancel()
+		node, err := t.attempt(ctx, request)
 		if err == nil {
 			f.Confirm(t.urls[node])
 			t.confirmed.Add(1)
 			return
 		}
+		t.failed.Add(1)
+		t.firstError.CompareAndSwap(nil, new("publish: "+err.Error()))
 		if f.Class == ledger.Fire || !ticks.Sleep(ctx, publishRetry) {
 			return
 		}
 	}
+}
+
+// attempt sends a publication once, and returns the node that it has used.
+func (t *scaleTraffic) attempt(ctx context.Context, request *appv1.PublishRequest) (node int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
+	defer cancel()
+	node = t.nextNode()
+	if t.app != nil {
+		return t.postBalanced(ctx, node, request)
+	}
+	return node, t.apis[node].Call(ctx, "publish", request, nil)
 }

@@ -49,6 +49,13 @@ type scaleCounts struct {
 	Deliveries ledger.Deliveries
 	Violations int
 	Examples   []string
+
+	// The remaining fields are for the app benchmark, which has no workers.
+	RoomDelays        []time.Duration `json:"-"` // like Delays, for each member of a room
+	PresenceEvents    int             `json:"-"` // joins and leaves that clients have received
+	LongestMemberList time.Duration   `json:"-"` // from a subscription until its member list
+	FailedCalls       int             `json:"-"` // attempts to publish that failed or timed out
+	FirstCallError    string          `json:"-"`
 }
 
 // cutGroup counts the established connections of one node and one protocol that ended.

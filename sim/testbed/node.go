@@ -213,6 +213,12 @@ func (n *Node) CollectGarbage(ctx context.Context) error {
 	return err
 }
 
+// CPUProfile profiles the node for d, rounded up to whole seconds. It requires admin.pprof.
+func (n *Node) CPUProfile(ctx context.Context, d time.Duration) ([]byte, error) {
+	profile, err := n.request(ctx, fmt.Sprintf("/debug/pprof/profile?seconds=%d", (d+time.Second-1)/time.Second))
+	return []byte(profile), err
+}
+
 // Await waits until the node is ready and the check accepts its metrics. It fails if the node exits.
 func (n *Node) Await(ctx context.Context, check func(Metrics) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, StepTimeout, fmt.Errorf("timed out after %v", StepTimeout))

@@ -1,0 +1,130 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"runtime"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"hawser/sim/bench/server"
+)
+
+// appOptions are the flags of `hawser bench app`.
+type appOptions struct {
+	options
+	conns       int
+	rate        int
+	duration    time.Duration
+	afterCrash  time.Duration
+	roomSize    int
+	publishRate float64
+	roomRate    float64
+	profiles    string // directory; if empty, the nodes are not profiled
+
+	centrifugo, redis string // paths of the programs; if empty, Centrifugo is not measured
+}
+
+// newAppCommand returns `hawser bench app`.
+func newAppCommand(shared *options, launch server.Launcher) *cobra.Command {
+	o := new(appOptions)
+	cmd := &cobra.Command{
+		Use:   "app",
+		Short: "Measure a typical application on three nodes, including the recovery from a crash",
+		Long: "Form a cluster of three nodes with default settings, and connect --conns clients with TLS. Each client has a token,\n" +
+			"a personal channel with history, and a room with presence. A backend publishes JSON through the HTTP API.\n" +
+			"Measure the connects and the steady traffic, and then kill the node that leads the stream of the personal channels.\n" +
+			"--window limits the concurrent connection attempts, also after the crash.\n\n" +
+			"With --centrifugo and --redis, repeat the benchmark on three Centrifugo nodes that share one Redis server, whose CPU\n" +
+			"and memory are included. The command requires Linux, uses only loopback addresses, and stops every process that it starts.",
+		Example: "  hawser bench app\n" +
+			"  hawser bench app --centrifugo $HOME/bin/centrifugo --redis redis-server",
+		Args: cobra.NoArgs,
+		PreRunE: func(*cobra.Command, []string) error {
+			o.options = *shared
+			return o.validate()
+		},
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return runApp(cmd.Context(), cmd.OutOrStdout(), cmd.ErrOrStderr(), *o, withEnvironment(launch))
+		},
+	}
+	f := cmd.Flags()
+	f.IntVar(&o.conns, "conns", 5000, "total number of clients")
+	f.IntVar(&o.rate, "rate", 400, "clients that connect per second")
+	f.DurationVar(&o.duration, "duration", 20*time.Second, "duration of the steady traffic")
+	f.DurationVar(&o.afterCrash, "after-crash", 10*time.Second, "minimum duration of the traffic after the crash")
+	f.IntVar(&o.roomSize, "room-size", 20, "number of clients that share a room")
+	f.Float64Var(&o.publishRate, "publish-rate", 200, "total publications per second to personal channels")
+	f.Float64Var(&o.roomRate, "room-rate", 25, "total publications per second to rooms")
+	f.StringVar(&o.centrifugo, "centrifugo", "", "path of a Centrifugo binary to compare with; requires --redis")
+	f.StringVar(&o.redis, "redis", "", "path of the redis-server binary for --centrifugo")
+	f.StringVar(&o.profiles, "cpu-profiles", "", "write CPU profiles of the hawser nodes to this `directory`; profiling adds to their CPU time")
+	return cmd
+}
+
+// validate returns an error for the first invalid flag.
+func (o appOptions) validate() error {
+	o.options.conns, o.options.duration = o.conns, o.duration
+	if err := o.options.validate(); err != nil {
+		return err
+	}
+	err := checkRanges(
+		flagRange{"conns", float64(o.conns), clusterNodes, maxConns},
+		flagRange{"rate", float64(o.rate), 1, maxRate},
+		flagRange{"room-size", float64(o.roomSize), 1, maxConns},
+		flagRange{"publish-rate", o.publishRate, 1, maxRate},
+		flagRange{"room-rate", o.roomRate, 1, maxRate},
+	)
+	switch {
+	case err != nil:
+		return err
+	case o.afterCrash <= 0 || o.afterCrash > maxDuration:
+		return fmt.Errorf("--after-crash %v: must be greater than 0 and at most %v", o.afterCrash, maxDuration)
+	case o.protocol != "proto" || o.other != "":
+		return errors.New("--protocol and --compare are not supported by the app command; to compare, use --centrifugo and --redis")
+	case (o.centrifugo == "") != (o.redis == ""):
+		return errors.New("--centrifugo and --redis must be used together")
+	case runtime.GOOS != "linux":
+		return errors.New("the app command requires Linux, because it reads the servers' CPU and memory usage from /proc")
+	}
+	for flag, path := range map[string]string{"centrifugo": o.centrifugo, "redis": o.redis} {
+		if _, err := exec.LookPath(path); path != "" && err != nil {
+			return fmt.Errorf("--%s: %w", flag, err)
+		}
+	}
+	// While the cluster cannot store publications, the backend may have a request in progress for every client.
+	return checkFiles(2 * o.conns)
+}
+
+// runApp measures hawser and, if requested, Centrifugo. After an error, it prints the results so far.
+func runApp(ctx context.Context, out, progress io.Writer, o appOptions, launch server.Launcher) error {
+	ctx, stop := withInterrupt(ctx)
+	defer stop()
+	ctx, cancel := context.WithTimeoutCause(ctx, clusterTimeout, fmt.Errorf("timed out after %v", clusterTimeout))
+	defer cancel()
+	if o.profiles != "" {
+		if err := os.MkdirAll(o.profiles, 0o755); err != nil {
+			return fmt.Errorf("--cpu-profiles: %w", err)
+		}
+	}
+	report := newReport(o.options)
+	report.addNote("hawser: the killed node leads the stream of the personal channels, which has three replicas on disk")
+	hawser := &appRun{name: "hawser", options: o, launch: launch, progress: progress, report: report}
+	err := hawser.run(ctx, hawser.startHawser)
+	if err == nil && o.centrifugo != "" {
+		report.addNote("centrifugo: CPU and memory include one Redis server, which has no replica, writes nothing to disk and is not killed")
+		o.profiles = ""
+		centrifugo := &appRun{name: "centrifugo", options: o, progress: progress, report: report}
+		err = centrifugo.run(ctx, centrifugo.startCentrifugo)
+	}
+	if len(report.Runs) == 0 {
+		return err
+	}
+	report.computeRatios()
+	return errors.Join(err, report.write(out, o.format))
+}

@@ -1,0 +1,246 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"hawser/proto/latency"
+	"hawser/proto/support/ticks"
+	"hawser/sim/bench/server"
+	"hawser/sim/testbed"
+	"hawser/sim/testbed/ledger"
+)
+
+// memorySamples is the number of times that the servers' memory is read during the steady traffic.
+const memorySamples = 20
+
+// appRun measures one product for `hawser bench app`. Only the goroutine that runs the command may use it.
+type appRun struct {
+	// Immutable.
+	name     string
+	options  appOptions
+	launch   server.Launcher
+	progress io.Writer
+	report   *Report
+
+	// Set by the function that starts the servers.
+	cluster *testbed.Cluster
+	redis   *testbed.Node // nil for hawser
+	plan    populationPlan
+	victim  func() (*testbed.Node, error) // chooses the node to kill
+
+	population *population
+	empty      server.Usage // of all servers, before the first client connects
+}
+
+// run starts the servers, performs all phases and stops the servers.
+func (a *appRun) run(ctx context.Context, start func(context.Context) error) error {
+	defer a.close()
+	o, began := a.options, time.Now()
+	a.plan = populationPlan{
+		Engine:      o.engine,
+		Clients:     o.conns,
+		RoomSize:    o.roomSize,
+		Window:      o.window, // without a limit, the handshakes after a crash can delay each other until all time out
+		ConnectRate: float64(o.rate),
+		PublishRate: o.publishRate,
+		RoomRate:    o.roomRate,
+		App:         &appPlan{PayloadBytes: o.payload},
+	}
+	for _, phase := range []struct {
+		name string
+		run  func(context.Context, *Run) error
+	}{
+		{"start", func(ctx context.Context, _ *Run) error { return start(ctx) }},
+		{"connect", a.connect},
+		{"steady", a.steady},
+		{"crash", a.crash},
+	} {
+		fmt.Fprintf(a.progress, "app: %s: %v: %s\n", a.name, time.Since(began).Round(time.Second), phase.name)
+		r := Run{Target: a.name, Scenario: "app " + phase.name, Conns: o.conns}
+		if err := phase.run(ctx, &r); err != nil {
+			return fmt.Errorf("%s: %s: %w", a.name, phase.name, err)
+		}
+		if len(r.Values) > 0 {
+			a.report.Runs = append(a.report.Runs, r)
+		}
+	}
+	return nil
+}
+
+// close stops the servers before the clients, so that they do not spend time on closing connections.
+func (a *appRun) close() {
+	if a.redis != nil {
+		a.redis.Kill()
+	}
+	if a.cluster != nil {
+		a.cluster.Close()
+	}
+	if a.population != nil {
+		a.population.close()
+	}
+}
+
+// connect measures the CPU time until every client has subscribed and has the member list of its room.
+func (a *appRun) connect(ctx context.Context, r *Run) (err error) {
+	o, meters := a.options, a.meters()
+	if a.empty, err = meters.Read(ctx); err != nil {
+		return err
+	}
+	if a.population, err = newPopulation(a.plan); err != nil {
+		return err
+	}
+	duration := time.Duration(o.conns) * intervalOf(a.plan.ConnectRate)
+	if err := a.profile(ctx, "connect", duration, func() error { return a.awaitClients(ctx, 0) }); err != nil {
+		return err
+	}
+	after, err := meters.Read(ctx)
+	if err != nil {
+		return err
+	}
+	counts := a.check(ctx)
+	r.addCPU(a.empty, after, true, time.Microsecond, "server_cpu_us_per_connection", o.conns)
+	r.add("failed_attempts_count", float64(counts.Failed))
+	r.add("presence_events_count", float64(counts.PresenceEvents))
+	return nil
+}
+
+// steady measures the traffic without a fault. It forces no garbage collection, so the memory is what an operator would see.
+func (a *appRun) steady(ctx context.Context, r *Run) error {
+	o, meters := a.options, a.meters()
+	before, err := meters.Read(ctx)
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	a.population.traffic.start(ctx, a.plan)
+	var after server.Usage
+	var rss float64
+	var took time.Duration
+	err = a.profile(ctx, "steady", o.duration, func() (err error) {
+		for range memorySamples {
+			if err := pause(ctx, o.duration/memorySamples); err != nil {
+				return err
+			}
+			if after, err = meters.Read(ctx); err != nil {
+				return err
+			}
+			rss += float64(after.RSS) / memorySamples
+		}
+		took = time.Since(began)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	counts := a.check(ctx)
+	r.add("empty_rss_megabytes", float64(a.empty.RSS)/1e6)
+	r.add("rss_megabytes", rss/1e6)
+	r.add("rss_bytes_per_connection", (rss-float64(a.empty.RSS))/float64(o.conns))
+	r.add("server_cpu_percent", 100*(after.CPU-before.CPU).Seconds()/took.Seconds())
+	r.addTraffic(counts)
+	r.add("disconnected_count", float64(counts.Failed))
+	r.add("failed_count", float64(counts.FailedCalls))
+	r.add("lost_count", float64(counts.Deliveries.Lost+counts.Deliveries.Missed))
+	r.add("duplicated_count", float64(counts.Deliveries.Repeated))
+	return nil
+}
+
+// crash kills a node under traffic. The node stays down.
+func (a *appRun) crash(ctx context.Context, r *Run) error {
+	p := a.population
+	victim, err := a.victim()
+	if err != nil {
+		return err
+	}
+	// Neither product stores the rooms' publications, so the ledger must count their losses instead of waiting for them.
+	defer p.ledger.Except(ledger.Exception{Loss: func(ledger.Client, *ledger.Feed, string) bool { return true }, Lead: time.Second})()
+	victim.Kill()
+	if err := pause(ctx, a.options.afterCrash); err != nil {
+		return err
+	}
+	if err := a.awaitClients(ctx, quietPeriod); err != nil {
+		return err
+	}
+	p.traffic.finish()
+	clients := p.clients.takeCounts()
+	counts := a.check(ctx)
+	lost, repeated := p.countPersonalFaults()
+	r.add("cut_percent", 100*float64(clients.cuts)/float64(a.options.conns))
+	r.addBack(&clients.back)
+	r.add("member_list_max_ms", float64(counts.LongestMemberList.Microseconds())/1000)
+	r.addTraffic(counts)
+	r.add("failed_calls_count", float64(counts.FailedCalls))
+	r.add("personal_lost_count", float64(lost))
+	r.add("personal_repeated_count", float64(repeated))
+	r.add("personal_lost_or_repeated_count", float64(lost+repeated))
+	r.add("presence_events_count", float64(counts.PresenceEvents))
+	return context.Cause(ctx)
+}
+
+// awaitClients waits until all clients have their subscriptions and member lists, and none has changed for the given period.
+func (a *appRun) awaitClients(ctx context.Context, calm time.Duration) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, clusterWait, fmt.Errorf("timed out after %v", clusterWait))
+	defer cancel()
+	p := a.population
+	if err := p.clients.awaitAll(ctx, calm); err != nil {
+		return errors.Join(err, p.swarm.takeCounts().firstError)
+	}
+	if err := ticks.Await(ctx, 20*time.Millisecond, p.hasMemberLists); err != nil {
+		return fmt.Errorf("wait for the member lists: %w", err)
+	}
+	return nil
+}
+
+// check returns the events since the previous check, and prints the first error of each kind.
+func (a *appRun) check(ctx context.Context) scaleCounts {
+	counts := a.population.check(ctx)
+	for _, text := range append([]string{counts.FirstError, counts.FirstCallError}, counts.Examples...) {
+		if text != "" {
+			fmt.Fprintf(a.progress, "app: %s: %s\n", a.name, text)
+		}
+	}
+	return counts
+}
+
+// addTraffic adds the amount of traffic and its latencies.
+func (r *Run) addTraffic(c scaleCounts) {
+	r.add("publications_count", float64(c.Confirmed))
+	r.add("deliveries_count", float64(c.Deliveries.Received))
+	r.add("room_missed_count", float64(c.Deliveries.Excused))
+	r.addLatency("personal", histogramOf(c.Delays))
+	r.addLatency("room", histogramOf(c.RoomDelays))
+}
+
+func histogramOf(durations []time.Duration) *latency.Histogram {
+	h := new(latency.Histogram)
+	for _, d := range durations {
+		h.Add(d, 1)
+	}
+	return h
+}
+
+// profile calls run. With --cpu-profiles, it also profiles every node for the given duration.
+func (a *appRun) profile(ctx context.Context, phase string, d time.Duration, run func() error) error {
+	if a.options.profiles == "" {
+		return run()
+	}
+	var profiling errgroup.Group
+	for _, n := range a.cluster.Nodes() {
+		profiling.Go(func() error {
+			profile, err := n.CPUProfile(ctx, d)
+			if err != nil {
+				return fmt.Errorf("profile %s: %w", n.ID, err)
+			}
+			return os.WriteFile(filepath.Join(a.options.profiles, phase+"-"+n.ID+".pprof"), profile, 0o644)
+		})
+	}
+	return errors.Join(run(), profiling.Wait())
+}
