@@ -30,22 +30,39 @@ type page struct {
 	measure func(command string, round int) (bench.Report, error)
 }
 
-// Run runs a benchmark command once for each round.
-func (p *page) Run(command string) (*results, error) {
-	r := &results{Command: command}
+// Run runs each benchmark command once for each round, and combines their results. The scenario "idle" has only
+// one round, because it waits for minutes until the servers' memory is stable, and its results hardly vary.
+func (p *page) Run(commands ...string) (*results, error) {
+	r := &results{Command: strings.Join(commands, "\n")}
 	for round := range p.Rounds {
-		report, err := p.measure(command, round)
-		if err != nil {
-			return nil, err
+		for _, command := range commands {
+			if round > 0 && strings.HasPrefix(command, "hawser bench idle ") {
+				continue
+			}
+			report, err := p.measure(command, round)
+			if err != nil {
+				return nil, err
+			}
+			r.Machine, r.runs = report.Machine, append(r.runs, report.Runs...)
 		}
-		r.Machine, r.runs = report.Machine, append(r.runs, report.Runs...)
 	}
 	return r, r.check()
 }
 
-// Main returns the results that all three files show.
-func (p *page) Main() (*results, error) {
-	return p.Run("hawser bench all --spawn --tls --bun BUN --centrifugo CENTRIFUGO --conns 9000 --bursts 1,16 --payload 100")
+// App returns the results of the typical application.
+func (p *page) App() (*results, error) {
+	return p.Run("hawser bench app --centrifugo CENTRIFUGO --redis REDIS")
+}
+
+// Single returns the results of a single server.
+func (p *page) Single() (*results, error) {
+	const flags = " --spawn --tls --bun BUN --centrifugo CENTRIFUGO --conns 9000 --payload 100"
+	return p.Run(
+		"hawser bench idle"+flags,
+		"hawser bench connect"+flags,
+		"hawser bench fanout"+flags+" --bursts 1,16",
+		"hawser bench echo"+flags,
+	)
 }
 
 // Date returns the current date.

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,8 +24,8 @@ func reportAll(value float64) (r bench.Report) {
 func TestWrite(t *testing.T) {
 	root := t.TempDir()
 	wanted := map[string][]string{
-		"README.md":                             {"| CPU per connect | 2,000 µs | 4,100 µs |\n", "go test ./..."},
-		"deploy/manual/reference/benchmarks.md": {"| Memory per idle connection | 2.0 KB (0.84 to 13) |", "\n## Long runs\n"},
+		"README.md":                             {"| CPU per connect | 2,000 µs | 4,100 µs |\n", "| 2,000 MB | 4,100 MB |\n", "go test ./..."},
+		"deploy/manual/reference/benchmarks.md": {"| Memory per connection | 2.0 KB (0.84 to 13) |", "\n## Long runs\n"},
 		"deploy/manual/images/benchmarks.svg":   {`width="105"`, `width="210"`, "</svg>"},
 	}
 	for name := range wanted {
@@ -39,7 +40,12 @@ func TestWrite(t *testing.T) {
 		if err == nil {
 			err = c.ParseFlags(flags)
 		}
-		return reportAll([]float64{12600, 840, 2040}[round]), err
+		if c.Name() == "idle" && round > 0 {
+			t.Errorf("%s has more than one round", command)
+		}
+		report := reportAll([]float64{12600, 840, 2040}[round])
+		report.Runs = slices.DeleteFunc(report.Runs, func(r bench.Run) bool { return !strings.HasPrefix(r.Scenario, c.Name()) })
+		return report, err
 	}}
 	if err := p.write(root); err != nil {
 		t.Fatal(err)
@@ -60,5 +66,11 @@ func TestWrite(t *testing.T) {
 		if err := p.write(root); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error with %q", err, want)
 		}
+	}
+}
+
+func TestCountsAreWholeNumbers(t *testing.T) {
+	if got, want := cell("app crash//failed_calls_count", []float64{0, 3, 1234}, true), "3 (0 to 1,200)"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"hawser/sim/bench"
 )
 
-// results holds all rounds of one benchmark command. A figure is named "scenario/case/measurement".
+// results holds all rounds of one or more benchmark commands. A figure is named "scenario/case/measurement".
 type results struct {
 	Command string
 	Machine bench.Machine
@@ -91,8 +91,14 @@ func cell(figure string, sorted []float64, withRange bool) string {
 		return "Not measured"
 	}
 	divisor, unit := unitOf(figure)
-	text := number(median(sorted)/divisor) + unit
-	if low, high := number(sorted[0]/divisor), number(sorted[len(sorted)-1]/divisor); withRange && low != high {
+	format := func(v float64) string {
+		if strings.HasSuffix(figure, "_count") {
+			return strings.TrimSuffix(number(v), ".0")
+		}
+		return number(v / divisor)
+	}
+	text := format(median(sorted)) + unit
+	if low, high := format(sorted[0]), format(sorted[len(sorted)-1]); withRange && low != high {
 		text += " (" + low + " to " + high + ")"
 	}
 	return text
@@ -102,6 +108,8 @@ func unitOf(figure string) (divisor float64, unit string) {
 	switch words := strings.Split(figure, "_"); {
 	case slices.Contains(words, "bytes"):
 		return 1000, " KB"
+	case slices.Contains(words, "megabytes"):
+		return 1, " MB"
 	case slices.Contains(words, "ns"):
 		return 1000, " µs"
 	case slices.Contains(words, "us"):
