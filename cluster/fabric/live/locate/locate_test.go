@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"hawser/cluster/fabric/status"
+	"hawser/tests/testkit"
 )
 
 const patience, stallWait = 200 * time.Millisecond, time.Second
@@ -29,11 +30,11 @@ type rig struct {
 }
 
 func withRig(t *testing.T, run func(*rig)) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		r := &rig{t: t, home: "n1", pending: make(map[string]func(Result))}
 		r.Router = New(Config{Transport: r, Patience: patience, StallWait: stallWait})
 		run(r)
-		time.Sleep(time.Minute)
+		<-time.After(time.Minute)
 		if r.want(); len(r.waiting) != 0 {
 			t.Errorf("%d rounds have not ended", len(r.waiting))
 		}
@@ -120,18 +121,18 @@ func TestSearchIsRememberedAndNotOvertaken(t *testing.T) {
 func TestSilentNodeIsExcluded(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.send("a")
-		time.Sleep(patience)
+		<-time.After(patience)
 		r.respond("a to n1", delivered) // the node was paused
 		r.respond("search a except n1", declined)
 		r.want("a to n1", "search a except n1", "a true <nil>")
 
 		r.send("b")
-		time.Sleep(patience)
+		<-time.After(patience)
 		r.respond("search b except n1", foundOn("n2")) // the node has failed
 		r.want("b to n1", "search b except n1", "cancel b to n1", "b true <nil>")
 
 		r.send("c")
-		time.Sleep(patience)
+		<-time.After(patience)
 		r.respond("c to n2", declined) // a second search could deliver the message twice
 		r.respond("search c except n2", declined)
 		r.want("c to n2", "search c except n2", "c false <nil>")
@@ -142,7 +143,7 @@ func TestStalledNodeIsAwaited(t *testing.T) {
 	withRig(t, func(r *rig) {
 		searchInVain := func(text string) {
 			r.send(text)
-			time.Sleep(patience)
+			<-time.After(patience)
 			r.respond("search "+text+" except "+r.home, declined)
 		}
 		searchInVain("a")
@@ -155,7 +156,7 @@ func TestStalledNodeIsAwaited(t *testing.T) {
 
 		searchInVain("c")
 		r.want("c to n1", "search c except n1")
-		time.Sleep(stallWait)
+		<-time.After(stallWait)
 		r.want("cancel c to n1", "c false <nil>")
 
 		r.home = "absent"
