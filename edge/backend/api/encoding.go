@@ -37,6 +37,9 @@ const (
 // 8259 §8.1). If the type is not supported, normalizeContentType returns an error and
 // changes the type to JSON, so that the error response is sent as JSON.
 func normalizeContentType(r *http.Request, streaming bool) error {
+	if given := r.Header["Content-Type"]; !streaming && len(given) == 1 && given[0] == jsonType {
+		return nil
+	}
 	kind := r.Header.Get("Content-Type")
 	if i := strings.IndexAny(kind, ";,"); i >= 0 { // the JavaScript fetch API joins repeated headers with commas
 		kind = kind[:i]
@@ -169,8 +172,11 @@ func (e encoding) appendMessage(b []byte, m proto.Message) ([]byte, error) {
 	case protobufJSON:
 		return protojson.MarshalOptions{}.MarshalAppend(b, m)
 	}
-	if batch, ok := m.(*appv1.BatchResponse); ok {
-		return appendBatchResponse(b, batch), nil
+	switch m := m.(type) {
+	case *appv1.BatchResponse:
+		return appendBatchResponse(b, m), nil
+	case *appv1.PublishResponse:
+		return appendPublishResponse(b, m), nil
 	}
 	return codec.AppendMessage(b, m), nil
 }

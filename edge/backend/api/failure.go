@@ -37,6 +37,8 @@ type caller struct {
 	admitted      bool   // the rate limit has admitted all messages of the call; see Call.AdmitMessages
 	subscribeData []byte // see Call.Subscribe
 	writer        Writer // replaces the Broker and the States if it is not nil; see Server.Execute
+	// expired is closed when a simple publish request times out. It is nil for other calls, whose contexts have a deadline.
+	expired <-chan struct{}
 }
 
 type callerKey struct{}

@@ -107,6 +107,14 @@ func onlyMember(raw []byte, quoted string) (found []byte) {
 	return found
 }
 
+// appendPublishResponse appends the same JSON as codec.AppendMessage.
+func appendPublishResponse(b []byte, m *appv1.PublishResponse) []byte {
+	if m.GetPosition() == nil {
+		return append(b, "{}"...)
+	}
+	return codec.AppendMessage(b, m)
+}
+
 // appendBatchResponse appends the same JSON as codec.AppendMessage.
 func appendBatchResponse(b []byte, m *appv1.BatchResponse) []byte {
 	b = append(b, `{"answers":[`...)
@@ -115,7 +123,7 @@ func appendBatchResponse(b []byte, m *appv1.BatchResponse) []byte {
 			b = append(b, ',')
 		}
 		if published := answer.GetPublish(); published != nil {
-			b = append(codec.AppendMessage(append(b, `{"publish":`...), published), '}')
+			b = append(appendPublishResponse(append(b, `{"publish":`...), published), '}')
 		} else {
 			b = codec.AppendMessage(b, answer)
 		}

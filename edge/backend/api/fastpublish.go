@@ -5,12 +5,18 @@ import (
 	"io"
 	"net/http"
 
-	"hawser/proto/codec"
+	appv1 "hawser/proto/app/v1"
 )
 
 // maxSimpleBytes is the size limit for a request that servePublish handles. The buffer for
 // such a request is allocated before the body arrives.
 const maxSimpleBytes = 16 << 10
+
+// Header values that all responses share. They must not be modified.
+var (
+	acceptedEncodings = []string{"gzip"}
+	jsonContentType   = []string{jsonType}
+)
 
 // isSimplePublish reports whether r is a small, uncompressed JSON request to /v1/publish
 // that does not use any feature of the Connect protocol.
@@ -32,15 +38,16 @@ func (s *Server) servePublish(ctx context.Context, x *exchange, r *http.Request)
 	}
 	x.received = true
 	header := x.Header()
-	header["Accept-Encoding"] = []string{"gzip"}
+	header["Accept-Encoding"] = acceptedEncodings
 	response, err := s.execute(ctx, x, raw)
 	if err != nil {
 		s.recordFailure(&x.caller, err)
 		s.reject(x, r, err)
 		return true
 	}
-	header["Content-Type"] = []string{jsonType}
-	_, _ = x.Write(codec.AppendMessage(make([]byte, 0, 64), response.message)) // fails if the caller has disconnected
+	header["Content-Type"] = jsonContentType
+	text := appendPublishResponse(make([]byte, 0, 64), response.message.(*appv1.PublishResponse))
+	_, _ = x.Write(text) // fails if the caller has disconnected
 	return true
 }
 

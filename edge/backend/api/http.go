@@ -92,7 +92,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.serveWithoutSlot(w, r, func() { serveDocument(w, r) })
 		return
 	case r.URL.Path == shortPath+AppendMethod:
-		s.serveAppend(x, r, trace.Extract(r.Header.Values))
+		s.serveAppend(x, r, readTrace(r.Header))
 		return
 	case known && target.method == "":
 		s.serveWithoutSlot(w, r, func() { s.serveStandardService(x, r, target, typeErr) })
@@ -102,7 +102,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !known {
 		x.method = unknownMethod
 	}
-	carrier := trace.Extract(r.Header.Values)
+	carrier := readTrace(r.Header)
 	defer func() {
 		s.recorder.AppCallCompleted(x.method, max(x.status, http.StatusOK), time.Since(began), carrier)
 	}()
@@ -120,15 +120,27 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer x.slot.release()
 	defer s.conns.beginCall(conn)()
 	x.encodings = encodingsOf(r)
-	ctx, cancel := context.WithTimeout(withCaller(trace.With(r.Context(), carrier), &x.caller), callTimeout)
-	defer cancel()
-	if isSimplePublish(r) && s.servePublish(ctx, x, r) {
-		return
+	ctx := withCaller(trace.With(r.Context(), carrier), &x.caller)
+	if isSimplePublish(r) {
+		x.expired = s.timeouts.start(began)
+		if served := s.servePublish(ctx, x, r); served {
+			return
+		}
 	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
 	target.handler.ServeHTTP(x, r.WithContext(context.WithValue(ctx, exchangeKey{}, x)))
 	if !x.received && x.status <= http.StatusOK { // gRPC reports the failure in a trailer
 		x.status = http.StatusBadRequest
 	}
+}
+
+// readTrace returns the encoded trace context of a request, or "" if it has none.
+func readTrace(h http.Header) string {
+	if h["Traceparent"] == nil { // Header.Values would allocate the canonical name for every request
+		return ""
+	}
+	return trace.Extract(h.Values)
 }
 
 // serveWithoutSlot runs the respond callback for a request that does not count toward

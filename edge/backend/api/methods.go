@@ -47,12 +47,13 @@ type result[T any] struct {
 	err   error
 }
 
-// await returns the result from the "done" channel, or errTimeout if ctx is done first.
+// await returns the result from the "done" channel, or errTimeout if ctx is done or the call expires first.
 func await[T any](ctx context.Context, done <-chan result[T]) (T, error) {
 	select {
 	case r := <-done:
 		return r.value, r.err
 	case <-ctx.Done():
+	case <-expiryOf(ctx):
 	}
 	select {
 	case r := <-done: // if the result is also ready, return it instead of a timeout error

@@ -79,6 +79,7 @@ func (b *pendingBudget) reserve(ctx context.Context, tenant string, cost int) (r
 		select {
 		case <-r.granted:
 		case <-ctx.Done():
+		case <-expiryOf(ctx):
 		}
 		b.mu.Lock()
 	}

@@ -137,6 +137,7 @@ type Server struct {
 	slots       *callSlots
 	appendSlots *callSlots
 	pending     *pendingBudget
+	timeouts    sharedTimeouts
 	natsCalls   sync.WaitGroup // calls over NATS that are in progress
 
 	keepAliveEnded atomic.Bool  // see EndKeepAlive
