@@ -33,7 +33,7 @@ type Metrics struct {
 	closed        map[cause.Code]prometheus.Counter // read-only after New
 	ended         [len(cause.Ends)]prometheus.Counter
 	lifetime      prometheus.Histogram
-	commands      *prometheus.CounterVec
+	commands      labeledCounter
 	commandErrors *prometheus.CounterVec
 	publications  prometheus.Counter
 	fanout        prometheus.Histogram
@@ -62,7 +62,7 @@ type Metrics struct {
 	relaysClosed  map[transport.RelaySide]prometheus.Counter // read-only after New
 	relayedBytes  prometheus.Counter
 
-	calls      *prometheus.CounterVec
+	calls      labeledCounter
 	callErrors *prometheus.CounterVec
 	callTime   prometheus.Histogram
 	appMetrics
@@ -101,7 +101,7 @@ func New(r prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		opened:            f.counter("actors", "opened_total", "Number of client connections opened after a successful handshake."),
 		lifetime:          f.histogram("actors", "lifetime_seconds", "Lifetime of closed client connections, in seconds.", prometheus.ExponentialBuckets(0.1, 4, 12)),
-		commands:          f.counterVec("actors", "commands_total", "Number of commands received from clients. The \"kind\" label is the command type.", "kind"),
+		commands:          labeledCounter{CounterVec: f.counterVec("actors", "commands_total", "Number of commands received from clients. The \"kind\" label is the command type.", "kind")},
 		commandErrors:     f.counterVec("actors", "command_errors_total", "Number of client commands that failed, by error code. Error codes defined by the backend are grouped under the label code=\"app\".", "code"),
 		publications:      f.counter("actors", "publications_total", "Number of publications fanned out to subscribers. A publication is counted once for each shard (group of connections) that contains a subscriber."),
 		fanout:            f.histogram("actors", "fanout_connections", "Number of recipients per publication. Each shard (group of connections) reports its recipients separately.", prometheus.ExponentialBuckets(1, 4, 10)),
@@ -118,7 +118,7 @@ func New(r prometheus.Registerer) *Metrics {
 		readMessages:      f.counter("edge", "read_messages_total", "Number of data messages received from clients."),
 		readBytes:         f.counter("edge", "read_bytes_total", "Total size of the data messages received from clients, in bytes."),
 		relayedBytes:      f.counter("edge", "relayed_bytes_total", "Number of bytes relayed in either direction between clients and the home nodes of their sessions."),
-		calls:             f.counterVec("app", "calls_total", "Number of application API calls over HTTP, gRPC and NATS. The \"kind\" label is the API method. Methods of the Pusher and Centrifugo HTTP APIs have the prefix \"pusher_\" or \"centrifugo_\".", "kind"),
+		calls:             labeledCounter{CounterVec: f.counterVec("app", "calls_total", "Number of application API calls over HTTP, gRPC and NATS. The \"kind\" label is the API method. Methods of the Pusher and Centrifugo HTTP APIs have the prefix \"pusher_\" or \"centrifugo_\".", "kind")},
 		callErrors:        f.counterVec("app", "call_errors_total", "Number of failed application API calls, by error code.", "code"),
 		callTime:          f.histogram("app", "call_seconds", "Duration of application API calls, in seconds, measured from receipt of the request headers to the end of the response.", prometheus.ExponentialBuckets(0.0001, 4, 10)),
 		appMetrics:        newAppMetrics(f),
@@ -196,15 +196,15 @@ func New(r prometheus.Registerer) *Metrics {
 func (m *Metrics) initSeries() {
 	commands := new(clientv1.ClientMessage).ProtoReflect().Descriptor().Oneofs().ByName("body").Fields()
 	for i := range commands.Len() {
-		m.commands.WithLabelValues(string(commands.Get(i).Name()))
+		m.commands.prepare(string(commands.Get(i).Name()))
 	}
-	m.commands.WithLabelValues("unknown")
+	m.commands.prepare("unknown")
 	for _, code := range errorCodes {
 		m.commandErrors.WithLabelValues(strconv.Itoa(code))
 	}
 	m.commandErrors.WithLabelValues("app")
 	for _, method := range slices.Concat(api.Methods(), []string{api.AppendMethod}) {
-		m.calls.WithLabelValues(method)
+		m.calls.prepare(method)
 	}
 	for _, code := range errorCodes {
 		m.callErrors.WithLabelValues(strconv.Itoa(code))
@@ -299,7 +299,7 @@ func (m *Metrics) Closed(c cause.Code, end cause.End, lived time.Duration, trace
 func (m *Metrics) RecordTCPBreak(how cause.Break) { m.tcpBreaks[how].Inc() }
 
 // Command implements ports.Recorder.
-func (m *Metrics) Command(kind string) { m.commands.WithLabelValues(kind).Inc() }
+func (m *Metrics) Command(kind string) { m.commands.with(kind).Inc() }
 
 // CommandError implements ports.Recorder.
 func (m *Metrics) CommandError(code uint32) {
@@ -382,7 +382,7 @@ func (m *Metrics) Relayed(bytes int) { m.relayedBytes.Add(float64(bytes)) }
 
 // AppCallCompleted implements api.Recorder.
 func (m *Metrics) AppCallCompleted(method string, code int, took time.Duration, traceparent string) {
-	m.calls.WithLabelValues(method).Inc()
+	m.calls.with(method).Inc()
 	m.observe(m.callTime, took, traceparent)
 	if code >= 400 {
 		m.callErrors.WithLabelValues(strconv.Itoa(code)).Inc()

@@ -19,7 +19,7 @@ func (m *Metrics) Totals() traffic.Totals {
 	t := traffic.Totals{Opened: sumCounters(m.opened), Received: sumCounters(m.readMessages), ReceivedSize: sumCounters(m.readBytes),
 		Delivered: sumCounters(m.deliveries), Written: sumCounters(m.writtenBytes),
 		Refused: sumCounters(slices.Collect(maps.Values(m.refused))...), Closed: make(map[cause.Code]uint64, len(m.closed)),
-		APICalls: countAll(m.calls), APIErrors: countAll(m.callErrors), APIPublications: sumCounters(m.appPublications),
+		APICalls: countAll(m.calls.CounterVec), APIErrors: countAll(m.callErrors), APIPublications: sumCounters(m.appPublications),
 		HookCalls: countAll(m.hooks), HookErrors: countAll(m.hooksFailed)}
 	for code, c := range m.closed {
 		t.Closed[code] = sumCounters(c)
