@@ -131,6 +131,13 @@ func serverType(m *clientv1.ServerMessage) byte {
 	return TypeUnknown
 }
 
+func appendServerRecord(dst []byte, m *clientv1.ServerMessage) []byte {
+	if isPlainPublication(m) {
+		return appendPlainPublication(dst, m.GetPublication())
+	}
+	return appendRecord(dst, serverType(m), m)
+}
+
 // appendRecord appends a type byte, a varint length and the encoded message. Protobuf
 // rejects invalid UTF-8 in strings, so invalid bytes are replaced with U+FFFD, as in the
 // JSON encoding. The replacement is needed because a backend's error text can contain any

@@ -30,6 +30,9 @@ func malformedError(format string, args ...any) error {
 // newer client may be able to continue without that command.
 func DecodeClient(p Protocol, frame []byte) ([]*clientv1.ClientMessage, error) {
 	if p == Proto {
+		if commands := decodePlainPublish(frame); commands != nil {
+			return commands, nil
+		}
 		return decodeRecords(frame, clientType, func() *clientv1.ClientMessage { return new(clientv1.ClientMessage) })
 	}
 	if p == Typed {
@@ -58,7 +61,7 @@ func AppendClient(dst []byte, p Protocol, m *clientv1.ClientMessage) []byte {
 // AppendServer appends the encoding of m to dst. The encoding is a complete frame payload.
 func AppendServer(dst []byte, p Protocol, m *clientv1.ServerMessage) []byte {
 	if p == Proto {
-		return appendRecord(dst, serverType(m), m)
+		return appendServerRecord(dst, m)
 	}
 	if p == Typed {
 		return appendTyped(dst, m)
@@ -71,7 +74,7 @@ func AppendServer(dst []byte, p Protocol, m *clientv1.ServerMessage) []byte {
 // JSON.
 func AppendServerBytes(dst []byte, p Protocol, m *clientv1.ServerMessage) []byte {
 	if p == Proto {
-		return appendRecord(dst, serverType(m), m)
+		return appendServerRecord(dst, m)
 	}
 	return appendServerJSON(dst, m, true)
 }

@@ -1,6 +1,9 @@
 package codec
 
-import "encoding/json"
+import (
+	"bytes"
+	"encoding/json"
+)
 
 // MaxDataDepth is the maximum JSON nesting depth of application data and claims. The
 // protocol adds up to six levels, so no frame is more than 64 levels deep. The strictest
@@ -17,6 +20,9 @@ func IsTooDeep(data []byte) bool { return nestsBeyond(data, MaxDataDepth) && jso
 // number of levels.
 func nestsBeyond(data []byte, most int) bool {
 	if len(data) <= 2*most { // each nesting level needs two bytes: an opening and a closing bracket
+		return false
+	}
+	if bytes.Count(data, []byte("["))+bytes.Count(data, []byte("{")) <= most { // much faster than the loop
 		return false
 	}
 	depth, inText := 0, false
