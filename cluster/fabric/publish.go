@@ -1,7 +1,6 @@
 package fabric
 
 import (
-	"bytes"
 	"maps"
 	"strings"
 
@@ -102,7 +101,7 @@ func (f *Fabric) publishForBackend(tenant, key string, p *clientv1.Publication, 
 	o.Subject = f.endpoint.Subjects.Pub + tenant + "." + names.Subject(channel)
 	if key != "" {
 		o.AddHeader(jetstream.MsgIDHeader, keyID(tenant, channel, key))
-		o.Data = bytes.Clone(o.Data) // copied because the message may be resent later
+		o.KeepData() // the message may be resent later
 	}
 	f.writer.Store(stream, o, withChannelEpoch(stream, channel, done))
 }

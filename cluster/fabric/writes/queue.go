@@ -48,6 +48,7 @@ type queue struct {
 	hasFailed bool     // see rule 5
 
 	calls     []func() // attempts and results that must be passed on in this order, without the lock
+	spare     []func() // empty; its array is reused for calls
 	isCalling bool     // a goroutine is making those calls
 	timer     *time.Timer
 }
@@ -72,12 +73,14 @@ func (q *queue) runAndUnlock() {
 	q.isCalling = true
 	for len(q.calls) > 0 {
 		calls := q.calls
-		q.calls = nil
+		q.calls, q.spare = q.spare, nil
 		r.mu.Unlock()
 		for _, call := range calls {
 			call()
 		}
+		clear(calls)
 		r.mu.Lock()
+		q.spare = calls[:0]
 	}
 	q.isCalling = false
 }
@@ -110,9 +113,10 @@ func (q *queue) attempt(w *write, isProbe bool, now time.Time) {
 	}
 	w.attempts++
 	w.sentAt = now
-	o, number := w.out, w.attempts
-	o.Dials = q.dials
+	number, dials := w.attempts, q.dials
 	q.calls = append(q.calls, func() {
+		o := w.out
+		o.Dials = dials
 		q.repeater.cfg.Send(o, func(ack []byte, err error) {
 			q.repeater.mu.Lock()
 			q.handleResult(w, number, isProbe, ack, err)

@@ -1,14 +1,10 @@
 package writes
 
 import (
-	"bytes"
-	"maps"
 	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/nats-io/nats.go/jetstream"
 
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
@@ -72,11 +68,10 @@ func newRepeater(cfg repeaterConfig) *repeater {
 // Store sends o to a stream until it is acknowledged or maxWait has passed. It copies the data, does not block,
 // and calls done once, on any goroutine.
 func (r *repeater) Store(s destination, o bus.Outgoing, done ackFunc) {
-	if o.Header.Get(jetstream.MsgIDHeader) == "" {
-		o.Header = maps.Clone(o.Header) // the caller may use it for further writes
-		o.AddHeader(jetstream.MsgIDHeader, r.cfg.IDPrefix+strconv.FormatUint(r.lastID.Add(1), 36))
+	if o.MessageID() == "" {
+		o.SetMessageID(r.cfg.IDPrefix + strconv.FormatUint(r.lastID.Add(1), 36))
 	}
-	o.Data = bytes.Clone(o.Data)
+	o.KeepData()
 	now := time.Now()
 	w := &write{out: o, done: done, queuedAt: now, due: now.Add(min(maxWait, s.DuplicateWindow()))}
 

@@ -9,8 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/nats-io/nats.go/jetstream"
-
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
 	"hawser/tests/testkit"
@@ -58,7 +56,7 @@ func (b *bench) set(f fate) {
 func (b *bench) send(o bus.Outgoing, done func([]byte, error)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if id := o.Header.Get(jetstream.MsgIDHeader); (b.fate == acknowledged || b.fate == unanswered) && !b.ids[id] {
+	if id := o.MessageID(); (b.fate == acknowledged || b.fate == unanswered) && !b.ids[id] {
 		n, _ := strconv.Atoi(string(o.Data))
 		b.ids[id], b.stored = true, append(b.stored, n)
 	}

@@ -17,8 +17,20 @@ import (
 // Nats-Msg-Id. The error is nil if the stream has stored the publication. See Stream.PositionOf for the position.
 func (w *Writer) Store(s *history.Stream, o bus.Outgoing, done func(*clientv1.Position, error)) {
 	if w.history.HasTenants() {
-		o.Data = bytes.Clone(o.Data) // the caller may reuse its buffer
+		w.storeInTurn(s, o, done)
+		return
 	}
+	if err := w.Check(s, o); err != nil {
+		done(nil, err)
+		return
+	}
+	o.Subject = s.PublishSubject(o.Subject)
+	w.storeAfter(0, s, o, done)
+}
+
+// storeInTurn implements Store in a cluster with tenants.
+func (w *Writer) storeInTurn(s *history.Stream, o bus.Outgoing, done func(*clientv1.Position, error)) {
+	o.KeepData()
 	w.submit(s, o, func(err *status.Error) { done(nil, err) }, func(o bus.Outgoing, confirm confirmFunc) {
 		w.storeAfter(0, s, o, func(p *clientv1.Position, err error) {
 			confirm(err == nil, func(why *status.Error) {
@@ -143,10 +155,15 @@ func (w *Writer) Check(s *history.Stream, o bus.Outgoing) *status.Error {
 // these retries.
 func (w *Writer) storeAfter(waited time.Duration, s *history.Stream, o bus.Outgoing, done func(*clientv1.Position, error)) {
 	before := s.Baseline()
+	var resent *bus.Outgoing // o is large, and only the caller's message ID can be pending
+	if o.MessageID() != "" {
+		resent = new(o)
+	}
 	w.send(s, o, func(answer []byte, err error) {
 		ack, err := ReadAck(&w.endpoint.Subjects, answer, err)
-		if pause := min(max(waited, minDuplicatePause), maxDuplicatePause); err == errDuplicatePending && waited+pause <= maxDuplicateWait {
-			time.AfterFunc(pause, func() { w.storeAfter(waited+pause, s, o, done) }) // fails immediately if the fabric has closed
+		pause := min(max(waited, minDuplicatePause), maxDuplicatePause)
+		if err == errDuplicatePending && resent != nil && waited+pause <= maxDuplicateWait {
+			time.AfterFunc(pause, func() { w.storeAfter(waited+pause, s, *resent, done) }) // fails immediately if the fabric has closed
 			return
 		}
 		if err == status.ErrNoStream || err == status.ErrAckUnknown {
@@ -182,7 +199,7 @@ func (w *Writer) storeIfKnown(s *history.Stream, o bus.Outgoing, done func(*clie
 		done(nil, status.ErrPublishFull)
 		return
 	}
-	o.Data = bytes.Clone(o.Data) // the caller may reuse its buffer
+	o.KeepData()
 	asked := w.history.Reader.Do(func() {
 		w.history.Reader.Last(s, o.Subject, func(a history.End, err *status.Error) {
 			defer s.EndChannelLookup()

@@ -1,7 +1,9 @@
 package bus
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -43,7 +45,7 @@ type Outgoing struct {
 	Client         bool        // true if the sender is a client, even an anonymous one
 	FromClient     bool        // true if HeaderOrigin must be sent
 	Header         nats.Header // if not nil, replaces the header fields above
-	Data           []byte      // copied by Publisher.Push
+	Data           []byte      // copied by Publisher.Push, unless KeepData has done so
 	Echo           bool        // if true, also send an empty message to the reply subject; see Requests.Deliver
 	IgnoresFence   bool        // if true, a shared stream stores the message even if the tenant has its own stream
 	Requests       *Requests   // table to notify if sending fails; nil if the message is not a request
@@ -54,7 +56,32 @@ type Outgoing struct {
 	IsDelayed      func() bool // if it returns true when a request times out, the request gets that time once more; may be nil
 	Sent           func(error) // called after the attempt to send; may be nil
 	Received       func(error) // called when the server has received the message, or may have missed it; may be nil
+
+	messageID string // header value; see SetMessageID
+	isKept    bool   // see KeepData
 }
+
+// KeepData replaces o.Data with a copy, so that the caller may reuse its buffer. Later calls, and Publisher.Push,
+// do not copy the data again, so it must not be modified or replaced.
+func (o *Outgoing) KeepData() {
+	if !o.isKept {
+		o.Data, o.isKept = append([]byte(nil), o.Data...), true
+	}
+}
+
+// SetMessageID sets the header by which a stream recognizes a duplicate. It does not modify the map in o.Header,
+// which the caller may use for further messages.
+func (o *Outgoing) SetMessageID(id string) {
+	if o.Header == nil {
+		o.messageID = id
+		return
+	}
+	o.Header = maps.Clone(o.Header)
+	o.Header[nats.MsgIdHdr] = []string{id}
+}
+
+// MessageID returns the header by which a stream recognizes a duplicate, or "" if o has none.
+func (o *Outgoing) MessageID() string { return cmp.Or(o.messageID, o.Header.Get(nats.MsgIdHdr)) }
 
 // AddHeader adds a header to o. The first call moves the individual header fields into
 // o.Header.
@@ -75,7 +102,7 @@ func (o *Outgoing) moveHeaders() {
 		}
 	}
 	o.Client, o.User, o.Session, o.Claims, o.Tags, o.Path, o.Trace = false, "", "", "", "", "", ""
-	o.Event, o.Exclude, o.SenderData, o.FromClient = "", "", "", false
+	o.Event, o.Exclude, o.SenderData, o.messageID, o.FromClient = "", "", "", "", false
 }
 
 // Fail reports that o could not be sent. It fails the associated request, if any. It also
@@ -123,7 +150,10 @@ type header struct {
 	always      bool
 }
 
-func (o *Outgoing) buildHeaders() [11]header {
+// headerFields is the number of headers that Outgoing has fields for.
+const headerFields = 12
+
+func (o *Outgoing) buildHeaders() [headerFields]header {
 	parent, state := trace.Split(o.Trace)
 	var origin string
 	if o.FromClient {
@@ -131,12 +161,14 @@ func (o *Outgoing) buildHeaders() [11]header {
 	}
 	return [...]header{{HeaderSession, o.Session, false}, {HeaderUser, o.User, o.Client}, {HeaderClaims, o.Claims, false},
 		{HeaderPath, o.Path, false}, {HeaderTrace, parent, false}, {trace.StateHeader, state, false}, {HeaderTags, o.Tags, false},
-		{HeaderEvent, o.Event, false}, {HeaderExclude, o.Exclude, false}, {HeaderSenderData, o.SenderData, false}, {HeaderOrigin, origin, false}}
+		{HeaderEvent, o.Event, false}, {HeaderExclude, o.Exclude, false}, {HeaderSenderData, o.SenderData, false}, {HeaderOrigin, origin, false},
+		{nats.MsgIdHdr, o.messageID, false}}
 }
 
 // isPlain reports whether o has no headers other than those in the o.Header map.
 func (o *Outgoing) isPlain() bool {
-	return o.Session == "" && !o.Client && !o.FromClient && o.Path == "" && o.Trace == "" && o.Tags == "" && o.Event == "" && o.Exclude == ""
+	hasSender := o.Session != "" || o.Client || o.FromClient || o.Path != ""
+	return !hasSender && o.Trace == "" && o.Tags == "" && o.Event == "" && o.Exclude == "" && o.messageID == ""
 }
 
 // urgentReserve is the number of urgent messages that fit into a full queue. A flood of
@@ -158,6 +190,7 @@ type Publisher struct {
 	// Owned by PublishLoop.
 	message nats.Msg // reused for every message
 	header  nats.Header
+	values  [headerFields]string // holds the values in header
 	waiting waitingRoom
 
 	receipts receipts
@@ -198,7 +231,7 @@ func (p *Publisher) Push(o Outgoing) *status.Error {
 		p.Refused.Add(1)
 		return status.TooLarge(size, most)
 	}
-	o.Data = append([]byte(nil), o.Data...)
+	o.KeepData()
 	if err := p.append(o); err != nil {
 		p.Refused.Add(1)
 		return err
@@ -354,23 +387,15 @@ func (p *Publisher) buildMsg(o *Outgoing) *nats.Msg {
 	if o.isPlain() {
 		return &p.message
 	}
-	for _, h := range o.buildHeaders() {
-		p.setHeader(h)
+	clear(p.header)
+	for i, h := range o.buildHeaders() {
+		if h.value != "" || h.always {
+			p.values[i] = h.value
+			p.header[h.name] = p.values[i : i+1]
+		}
 	}
 	p.message.Header = p.header
 	return &p.message
-}
-
-func (p *Publisher) setHeader(h header) {
-	if h.value == "" && !h.always {
-		delete(p.header, h.name)
-		return
-	}
-	if values := p.header[h.name]; len(values) == 1 {
-		values[0] = h.value
-		return
-	}
-	p.header[h.name] = []string{h.value}
 }
 
 // Pending returns the number of queued messages.
