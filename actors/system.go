@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"strings"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -225,6 +226,7 @@ func NewSystem(config Config, deps Deps) (*System, error) {
 		s.actors = actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger {
 			return slog.New(slog.DiscardHandler)
 		}))
+		shrinkRegistry(s.actors.ProcessRegistry)
 		s.shutdown = sync.OnceFunc(s.actors.Shutdown)
 	}
 	s.root = s.actors.Root.Copy().WithGuardian(guardian{s})
@@ -235,6 +237,17 @@ func NewSystem(config Config, deps Deps) (*System, error) {
 		s.shards = append(s.shards, sh)
 	}
 	return s, nil
+}
+
+// shrinkRegistry leaves one of the 1,024 concurrent maps in protoactor's process registry, which holds a
+// connection only while its actor starts. The empty maps take 3 MB, and are more than half of the objects that
+// the garbage collector must mark on an idle node. No actor may have been spawned yet.
+func shrinkRegistry(r *actor.ProcessRegistryValue) {
+	buckets := r.LocalPIDs.LocalPIDs
+	for _, b := range buckets[1:] {
+		b.IterCb(buckets[0].Set)
+	}
+	r.LocalPIDs.LocalPIDs = slices.Clone(buckets[:1])
 }
 
 // dispatcherOptions returns the protoactor options that install Deps.Dispatch. It returns
