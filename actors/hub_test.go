@@ -103,7 +103,7 @@ func (m *hubModel) checkIndexes() {
 	if got := m.w.system.topics.count(); got != len(held) {
 		m.t.Errorf("%d topics, want %d", got, len(held))
 	}
-	for key, topic := range m.w.system.topics.byKey {
+	for key, topic := range m.w.system.topics.byKey.all {
 		refs, all := int(topic.refs), int32(0)
 		for i := range topic.shards.all() {
 			refs -= len(topic.shards.at(i).conns)

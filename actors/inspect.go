@@ -109,7 +109,7 @@ type ChannelCount struct {
 // the node, which takes about 10 ms per 100,000 channels.
 func (s *System) Channels(tenant, pattern, after string, limit int) (found []ChannelCount, more bool) {
 	s.topics.mu.RLock()
-	for key, t := range s.topics.byKey {
+	for key, t := range s.topics.byKey.all {
 		if key.tenant != tenant || key.channel <= after || !names.Match(pattern, key.channel) {
 			continue
 		}
@@ -145,7 +145,7 @@ func (s *System) Busiest(tenant string, limit int) (found []BusyChannel) {
 	now := s.millis.Load()
 	s.topics.mu.RLock()
 	defer s.topics.mu.RUnlock()
-	for key, t := range s.topics.byKey {
+	for key, t := range s.topics.byKey.all {
 		if tenant != "" && key.tenant != tenant {
 			continue
 		}

@@ -65,7 +65,7 @@ func (s *System) SuspendChannels(selects func(channel string) bool) (isComplete 
 	var refused []*topic
 	ts.mu.Lock()
 	m.selects = selects
-	for key, t := range ts.byKey {
+	for key, t := range ts.byKey.all {
 		rule, _ := ts.config.tenantRule(key.tenant, key.channel)
 		switch changesKind := rule.IsState() != (t.state != nil); {
 		case !changesKind && !selects(key.channel):
@@ -77,7 +77,7 @@ func (s *System) SuspendChannels(selects func(channel string) bool) (isComplete 
 			isComplete = false
 		case changesKind || t.state != nil || t.refs == 0:
 			t.source, t.ready, ended[t] = sourceEnded, false, true
-			delete(ts.byKey, key)
+			ts.byKey.remove(key)
 			delete(m.dormant, t)
 		case t.source == sourceCurrent:
 			t.source, t.refs, m.detached = sourceDetached, t.refs+1, append(m.detached, t)
@@ -224,7 +224,7 @@ func (s *System) Rules() []Rule { return *s.config.rules.Load() }
 func (s *System) ReviewSubscriptions(before []Rule) {
 	changed := map[string]map[string]bool{} // by tenant; see session.RulesChanged
 	s.topics.mu.RLock()
-	for key := range s.topics.byKey {
+	for key := range s.topics.byKey.all {
 		old, _ := channelrule.Find(before, key.tenant, key.channel)
 		next, _ := s.config.tenantRule(key.tenant, key.channel)
 		changesAccess := old.Subscribe != next.Subscribe || next.Subscribe == channelrule.ByUser && old.Pattern != next.Pattern

@@ -6,7 +6,7 @@ package actors
 func (s *System) EachBrokerSubscription(fn func(tenant, channel string)) {
 	s.topics.mu.RLock()
 	defer s.topics.mu.RUnlock()
-	for key, t := range s.topics.byKey {
+	for key, t := range s.topics.byKey.all {
 		if t.ready && t.state == nil {
 			fn(key.tenant, key.channel)
 		}

@@ -149,14 +149,14 @@ type topics struct {
 	observer atomic.Pointer[func(tenant, channel string)] // see System.ObserveSubscribers
 
 	mu        sync.RWMutex
-	byKey     map[channelKey]*topic // guarded by mu
-	waiters   map[*topic][]waiter   // guarded by mu; has entries only for topics that are not ready; nil if empty
-	lingering lingerQueue           // guarded by mu
-	moves     topicMoves            // guarded by mu
+	byKey     topicTable          // guarded by mu
+	waiters   map[*topic][]waiter // guarded by mu; has entries only for topics that are not ready; nil if empty
+	lingering lingerQueue         // guarded by mu
+	moves     topicMoves          // guarded by mu
 }
 
 func newTopics(broker ports.Broker, hot *recent.Cache, config *settings) *topics {
-	return &topics{broker: broker, hot: hot, config: config, byKey: make(map[channelKey]*topic),
+	return &topics{broker: broker, hot: hot, config: config,
 		lingering: lingerQueue{wait: uint32(config.Linger.Milliseconds()), limit: maxLingering}}
 }
 
@@ -165,7 +165,7 @@ func newTopics(broker ports.Broker, hot *recent.Cache, config *settings) *topics
 // second result is true. The caller must then record its reference and call ts.subscribe.
 func (ts *topics) acquire(key channelKey, c *Conn, e session.Acquire) (t *topic, fresh bool) {
 	ts.mu.Lock()
-	t = ts.byKey[key]
+	t = ts.byKey.get(key)
 	if fresh = t == nil; fresh {
 		t = ts.create(key)
 		fresh = !ts.moves.postpone(t)
@@ -207,7 +207,7 @@ func (ts *topics) create(key channelKey) *topic {
 	} else {
 		t.tail.Store(recent.NewTail(key.channel, ts.config.tailLimits()))
 	}
-	ts.byKey[key] = t
+	ts.byKey.add(t)
 	return t
 }
 
@@ -242,7 +242,7 @@ func (ts *topics) finishSubscribe(t *topic, p *clientv1.Position, err error) {
 	t.ready = err == nil
 	unwanted := t.ready && t.refs == 0
 	if err != nil || unwanted {
-		delete(ts.byKey, t.key)
+		ts.byKey.remove(t.key)
 	}
 	ts.mu.Unlock()
 	if unwanted {
@@ -304,7 +304,7 @@ func (ts *topics) removeAndUnlock(gone []*topic) {
 	gone = slices.DeleteFunc(gone, func(t *topic) bool { return t.source == sourceEnded }) // it has stayed in the linger queue
 	for _, t := range gone {
 		t.source = sourceEnded
-		delete(ts.byKey, t.key)
+		ts.byKey.remove(t.key)
 		delete(ts.moves.dormant, t)
 	}
 	ts.mu.Unlock()
@@ -325,7 +325,7 @@ func (t *topic) applyRule(config *settings) {
 func (ts *topics) applyRules() {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	for _, t := range ts.byKey {
+	for _, t := range ts.byKey.all {
 		t.applyRule(ts.config)
 	}
 }
@@ -334,14 +334,14 @@ func (ts *topics) applyRules() {
 func (ts *topics) find(key channelKey) *topic {
 	ts.mu.RLock()
 	defer ts.mu.RUnlock()
-	return ts.byKey[key]
+	return ts.byKey.get(key)
 }
 
 // findFed is like find, but returns nil while the topic is moving to another broker subscription.
 func (ts *topics) findFed(key channelKey) *topic {
 	ts.mu.RLock()
 	defer ts.mu.RUnlock()
-	if t := ts.byKey[key]; t != nil && t.source == sourceCurrent {
+	if t := ts.byKey.get(key); t != nil && t.source == sourceCurrent {
 		return t
 	}
 	return nil
@@ -352,5 +352,5 @@ func (ts *topics) findFed(key channelKey) *topic {
 func (ts *topics) count() int {
 	ts.mu.RLock()
 	defer ts.mu.RUnlock()
-	return len(ts.byKey)
+	return ts.byKey.len()
 }
