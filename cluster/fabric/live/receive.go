@@ -73,6 +73,9 @@ func (d *Delivery) Deliver(m *nats.Msg, kind bus.Kind, tenant, name string, age 
 // readPublication converts a message on hw.fire.
 func (d *Delivery) readPublication(channel string, m *nats.Msg) *clientv1.Publication {
 	p := &clientv1.Publication{Channel: channel, FromClient: bus.IsFromClient(m.Header), Data: m.Data}
+	if p.FromClient && len(m.Header) == 1 { // the usual publication of a client has no other header
+		return p
+	}
 	p.Traceparent, p.Tracestate = trace.Split(bus.ReadTrace(m.Header))
 	p.Sender, p.Tags = bus.ReadHeaders(m.Header, d.endpoint.Log)
 	p.Event, p.ExcludeSession = bus.ReadEvent(m.Header, d.endpoint.Log)
