@@ -32,7 +32,9 @@ func TestPendingDuplicateIsSentAgain(t *testing.T) {
 	})
 	for data, want := range map[string]string{"a": "<nil>", "never stored": "is still being stored"} {
 		done := make(chan error, 1)
-		f.writer.Store(f.history.Find("h.news"), bus.Outgoing{Subject: "replicated", Data: []byte(data)}, func(_ *clientv1.Position, err error) { done <- err })
+		o := bus.Outgoing{Subject: "replicated", Data: []byte(data)}
+		o.SetMessageID("key")
+		f.writer.Store(f.history.Find("h.news"), o, func(_ *clientv1.Position, err error) { done <- err })
 		if err := natstest.Take(t, "the result", done); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %s", data, err, want)
 		}

@@ -101,7 +101,6 @@ func (f *Fabric) publishForBackend(tenant, key string, p *clientv1.Publication, 
 	o.Subject = f.endpoint.Subjects.Pub + tenant + "." + names.Subject(channel)
 	if key != "" {
 		o.AddHeader(jetstream.MsgIDHeader, keyID(tenant, channel, key))
-		o.KeepData() // the message may be resent later
 	}
 	f.writer.Store(stream, o, withChannelEpoch(stream, channel, done))
 }

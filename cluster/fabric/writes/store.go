@@ -13,8 +13,8 @@ import (
 	clientv1 "hawser/proto/client/v1"
 )
 
-// Store publishes o, whose subject must be on hw.pub, to the stream s. It copies the data unless o has a
-// Nats-Msg-Id. The error is nil if the stream has stored the publication. See Stream.PositionOf for the position.
+// Store publishes o, whose subject must be on hw.pub, to the stream s. It copies the data.
+// The error is nil if the stream has stored the publication. See Stream.PositionOf for the position.
 func (w *Writer) Store(s *history.Stream, o bus.Outgoing, done func(*clientv1.Position, error)) {
 	if w.history.HasTenants() {
 		w.storeInTurn(s, o, done)
@@ -155,8 +155,9 @@ func (w *Writer) Check(s *history.Stream, o bus.Outgoing) *status.Error {
 // these retries.
 func (w *Writer) storeAfter(waited time.Duration, s *history.Stream, o bus.Outgoing, done func(*clientv1.Position, error)) {
 	before := s.Baseline()
-	var resent *bus.Outgoing // o is large, and only the caller's message ID can be pending
+	var resent *bus.Outgoing // nil without a message ID, because no duplicate can be pending then
 	if o.MessageID() != "" {
+		o.KeepData()
 		resent = new(o)
 	}
 	w.send(s, o, func(answer []byte, err error) {

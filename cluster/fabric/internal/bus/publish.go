@@ -161,8 +161,8 @@ func (o *Outgoing) buildHeaders() [headerFields]header {
 	}
 	return [...]header{{HeaderSession, o.Session, false}, {HeaderUser, o.User, o.Client}, {HeaderClaims, o.Claims, false},
 		{HeaderPath, o.Path, false}, {HeaderTrace, parent, false}, {trace.StateHeader, state, false}, {HeaderTags, o.Tags, false},
-		{HeaderEvent, o.Event, false}, {HeaderExclude, o.Exclude, false}, {HeaderSenderData, o.SenderData, false}, {HeaderOrigin, origin, false},
-		{nats.MsgIdHdr, o.messageID, false}}
+		{HeaderEvent, o.Event, false}, {HeaderExclude, o.Exclude, false}, {HeaderSenderData, o.SenderData, false},
+		{HeaderOrigin, origin, false}, {nats.MsgIdHdr, o.messageID, false}}
 }
 
 // isPlain reports whether o has no headers other than those in the o.Header map.
