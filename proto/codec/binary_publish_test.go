@@ -70,7 +70,8 @@ func TestPublicationKeepsEveryField(t *testing.T) {
 			m.Mutable(f)
 		default:
 			m.Set(f, protoreflect.ValueOf(map[protoreflect.Kind]any{
-				protoreflect.StringKind: "x", protoreflect.BytesKind: []byte("x"), protoreflect.BoolKind: true, protoreflect.Uint64Kind: uint64(1),
+				protoreflect.StringKind: "x", protoreflect.BytesKind: []byte("x"),
+				protoreflect.BoolKind: true, protoreflect.Uint64Kind: uint64(1),
 			}[f.Kind()]))
 		}
 		checkPublicationRecord(t, 0, p)

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/channelrule"
+	"hawser/tests/testkit"
 )
 
 // silentBroker never completes a publication.
@@ -23,7 +23,7 @@ func (silentBroker) Publish(_, _ string, _ *clientv1.Publication, _ func(*client
 
 // The first request waits for the broker, and the others wait for room in the pending budget.
 func TestSimplePublishTimesOut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
 		bearer, key, err := NewKey("app", "demo", Scopes)
 		if err != nil {
 			t.Fatal(err)
@@ -33,7 +33,7 @@ func TestSimplePublishTimesOut(t *testing.T) {
 		var calls sync.WaitGroup
 		for _, delay := range []time.Duration{0, timeoutGrain / 2, time.Second} {
 			calls.Go(func() {
-				time.Sleep(delay)
+				<-time.After(delay)
 				ctx := s.conns.accept(context.Background(), new(net.TCPConn))
 				r := httptest.NewRequestWithContext(ctx, http.MethodPost, "/v1/publish", strings.NewReader(`{"channel":"news","data":1}`))
 				r.Header.Set("Authorization", "Bearer "+bearer)
