@@ -81,10 +81,15 @@ func moduleRoot(ctx context.Context) (string, error) {
 	return root, nil
 }
 
+// cpuProfile guides the compiler's optimizations; see profile.sh. It is not a default.pgo beside the main
+// package, because every development build would then compile all dependencies a second time.
+const cpuProfile = "deploy/release/cpu.pgo"
+
 // compile builds a reproducible binary. It disables cgo, so the binary does not depend on
 // shared libraries. The explicit flags override GOFLAGS.
 func compile(ctx context.Context, root string, p platform, path string) error {
-	c := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=auto", "-ldflags=-s", "-o", path, "./edge/cmd/hawser")
+	c := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=auto", "-ldflags=-s", "-pgo="+cpuProfile,
+		"-o", path, "./edge/cmd/hawser")
 	c.Dir = root
 	c.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+p.system, "GOARCH="+p.arch, "GOAMD64=v1", "GOARM64=v8.0", "GOEXPERIMENT=")
 	c.Stderr = os.Stderr
