@@ -24,6 +24,9 @@ import (
 	"hawser/sim/bench"
 )
 
+// releaseProfile makes the measured binary as fast as that of a release.
+const releaseProfile = "-pgo=deploy/release/cpu.pgo"
+
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
@@ -53,7 +56,7 @@ func run(ctx context.Context) error {
 	}
 	p := &page{Rounds: *rounds, Versions: make(map[string]string)}
 	paths := map[string]string{"BUN": *bun, "CENTRIFUGO": *centrifugo, "REDIS": *redis, "hawser": filepath.Join(dir, "hawser")}
-	if _, err := output(ctx, "go", "build", "-o", paths["hawser"], "./edge/cmd/hawser"); err != nil {
+	if _, err := output(ctx, "go", "build", releaseProfile, "-o", paths["hawser"], "./edge/cmd/hawser"); err != nil {
 		return err
 	}
 	for name, argument := range map[string]string{"BUN": "--version", "CENTRIFUGO": "version", "REDIS": "--version", "hawser": "version"} {
