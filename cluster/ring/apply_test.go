@@ -674,7 +674,8 @@ func TestShareCopiesAllFields(t *testing.T) {
 		f := fields.Get(i)
 		switch {
 		case f.IsList():
-			m.Mutable(f).List().AppendMutable()
+			list := m.Mutable(f).List()
+			list.Append(list.NewElement())
 		case f.Message() != nil:
 			m.Mutable(f)
 		case f.Kind() == protoreflect.StringKind:
