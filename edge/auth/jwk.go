@@ -34,6 +34,9 @@ const maxTried = 4
 
 // jwk is one key of a key set (RFC 7517 §4). It includes only the fields that hawser reads
 // or writes.
+//
+// The go-jose library is not used because it rejects keys that some issuers publish, such as keys
+// with base64 padding or short coordinates (see TestKeysAsPublished), and it ignores "key_ops".
 type jwk struct {
 	Type       string   `json:"kty"`
 	ID         string   `json:"kid,omitempty"`
