@@ -30,6 +30,9 @@ type controllerKey struct{}
 
 // addHealth registers the grpc.health.v1 service. The service does not require an API key,
 // because health probes do not send credentials.
+//
+// The grpchealth library is not used because its JSON responses have nonstandard status names,
+// such as SERVING_STATUS_SERVING.
 func (s *Server) addHealth() {
 	const check, watch = "/" + healthService + "/Check", "/" + healthService + "/Watch"
 	options := standardOptions("grpc.health.v1.HealthCheckRequest")

@@ -22,6 +22,9 @@ var reflectionPackages = []protoreflect.FullName{"grpc.reflection.v1", "grpc.ref
 // addReflection registers the gRPC server reflection service. Like the OpenAPI document,
 // the service does not require an API key. A reflection stream ends after the server's
 // ReadTimeout, and clients open a new stream if necessary.
+//
+// The grpcreflect library is not used because it omits the imports that it has already sent on a
+// stream, and because it ends the stream after an empty request.
 func (s *Server) addReflection() {
 	for _, version := range reflectionPackages {
 		path := "/" + string(version) + ".ServerReflection/ServerReflectionInfo"
