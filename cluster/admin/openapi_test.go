@@ -16,7 +16,7 @@ import (
 	"hawser/cluster/admin/api"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write openapi.json")
+var rewrite = flag.Bool("rewrite", false, "write the generated files")
 
 // TestOpenAPI verifies that openapi.json matches the code. To regenerate the file, run:
 //

@@ -2,7 +2,6 @@ package adminclient
 
 import (
 	"context"
-	"encoding/json"
 	"net/url"
 	"strconv"
 
@@ -10,10 +9,14 @@ import (
 )
 
 func channelPath(tenant, channel, rest string) string {
+	return "/v1/channels/" + url.PathEscape(tenant) + "/" + escapeChannel(channel) + rest
+}
+
+func escapeChannel(channel string) string {
 	if channel == "." || channel == ".." || channel == "/" {
 		channel = "*" + channel // these names cannot be path segments, even if they are escaped
 	}
-	return "/v1/channels/" + url.PathEscape(tenant) + "/" + url.PathEscape(channel) + rest
+	return url.PathEscape(channel)
 }
 
 // Channels returns the busiest channels that have subscribers. If tenant is empty, the
@@ -27,11 +30,6 @@ func (c *Client) Channels(ctx context.Context, tenant string, limit int, opts ..
 		query.Set("limit", strconv.Itoa(limit))
 	}
 	return call[api.Channels](ctx, c, get, "/v1/channels", query, nil, opts)
-}
-
-// Channel returns a channel's rule, subscribers and history status.
-func (c *Client) Channel(ctx context.Context, tenant, channel string, opts ...Option) (*api.Channel, error) {
-	return call[api.Channel](ctx, c, get, channelPath(tenant, channel, ""), nil, nil, opts)
 }
 
 // TraceMessage returns the delivery status of a publication in a channel's history. The
@@ -62,24 +60,4 @@ func (c *Client) StateKeys(ctx context.Context, tenant, channel, prefix string, 
 		query.Set("limit", strconv.Itoa(limit))
 	}
 	return call[api.StateKeys](ctx, c, get, channelPath(tenant, channel, "/state"), query, nil, opts)
-}
-
-// Publish sends JSON data to the subscribers of a channel.
-func (c *Client) Publish(ctx context.Context, tenant, channel string, data json.RawMessage, opts ...Option) (*api.Published, error) {
-	return call[api.Published](ctx, c, post, channelPath(tenant, channel, "/messages"), nil, api.PublishMessage{Data: data}, opts)
-}
-
-// PurgeChannel deletes a channel's history, or all keys of a state channel.
-func (c *Client) PurgeChannel(ctx context.Context, tenant, channel string, opts ...Option) (*api.Purged, error) {
-	return call[api.Purged](ctx, c, del, channelPath(tenant, channel, "/messages"), nil, nil, opts)
-}
-
-// RetiredStreams returns the streams that no channel rule uses any more.
-func (c *Client) RetiredStreams(ctx context.Context, opts ...Option) (*api.RetiredStreams, error) {
-	return call[api.RetiredStreams](ctx, c, get, "/v1/retired-streams", nil, nil, opts)
-}
-
-// DeleteRetiredStream deletes a retired stream with its data.
-func (c *Client) DeleteRetiredStream(ctx context.Context, name string, opts ...Option) (*api.DeletedStream, error) {
-	return call[api.DeletedStream](ctx, c, del, "/v1/retired-streams/"+url.PathEscape(name), nil, nil, opts)
 }

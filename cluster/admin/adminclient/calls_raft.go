@@ -14,47 +14,6 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 )
 
-// RaftServers returns the members of the Raft group.
-func (c *Client) RaftServers(ctx context.Context, opts ...Option) (*api.RaftServers, error) {
-	return call[api.RaftServers](ctx, c, get, "/v1/raft/servers", nil, nil, opts)
-}
-
-// RaftStats returns the Raft statistics of the responding node.
-func (c *Client) RaftStats(ctx context.Context) (*api.RaftStats, error) {
-	return call[api.RaftStats](ctx, c, get, "/v1/raft/stats", nil, nil, nil)
-}
-
-// RaftAutopilot returns the leader's assessment of the health of each Raft member.
-func (c *Client) RaftAutopilot(ctx context.Context, opts ...Option) (*api.RaftAutopilot, error) {
-	return call[api.RaftAutopilot](ctx, c, get, "/v1/raft/autopilot", nil, nil, opts)
-}
-
-// RemoveRaftServer removes a member from the Raft group.
-func (c *Client) RemoveRaftServer(ctx context.Context, member api.RaftMember, opts ...Option) (*api.RaftDone, error) {
-	return call[api.RaftDone](ctx, c, post, "/v1/raft/remove", nil, member, opts)
-}
-
-// PromoteRaftServer promotes a node to voter.
-func (c *Client) PromoteRaftServer(ctx context.Context, member api.RaftMember, opts ...Option) (*api.RaftDone, error) {
-	return call[api.RaftDone](ctx, c, post, "/v1/raft/promote", nil, member, opts)
-}
-
-// DemoteRaftServer demotes a voter to non-voter.
-func (c *Client) DemoteRaftServer(ctx context.Context, member api.RaftMember, opts ...Option) (*api.RaftDone, error) {
-	return call[api.RaftDone](ctx, c, post, "/v1/raft/demote", nil, member, opts)
-}
-
-// TransferLeadership transfers leadership to the voter with the given ID. If the ID is
-// empty, the most up-to-date voter is chosen.
-func (c *Client) TransferLeadership(ctx context.Context, to string, opts ...Option) (*api.RaftDone, error) {
-	return call[api.RaftDone](ctx, c, post, "/v1/raft/transfer-leadership", nil, api.RaftTransfer{To: to}, opts)
-}
-
-// MakeSnapshot writes a Raft snapshot to the leader's disk.
-func (c *Client) MakeSnapshot(ctx context.Context) (*api.RaftDone, error) {
-	return call[api.RaftDone](ctx, c, post, "/v1/raft/snapshot", nil, nil, nil)
-}
-
 // Snapshot writes a backup of the cluster state to w. If it returns an error, the data
 // written to w is incomplete.
 func (c *Client) Snapshot(ctx context.Context, w io.Writer) error {
@@ -90,12 +49,6 @@ func (c *Client) Restore(ctx context.Context, backup io.Reader) (*api.RaftDone, 
 		return nil, fmt.Errorf("adminclient: the backup was restored, but the response cannot be read: %w", err)
 	}
 	return done, nil
-}
-
-// CreateToken creates a join token. The secret is returned only once, so create another
-// token if the response is lost.
-func (c *Client) CreateToken(ctx context.Context, create api.CreateToken, opts ...Option) (*api.CreatedToken, error) {
-	return call[api.CreatedToken](ctx, c, post, "/v1/tokens", nil, create, opts)
 }
 
 // RingUpdate returns the responding node's own copy of the ring, in the protobuf format

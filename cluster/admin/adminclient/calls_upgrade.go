@@ -12,17 +12,6 @@ import (
 	"hawser/proto/support/ticks"
 )
 
-// UpgradeNode replaces a node's running binary without closing its client connections. It returns
-// when the new binary has passed its checks. Call AwaitUpgrade to wait for the result.
-func (c *Client) UpgradeNode(ctx context.Context, id string, how api.UpgradeNode, opts ...Option) (*api.Upgrade, error) {
-	return call[api.Upgrade](ctx, c, post, nodePath(id, "/upgrade"), nil, how, opts)
-}
-
-// LastUpgrade returns a node's current or most recent upgrade.
-func (c *Client) LastUpgrade(ctx context.Context, id string, opts ...Option) (*api.Upgrade, error) {
-	return call[api.Upgrade](ctx, c, get, nodePath(id, "/upgrade"), nil, nil, opts)
-}
-
 // upgradePoll is the interval at which AwaitUpgrade requests the state of an upgrade.
 const upgradePoll = 100 * time.Millisecond
 
