@@ -5,8 +5,6 @@ import (
 	"errors"
 	"strings"
 	"time"
-
-	clusterv1 "hawser/proto/cluster/v1"
 )
 
 const (
@@ -37,7 +35,7 @@ type backlog struct {
 
 // findBacklog returns the backlog that an event belongs to, or nil. The "nested" result is
 // true if a backlog also exists for a wider scope of the event. The caller must hold mu.
-func (t *term) findBacklog(o origin, at position) (found *backlog, nested bool) {
+func (t *operatorTerm) findBacklog(o origin, at position) (found *backlog, nested bool) {
 	if len(t.backlogs) == 0 {
 		return nil, false
 	}
@@ -55,7 +53,7 @@ func (t *term) findBacklog(o origin, at position) (found *backlog, nested bool) 
 
 // startBacklog creates a backlog, so that the scope's events from the given position onward
 // are left in the journal. The caller must hold mu.
-func (t *term) startBacklog(o origin, s scope, from position) {
+func (t *operatorTerm) startBacklog(o origin, s scope, from position) {
 	if t.backlogs[o.idOf(s)] == nil {
 		t.log.Warn("webhook deliveries are failing for a session, user or tenant, which has used up its share of the queue; further events from that source will wait in the session journal",
 			"webhook", t.receiver.Name, "tenant", o.tenant, "user", strings.TrimPrefix(o.user, channelsUser))
@@ -65,7 +63,7 @@ func (t *term) startBacklog(o origin, s scope, from position) {
 
 // narrowestBacklog returns the narrowest scope that a new backlog is allowed to have. The
 // caller must hold mu.
-func (t *term) narrowestBacklog() scope {
+func (t *operatorTerm) narrowestBacklog() scope {
 	switch n := len(t.backlogs); {
 	case n < maxBacklogs/2:
 		return laneScope
@@ -78,7 +76,7 @@ func (t *term) narrowestBacklog() scope {
 // awaitRoom waits until the queue has room for an event, and then returns noScope. If one
 // of the event's scopes overflows first, awaitRoom returns that scope instead. The caller
 // must hold mu, which is released during the wait.
-func (t *term) awaitRoom(ctx context.Context, o origin) (overflowing scope, err error) {
+func (t *operatorTerm) awaitRoom(ctx context.Context, o origin) (overflowing scope, err error) {
 	for {
 		fits, overflowing := t.queue.checkRoom(o, t.narrowestBacklog(), 1, time.Now())
 		if fits || overflowing != noScope && (len(t.backlogs) < maxBacklogs || t.backlogs[o.idOf(overflowing)] != nil) {
@@ -101,7 +99,7 @@ func (t *term) awaitRoom(ctx context.Context, o origin) (overflowing scope, err 
 
 // catchUpLoop periodically queues the events of backlogs whose scopes have room again. It
 // runs until ctx is canceled.
-func (t *term) catchUpLoop(ctx context.Context) {
+func (t *operatorTerm) catchUpLoop(ctx context.Context) {
 	pause := time.NewTimer(minCatchUpPause)
 	defer pause.Stop()
 	for {
@@ -121,7 +119,7 @@ func (t *term) catchUpLoop(ctx context.Context) {
 // activateBacklogs selects the backlogs for the next catch-up pass, and reports whether it
 // selected any. To ensure that the pass makes progress, a backlog is selected only if its
 // scope is using at most half of its share of the queue.
-func (t *term) activateBacklogs(now time.Time) (found bool) {
+func (t *operatorTerm) activateBacklogs(now time.Time) (found bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.read.compare(t.checkpoint.Next.position()) < 0 {
@@ -146,13 +144,11 @@ var errCaughtUp = errors.New("webhook: catch-up pass complete")
 // catchUp makes one pass over the journal. The pass stops early if no active backlogs
 // remain. If the pass catches up with readLoop, the active backlogs are removed. readLoop
 // then resumes queuing the events of their scopes.
-func (t *term) catchUp(ctx context.Context) {
+func (t *operatorTerm) catchUp(ctx context.Context) {
 	events := newEventReader(t.receiver)
-	t.followJournal(ctx, func() {}, func(from, batch uint64, b *clusterv1.JournalBatch) error {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		t.countLostFromBacklogs(from, batch)
-		for c := range events.read(batch, b) {
+	t.followJournal(ctx, events, func() {}, func(batch eventBatch) error {
+		t.countLostFromBacklogs(batch.expected, batch.number)
+		for c := range batch.events {
 			if c.at.compare(t.read) >= 0 {
 				break
 			}
@@ -160,7 +156,7 @@ func (t *term) catchUp(ctx context.Context) {
 				return err
 			}
 		}
-		reached, active := t.read.compare(position{batch + 1, 0}) <= 0, false
+		reached, active := t.read.compare(position{batch.number + 1, 0}) <= 0, false
 		for id, b := range t.backlogs {
 			if b.active && reached {
 				delete(t.backlogs, id)
@@ -177,7 +173,7 @@ func (t *term) catchUp(ctx context.Context) {
 
 // addFromBacklog queues an event if it belongs to an active backlog. The caller must hold
 // mu.
-func (t *term) addFromBacklog(ctx context.Context, c candidate) error {
+func (t *operatorTerm) addFromBacklog(ctx context.Context, c candidate) error {
 	b, nested := t.findBacklog(c.origin, c.at)
 	if b == nil || !b.active {
 		return nil
@@ -192,9 +188,8 @@ func (t *term) addFromBacklog(ctx context.Context, c candidate) error {
 		return err
 	case overflowing == noScope:
 		t.queue.pushed++ // skip a sequence number, so that a dead-letter range cannot span unrelated events
-		t.queue.push(c.build(), time.Now())
+		t.enqueue(c.build(), time.Now())
 		t.queue.pushed++
-		notify(t.wake)
 	case overflowing > b.scope:
 		t.startBacklog(c.origin, overflowing, c.at)
 	default:
@@ -208,7 +203,7 @@ func (t *term) addFromBacklog(ctx context.Context, c candidate) error {
 // countLostFromBacklogs is called when the journal has discarded the batches in [from,
 // batch). If an active backlog still needed any of those batches, the batches are reported
 // as lost. The caller must hold mu.
-func (t *term) countLostFromBacklogs(from, batch uint64) {
+func (t *operatorTerm) countLostFromBacklogs(from, batch uint64) {
 	needed := batch
 	for _, b := range t.backlogs {
 		if b.active && from < batch && b.from.batch < batch {

@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -95,6 +96,17 @@ type deadRange struct {
 	Asked  time.Time      `json:"asked,omitzero"` // when an operator requested a replay of these events
 
 	last uint64 // sequence number of the range's last event; valid only until this node stops sending
+}
+
+// loadCheckpoint returns a receiver's checkpoint and its revision number. If the checkpoint does not
+// exist, it returns an empty checkpoint and 0.
+func loadCheckpoint(ctx context.Context, store CheckpointStore, name string) (*checkpoint, uint64, error) {
+	text, number, err := store.Load(ctx, name)
+	if err != nil || number == 0 {
+		return new(checkpoint), 0, err
+	}
+	m, err := parseCheckpoint(text)
+	return m, number, err
 }
 
 func parseCheckpoint(text []byte) (*checkpoint, error) {

@@ -3,11 +3,8 @@ package webhook
 import (
 	"context"
 	"crypto/rand"
-	"net/http"
 	"sync"
 	"time"
-
-	"hawser/edge/backend/outbound"
 )
 
 const (
@@ -50,17 +47,16 @@ func (s *Service) Send(receiver string, e Direct) {
 // directSender delivers one node's direct events to one receiver.
 type directSender struct {
 	*sender
-	wake   chan struct{} // wakes run; capacity 1, never closed
 	budget *directBudget // nil unless the receiver belongs to a tenant
 
-	mu      sync.Mutex
-	queue   *queue // guarded by mu
-	bytes   int    // guarded by mu; the total size of the queued bodies
-	stopped bool   // guarded by mu
+	mu      sync.Mutex // separate from sender.mu, so that Send never waits for the journal reader
+	outlet             // guarded by mu
+	bytes   int        // guarded by mu; the total size of the queued bodies
+	stopped bool       // guarded by mu
 }
 
 func newDirectSender(s *sender) *directSender {
-	d := &directSender{sender: s, wake: make(chan struct{}, 1), queue: newQueue(s.receiver.Concurrency, 1)}
+	d := &directSender{sender: s, outlet: newOutlet(newQueue(s.receiver.Concurrency, 1))}
 	d.queue.capacity = min(s.capacity, maxDirect)
 	return d
 }
@@ -78,9 +74,8 @@ func (d *directSender) add(direct Direct, now time.Time) {
 		return
 	}
 	e.at = position{batch: d.queue.pushed}
-	d.queue.push(e, now)
+	d.enqueue(e, now)
 	d.bytes += len(e.body)
-	notify(d.wake)
 }
 
 // hasBytesFor reports whether an event fits within maxDirectBytes. A source may use about as many
@@ -100,39 +95,28 @@ func (d *directSender) run(ctx context.Context) {
 	d.stopped = false // Service.Run may be called again
 	d.mu.Unlock()
 	defer d.stop()
-	transport, err := outbound.New(outbound.Config{URL: d.receiver.URL, Proxy: http.ProxyFromEnvironment, TLS: d.tls})
-	if err != nil {
+	c := &courier{
+		outlet:       &d.outlet,
+		mu:           &d.mu,
+		receiver:     d.receiver,
+		onOutcome:    d.recordOutcome,
+		countAborted: true, // no other node can send the event
+	}
+	if err := c.open(ctx, d.sender); err != nil {
 		d.log.Error("cannot send webhook events", "webhook", d.receiver.Name, "err", err)
 		return
 	}
-	defer transport.Close()
-	var posts sync.WaitGroup
-	defer posts.Wait()
-	requestCtx, abort := context.WithCancel(context.WithoutCancel(ctx))
-	defer abort()
-	client, timer, stopping := transport.Client(), time.NewTimer(0), ctx.Done()
-	defer timer.Stop()
-	var deadline <-chan time.Time
-	for deadline == nil || d.isFlushing() {
-		select {
-		case <-stopping:
-			stopping, deadline = nil, time.After(shutdownGrace)
-		case <-deadline:
-			return
-		case <-d.wake:
-		case <-timer.C:
-		}
-		timer.Reset(d.sendReady(time.Now(), func(r *request) {
-			posts.Go(func() { d.recordOutcome(r, post(requestCtx, client, d.receiver, r.events)) })
-		}))
-	}
-}
-
-// isFlushing reports whether there are events that the receiver is likely to accept.
-func (d *directSender) isFlushing() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.queue.len() > 0 && d.queue.down == nil
+	defer c.close()
+	c.sendLoop(ctx, func(now time.Time) (proceed bool) {
+		d.dropExpired(now)
+		return true
+	})
+	flushCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownGrace)
+	defer cancel()
+	c.sendLoop(flushCtx, func(now time.Time) (proceed bool) {
+		d.dropExpired(now)
+		return d.queue.len() > 0 && d.queue.down == nil
+	})
 }
 
 func (d *directSender) stop() {
@@ -143,33 +127,23 @@ func (d *directSender) stop() {
 	d.stopped, d.queue, d.bytes = true, newQueue(1, 1), 0
 }
 
-// sendReady calls start for each request that is allowed now, and returns how long to wait before
-// the next check.
-func (d *directSender) sendReady(now time.Time, start func(*request)) time.Duration {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+// dropExpired drops the events that have been retried for directGiveUp. The caller must hold mu.
+func (d *directSender) dropExpired(now time.Time) {
 	for _, e := range d.queue.removeExpired(now.Add(-directGiveUp)) {
 		d.bytes -= len(e.body)
 		d.budget.release(1, len(e.body))
 		d.dropped.Add(1)
 	}
-	return d.queue.startReady(now, start)
 }
 
+// recordOutcome is the courier's onOutcome function.
 func (d *directSender) recordOutcome(r *request, f *failure) {
-	defer notify(d.wake)
-	d.mu.Lock()
-	defer d.mu.Unlock()
 	if f != nil {
-		d.failed.Add(1)
-		d.queue.recordFailure(r, f, time.Now())
 		d.log.Warn("a webhook request failed; its event is retried for a limited time", "webhook", d.receiver.Name, "err", f.err)
 		return
 	}
-	d.sent.Add(1)
 	d.bytes -= len(r.events[0].body)
 	d.budget.release(1, len(r.events[0].body))
-	d.queue.recordSuccess(r, time.Now())
 }
 
 // waiting returns the number of undelivered events.

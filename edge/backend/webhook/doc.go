@@ -23,7 +23,8 @@
 //     earlier events that are still undelivered, and the dead letters.
 //   - A dead letter is an event whose delivery was abandoned. Only its position is stored,
 //     and the event is read from the journal again when it is replayed.
-//   - A term is one node's continuous period as the sender for a receiver.
+//   - A term is one node's continuous period as the sender for the receivers of one checkpoint.
+//   - An outlet holds the queue of one receiver, and a courier sends its events.
 //   - A [Format] encodes and signs requests in the way that another product does.
 //   - A [Direct] event is not in the journal. The node on which it occurs queues it in memory and
 //     sends it, so the event is lost if that node fails.
@@ -35,6 +36,23 @@
 // reads the journal from the beginning, because the meaning of a record depends on earlier
 // connections. It resumes delivery at the checkpoint. Events that were delivered after the
 // last checkpoint are sent again, with the same IDs.
+//
+// # Engine and policies
+//
+// All receivers use the same engine. A term reads the journal and saves the checkpoint (term.go),
+// and a courier sends each receiver's requests (outlet.go). Direct events need only a courier.
+// The term's policy decides which events are queued and what the checkpoint holds:
+//
+//	                    operatorTerm                     tenantTerm
+//	receivers per term  one                              thousands
+//	full queue          the reader waits, or skips the   the reader skips the whole receiver
+//	                    failing scope (backlog.go)       (tenant_outlet.go)
+//	checkpoint          single events and backlogs       one batch number per receiver
+//	expired events      become dead letters              are dropped
+//
+// Neither policy can replace the other. A shared reader must not wait for one tenant, and a shared
+// checkpoint of 64 KiB cannot list the events of thousands of receivers. An operator's receiver
+// serves many tenants, so skipping it as a whole would let one failing tenant delay the others.
 //
 // # Isolation
 //
@@ -57,13 +75,13 @@
 //
 //   - Service.Run, which runs on the caller's goroutine, starts and stops the terms and
 //     waits for them.
-//   - Each term has four goroutines. The first reads the journal, the second rereads it for
-//     backlogs, the third starts requests, and the fourth saves checkpoints. Each request
-//     also runs in its own goroutine.
-//   - On every node, one goroutine for each receiver with a Format starts the requests for direct
-//     events. A tenant's receiver has this goroutine only while it has events (tenant_direct.go).
-//   - For each kind of tenant receiver, one goroutine reads the journal and one saves the checkpoint.
-//     Each outlet has one goroutine, and a second one during a pass.
+//   - Each term has one goroutine that reads the journal and one that saves checkpoints.
+//   - Each courier has one goroutine that starts requests, and one for each request in flight.
+//     A tenant's receiver has a courier only while it has events.
+//   - An operatorTerm has one goroutine that rereads the journal for backlogs. A tenantTerm has one
+//     for each outlet during a pass.
+//   - On every node, a receiver with a Format has a separate courier for direct events (direct.go,
+//     tenant_direct.go).
 //
 // # Limits
 //
@@ -75,7 +93,7 @@
 //	dead-letter ranges in a checkpoint  maxDead      ranges merge; a replay also sends the events between them
 //	direct events per receiver          maxDirect    the event is dropped; see Stats.Dropped
 //	direct events of all tenants        directShare  the event is dropped; see Stats.Dropped
-//	queued events per outlet            see hasRoom  further events stay in the journal
+//	queued events per tenant's outlet   see hasRoom  further events stay in the journal
 //	passes that are reading             maxScans     further passes wait
 //	outlets in the shared checkpoint    maxPending   the next sender may repeat events
 package webhook

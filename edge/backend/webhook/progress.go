@@ -16,7 +16,7 @@ const (
 )
 
 // snapshot returns a checkpoint of the current state. The caller must hold mu.
-func (t *term) snapshot(now time.Time) *checkpoint {
+func (t *operatorTerm) snapshot(now time.Time) *checkpoint {
 	m := *t.checkpoint
 	if t.read.compare(m.Next.position()) >= 0 {
 		m.Next = storePosition(t.read)
@@ -49,7 +49,7 @@ func statusText(err error) string {
 
 // progress returns the undelivered events that precede the given position. The caller must
 // hold mu.
-func (t *term) progress(next storedPosition, now time.Time) progress {
+func (t *operatorTerm) progress(next storedPosition, now time.Time) progress {
 	p := progress{Next: next, Backlogs: make(map[string]storedPosition)}
 	for id, b := range t.backlogs {
 		p.Backlogs[id] = storePosition(b.from)

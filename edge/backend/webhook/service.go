@@ -88,8 +88,8 @@ type Service struct {
 	senders   map[string]*sender // guarded by mu; keyed by receiver name, including receivers that have been removed from the configuration
 }
 
-// sender delivers events to one receiver. It is reused each time this node becomes the
-// leader.
+// sender delivers events to one receiver, or to all receivers of a tenantSender. It is reused
+// each time this node becomes the leader.
 type sender struct {
 	receiver Receiver
 	node     string
@@ -98,12 +98,14 @@ type sender struct {
 	log      *slog.Logger
 	capacity int
 	tls      *tls.Config
-	current  atomic.Pointer[term]
 	*counts
 
 	configured time.Time // when this node loaded the receiver's settings
 
 	receiverDown, usersFailing, readFailing, saveFailing Condition
+
+	mu      sync.Mutex // also guards the state of the current term
+	current policy     // guarded by mu; nil unless this node is delivering events
 }
 
 // counts holds this node's cumulative delivery counters for one receiver.
@@ -247,7 +249,7 @@ func (s *Service) Run(ctx context.Context) {
 }
 
 // run implements runner.
-func (s *sender) run(ctx context.Context) { s.repeat(ctx, s.serve) }
+func (s *sender) run(ctx context.Context) { s.repeat(ctx, s.serveOperator) }
 
 // repeat calls serve until ctx is canceled, restarting delivery whenever it stops.
 func (s *sender) repeat(ctx context.Context, serve func(context.Context) error) {
@@ -301,11 +303,9 @@ type Stats struct {
 // Stats returns the current totals. The receivers of tenants do not count toward Oldest, Down,
 // Failing and Backlogs, because an operator cannot repair them.
 func (s *Service) Stats() Stats {
-	now, all := time.Now(), Stats{Dropped: s.formatted.dropped.Load(), Waiting: s.tenantDirects.waiting()}
+	all := Stats{Waiting: s.tenantDirects.waiting()}
 	for _, ts := range s.tenantSenders() {
-		all.Sent, all.Failed = all.Sent+ts.sent.Load(), all.Failed+ts.failed.Load()
-		all.Dead, all.Lost = all.Dead+ts.dead.Load(), all.Lost+ts.lost.Load()
-		all.Waiting += ts.waiting()
+		ts.addStats(&all)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -313,25 +313,22 @@ func (s *Service) Stats() Stats {
 		all.Waiting += d.waiting()
 	}
 	for _, snd := range s.senders {
-		all.Dropped += snd.dropped.Load()
-		all.Sent, all.Failed = all.Sent+snd.sent.Load(), all.Failed+snd.failed.Load()
-		all.Dead, all.Lost = all.Dead+snd.dead.Load(), all.Lost+snd.lost.Load()
-		t := snd.current.Load()
-		if t == nil {
-			continue
-		}
-		t.mu.Lock()
-		all.Waiting += t.queue.len()
-		if e := t.queue.oldest(); e != nil {
-			all.Oldest = max(all.Oldest, now.Sub(e.time))
-		}
-		all.Failing, all.Backlogs = all.Failing+len(t.queue.failing), all.Backlogs+len(t.backlogs)
-		if t.queue.down != nil {
-			all.Down++
-		}
-		t.mu.Unlock()
+		snd.addStats(&all)
 	}
 	return all
+}
+
+func (s *sender) addStats(all *Stats) {
+	all.Sent += s.sent.Load()
+	all.Failed += s.failed.Load()
+	all.Dead += s.dead.Load()
+	all.Lost += s.lost.Load()
+	all.Dropped += s.dropped.Load()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.current != nil {
+		s.current.addGauges(all)
+	}
 }
 
 // Status is the delivery status of a receiver, as last saved by the sending node.
@@ -357,21 +354,24 @@ func (s *Service) Statuses(ctx context.Context) ([]Status, error) {
 	s.mu.Unlock()
 	all := []Status{}
 	for _, r := range receivers {
-		status := Status{Name: r.Name, URL: r.redactedURL()}
-		text, number, err := s.deps.Checkpoints.Load(ctx, r.Name)
+		m, _, err := loadCheckpoint(ctx, s.deps.Checkpoints, r.Name)
 		if err != nil {
 			return nil, err
 		}
-		if number > 0 {
-			m, err := parseCheckpoint(text)
-			if err != nil {
-				return nil, err
-			}
-			status.Node, status.Saved, status.Waiting, status.Oldest, status.Down, status.DownSince = m.Node, m.Saved, m.Waiting, m.Oldest, m.Down, m.DownSince
-			status.Failing, status.Backlogs = m.Failing, m.Deferred
-			status.Dead, status.Replaying = eventsIn(m.Dead), eventsIn(m.Replay)
-		}
-		all = append(all, status)
+		all = append(all, Status{
+			Name:      r.Name,
+			URL:       r.redactedURL(),
+			Node:      m.Node,
+			Saved:     m.Saved,
+			Waiting:   m.Waiting,
+			Oldest:    m.Oldest,
+			Down:      m.Down,
+			DownSince: m.DownSince,
+			Failing:   m.Failing,
+			Backlogs:  m.Deferred,
+			Dead:      eventsIn(m.Dead),
+			Replaying: eventsIn(m.Replay),
+		})
 	}
 	for _, ts := range s.tenantSenders() {
 		late, err := ts.listStatuses(ctx)
@@ -401,12 +401,8 @@ func (s *Service) Replay(ctx context.Context, name string) (events int, err erro
 		return 0, ErrUnknown
 	}
 	for range replayTries {
-		text, number, err := s.deps.Checkpoints.Load(ctx, name)
+		m, number, err := loadCheckpoint(ctx, s.deps.Checkpoints, name)
 		if err != nil || number == 0 {
-			return 0, err
-		}
-		m, err := parseCheckpoint(text)
-		if err != nil {
 			return 0, err
 		}
 		events = m.markForReplay(time.Now().UTC())

@@ -9,7 +9,6 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"hawser/proto/cause"
@@ -65,11 +64,10 @@ func (r *tenantReceiver) accepts(c candidate) bool {
 type tenantSender struct {
 	*sender
 
-	mu       sync.Mutex // also guards the fields of the current tenantTerm
+	// Guarded by mu.
 	byTenant map[string][]*tenantReceiver
 	byID     map[string]*tenantReceiver
-	began    time.Time   // when byID last became non-empty
-	term     *tenantTerm // nil unless this node is delivering events
+	began    time.Time // when byID last became non-empty
 }
 
 func (s *Service) newTenantSender(reader Receiver) *tenantSender {
@@ -117,11 +115,12 @@ func (ts *tenantSender) setReceivers(tenant string, created int64, receivers []R
 		}
 		ts.byTenant[tenant], ts.byID[next.id] = append(ts.byTenant[tenant], next), next
 	}
-	if ts.term == nil {
+	t, delivering := ts.current.(*tenantTerm)
+	if !delivering {
 		return
 	}
 	for _, r := range before {
-		if o := ts.term.outlets[r.id]; o != nil {
+		if o := t.outlets[r.id]; o != nil {
 			notify(o.wake)
 		}
 	}
@@ -134,17 +133,7 @@ func (ts *tenantSender) hasReceivers() bool {
 }
 
 // run implements runner.
-func (ts *tenantSender) run(ctx context.Context) { ts.repeat(ctx, ts.serve) }
-
-// waiting returns the number of undelivered events in memory.
-func (ts *tenantSender) waiting() int {
-	ts.mu.Lock()
-	defer ts.mu.Unlock()
-	if ts.term == nil {
-		return 0
-	}
-	return ts.term.queued
-}
+func (ts *tenantSender) run(ctx context.Context) { ts.repeat(ctx, ts.serveTenants) }
 
 // listStatuses returns the status of the tenants' receivers that are failing or slow, as last saved
 // by the sending node.

@@ -49,7 +49,7 @@ type lateReceiver struct {
 // snapshot returns a checkpoint of the current state. The caller must hold mu.
 func (t *tenantTerm) snapshot(now time.Time) tenantCheckpoint {
 	m := tenantCheckpoint{Stream: t.stream, Next: storedPosition{max(t.start, t.read), 0}, Pending: make(map[string]uint64),
-		Unused: len(t.byID) == 0, Node: t.node, Saved: now.UTC()}
+		Unused: len(t.tenants.byID) == 0, Node: t.node, Saved: now.UTC()}
 	for id, from := range t.resume {
 		m.Pending[id] = max(from, t.read)
 	}

@@ -30,10 +30,11 @@ func (w *world) beginTenants(t *testing.T, targets map[string]*target) *node {
 func (n *node) countOutlets() int {
 	n.tenants.mu.Lock()
 	defer n.tenants.mu.Unlock()
-	if n.tenants.term == nil {
+	term, delivering := n.tenants.current.(*tenantTerm)
+	if !delivering {
 		return -1
 	}
-	return len(n.tenants.term.outlets)
+	return len(term.outlets)
 }
 
 // writeSessions records sessions that open and close.
@@ -165,9 +166,14 @@ func TestTenantFilters(t *testing.T) {
 // undelivered event, if all receivers are failing.
 func TestTenantCheckpointSize(t *testing.T) {
 	const first, receivers = 1e11, 5000
-	term := &tenantTerm{tenantSender: &tenantSender{sender: new(sender)}, read: first + receivers, outlets: make(map[string]*outlet)}
+	term := &tenantTerm{
+		term:    &term{sender: new(sender)},
+		tenants: new(tenantSender),
+		read:    first + receivers,
+		outlets: make(map[string]*tenantOutlet),
+	}
 	for i := range uint64(receivers) {
-		o := &outlet{queue: newQueue(1, 1)}
+		o := &tenantOutlet{outlet: newOutlet(newQueue(1, 1))}
 		o.queue.push(&event{at: position{batch: first + i}, time: time.Now()}, time.Now())
 		o.queue.setDown(errors.New(strings.Repeat("<\x00\"", 500)), time.Now())
 		term.outlets[fmt.Sprintf("%012d", i)] = o
