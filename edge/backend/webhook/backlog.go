@@ -79,7 +79,11 @@ func (t *operatorTerm) narrowestBacklog() scope {
 func (t *operatorTerm) awaitRoom(ctx context.Context, o origin) (overflowing scope, err error) {
 	for {
 		fits, overflowing := t.queue.checkRoom(o, t.narrowestBacklog(), 1, time.Now())
-		if fits || overflowing != noScope && (len(t.backlogs) < maxBacklogs || t.backlogs[o.idOf(overflowing)] != nil) {
+		canDefer := false
+		if overflowing != noScope {
+			canDefer = len(t.backlogs) < maxBacklogs || t.backlogs[o.idOf(overflowing)] != nil
+		}
+		if fits || canDefer {
 			return overflowing, nil
 		}
 		t.mu.Unlock()
@@ -109,7 +113,8 @@ func (t *operatorTerm) catchUpLoop(ctx context.Context) {
 		case <-pause.C:
 		}
 		began := time.Now()
-		if t.activateBacklogs(began) {
+		found := t.activateBacklogs(began)
+		if found {
 			t.catchUp(ctx)
 		}
 		pause.Reset(min(max(4*time.Since(began), minCatchUpPause), maxCatchUpPause))
@@ -127,7 +132,8 @@ func (t *operatorTerm) activateBacklogs(now time.Time) (found bool) {
 	}
 	for _, b := range t.backlogs {
 		b.active = true
-		if o := b.origin; o != nil {
+		o := b.origin
+		if o != nil {
 			b.active, _ = t.queue.checkRoom(*o, b.scope, 2, now)
 			for s := tenantScope; s < b.scope; s++ {
 				b.active = b.active && t.backlogs[o.idOf(s)] == nil
@@ -206,7 +212,8 @@ func (t *operatorTerm) addFromBacklog(ctx context.Context, c candidate) error {
 func (t *operatorTerm) countLostFromBacklogs(from, batch uint64) {
 	needed := batch
 	for _, b := range t.backlogs {
-		if b.active && from < batch && b.from.batch < batch {
+		discarded := from < batch && b.from.batch < batch
+		if b.active && discarded {
 			needed, b.from = min(needed, b.from.batch), position{batch, 0}
 		}
 	}

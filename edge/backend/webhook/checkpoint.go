@@ -69,7 +69,8 @@ func (m *checkpoint) getProgress() progress {
 }
 
 func (m *checkpoint) setProgress(p progress) {
-	if m.Next, m.Owed, m.Exact = p.Next, p.Owed, nil; len(p.Backlogs) == 0 {
+	m.Next, m.Owed, m.Exact = p.Next, p.Owed, nil
+	if len(p.Backlogs) == 0 {
 		return
 	}
 	undelivered := slices.Concat([]storedPosition{p.Next}, p.Owed, slices.Collect(maps.Values(p.Backlogs)))
@@ -129,7 +130,9 @@ func (m *checkpoint) encode() []byte {
 // range is extended. If there are too many ranges, the two oldest ranges are merged, and
 // the merged range also covers the events between them.
 func (m *checkpoint) addDeadLetter(e *event) {
-	if n := len(m.Dead); n > 0 && m.Dead[n-1].last != 0 && m.Dead[n-1].last+1 == e.number {
+	n := len(m.Dead)
+	followsLast := n > 0 && m.Dead[n-1].last != 0 && m.Dead[n-1].last+1 == e.number
+	if followsLast {
 		last := &m.Dead[n-1]
 		last.To, last.last, last.Events = storePosition(e.at), e.number, last.Events+1
 		return

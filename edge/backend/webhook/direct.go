@@ -62,13 +62,23 @@ func newDirectSender(s *sender) *directSender {
 }
 
 func (d *directSender) add(direct Direct, now time.Time) {
-	e := &event{origin: origin{tenant: direct.Tenant, user: direct.Source, lane: direct.Lane}, id: "evt_" + rand.Text(), time: now, body: direct.Encode()}
+	e := &event{
+		origin: origin{tenant: direct.Tenant, user: direct.Source, lane: direct.Lane},
+		id:     "evt_" + rand.Text(),
+		time:   now,
+		body:   direct.Encode(),
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if direct.Merge && d.queue.lanes[e.lane] != nil {
 		return
 	}
-	if fits, _ := d.queue.checkRoom(e.origin, laneScope, 1, now); !fits || d.stopped || !d.hasBytesFor(e) || !d.budget.take(d, e) {
+	fits, _ := d.queue.checkRoom(e.origin, laneScope, 1, now)
+	admitted := fits && !d.stopped && d.hasBytesFor(e)
+	if admitted {
+		admitted = d.budget.take(d, e)
+	}
+	if !admitted {
 		d.dropped.Add(1)
 		d.log.Warn("dropping webhook events because the receiver does not accept them fast enough", "webhook", d.receiver.Name)
 		return
@@ -82,7 +92,8 @@ func (d *directSender) add(direct Direct, now time.Time) {
 // bytes as remain free, so that one source cannot use all of them. The caller must hold mu.
 func (d *directSender) hasBytesFor(e *event) bool {
 	events := 1
-	if t := d.queue.tenants[e.tenant]; t != nil && t.users[e.user] != nil {
+	t := d.queue.tenants[e.tenant]
+	if t != nil && t.users[e.user] != nil {
 		events += t.users[e.user].size
 	}
 	return events*len(e.body) <= maxDirectBytes-d.bytes

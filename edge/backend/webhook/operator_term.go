@@ -66,7 +66,8 @@ func (t *operatorTerm) load(ctx context.Context, extent Extent) error {
 		if err := t.save(ctx); err != nil {
 			return err
 		}
-		t.log.Info("new webhook started; it will receive only events that occur from now on", "webhook", t.receiver.Name, "url", t.receiver.redactedURL())
+		t.log.Info("new webhook started; it will receive only events that occur from now on",
+			"webhook", t.receiver.Name, "url", t.receiver.redactedURL())
 		return nil
 	}
 	t.checkpoint = m
@@ -75,7 +76,8 @@ func (t *operatorTerm) load(ctx context.Context, extent Extent) error {
 	t.checkpoint.Next, t.checkpoint.Owed = p.Next, p.Owed
 	switch {
 	case t.checkpoint.Stream != extent.Stream && extent.Restored > 0:
-		t.log.Info("the journal was restored from a backup that lacks this webhook; sending the events that followed the restore", "webhook", t.receiver.Name)
+		t.log.Info("the journal was restored from a backup that lacks this webhook; sending the events that followed the restore",
+			"webhook", t.receiver.Name)
 		t.checkpoint, p = &checkpoint{Stream: extent.Stream, Next: storedPosition{extent.Restored + 1, 0}}, progress{}
 	case t.checkpoint.Stream != extent.Stream:
 		t.log.Warn("the journal was recreated; sending all of its events to the webhook", "webhook", t.receiver.Name)
@@ -112,18 +114,22 @@ func (t *operatorTerm) addBatch(ctx context.Context, b eventBatch) error {
 // caller must hold mu.
 func (t *operatorTerm) add(ctx context.Context, c candidate) error {
 	requestedAt, replay := time.Time{}, false
-	if c.at.compare(t.checkpoint.Next.position()) < 0 && !t.owed[c.at] {
-		if requestedAt, replay = t.checkpoint.replayRequested(c.at); !replay {
+	settled := c.at.compare(t.checkpoint.Next.position()) < 0 && !t.owed[c.at]
+	if settled {
+		requestedAt, replay = t.checkpoint.replayRequested(c.at)
+		if !replay {
 			return nil
 		}
 	}
-	if b, _ := t.findBacklog(c.origin, c.at); b == nil {
+	b, _ := t.findBacklog(c.origin, c.at)
+	if b == nil {
 		overflowing, err := t.awaitRoom(ctx, c.origin)
 		if err != nil {
 			return err
 		}
 		// catchUpLoop may have created a backlog for this event while mu was released.
-		switch b, _ := t.findBacklog(c.origin, c.at); {
+		b, _ = t.findBacklog(c.origin, c.at)
+		switch {
 		case b != nil:
 		case overflowing != noScope:
 			t.startBacklog(c.origin, overflowing, c.at)
@@ -149,14 +155,16 @@ func (t *operatorTerm) abandonExpired(now time.Time) (proceed bool) {
 		t.recordRemoval(e)
 		t.dead.Add(1)
 		t.reportState(nil)
-		t.log.Warn("webhook events were abandoned because the receiver rejected them for too long; run \"hawser webhook replay\" to resend them", "webhook", t.receiver.Name)
+		t.log.Warn("webhook events were abandoned because the receiver rejected them for too long; run \"hawser webhook replay\" to resend them",
+			"webhook", t.receiver.Name)
 	}
 	return true
 }
 
 // recordRemoval records that an event has left the queue. The caller must hold mu.
 func (t *operatorTerm) recordRemoval(e *event) {
-	if t.changed = true; e.replay {
+	t.changed = true
+	if e.replay {
 		t.replays--
 	}
 	notify(t.room)

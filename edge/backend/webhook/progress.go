@@ -30,7 +30,8 @@ func (t *operatorTerm) snapshot(now time.Time) *checkpoint {
 	q := t.queue
 	m.Node, m.Saved, m.Waiting, m.Deferred = t.node, now.UTC(), q.len(), len(t.backlogs)
 	m.Oldest, m.Down, m.DownSince, m.Failing = time.Time{}, "", time.Time{}, statusText(q.failingError())
-	if e := q.oldest(); e != nil {
+	e := q.oldest()
+	if e != nil {
 		m.Oldest = e.time
 	}
 	if q.down != nil {
@@ -80,10 +81,14 @@ func (t *operatorTerm) progress(next storedPosition, now time.Time) progress {
 		u := t.queue.lanes[e.lane].user
 		id := cmp.Or(summarized[&u.tenant.group], summarized[&u.group])
 		if id == "" {
-			if owe(e.at); p.Next != next {
+			owe(e.at)
+			if p.Next != next {
 				break
 			}
-		} else if from, known := p.Backlogs[id]; !known || e.at.compare(from.position()) < 0 {
+			continue
+		}
+		from, known := p.Backlogs[id]
+		if !known || e.at.compare(from.position()) < 0 {
 			p.Backlogs[id] = storePosition(e.at)
 		}
 	}
@@ -104,12 +109,16 @@ func (q *queue) largestStuckGroups(limit int, now time.Time) map[*group]string {
 	}
 	var all []stuck
 	for _, t := range q.tenants {
-		if t.size >= minSummarized && t.breaker.isOpen() && len(t.users) > limit && !q.unreachable {
+		tenantFails := t.breaker.isOpen() && !q.unreachable
+		large := t.size >= minSummarized && len(t.users) > limit
+		if tenantFails && large {
 			all = append(all, stuck{&t.group, origin{tenant: t.name}, tenantScope})
 			continue
 		}
 		for _, u := range t.users {
-			if u.size >= minSummarized && u.failedLanes > 0 && (q.isStuck(&u.group, now) || !u.isShared()) {
+			failsAsWhole := q.isStuck(&u.group, now) || !u.isShared()
+			userFails := u.failedLanes > 0 && failsAsWhole
+			if userFails && u.size >= minSummarized {
 				all = append(all, stuck{&u.group, origin{tenant: t.name, user: u.name}, userScope})
 			}
 		}

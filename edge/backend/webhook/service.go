@@ -78,7 +78,8 @@ type Service struct {
 	deps    Deps
 	changed chan struct{}                            // wakes Run; capacity 1, never closed
 	directs atomic.Pointer[map[string]*directSender] // keyed by receiver name; replaced by Reload
-	paused  atomic.Pointer[chan struct{}]            // nil unless Pause is in effect; Run signals the channel once no journal events are being sent
+	// paused is nil unless Pause is in effect. Run signals the channel once no journal events are being sent.
+	paused atomic.Pointer[chan struct{}]
 
 	tenants, formatted *tenantSender // for the tenants' receivers without and with a Format
 	tenantDirects      *tenantDirects
@@ -143,7 +144,8 @@ func (s *Service) Reload(receivers []Receiver) {
 	}
 	directs := make(map[string]*directSender)
 	for _, r := range receivers {
-		if old := (*s.directs.Load())[r.Name]; old != nil && old.sender == s.senders[r.Name] {
+		old := (*s.directs.Load())[r.Name]
+		if old != nil && old.sender == s.senders[r.Name] {
 			directs[r.Name] = old
 		} else if r.Format != nil {
 			directs[r.Name] = newDirectSender(s.senders[r.Name])
@@ -156,10 +158,23 @@ func (s *Service) Reload(receivers []Receiver) {
 // newSender returns a sender for r. If old is not nil, the new sender continues its counters and
 // conditions.
 func (s *Service) newSender(r Receiver, old *sender) *sender {
-	next := &sender{receiver: r, node: s.deps.Node, journal: s.deps.Journal, marks: s.deps.Checkpoints, log: s.deps.Logger,
-		capacity: cmp.Or(s.deps.capacity, maxWaiting), tls: s.deps.tls, counts: new(counts), configured: time.Now()}
+	next := &sender{
+		receiver:   r,
+		node:       s.deps.Node,
+		journal:    s.deps.Journal,
+		marks:      s.deps.Checkpoints,
+		log:        s.deps.Logger,
+		capacity:   cmp.Or(s.deps.capacity, maxWaiting),
+		tls:        s.deps.tls,
+		counts:     new(counts),
+		configured: time.Now(),
+	}
 	if old != nil {
-		next.counts, next.receiverDown, next.usersFailing, next.readFailing, next.saveFailing = old.counts, old.receiverDown, old.usersFailing, old.readFailing, old.saveFailing
+		next.counts = old.counts
+		next.receiverDown = old.receiverDown
+		next.usersFailing = old.usersFailing
+		next.readFailing = old.readFailing
+		next.saveFailing = old.saveFailing
 	} else {
 		next.receiverDown = s.deps.Condition("webhook receiver is down; events remain queued", r.Name)
 		next.usersFailing = s.deps.Condition("webhook receiver is rejecting events for some users", r.Name)
@@ -406,7 +421,8 @@ func (s *Service) Replay(ctx context.Context, name string) (events int, err erro
 			return 0, err
 		}
 		events = m.markForReplay(time.Now().UTC())
-		if _, err = s.deps.Checkpoints.Save(ctx, name, m.encode(), number); !errors.Is(err, ErrConflict) {
+		_, err = s.deps.Checkpoints.Save(ctx, name, m.encode(), number)
+		if !errors.Is(err, ErrConflict) {
 			return events, err
 		}
 	}

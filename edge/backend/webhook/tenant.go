@@ -49,10 +49,11 @@ type tenantReceiver struct {
 // accepts reports whether an event of the receiver's tenant passes its filters. Events of an
 // earlier tenant with the same name do not.
 func (r *tenantReceiver) accepts(c candidate) bool {
+	mustBeListed := c.kind == MemberJoined || c.kind == MemberLeft || c.kind == StateChanged
 	switch {
 	case c.timeMs < r.created, c.cause == cause.TenantRemoved, !r.isEventAccepted(c.kind, c.tenant):
 		return false
-	case (c.kind == MemberJoined || c.kind == MemberLeft || c.kind == StateChanged) && len(r.Events) == 0:
+	case mustBeListed && len(r.Events) == 0:
 		return false
 	case r.Format != nil && !r.Format.Accepts(c.change):
 		return false
@@ -82,7 +83,8 @@ func (s *Service) newTenantSender(reader Receiver) *tenantSender {
 func (s *Service) SetTenantReceivers(tenant string, created int64, receivers []Receiver) {
 	var plain, formatted []Receiver
 	for _, r := range receivers {
-		if r.Tenants = nil; r.Format == nil {
+		r.Tenants = nil
+		if r.Format == nil {
 			plain = append(plain, r)
 		} else {
 			formatted = append(formatted, r)
@@ -109,8 +111,14 @@ func (ts *tenantSender) setReceivers(tenant string, created int64, receivers []R
 	}
 	for _, r := range receivers {
 		sum := sha256.Sum256(fmt.Appendf(nil, "%s/%d/%s", tenant, created, r.Name))
-		next := &tenantReceiver{Receiver: r, tenant: tenant, created: created, id: base64.RawURLEncoding.EncodeToString(sum[:9])}
-		if i := slices.IndexFunc(before, func(old *tenantReceiver) bool { return reflect.DeepEqual(old, next) }); i >= 0 {
+		next := &tenantReceiver{
+			Receiver: r,
+			tenant:   tenant,
+			created:  created,
+			id:       base64.RawURLEncoding.EncodeToString(sum[:9]),
+		}
+		i := slices.IndexFunc(before, func(old *tenantReceiver) bool { return reflect.DeepEqual(old, next) })
+		if i >= 0 {
 			next = before[i]
 		}
 		ts.byTenant[tenant], ts.byID[next.id] = append(ts.byTenant[tenant], next), next
@@ -120,7 +128,8 @@ func (ts *tenantSender) setReceivers(tenant string, created int64, receivers []R
 		return
 	}
 	for _, r := range before {
-		if o := t.outlets[r.id]; o != nil {
+		o := t.outlets[r.id]
+		if o != nil {
 			notify(o.wake)
 		}
 	}
@@ -148,9 +157,19 @@ func (ts *tenantSender) listStatuses(ctx context.Context) (all []Status, err err
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	for _, late := range m.Late {
-		if r := ts.byID[late.ID]; r != nil {
-			all = append(all, Status{Name: r.tenant + "/" + r.Name, URL: r.redactedURL(), Node: m.Node, Saved: m.Saved,
-				Waiting: late.Waiting, Oldest: late.Oldest, Down: late.Down, DownSince: late.DownSince, Failing: late.Failing})
+		r := ts.byID[late.ID]
+		if r != nil {
+			all = append(all, Status{
+				Name:      r.tenant + "/" + r.Name,
+				URL:       r.redactedURL(),
+				Node:      m.Node,
+				Saved:     m.Saved,
+				Waiting:   late.Waiting,
+				Oldest:    late.Oldest,
+				Down:      late.Down,
+				DownSince: late.DownSince,
+				Failing:   late.Failing,
+			})
 		}
 	}
 	slices.SortFunc(all, func(a, b Status) int { return strings.Compare(a.Name, b.Name) })

@@ -48,17 +48,36 @@ type lateReceiver struct {
 
 // snapshot returns a checkpoint of the current state. The caller must hold mu.
 func (t *tenantTerm) snapshot(now time.Time) tenantCheckpoint {
-	m := tenantCheckpoint{Stream: t.stream, Next: storedPosition{max(t.start, t.read), 0}, Pending: make(map[string]uint64),
-		Unused: len(t.tenants.byID) == 0, Node: t.node, Saved: now.UTC()}
+	m := tenantCheckpoint{
+		Stream:  t.stream,
+		Next:    storedPosition{max(t.start, t.read), 0},
+		Pending: make(map[string]uint64),
+		Unused:  len(t.tenants.byID) == 0,
+		Node:    t.node,
+		Saved:   now.UTC(),
+	}
 	for id, from := range t.resume {
 		m.Pending[id] = max(from, t.read)
 	}
 	for id, o := range t.outlets {
-		if from, ok := o.firstUndelivered(); ok {
+		from, ok := o.firstUndelivered()
+		if ok {
 			m.Pending[id] = from
 		}
-		if e, q := o.queue.oldest(), o.queue; e != nil && (q.down != nil || len(q.failing) > 0 || now.Sub(e.time) > lateAfter) {
-			late := lateReceiver{ID: id, Waiting: q.len(), Oldest: e.time, Down: clipStatus(q.down), Failing: clipStatus(q.failingError())}
+		q := o.queue
+		e := q.oldest()
+		if e == nil {
+			continue
+		}
+		failing := q.down != nil || len(q.failing) > 0
+		if failing || now.Sub(e.time) > lateAfter {
+			late := lateReceiver{
+				ID:      id,
+				Waiting: q.len(),
+				Oldest:  e.time,
+				Down:    clipStatus(q.down),
+				Failing: clipStatus(q.failingError()),
+			}
 			if q.down != nil {
 				late.DownSince = q.downSince.UTC()
 			}

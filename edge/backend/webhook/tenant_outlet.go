@@ -32,7 +32,8 @@ type tenantOutlet struct {
 
 // firstUndelivered returns the batch of the outlet's first undelivered event, if there is one.
 func (o *tenantOutlet) firstUndelivered() (batch uint64, ok bool) {
-	if e := o.queue.oldest(); e != nil {
+	e := o.queue.oldest()
+	if e != nil {
 		return e.at.batch, true
 	}
 	return o.from.batch, o.behind
@@ -151,7 +152,8 @@ func (t *tenantTerm) needsPass(o *tenantOutlet) bool {
 
 // abandonExpired drops the events that the receiver has rejected for too long. The caller must hold mu.
 func (t *tenantTerm) abandonExpired(o *tenantOutlet, r *tenantReceiver, now time.Time) {
-	if n := len(o.queue.removeExpired(now.Add(-r.GiveUp))); n > 0 {
+	n := len(o.queue.removeExpired(now.Add(-r.GiveUp)))
+	if n > 0 {
 		t.dead.Add(uint64(n))
 		t.queued, t.changed = t.queued-n, true
 		t.log.Warn("events were dropped because a tenant's webhook rejected them for too long", "tenant", r.tenant, "webhook", r.Name)
@@ -179,7 +181,8 @@ func (t *tenantTerm) catchUp(ctx context.Context, o *tenantOutlet, r *tenantRece
 		defer t.mu.Unlock()
 		o.scanning = false
 	}()
-	if !slot.acquire(ctx) {
+	acquired := slot.acquire(ctx)
+	if !acquired {
 		return
 	}
 	reader := Receiver{Events: r.Events, Channels: r.Channels}
@@ -198,7 +201,11 @@ func (t *tenantTerm) catchUp(ctx context.Context, o *tenantOutlet, r *tenantRece
 				if c.at.compare(o.from) < 0 || !r.accepts(c) {
 					continue
 				}
-				if !t.hasRoom(o, 1) && !t.awaitRoom(ctx, o, &slot) {
+				fits := t.hasRoom(o, 1)
+				if !fits {
+					fits = t.awaitRoom(ctx, o, &slot)
+				}
+				if !fits {
 					return errCaughtUp
 				}
 				t.push(o, r, c)

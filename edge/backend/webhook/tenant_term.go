@@ -51,7 +51,8 @@ func (t *tenantTerm) load(ctx context.Context, extent Extent) error {
 		t.mu.Lock()
 		began := t.tenants.began
 		t.mu.Unlock()
-		if t.start, err = t.findFirstBatch(ctx, extent, began); err != nil {
+		t.start, err = t.findFirstBatch(ctx, extent, began)
+		if err != nil {
 			return err
 		}
 	case m.Stream != extent.Stream:

@@ -170,7 +170,8 @@ func (s *sender) followJournal(ctx context.Context, events *eventReader, atEnd f
 		if errors.Is(err, errCaughtUp) || ctx.Err() != nil {
 			return
 		}
-		if s.readFailing.Report(err); err == nil {
+		s.readFailing.Report(err)
+		if err == nil {
 			atEnd()
 		}
 		pause.Reset(readInterval)
