@@ -1,4 +1,4 @@
-import { type Publication } from "./subscription.js";
+import { type Publication } from "./publication.js";
 import { type Filter, type Position } from "./wire.js";
 /** Publications that a page has at most. */
 export declare const MAX_PAGE = 1000;

@@ -2,6 +2,8 @@ import type { Json } from "./json.js";
 import type { Recover } from "./recovery.js";
 import type { RpcLogin } from "./rpclogin.js";
 import type { Handler, Subscription } from "./subscription.js";
+import type { WebSocketConstructor } from "./websocket.js";
+export type { WebSocketConstructor, WebSocketLike } from "./websocket.js";
 /** Why a token is asked for: the first one, before the old one expires, or because hawser refused the old one. */
 export type TokenReason = "connect" | "refresh" | "bad_token" | "token_expired";
 /**
@@ -9,20 +11,6 @@ export type TokenReason = "connect" | "refresh" | "bad_token" | "token_expired";
  * {@link HawserError} that is not temporary to give up instead (the user logged out).
  */
 export type TokenSource = (reason: TokenReason) => string | Promise<string>;
-/** The part of the WebSocket API that the SDK uses. */
-export interface WebSocketLike {
-    readonly bufferedAmount: number;
-    /** 3 once it is closed. */
-    readonly readyState?: number;
-    onopen: ((event: any) => any) | null;
-    onmessage: ((event: any) => any) | null;
-    onclose: ((event: any) => any) | null;
-    onerror: ((event: any) => any) | null;
-    send(data: string): void;
-    close(code?: number, reason?: string): void;
-}
-/** How a socket is made: the browser's `WebSocket`, Node 22's, or that of the package `ws`. */
-export type WebSocketConstructor = new (url: string, protocols: string[]) => WebSocketLike;
 /** The part of React Native's `AppState` that the SDK uses. */
 export interface AppStateLike {
     addEventListener(type: "change", listener: (state: string) => void): {

@@ -1,6 +1,6 @@
 import type { Matcher } from "./filter.js";
 import { MAX_PAGE, type HistoryPage } from "./history.js";
-import type { Publication } from "./subscription.js";
+import type { Publication } from "./publication.js";
 import type { GetHistory, Position } from "./wire.js";
 
 /** Collects the last matching publications of a channel by paging backwards. It does no I/O. */

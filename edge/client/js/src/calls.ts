@@ -5,7 +5,6 @@ import { FIRST_CALL_ID, type Link } from "./link.js";
 import { serverError, TOO_BIG } from "./loss.js";
 import { encodeCommand } from "./values.js";
 import { byteLength, type Command, type ServerMessage } from "./wire.js";
-import type { Writes } from "./writes.js";
 
 const MAX_ID = 2 ** 32 - 1; // uint32 in client.proto
 
@@ -34,6 +33,13 @@ interface Call {
   link: Link | undefined;
 }
 
+/** The methods of Writes that Calls uses. */
+interface WriteQueue {
+  attach(link: Link): void;
+  flush(link: Link, before: number): boolean;
+  end(error: HawserError): void;
+}
+
 /**
  * Commands and their answers. Until a link is ready, and while the rate of its
  * server is used up, they wait in a queue of at most `maxQueue`; what goes
@@ -43,7 +49,7 @@ interface Call {
  */
 export class Calls {
   /** The updates of state channels, which have their own queue. */
-  writes: Pick<Writes, "attach" | "flush" | "end"> | undefined;
+  writes: WriteQueue | undefined;
   readonly #env: Environment;
   readonly #json: Json | undefined;
   readonly #maxQueue: number;

@@ -9,7 +9,7 @@ import { blocksDelivery, Health } from "./health.js";
 import { Link } from "./link.js";
 import { lossOf, serverError, type Loss } from "./loss.js";
 import { initial, step, type Effect, type Event, type State } from "./machine.js";
-import type { Goal } from "./moving.js";
+import type { Goal } from "./transition.js";
 import type { Settings } from "./options.js";
 import { elsewhere, homeOf } from "./place.js";
 import { Race } from "./race.js";

@@ -1,4 +1,4 @@
-import type { WebSocketConstructor } from "./options.js";
+import type { WebSocketConstructor } from "./websocket.js";
 import { canStream, StreamSocket } from "./stream.js";
 
 /**

@@ -1,6 +1,6 @@
 import { usageError } from "./errors.js";
 import { compileFilter } from "./filter.js";
-import { toPublication, type Publication } from "./subscription.js";
+import { toPublication, type Publication } from "./publication.js";
 import { checkName, describe, readOptions, readPosition } from "./values.js";
 import { toPosition, type Filter, type GetHistory, type History, type Position } from "./wire.js";
 

@@ -25,37 +25,11 @@
 //
 // Any other pair changes nothing: it is late news of something given up.
 
-import type { Wait } from "./backoff.js";
 import type { Loss } from "./loss.js";
-import type { HawserError } from "./errors.js";
-import { failMove, inherit, askMove, type Goal, type Moving } from "./moving.js";
+import { failMove, inherit, askMove } from "./moving.js";
+import { givingUp, type Effect, type Goal, type Machine, type State, type Step } from "./transition.js";
 
-/**
- * - `initialized`: nothing was asked for yet.
- * - `connecting`: getting a token, dialing, or waiting for the welcome.
- * - `connected`: commands flow.
- * - `suspended`: waiting to retry.
- * - `closed`: by `close()`.
- * - `failed`: by a close that advises to stop; `connect()` tries again.
- */
-export type State = "initialized" | "connecting" | "connected" | "suspended" | "closed" | "failed";
-
-/** The machine's whole memory. */
-export interface Machine {
-  readonly state: State;
-  /** Failed rounds and lost connections since the last stable connection. */
-  readonly attempt: number;
-  /** Planned closes since the last stable connection. */
-  readonly planned?: number;
-  /** Tokens refused since the last stable connection. */
-  readonly refusals: number;
-  /** Where the next attempt goes, by the server's word; undefined for the usual place. */
-  readonly url?: string | undefined;
-  /** The move that is under way. */
-  readonly moving?: Moving | undefined;
-  /** How many attempts, moves among them, ended after they had asked to connect: a node may still take them for newer connections. */
-  readonly strays?: number | undefined;
-}
+export type { Effect, Machine, State, Step } from "./transition.js";
 
 /** What happens to a connection. `stray` comes ahead of the end of an attempt, or of a move, whose connect nobody answered. */
 export type Event =
@@ -65,25 +39,11 @@ export type Event =
   | { readonly type: "joined" | "moved" }
   | { readonly type: "heir_lost"; readonly loss: Loss };
 
-/** What the client does about it. */
-export type Effect =
-  | { readonly do: "greet" | "detach" | "hang_up" | "hurry" | "stop_waiting" | "probe" | "watch" | "discard_token" | "orphan" | "unshift" | "release" }
-  | { readonly do: "dial"; readonly url?: string | undefined }
-  | { readonly do: "shift"; readonly goal: Goal }
-  | { readonly do: "retire"; readonly withinMs: number }
-  | { readonly do: "wait"; readonly wait: Wait }
-  | { readonly do: "end"; readonly error?: HawserError };
-
 /** What step needs to know of the settings. */
 export interface Rules {
   /** Tokens come from a function, so a refused one can be replaced. */
   readonly renewable: boolean;
   readonly maxTokenRefusals: number;
-}
-
-export interface Step {
-  readonly machine: Machine;
-  readonly effects: readonly Effect[];
 }
 
 /** The close code of a connection whose session was resumed by another one. */
@@ -141,11 +101,6 @@ export function step(machine: Machine, event: Event, rules: Rules): Step {
     case "heir_lost":
       return failMove(machine, (still) => lost(still, event.loss, rules));
   }
-}
-
-/** Ends the move there is. */
-export function givingUp({ moving }: Machine): Effect[] {
-  return moving ? [{ do: "unshift" }] : [];
 }
 
 function closing(state: State): Effect[] {

@@ -18,32 +18,7 @@
 // on. So a move that fails before leaves the link as it was; one that fails
 // later takes it along.
 
-import { givingUp, type Machine, type Step } from "./machine.js";
-import type { Round } from "./route.js";
-
-/** Where the server wants the session. */
-export interface Goal {
-  readonly url: string;
-  /** The link that asked is closed after so long, in ms. */
-  readonly withinMs: number;
-  /** The node that the server prefers. */
-  readonly node?: string | undefined;
-  /** The client tries the remaining URLs of the previous move. */
-  readonly continued?: boolean;
-  /** @internal The URLs to try in a move that the server did not request: a failback, or the return to WebSockets. */
-  readonly round?: Round;
-}
-
-/** A move under way. */
-export interface Moving {
-  readonly goal: Goal;
-  /** The heir has resumed the session. */
-  readonly joined?: boolean;
-  /** The link in use has ended meanwhile. */
-  readonly orphaned?: boolean;
-  /** Where the heir is asked to go next. */
-  readonly after?: Goal;
-}
+import { givingUp, type Goal, type Machine, type Step } from "./transition.js";
 
 /** Begins a move, or another one in place of one that has not joined yet. */
 export function askMove(machine: Machine, goal: Goal, byHeir: boolean): Step {

@@ -1,4 +1,4 @@
-import type { WebSocketLike } from "./options.js";
+import type { WebSocketLike } from "./websocket.js";
 
 /** WebSocket.CLOSED. */
 const CLOSED = 3;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { backoffMs, retryMs, type Wait } from "../src/backoff.js";
 import { HawserError } from "../src/errors.js";
 import { step, type Event, type Machine, type State } from "../src/machine.js";
-import type { Moving } from "../src/moving.js";
+import type { Moving } from "../src/transition.js";
 import type { Advice } from "../src/causes.js";
 
 const rules = { renewable: true, maxTokenRefusals: 3 };

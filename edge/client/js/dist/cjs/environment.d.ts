@@ -1,4 +1,4 @@
-import type { WebSocketConstructor } from "./options.js";
+import type { WebSocketConstructor } from "./websocket.js";
 /**
  * What the SDK asks of the world: time, chance and signs of life from the
  * browser. Tests inject a fake one; nothing else of the SDK reads a clock.

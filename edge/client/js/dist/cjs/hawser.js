@@ -1029,330 +1029,10 @@ function compileTest(tag, comparison, values) {
     return !!number && holds(compareDecimals(number, bound));
   };
 }
-var Announcer = class {
-  #waiting = [];
-  // emptied by the microtask that the first one starts
-  announce(what) {
-    this.#waiting.push(what);
-    if (this.#waiting.length === 1) queueMicrotask(() => this.#run());
-  }
-  #run() {
-    const batch = this.#waiting;
-    this.#waiting = [];
-    for (const what of batch) this.run(what);
-  }
-  /** Runs it now. */
-  run(what) {
-    try {
-      what();
-    } catch (error) {
-      queueMicrotask(() => {
-        throw error;
-      });
-    }
-  }
-};
-var Emitter = class {
-  #announcer;
-  #listeners = /* @__PURE__ */ new Map();
-  constructor(announcer) {
-    this.#announcer = announcer;
-  }
-  /** Adds a listener; the result takes it off again. */
-  on(name, listener) {
-    if (typeof listener !== "function") throw invalidValue("on: the listener", "a function", listener);
-    let set = this.#listeners.get(name);
-    if (!set) this.#listeners.set(name, set = /* @__PURE__ */ new Set());
-    set.add(listener);
-    return () => void set.delete(listener);
-  }
-  /** Whether anybody hears events of that name. */
-  has(name) {
-    return !!this.#listeners.get(name)?.size;
-  }
-  /** Reports whether a listener is still registered. */
-  includes(name, listener) {
-    return !!this.#listeners.get(name)?.has(listener);
-  }
-  emit(name, detail) {
-    for (const listener of this.#listeners.get(name) ?? []) {
-      this.#announcer.announce(() => listener(detail));
-    }
-  }
-};
-var Deferred = class {
-  resolve;
-  reject;
-  promise = new Promise((resolve, reject) => {
-    this.resolve = resolve;
-    this.reject = reject;
-  });
-  constructor() {
-    this.promise.catch(() => {
-    });
-  }
-};
-var MAX_MEMBER_BYTES = 1024;
-function encodeMember(data) {
-  checkData(data);
-  const json = data === void 0 || data === null ? "" : encodeCommand(data) ?? "";
-  const bytes = byteLength(json);
-  if (bytes > MAX_MEMBER_BYTES) throw new HawserError("usage", 413, `the member data is ${bytes} bytes long, which exceeds the limit of ${MAX_MEMBER_BYTES}`, false);
-  return json;
-}
-function memberPayload(json) {
-  return json ? { data: JSON.parse(json) } : {};
-}
-var MAX_HELD = 1024;
-var Recovery = class {
-  #recover;
-  #announcer;
-  #failed;
-  #held;
-  // undefined while nothing is recovering
-  #last;
-  // the newest, whether told or held
-  constructor(recover, announcer, failed) {
-    this.#recover = recover;
-    this.#announcer = announcer;
-    this.#failed = failed;
-  }
-  /** Hands a publication over, now or later. */
-  deliver(delivery) {
-    if (!this.#held) return delivery.run();
-    if (this.#held.length < MAX_HELD) return void this.#held.push(delivery);
-    const { channel, from: since } = this.#last;
-    this.#held = [];
-    this.lose({ channel, since, from: delivery.at, live: true });
-  }
-  /** Tells the application of a gap, now or after the one before. */
-  lose(gap) {
-    this.#last = gap;
-    if (this.#held) return void this.#held.push(gap);
-    if (!this.#recover) return;
-    this.#held = [];
-    (async () => this.#recover(gap))().then(
-      () => this.#announcer.announce(() => this.#release()),
-      (cause) => this.#announcer.announce(() => this.#failed(cause))
-    );
-  }
-  /** Hands over what was held, up to the next gap. */
-  #release() {
-    const held = this.#held ?? [];
-    this.#held = void 0;
-    for (const [i, item] of held.entries()) {
-      if ("run" in item) this.#announcer.run(item.run);
-      else this.lose(item);
-      if (this.#held) return void this.#held.push(...held.slice(i + 1));
-    }
-  }
-};
-var TARGET = /* @__PURE__ */ Symbol("hawser.target");
-var prepared = /* @__PURE__ */ new WeakSet();
-function allowProxies(instance, { prototype }) {
-  Object.defineProperty(instance, TARGET, { value: () => instance, configurable: true });
-  if (prepared.has(prototype)) return;
-  prepared.add(prototype);
-  for (const [name, { get, value }] of Object.entries(Object.getOwnPropertyDescriptors(prototype))) {
-    if (name !== "constructor") Object.defineProperty(prototype, name, get ? { get: onTarget(get) } : { value: onTarget(value) });
-  }
-  Object.defineProperty(prototype, "__v_skip", { value: true, configurable: true, writable: true });
-}
-function onTarget(method) {
-  return function(...args) {
-    return method.apply(this?.[TARGET]?.() ?? this, args);
-  };
-}
 function toPublication(channel, from) {
   const { seq = 0, sender, tags, traceparent, tracestate, time_ms: timeMs, event } = from;
   return { channel, seq, data: fromPayload(from), ...timeMs && { timeMs }, ...event && { event }, ...sender && { sender: { ...sender, user: sender.user ?? "" } }, ...tags && { tags }, ...traceparent && { traceparent }, ...tracestate && { tracestate } };
 }
-function checkSubscribeOptions(handler, { history, since, recover, join, leave, change, member, token }) {
-  checkFunction("subscribe: the handler", handler);
-  checkFunction("subscribe: join", join);
-  checkFunction("subscribe: leave", leave);
-  checkFunction("subscribe: change", change);
-  if (typeof token !== "string") checkFunction("subscribe: token, unless it is a string,", token);
-  encodeMember(member);
-  if (recover !== "latest") checkFunction('subscribe: recover, unless it is "latest",', recover);
-  if (history !== "all") checkLimit("subscribe: history", history);
-  if (history && since) throw usageError("subscribe: history and since cannot be combined");
-}
-var Subscription = class _Subscription {
-  channel;
-  #handler;
-  #announcer;
-  #events;
-  #leave;
-  #setMember;
-  #recovery;
-  /** @internal Undefined: nobody wants to hear of joins and leaves. */
-  ears;
-  /** @internal Set if this reader follows the keys of a state channel. */
-  watcher;
-  /** @internal It has a handler for publications. */
-  reads;
-  /** @internal Only the newest publication counts. */
-  latest;
-  /** @internal */
-  filter;
-  /** @internal Live publications are not delivered while it is set. */
-  start;
-  /** @internal The subscription on the wire delivers for this reader, so its gaps affect this reader. */
-  joined = false;
-  /** @internal Every publication up to this position has been queued for the handler, or is not for it. */
-  cursor;
-  /** @internal See `SharedState.canWrite`. */
-  canWrite;
-  #position;
-  #wants;
-  // publications to begin with; 0 once it had them
-  #history;
-  #error;
-  #heard = false;
-  #state = "pending";
-  #ready = new Deferred();
-  /** @internal */
-  constructor(channel, handler, options, filter, announcer, leave, setMember) {
-    allowProxies(this, _Subscription);
-    this.channel = channel;
-    this.#handler = handler || (() => {
-    });
-    this.reads = handler !== null;
-    this.#events = new Emitter(announcer);
-    this.#leave = leave;
-    this.#setMember = setMember;
-    this.filter = filter;
-    this.#position = this.cursor = options.since;
-    this.#announcer = announcer;
-    this.#wants = options.history === "all" ? Infinity : options.history ?? 0;
-    if (options.join || options.leave || options.change) {
-      this.ears = { join: (m) => this.#hears(options.join, m), leave: (m) => this.#hears(options.leave, m), change: (m) => this.#hears(options.change, m) };
-    }
-    this.latest = options.recover === "latest";
-    if (this.#wants || this.latest) this.start = { last: this.#wants || 1 };
-    else if (options.since) this.start = { since: options.since };
-    this.#recovery = new Recovery(options.recover === "latest" ? void 0 : options.recover, announcer, (cause) => this.#fail(cause));
-  }
-  get state() {
-    return this.#state;
-  }
-  /** The reason why the subscription ended or is delayed. It is undefined while the subscription is active, and after `unsubscribe()`. */
-  get error() {
-    return this.#error;
-  }
-  /** The outcome of the option `history`. It is undefined without that option, and until the handler has received the publications. */
-  get history() {
-    return this.#history;
-  }
-  /**
-   * Of the publication that the handler was called with last; undefined before
-   * the first, and for a channel without history. Keep it to go on from there
-   * with another client, by the option `since`.
-   */
-  get position() {
-    return this.#position;
-  }
-  /**
-   * Resolves once publications flow, and the handler had those of `history`. Rejects when the server refuses for good,
-   * or when the client or the subscription is closed before.
-   */
-  get ready() {
-    this.#heard = true;
-    return this.#ready.promise;
-  }
-  /** Adds a listener for changes of state or for gaps, and returns a function that removes it. */
-  on(name, listener) {
-    return this.#events.on(name, listener);
-  }
-  /**
-   * Replaces this session's member data in the channel. `undefined` removes the data. The client sends
-   * the latest value as soon as it can, and again after each reconnect. Failures are `error` events of the client.
-   *
-   * @throws HawserError `usage` if the data is not JSON or is larger than 1 KiB.
-   */
-  setMember(data) {
-    const json = encodeMember(data);
-    if (this.#state !== "ended") this.#setMember(json);
-  }
-  /** Ends it: no further publication reaches the handler. Calling it again does nothing. */
-  unsubscribe() {
-    if (this.#state !== "ended") this.#leave(this);
-  }
-  /** @internal How many of the last publications it has yet to begin with. */
-  get wants() {
-    return this.#wants;
-  }
-  /** @internal The application waits for `ready`, and so learns of a refusal. */
-  get heard() {
-    return this.#heard;
-  }
-  /** @internal Queues a publication for the handler, unless the cursor has passed it. */
-  deliver(publication, at) {
-    if (publication.seq && at && isSameStream(at, this.cursor) && at.seq <= this.cursor.seq) return;
-    this.cursor = at;
-    this.#announcer.announce(() => this.#recovery.deliver({ at, run: () => this.#hand(publication, at) }));
-  }
-  #hand(publication, at) {
-    if (this.#state === "ended") return;
-    this.#position = at;
-    this.#handler(publication.data, publication);
-  }
-  /** @internal Delivers the last publications up to `head`. Live publications follow after `head`. */
-  begin({ publications, truncated }, head) {
-    for (const publication of publications) this.deliver(publication, { ...head, seq: publication.seq });
-    if (!this.joined || !isSameStream(head, this.cursor) || this.cursor.seq < head.seq) this.cursor = head;
-    this.start = void 0;
-    const requested = this.#wants;
-    this.#wants = 0;
-    const delivered = publications.length;
-    if (requested) this.#announcer.announce(() => this.#history = { requested, delivered, exhausted: delivered < requested, ...truncated && { truncated } });
-  }
-  /** @internal Records whether the client may update the state channel. */
-  setAccess(canWrite) {
-    if (canWrite === this.canWrite) return;
-    this.canWrite = canWrite;
-    this.#events.emit("access", { canWrite });
-  }
-  /** @internal Queues a call of the watcher. */
-  notify(keys) {
-    this.#announcer.announce(() => this.#state !== "ended" && this.watcher?.(keys));
-  }
-  /** @internal Reports whether a gap of the channel affects this reader, which may have read past it in the history. */
-  isAffectedBy({ since, from }) {
-    if (!from || !isSameStream(from, this.cursor)) return true;
-    const rewound = isSameStream(since, from) && from.seq < since.seq;
-    return rewound || this.cursor.seq < from.seq;
-  }
-  /** @internal */
-  lose(gap) {
-    this.cursor = gap.from;
-    this.#events.emit("gap", gap);
-    this.#announcer.announce(() => this.#state !== "ended" && this.#recovery.lose(gap));
-  }
-  #hears(tell, member) {
-    if (this.#state !== "ended") tell?.(member);
-  }
-  #fail(cause) {
-    const message = `the recover function for ${this.channel} failed: ${describe(cause)}`;
-    if (this.#state !== "ended") this.#leave(this, new HawserError("recover", 500, message, false, { cause }));
-  }
-  /** @internal */
-  become(state, error, recovered) {
-    if (state === this.#state && !error) return;
-    if (state === "active") this.#announcer.announce(this.#ready.resolve);
-    if (state === "ended") this.#ready.reject(error ?? new HawserError("closed", 1e3, "unsubscribed", false));
-    if (state === "pending" && this.#state === "active") this.#ready = new Deferred();
-    this.#state = state;
-    this.#error = error;
-    this.#events.emit("state", { state, ...error && { error }, ...recovered !== void 0 && { recovered } });
-  }
-  /** @internal The client closed: who waits is told, and the next connect starts a new wait. */
-  giveUp(error) {
-    this.#ready.reject(error);
-    this.#ready = new Deferred();
-  }
-};
 var MAX_PAGE = 1e3;
 function toGetHistory(channel, query) {
   checkName("history", "channel", channel);
@@ -1428,6 +1108,50 @@ function retryMs({ attempt, floorMs, kind, spentMs = 0 }, random, firstMs, usual
   const exact = kind === "slot" && floorMs >= ceiling;
   return floorMs + Math.round(random * (exact || kind === "first" ? firstMs : Math.max(ceiling - spentMs, ceiling / 2)));
 }
+var MAX_HELD = 1024;
+var Recovery = class {
+  #recover;
+  #announcer;
+  #failed;
+  #held;
+  // undefined while nothing is recovering
+  #last;
+  // the newest, whether told or held
+  constructor(recover, announcer, failed) {
+    this.#recover = recover;
+    this.#announcer = announcer;
+    this.#failed = failed;
+  }
+  /** Hands a publication over, now or later. */
+  deliver(delivery) {
+    if (!this.#held) return delivery.run();
+    if (this.#held.length < MAX_HELD) return void this.#held.push(delivery);
+    const { channel, from: since } = this.#last;
+    this.#held = [];
+    this.lose({ channel, since, from: delivery.at, live: true });
+  }
+  /** Tells the application of a gap, now or after the one before. */
+  lose(gap) {
+    this.#last = gap;
+    if (this.#held) return void this.#held.push(gap);
+    if (!this.#recover) return;
+    this.#held = [];
+    (async () => this.#recover(gap))().then(
+      () => this.#announcer.announce(() => this.#release()),
+      (cause) => this.#announcer.announce(() => this.#failed(cause))
+    );
+  }
+  /** Hands over what was held, up to the next gap. */
+  #release() {
+    const held = this.#held ?? [];
+    this.#held = void 0;
+    for (const [i, item] of held.entries()) {
+      if ("run" in item) this.#announcer.run(item.run);
+      else this.lose(item);
+      if (this.#held) return void this.#held.push(...held.slice(i + 1));
+    }
+  }
+};
 var CatchUp = class {
   #reader;
   #host;
@@ -1564,6 +1288,17 @@ function isSameCover(a, b) {
 }
 function covers(cover, reader) {
   return isSameCover(cover, coverOf([cover, reader]));
+}
+var MAX_MEMBER_BYTES = 1024;
+function encodeMember(data) {
+  checkData(data);
+  const json = data === void 0 || data === null ? "" : encodeCommand(data) ?? "";
+  const bytes = byteLength(json);
+  if (bytes > MAX_MEMBER_BYTES) throw new HawserError("usage", 413, `the member data is ${bytes} bytes long, which exceeds the limit of ${MAX_MEMBER_BYTES}`, false);
+  return json;
+}
+function memberPayload(json) {
+  return json ? { data: JSON.parse(json) } : {};
 }
 var Permit = class {
   #source;
@@ -1763,6 +1498,271 @@ function mergePatch(target, patch) {
   }
   return Object.fromEntries(members);
 }
+var Announcer = class {
+  #waiting = [];
+  // emptied by the microtask that the first one starts
+  announce(what) {
+    this.#waiting.push(what);
+    if (this.#waiting.length === 1) queueMicrotask(() => this.#run());
+  }
+  #run() {
+    const batch = this.#waiting;
+    this.#waiting = [];
+    for (const what of batch) this.run(what);
+  }
+  /** Runs it now. */
+  run(what) {
+    try {
+      what();
+    } catch (error) {
+      queueMicrotask(() => {
+        throw error;
+      });
+    }
+  }
+};
+var Emitter = class {
+  #announcer;
+  #listeners = /* @__PURE__ */ new Map();
+  constructor(announcer) {
+    this.#announcer = announcer;
+  }
+  /** Adds a listener; the result takes it off again. */
+  on(name, listener) {
+    if (typeof listener !== "function") throw invalidValue("on: the listener", "a function", listener);
+    let set = this.#listeners.get(name);
+    if (!set) this.#listeners.set(name, set = /* @__PURE__ */ new Set());
+    set.add(listener);
+    return () => void set.delete(listener);
+  }
+  /** Whether anybody hears events of that name. */
+  has(name) {
+    return !!this.#listeners.get(name)?.size;
+  }
+  /** Reports whether a listener is still registered. */
+  includes(name, listener) {
+    return !!this.#listeners.get(name)?.has(listener);
+  }
+  emit(name, detail) {
+    for (const listener of this.#listeners.get(name) ?? []) {
+      this.#announcer.announce(() => listener(detail));
+    }
+  }
+};
+var Deferred = class {
+  resolve;
+  reject;
+  promise = new Promise((resolve, reject) => {
+    this.resolve = resolve;
+    this.reject = reject;
+  });
+  constructor() {
+    this.promise.catch(() => {
+    });
+  }
+};
+var TARGET = /* @__PURE__ */ Symbol("hawser.target");
+var prepared = /* @__PURE__ */ new WeakSet();
+function allowProxies(instance, { prototype }) {
+  Object.defineProperty(instance, TARGET, { value: () => instance, configurable: true });
+  if (prepared.has(prototype)) return;
+  prepared.add(prototype);
+  for (const [name, { get, value }] of Object.entries(Object.getOwnPropertyDescriptors(prototype))) {
+    if (name !== "constructor") Object.defineProperty(prototype, name, get ? { get: onTarget(get) } : { value: onTarget(value) });
+  }
+  Object.defineProperty(prototype, "__v_skip", { value: true, configurable: true, writable: true });
+}
+function onTarget(method) {
+  return function(...args) {
+    return method.apply(this?.[TARGET]?.() ?? this, args);
+  };
+}
+function checkSubscribeOptions(handler, { history, since, recover, join, leave, change, member, token }) {
+  checkFunction("subscribe: the handler", handler);
+  checkFunction("subscribe: join", join);
+  checkFunction("subscribe: leave", leave);
+  checkFunction("subscribe: change", change);
+  if (typeof token !== "string") checkFunction("subscribe: token, unless it is a string,", token);
+  encodeMember(member);
+  if (recover !== "latest") checkFunction('subscribe: recover, unless it is "latest",', recover);
+  if (history !== "all") checkLimit("subscribe: history", history);
+  if (history && since) throw usageError("subscribe: history and since cannot be combined");
+}
+var Subscription = class _Subscription {
+  channel;
+  #handler;
+  #announcer;
+  #events;
+  #leave;
+  #setMember;
+  #recovery;
+  /** @internal Undefined: nobody wants to hear of joins and leaves. */
+  ears;
+  /** @internal Set if this reader follows the keys of a state channel. */
+  watcher;
+  /** @internal It has a handler for publications. */
+  reads;
+  /** @internal Only the newest publication counts. */
+  latest;
+  /** @internal */
+  filter;
+  /** @internal Live publications are not delivered while it is set. */
+  start;
+  /** @internal The subscription on the wire delivers for this reader, so its gaps affect this reader. */
+  joined = false;
+  /** @internal Every publication up to this position has been queued for the handler, or is not for it. */
+  cursor;
+  /** @internal See `SharedState.canWrite`. */
+  canWrite;
+  #position;
+  #wants;
+  // publications to begin with; 0 once it had them
+  #history;
+  #error;
+  #heard = false;
+  #state = "pending";
+  #ready = new Deferred();
+  /** @internal */
+  constructor(channel, handler, options, filter, announcer, leave, setMember) {
+    allowProxies(this, _Subscription);
+    this.channel = channel;
+    this.#handler = handler || (() => {
+    });
+    this.reads = handler !== null;
+    this.#events = new Emitter(announcer);
+    this.#leave = leave;
+    this.#setMember = setMember;
+    this.filter = filter;
+    this.#position = this.cursor = options.since;
+    this.#announcer = announcer;
+    this.#wants = options.history === "all" ? Infinity : options.history ?? 0;
+    if (options.join || options.leave || options.change) {
+      this.ears = { join: (m) => this.#hears(options.join, m), leave: (m) => this.#hears(options.leave, m), change: (m) => this.#hears(options.change, m) };
+    }
+    this.latest = options.recover === "latest";
+    if (this.#wants || this.latest) this.start = { last: this.#wants || 1 };
+    else if (options.since) this.start = { since: options.since };
+    this.#recovery = new Recovery(options.recover === "latest" ? void 0 : options.recover, announcer, (cause) => this.#fail(cause));
+  }
+  get state() {
+    return this.#state;
+  }
+  /** The reason why the subscription ended or is delayed. It is undefined while the subscription is active, and after `unsubscribe()`. */
+  get error() {
+    return this.#error;
+  }
+  /** The outcome of the option `history`. It is undefined without that option, and until the handler has received the publications. */
+  get history() {
+    return this.#history;
+  }
+  /**
+   * Of the publication that the handler was called with last; undefined before
+   * the first, and for a channel without history. Keep it to go on from there
+   * with another client, by the option `since`.
+   */
+  get position() {
+    return this.#position;
+  }
+  /**
+   * Resolves once publications flow, and the handler had those of `history`. Rejects when the server refuses for good,
+   * or when the client or the subscription is closed before.
+   */
+  get ready() {
+    this.#heard = true;
+    return this.#ready.promise;
+  }
+  /** Adds a listener for changes of state or for gaps, and returns a function that removes it. */
+  on(name, listener) {
+    return this.#events.on(name, listener);
+  }
+  /**
+   * Replaces this session's member data in the channel. `undefined` removes the data. The client sends
+   * the latest value as soon as it can, and again after each reconnect. Failures are `error` events of the client.
+   *
+   * @throws HawserError `usage` if the data is not JSON or is larger than 1 KiB.
+   */
+  setMember(data) {
+    const json = encodeMember(data);
+    if (this.#state !== "ended") this.#setMember(json);
+  }
+  /** Ends it: no further publication reaches the handler. Calling it again does nothing. */
+  unsubscribe() {
+    if (this.#state !== "ended") this.#leave(this);
+  }
+  /** @internal How many of the last publications it has yet to begin with. */
+  get wants() {
+    return this.#wants;
+  }
+  /** @internal The application waits for `ready`, and so learns of a refusal. */
+  get heard() {
+    return this.#heard;
+  }
+  /** @internal Queues a publication for the handler, unless the cursor has passed it. */
+  deliver(publication, at) {
+    if (publication.seq && at && isSameStream(at, this.cursor) && at.seq <= this.cursor.seq) return;
+    this.cursor = at;
+    this.#announcer.announce(() => this.#recovery.deliver({ at, run: () => this.#hand(publication, at) }));
+  }
+  #hand(publication, at) {
+    if (this.#state === "ended") return;
+    this.#position = at;
+    this.#handler(publication.data, publication);
+  }
+  /** @internal Delivers the last publications up to `head`. Live publications follow after `head`. */
+  begin({ publications, truncated }, head) {
+    for (const publication of publications) this.deliver(publication, { ...head, seq: publication.seq });
+    if (!this.joined || !isSameStream(head, this.cursor) || this.cursor.seq < head.seq) this.cursor = head;
+    this.start = void 0;
+    const requested = this.#wants;
+    this.#wants = 0;
+    const delivered = publications.length;
+    if (requested) this.#announcer.announce(() => this.#history = { requested, delivered, exhausted: delivered < requested, ...truncated && { truncated } });
+  }
+  /** @internal Records whether the client may update the state channel. */
+  setAccess(canWrite) {
+    if (canWrite === this.canWrite) return;
+    this.canWrite = canWrite;
+    this.#events.emit("access", { canWrite });
+  }
+  /** @internal Queues a call of the watcher. */
+  notify(keys) {
+    this.#announcer.announce(() => this.#state !== "ended" && this.watcher?.(keys));
+  }
+  /** @internal Reports whether a gap of the channel affects this reader, which may have read past it in the history. */
+  isAffectedBy({ since, from }) {
+    if (!from || !isSameStream(from, this.cursor)) return true;
+    const rewound = isSameStream(since, from) && from.seq < since.seq;
+    return rewound || this.cursor.seq < from.seq;
+  }
+  /** @internal */
+  lose(gap) {
+    this.cursor = gap.from;
+    this.#events.emit("gap", gap);
+    this.#announcer.announce(() => this.#state !== "ended" && this.#recovery.lose(gap));
+  }
+  #hears(tell, member) {
+    if (this.#state !== "ended") tell?.(member);
+  }
+  #fail(cause) {
+    const message = `the recover function for ${this.channel} failed: ${describe(cause)}`;
+    if (this.#state !== "ended") this.#leave(this, new HawserError("recover", 500, message, false, { cause }));
+  }
+  /** @internal */
+  become(state, error, recovered) {
+    if (state === this.#state && !error) return;
+    if (state === "active") this.#announcer.announce(this.#ready.resolve);
+    if (state === "ended") this.#ready.reject(error ?? new HawserError("closed", 1e3, "unsubscribed", false));
+    if (state === "pending" && this.#state === "active") this.#ready = new Deferred();
+    this.#state = state;
+    this.#error = error;
+    this.#events.emit("state", { state, ...error && { error }, ...recovered !== void 0 && { recovered } });
+  }
+  /** @internal The client closed: who waits is told, and the next connect starts a new wait. */
+  giveUp(error) {
+    this.#ready.reject(error);
+    this.#ready = new Deferred();
+  }
+};
 var nothing = () => {
 };
 function neededCover({ subscriptions }) {
@@ -2838,6 +2838,9 @@ var Health = class {
     this.#tell(now);
   }
 };
+function givingUp({ moving }) {
+  return moving ? [{ do: "unshift" }] : [];
+}
 function askMove(machine, goal, byHeir) {
   const { state, moving } = machine;
   const stays = { machine, effects: [] };
@@ -2903,9 +2906,6 @@ function step(machine, event, rules) {
     case "heir_lost":
       return failMove(machine, (still) => lost(still, event.loss, rules));
   }
-}
-function givingUp({ moving }) {
-  return moving ? [{ do: "unshift" }] : [];
 }
 function closing(state) {
   switch (state) {

@@ -3,34 +3,9 @@ import type { Stop } from "./environment.js";
 import type { SubscriptionToken } from "./permit.js";
 import { type Gap, type Recover } from "./recovery.js";
 import type { Attendance } from "./presence.js";
-import { type Claims, type Filter, type Position, type Tags } from "./wire.js";
-/** A message of a channel. */
-export interface Publication<T = unknown> {
-    readonly channel: string;
-    /** Position in the channel's stream; 0 for a channel without history. */
-    readonly seq: number;
-    /** A JSON value; a Uint8Array for bytes that are no text; undefined when empty. */
-    readonly data: T;
-    /** The time of publication, in Unix milliseconds. Older nodes do not report it. */
-    readonly timeMs?: number;
-    /** The event name that the publisher set. */
-    readonly event?: string;
-    /** The client that published it, by the word of the server. Undefined where the channel's rule does not ask for that, and for what an application published. */
-    readonly sender?: Sender;
-    /** The span that published it, where its trace is sampled. */
-    readonly traceparent?: string;
-    /** The W3C `tracestate` that accompanies `traceparent`. */
-    readonly tracestate?: string;
-    /** What the publisher has tagged it with, for filters. */
-    readonly tags?: Tags;
-}
-/** The client that published something. */
-export interface Sender {
-    /** Empty for an anonymous client. */
-    readonly user: string;
-    /** What its token says of it for others to see, such as a name. */
-    readonly claims?: Claims;
-}
+import type { Publication } from "./publication.js";
+import { type Filter, type Position } from "./wire.js";
+export type { Publication, Sender } from "./publication.js";
 /** Called for each publication of a channel, in order. */
 export type Handler<T = unknown> = (data: T, publication: Publication<T>) => void;
 /**
