@@ -77,7 +77,11 @@ func unittest(t *testing.T, modules []string, environ ...string) {
 // proto/vectors.
 func TestSDK(t *testing.T) {
 	t.Parallel()
-	for _, module := range []string{"answer", "client", "groups", "lifetime", "login", "moves", "readers", "regions", "route", "state", "values", "vectors", "websocket", "writes"} {
+	modules := []string{
+		"answer", "client", "groups", "imports", "lifetime", "login", "moves", "readers",
+		"regions", "route", "state", "values", "vectors", "websocket", "writes",
+	}
+	for _, module := range modules {
 		t.Run(module, func(t *testing.T) {
 			t.Parallel()
 			unittest(t, []string{"tests.test_" + module})

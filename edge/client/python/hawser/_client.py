@@ -19,11 +19,11 @@ from ._login import Login
 from ._member import encode_member
 from ._permit import Permit, SubscriptionToken
 from ._presence import Attendance, Ears
-from ._settings import VERSION, Recover, Settings, Token, urls_of
+from ._settings import VERSION, Settings, Token, urls_of
 from ._shared import SharedState, Watcher
 from ._subscription import ALL, Feed, Subscription
 from ._tags import compile_filter
-from ._types import Degraded, Filter, Page, Position, Presence, Session, State, StateChange, TagValues
+from ._types import Degraded, Filter, Page, Position, Presence, Recover, Session, State, StateChange, TagValues
 from ._update import Condition, build_update, read_position
 from ._wire import NOTHING, Message, data_of, page_of, payload, position_of, presence_of
 from ._writes import Write, prepare_write

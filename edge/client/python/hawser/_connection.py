@@ -18,9 +18,9 @@ from ._race import Race
 from ._renewals import Renewals
 from ._route import Departure, Round, Route
 from ._settings import BACKOFF_MAX, BACKOFF_MIN, FIRST_RETRY, MAX_REFUSALS, STABLE, Settings, elsewhere
-from ._stream import Way
 from ._tokens import Tokens
 from ._types import Degraded, Session, State, StateChange
+from ._way import Way
 from ._websocket import explain
 from ._wire import Message, data_of, limits_of
 

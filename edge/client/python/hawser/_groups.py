@@ -11,7 +11,7 @@ from typing import Any, Final
 from ._link import Loss
 from ._route import Departure, Round, Route, prepend
 from ._settings import BACKOFF_MAX, FIRST_RETRY, Settings, elsewhere
-from ._stream import Way
+from ._way import Way
 
 GRACE: Final = 5.0
 """How long a group must be unavailable before the client leaves it, in seconds. A node that restarts is usually back by then."""

@@ -4,21 +4,19 @@ from __future__ import annotations
 
 import logging
 import random
-from collections import deque
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
+from ._backfill import Backfill
 from ._calls import Calls
+from ._channel import Channel
 from ._commands import MAX_PAGE
 from ._errors import HawserError
 from ._link import Link
 from ._settings import BACKOFF_MAX, BACKOFF_MIN
 from ._subscription import Feed, is_at_or_before
-from ._types import Page, Position, Publication
+from ._types import Page, Position
 from ._wire import Message, page_of, wire_position
-
-if TYPE_CHECKING:
-    from ._channels import Channel
 
 log: Final = logging.getLogger("hawser")
 
@@ -26,41 +24,6 @@ MAX_LAG_CHECKS: Final = 2
 """Times that a page is read again because it ends before the position of the subscription.
 
 A replica that lags returns such a page. So does a current replica if no publication of the channel is at that position."""
-
-
-class Backfill:
-    """Collects the last publications that a reader wants, by paging backwards from the end of the channel."""
-
-    def __init__(self, feed: Feed) -> None:
-        self.publications: deque[Publication] = deque()
-        self.head: Position | None = None
-        """The end of the channel when the first page was read."""
-        self.truncated = False
-        """The reader wants more than the channel retains, and older publications have been removed."""
-        self._feed = feed
-        self._count = feed.wants
-        self._floor = feed.cursor or feed.since  # the reader has everything up to here
-        self._before: Position | None = None
-
-    def build_request(self) -> Message:
-        # The server applies the limit before the filter, so a filtered search reads full pages.
-        missing = MAX_PAGE if self._before and self._feed.filter else self._count - len(self.publications)
-        start: Message = {"before": wire_position(self._before)} if self._before else {"newest": True}
-        return {**self._feed.selects(), **start, "limit": min(missing, MAX_PAGE)}
-
-    def add_page(self, page: Page) -> bool:
-        """Takes the response to the last request. Returns whether the collection is complete."""
-        if self._before and page.gap:  # the stream was replaced
-            self.publications.clear()
-            self.head = self._before = None
-            return False
-        self.head = self.head or page.position
-        stream = self.head.incarnation
-        unread = [p for p in page.publications if not is_at_or_before(Position(stream, p.seq), self._floor)]
-        self.publications.extendleft(reversed(unread[len(self.publications) - self._count :]))
-        self._before = page.earlier
-        self.truncated = page.truncated and len(self.publications) < self._count
-        return len(self.publications) == self._count or not page.earlier or is_at_or_before(page.earlier, self._floor)
 
 
 class HistoryReader:

@@ -4,17 +4,15 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from ._calls import Done
+from ._channel import Channel
 from ._encoding import Encoder, decode_json, encode_json
 from ._errors import HawserError, usage_error
 from ._link import Link
 from ._settings import BACKOFF_MIN
 from ._wire import Message
-
-if TYPE_CHECKING:
-    from ._channels import Channel
 
 log: Final = logging.getLogger("hawser")
 

@@ -13,7 +13,7 @@ from ._arguments import check_callback, check_text, invalid_argument, list_value
 from ._encoding import Encoder
 from ._errors import usage_error
 from ._login import Login
-from ._types import Degraded, Gap, StateChange
+from ._types import Degraded, Recover, StateChange
 
 if TYPE_CHECKING:
     from ._shared import SharedState
@@ -23,9 +23,6 @@ VERSION: Final = "0.4.0"
 
 Token = Union[str, Callable[[], Union[str, Awaitable[str]]]]
 """A JWT, or a function that gets one."""
-
-Recover = Callable[[Gap], Union[Awaitable[object], None]]
-"""Loads what a gap left out, such as a snapshot. Publications behind the gap wait for it."""
 
 FIRST_RETRY: Final = 0.05
 """Ceiling of the wait before the first retry of a connection that had worked, in seconds, as all below."""

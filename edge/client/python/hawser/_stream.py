@@ -11,15 +11,12 @@ import json
 import re
 import sys
 from collections import deque
-from collections.abc import AsyncIterator, Callable, Coroutine
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import AsyncIterator
+from typing import Final
 
 from ._errors import HawserError
 from ._settings import CLOSE_TIMEOUT, Settings, address_of
 from ._websocket import MAX_HEADER, MAX_MESSAGE, MAX_REFUSAL, REFUSAL_TIMEOUT, Owner, default_context, explain, host_of, read_refusal, wait_of
-
-if TYPE_CHECKING:
-    from ._link import Link, Loss
 
 LINES: Final = "application/x-ndjson"
 """The media type of a stream."""
@@ -29,12 +26,6 @@ COMMAND_TIMEOUT: Final = 10.0
 
 MAX_INTERIM: Final = 8
 """How many interim responses (1xx) may precede the final response, RFC 9110 section 15.2."""
-
-MAX_FAILED: Final = 2
-"""Handshakes in a row that have failed before a stream is tried."""
-
-FIRST_LOOK, LAST_LOOK = 10.0, 3600.0
-"""The wait before a look whether WebSockets pass by now: the first one, and the longest. Each is ten times the one before."""
 
 
 class Answer:
@@ -235,84 +226,6 @@ class Stream:
             self._timer.cancel()
         if not self.gone.done():
             self.gone.set_result(None)
-
-
-class Way:
-    """Chooses between WebSocket and stream. Where both fail, the server is away, and they take turns."""
-
-    def __init__(self, settings: Settings, spawn: Callable[[Coroutine[Any, Any, None]], asyncio.Task[None]]) -> None:
-        self.streams = False
-        """The next link is a stream."""
-        self._settings = settings
-        self._spawn = spawn
-        self._failed = 0  # rounds in a row with a handshake that may have been blocked
-        self._suspected = False  # the present round had such a handshake
-        self._blocked: Loss | None = None  # of the WebSocket that the next stream is tried for
-        self._failed_in: dict[int, int] = {}  # _failed of each group that was left since the last connection
-        self._wait = FIRST_LOOK
-        self._looking: asyncio.Task[None] | None = None
-
-    def missed(self, link: Link, loss: Loss, more_urls: bool) -> Loss:
-        """A link was never welcomed. Returns what that means, which is a retry where a stream is tried next.
-
-        Handshakes count once in a round, because a dead URL does not show that WebSockets are blocked.
-        """
-        self.streams = False
-        blocked, self._blocked = self._blocked, None
-        if link.streams or link.is_open:
-            self._failed, self._suspected = 0, False
-        if link.streams:  # refused for good, too? That may be the answer of a node without streams
-            return blocked if blocked and loss.advice == "stop" else loss
-        self._suspected = self._suspected or bool(link.blocked)
-        if not self._suspected or (more_urls and link.blocked != "surely"):
-            return loss
-        self._suspected = False
-        self._failed = MAX_FAILED if link.blocked == "surely" else self._failed + 1
-        if self._failed < MAX_FAILED:
-            return loss
-        self.streams, self._failed, self._blocked = True, 0, loss
-        return loss._replace(advice="retry")
-
-    def use(self, link: Link, upgrade: Callable[[str], None]) -> None:
-        """A link is in use from here on. If it is a stream, ``upgrade`` is called whenever a WebSocket could replace it."""
-        self.stop()
-        self._failed_in.clear()
-        self.streams, self._failed, self._blocked, self._suspected = link.streams, 0, None, False
-        if link.streams:
-            self._looking = self._spawn(self._look(link, upgrade))
-        else:
-            self._wait = FIRST_LOOK
-
-    def change_group(self, old: int, new: int) -> None:
-        """Each group counts its own blocked handshakes.
-
-        With a shared count, all HTTP streaming attempts could go to the group that is down.
-        """
-        self._failed_in[old] = self._failed
-        self._failed = self._failed_in.get(new, 0)
-
-    def stop(self) -> None:
-        """No link is in use any more."""
-        if self._looking:
-            self._looking.cancel()
-
-    async def _look(self, link: Link, upgrade: Callable[[str], None]) -> None:
-        while True:
-            await asyncio.sleep(self._wait)
-            self._wait = min(10 * self._wait, LAST_LOOK)
-            if await self.is_healthy(link.url):
-                upgrade(link.url)
-
-    async def is_healthy(self, url: str, streams: bool = False) -> bool:
-        """Whether /ws/health accepts a WebSocket, or a plain request if ``streams`` is true. The endpoint needs no token."""
-        wants = {"Upgrade": "websocket", "Connection": "Upgrade", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "AQIDBAUGBwgJCgsMDQ4PEA=="}
-        try:
-            answer = await asyncio.wait_for(request("GET", health_of(url), self._settings, {} if streams else wants), COMMAND_TIMEOUT)
-        except Exception as why:
-            explain(why)  # logs an unexpected exception
-            return False
-        answer.close()
-        return answer.status == (200 if streams else 101)
 
 
 def health_of(url: str) -> str:

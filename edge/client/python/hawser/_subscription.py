@@ -13,9 +13,8 @@ from typing import Any, Final, Union
 
 from ._errors import HawserError
 from ._presence import Ears
-from ._settings import Recover
 from ._tags import CompiledFilter
-from ._types import Gap, HistoryResult, Page, Position, Publication
+from ._types import Gap, HistoryResult, Page, Position, Publication, Recover
 from ._wire import Message
 
 log: Final = logging.getLogger("hawser")

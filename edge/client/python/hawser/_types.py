@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Awaitable, Callable, Collection, Mapping
 from decimal import Decimal
 from types import MappingProxyType
 from typing import Any, Literal, NamedTuple, Union
@@ -117,6 +117,10 @@ class Gap(NamedTuple):
     """What follows is behind it; ``None`` without history."""
     live: bool
     """The connection did not break: the node has lost publications, or the application reads too slowly."""
+
+
+Recover = Callable[[Gap], Union[Awaitable[object], None]]
+"""Loads what a gap left out, such as a snapshot. Publications behind the gap wait for it."""
 
 
 class MemberFields(NamedTuple):

@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 import hawser
 from hawser import _websocket
 from hawser._settings import Settings
-from hawser._stream import Way
+from hawser._way import Way
 from hawser._wire import Message
 
 from .virtual import Paper, paper, play, settled

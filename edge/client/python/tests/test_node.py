@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any
 
 import hawser
-from hawser import _settings, _stream, api
+from hawser import _settings, _way, api
 
 URL = os.environ.get("HAWSER_URL", "")
 API = os.environ.get("HAWSER_API", "")
@@ -141,7 +141,7 @@ class Node(unittest.IsolatedAsyncioTestCase):
         async with await asyncio.start_server(serve, "127.0.0.1", 0) as proxy:
             port = proxy.sockets[0].getsockname()[1]
             states: asyncio.Queue[hawser.StateChange] = asyncio.Queue()
-            with unittest.mock.patch.object(_stream, "FIRST_LOOK", 0.1):
+            with unittest.mock.patch.object(_way, "FIRST_LOOK", 0.1):
                 async with hawser.connect(f"ws://127.0.0.1:{port}{address.path}", on_state=states.put_nowait) as client:
                     assert client.session
                     session = client.session.id
