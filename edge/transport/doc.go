@@ -7,7 +7,7 @@
 //   - A socket is an accepted TCP connection. After the WebSocket handshake, it is attached to a
 //     connection actor (actors.Conn).
 //   - An [Engine] performs the I/O of sockets. The poll engine serves WebSockets and event streams
-//     over plain TCP and TLS 1.3 on Linux. The goroutine engine serves all other connections and
+//     over plain TCP and TLS on Linux. The goroutine engine serves all other connections and
 //     operating systems. Both pass the same tests.
 //   - A handover moves a TLS connection from crypto/tls to the poll engine.
 //   - To carry a socket is to keep it open while the process replaces its binary. See [Carrier].
@@ -22,7 +22,7 @@
 //   - admission enforces the limits, validates requests and builds refusals.
 //   - message converts between bytes and messages.
 //   - tcp provides socket options and non-blocking I/O, and determines how a connection ended.
-//   - tlsrecord encrypts and decrypts TLS 1.3 records after a handover.
+//   - tlsrecord encrypts and decrypts TLS records after a handover.
 //   - handover replaces the binary of the process during an in-place upgrade.
 //   - ebpf uses kernel tracing to find out why a connection failed.
 //   - sse serves clients over HTTP event streams.

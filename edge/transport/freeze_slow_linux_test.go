@@ -15,49 +15,49 @@ import (
 
 // An upgrade that is abandoned after the export must leave every socket working.
 func TestFreeze_Thaw(t *testing.T) {
-	for _, engine := range []string{"poll", overTLS} {
-		t.Run(engine, func(t *testing.T) {
-			r := newRig(t, engine, rigOptions{})
-			sending, kicked := r.connected(t), r.connected(t)
-			carrier, err := r.server.Carrier()
-			if err != nil {
-				t.Fatal(err)
-			}
-			resumeAccepting := carrier.PauseAccepting()
-			frozen := carrier.Freeze(t.Context())
-			var conns []*actors.Conn
-			var state handoverv1.Process
-			frozen.Export(&state, func(c *actors.Conn) (uint32, bool) {
-				conns = append(conns, c)
-				return uint32(len(conns)), true
-			})
-			if states := state.Sockets; len(states) != 2 || (states[0].GetTls() != nil) != (engine == overTLS) {
-				t.Errorf("exported %d sockets, want 2 with TLS state only if they use TLS", len(states))
-			}
+	t.Run("plain", func(t *testing.T) { testThaw(t, newRig(t, "poll", rigOptions{})) })
+	eachVersion(t, func(t *testing.T, newRig func(rigOptions) *rig) { testThaw(t, newRig(rigOptions{})) })
+}
 
-			commands := func() (n int) { r.counts.with(func() { n = r.counts.commands }); return n }
-			before := commands()
-			sending.send(`{"id":7,"ping":{}}`)
-			testkit.Stays(t, 50*time.Millisecond, "nothing is read", func() bool { return commands() == before })
-			frozen.Thaw()
-			resumeAccepting()
-			if m := sending.next(); m.GetPong() == nil {
-				t.Errorf("got %v, want the pong", m)
-			}
-			r.connected(t)
+func testThaw(t *testing.T, r *rig) {
+	sending, kicked := r.connected(t), r.connected(t)
+	carrier, err := r.server.Carrier()
+	if err != nil {
+		t.Fatal(err)
+	}
+	resumeAccepting := carrier.PauseAccepting()
+	frozen := carrier.Freeze(t.Context())
+	var conns []*actors.Conn
+	var state handoverv1.Process
+	frozen.Export(&state, func(c *actors.Conn) (uint32, bool) {
+		conns = append(conns, c)
+		return uint32(len(conns)), true
+	})
+	if states := state.Sockets; len(states) != 2 || (states[0].GetTls() != nil) != (r.tls != nil) {
+		t.Errorf("exported %d sockets, want 2 with TLS state only if they use TLS", len(states))
+	}
 
-			frozen = carrier.Freeze(t.Context())
-			frozen.Export(&state, func(*actors.Conn) (uint32, bool) { return 0, true })
-			for _, c := range conns {
-				if c.Kick(cause.Shutdown, 0); c.Outbox().Sealed() && c.Outbox().Queued() == 0 {
-					t.Error("a frame was written after the export")
-				}
-			}
-			frozen.Thaw()
-			if m := kicked.next(); m.GetDisconnect() == nil {
-				t.Errorf("got %v, want the message that was queued after the export", m)
-			}
-		})
+	commands := func() (n int) { r.counts.with(func() { n = r.counts.commands }); return n }
+	before := commands()
+	sending.send(`{"id":7,"ping":{}}`)
+	testkit.Stays(t, 50*time.Millisecond, "nothing is read", func() bool { return commands() == before })
+	frozen.Thaw()
+	resumeAccepting()
+	if m := sending.next(); m.GetPong() == nil {
+		t.Errorf("got %v, want the pong", m)
+	}
+	r.connected(t)
+
+	frozen = carrier.Freeze(t.Context())
+	frozen.Export(&state, func(*actors.Conn) (uint32, bool) { return 0, true })
+	for _, c := range conns {
+		if c.Kick(cause.Shutdown, 0); c.Outbox().Sealed() && c.Outbox().Queued() == 0 {
+			t.Error("a frame was written after the export")
+		}
+	}
+	frozen.Thaw()
+	if m := kicked.next(); m.GetDisconnect() == nil {
+		t.Errorf("got %v, want the message that was queued after the export", m)
 	}
 }
 

@@ -35,26 +35,40 @@ func (c programConn) Write(p []byte) (int, error) { return c.stdin.Write(p) }
 const nodePipe = `const s = require("tls").connect(+process.argv[1], "127.0.0.1", { rejectUnauthorized: false });
 process.stdin.pipe(s).pipe(process.stdout); s.on("close", () => process.stdin.destroy());`
 
-// TestTLS_OtherImplementations echoes messages through OpenSSL, GnuTLS, NSS, Node.js and Java. With
-// TLS 1.3, OpenSSL updates its keys on command, and Java after every 64 KiB. Each
-// program but that of NSS must exit successfully, which for OpenSSL requires close_notify.
-func TestTLS_OtherImplementations(t *testing.T) {
+// The commands of TLS clients. Each lacks its last argument, a cipher suite or a protocol version.
+const (
+	openssl   = "openssl s_client -quiet -no_ign_eof -connect 127.0.0.1:PORT -ciphersuites "
+	openssl12 = "openssl s_client -quiet -no_ign_eof -connect 127.0.0.1:PORT -tls1_2 -cipher ECDHE-ECDSA-"
+	gnutls12  = "gnutls-cli --insecure --logfile /dev/null --port PORT 127.0.0.1 --priority NORMAL:-VERS-ALL:+VERS-TLS1.2:-CIPHER-ALL:+"
+	nss12     = "tstclnt -4 -D -f -o -h 127.0.0.1 -p PORT -V tls1.2:tls1.2 -c "
+	javaPipe  = "java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC testdata/Pipe.java PORT ROOTS "
+)
+
+// newProgramRig returns a rig for clients that are other programs, and the file with the certificate of its CA.
+func newProgramRig(t *testing.T, sessions Sessions) (r *rig, caFile string) {
+	t.Helper()
 	files := peertest.NewCA(t).Files(t, "edge")
 	pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
 	if err != nil {
 		t.Fatal(err)
 	}
-	const openssl = "openssl s_client -quiet -no_ign_eof -connect 127.0.0.1:PORT -ciphersuites "
-	const openssl12 = "openssl s_client -quiet -no_ign_eof -connect 127.0.0.1:PORT -tls1_2 -cipher ECDHE-ECDSA-"
-	const gnutls12 = "gnutls-cli --insecure --logfile /dev/null --port PORT 127.0.0.1 --priority NORMAL:-VERS-ALL:+VERS-TLS1.2:-CIPHER-ALL:+"
-	const nss12 = "tstclnt -4 -D -f -o -h 127.0.0.1 -p PORT -V tls1.2:tls1.2 -c "
-	java := []string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "testdata/Pipe.java", "PORT", files.CA}
+	return newRig(t, overTLS, rigOptions{
+		echo: true,
+		edge: func(c *Config) { c.TLS.Certificates, c.HeaderTimeout = []tls.Certificate{pair}, patience },
+		deps: func(d *Deps) { d.Sessions = sessions },
+	}), files.CA
+}
+
+// TestTLS_OtherImplementations echoes messages through OpenSSL, GnuTLS, NSS, Node.js and Java. With
+// TLS 1.3, OpenSSL updates its keys on command, and Java after every 64 KiB. Each
+// program but that of NSS must exit successfully, which for OpenSSL requires close_notify.
+func TestTLS_OtherImplementations(t *testing.T) {
 	for name, command := range map[string][]string{
 		"openssl aes128":   strings.Fields(openssl + "TLS_AES_128_GCM_SHA256"),
 		"openssl aes256":   strings.Fields(openssl + "TLS_AES_256_GCM_SHA384 -record_padding 512"),
 		"openssl chacha20": strings.Fields(openssl + "TLS_CHACHA20_POLY1305_SHA256 -max_send_frag 512"),
 		"node":             {"node", "-e", nodePipe, "PORT"},
-		"java":             append(slices.Clone(java), "TLSv1.3"),
+		"java":             strings.Fields(javaPipe + "TLSv1.3"),
 
 		"openssl 1.2 aes128":   strings.Fields(openssl12 + "AES128-GCM-SHA256 -max_send_frag 512"),
 		"openssl 1.2 aes256":   strings.Fields(openssl12 + "AES256-GCM-SHA384 -no_ticket"),
@@ -63,16 +77,14 @@ func TestTLS_OtherImplementations(t *testing.T) {
 		"gnutls 1.2 chacha20":  strings.Fields(gnutls12 + "CHACHA20-POLY1305"),
 		"nss 1.2 aes128":       strings.Fields(nss12 + ":C02B"),
 		"nss 1.2 chacha20":     strings.Fields(nss12 + ":CCA9"),
-		"java 1.2":             append(slices.Clone(java), "TLSv1.2"),
+		"java 1.2":             strings.Fields(javaPipe + "TLSv1.2"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			requireProgram(t, strings.Replace(command[0], "java", "javac", 1)) // running a source file requires the JDK
-			r := newRig(t, overTLS, rigOptions{echo: true, edge: func(c *Config) {
-				c.TLS.Certificates, c.HeaderTimeout = []tls.Certificate{pair}, patience
-			}})
+			r, caFile := newProgramRig(t, echoSessions{})
 			_, port, _ := net.SplitHostPort(r.addr)
 			for i := range command {
-				command[i] = strings.Replace(command[i], "PORT", port, 1)
+				command[i] = strings.NewReplacer("PORT", port, "ROOTS", caFile).Replace(command[i])
 			}
 			echoThrough(t, command)
 			if stats := r.server.TLSStats(); stats.Paths[TLSPoll] != 1 {
@@ -104,7 +116,7 @@ func TestTLS_OpenSSLResumesAndRenegotiates(t *testing.T) {
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
-		io.WriteString(stdin, strings.ReplaceAll("GET /ws/demo HTTP/1.1\n"+upgradeHead+"Sec-WebSocket-Protocol: hawser.v1.json\n\n", "\n", "\r\n"))
+		io.WriteString(stdin, demoRequest)
 		r.awaitPath(TLSPoll, uint64(i+1))
 		io.WriteString(stdin, "R\n")
 		_ = cmd.Wait() // OpenSSL treats the refusal as an error

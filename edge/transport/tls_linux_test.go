@@ -24,6 +24,9 @@ import (
 	"hawser/tests/wsconform"
 )
 
+// demoRequest opens a WebSocket.
+var demoRequest = strings.ReplaceAll("GET /ws/demo HTTP/1.1\n"+upgradeHead+"Sec-WebSocket-Protocol: hawser.v1.json\n\n", "\n", "\r\n")
+
 // openOn performs the WebSocket handshake on a TLS connection.
 func openOn(t *testing.T, secure *tls.Conn) *testClient {
 	t.Helper()
@@ -150,12 +153,15 @@ func TestTLS_ACMEChallenge(t *testing.T) {
 
 // TestTLS_WrongSecret verifies that a connection stays in crypto/tls if the logged secret does not
 // open its records.
-func TestTLS_WrongSecret(t *testing.T) {
-	r := newRig(t, overTLS, rigOptions{})
+func TestTLS_WrongSecret(t *testing.T) { eachVersion(t, testWrongSecret) }
+
+func testWrongSecret(t *testing.T, newRig func(rigOptions) *rig) {
+	r := newRig(rigOptions{})
 	h := r.server.engine.sharedCore().handover
 	adopt := h.adopt
 	h.adopt = func(tap *tlsTap, suite uint16, s *pendingConn) error {
-		tap.state.written.secret[0]++
+		clear(tap.state.written.secret)
+		clear(tap.state.master)
 		return adopt(tap, suite, s)
 	}
 	wire := &heldWrites{Conn: r.socket(t)}
@@ -197,7 +203,7 @@ func pipeline(t *testing.T, wire *heldWrites, secure *tls.Conn, records ...[]byt
 		t.Fatal(err)
 	}
 	all := wire.capture(func() {
-		io.WriteString(secure, strings.ReplaceAll("GET /ws/demo HTTP/1.1\n"+upgradeHead+"Sec-WebSocket-Protocol: hawser.v1.json\n\n", "\n", "\r\n"))
+		io.WriteString(secure, demoRequest)
 		for _, record := range records {
 			if record == nil {
 				secure.CloseWrite()

@@ -50,12 +50,14 @@ func TestTLS_UnfinishedRecord(t *testing.T) {
 }
 
 // TestTLS_Memory verifies how much heap a TLS connection keeps once it is idle after traffic.
-func TestTLS_Memory(t *testing.T) {
+func TestTLS_Memory(t *testing.T) { eachVersion(t, testTLSMemory) }
+
+func testTLSMemory(t *testing.T, newRig func(rigOptions) *rig) {
 	if size := unsafe.Sizeof(pollSocket{}); size > 128 {
 		t.Errorf("a pollSocket takes %d bytes, want at most 128", size)
 	}
 	const conns = 300
-	r := newRig(t, overTLS, rigOptions{echo: true})
+	r := newRig(rigOptions{echo: true})
 	heap := func() int {
 		ciphers := r.server.engine.sharedCore().handover.ciphers
 		r.until("no cipher is cached", func() bool { ciphers.Sweep(); return ciphers.Len() == 0 })

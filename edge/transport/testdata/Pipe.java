@@ -7,7 +7,10 @@ import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLSocket;
 import javax.net.ssl.TrustManagerFactory;
 
-/** Connects standard input and output to a TLS server. The arguments are a port, a CA file and a protocol. */
+/**
+ * Connects standard input and output to a TLS server. The arguments are a port, a CA file and a protocol.
+ * As in gnutls-cli, the input "^renegotiate^" starts a handshake.
+ */
 public class Pipe {
     public static void main(String[] args) throws Exception {
         // Update the keys after every 64 KiB instead of every 128 GiB.
@@ -23,7 +26,7 @@ public class Pipe {
             socket.startHandshake();
             Thread sender = new Thread(() -> {
                 try {
-                    System.in.transferTo(socket.getOutputStream());
+                    send(socket);
                 } catch (IOException e) {
                     e.printStackTrace();
                 }
@@ -31,6 +34,17 @@ public class Pipe {
             sender.setDaemon(true);
             sender.start();
             socket.getInputStream().transferTo(System.out);
+        }
+    }
+
+    private static void send(SSLSocket socket) throws IOException {
+        byte[] buffer = new byte[1 << 14];
+        for (int n = System.in.read(buffer); n > 0; n = System.in.read(buffer)) {
+            if (new String(buffer, 0, n).equals("^renegotiate^\n")) {
+                socket.startHandshake();
+            } else {
+                socket.getOutputStream().write(buffer, 0, n);
+            }
         }
     }
 }

@@ -237,3 +237,38 @@ func TestTLS12_RefusesRenegotiation(t *testing.T) {
 		t.Errorf("got %x in a record of type %d, %v; want the fatal alert unexpected_message", content, kind, err)
 	}
 }
+
+// TestTLS12_RecordErrors checks which error a record causes, because the error selects the alert. The
+// fuzz test checks only whether there is an error.
+func TestTLS12_RecordErrors(t *testing.T) {
+	cert := newCertificate(t)
+	for _, suite := range suites12 {
+		r := newReference12(t, cert, suite)
+		for name, test := range map[string]struct {
+			kind    byte
+			content string
+			records int
+			want    error
+		}{
+			"close_notify":           {typeAlert, "\x01\x00", 1, io.EOF},
+			"warnings":               {typeAlert, "\x01\x64", maxUselessRecords, nil},
+			"too many warnings":      {typeAlert, "\x01\x64", maxUselessRecords + 1, ErrFlood},
+			"fatal user_canceled":    {typeAlert, "\x02\x5a", 1, ErrPeerAlert},
+			"unknown alert level":    {typeAlert, "\x03\x28", 1, ErrMalformed},
+			"half an alert":          {typeAlert, "\x01", 1, ErrMalformed},
+			"change_cipher_spec":     {20, "\x01", 1, ErrMalformed},
+			"key update of TLS 1.3":  {typeHandshake, keyUpdatePrefix + "\x01", 1, ErrRenegotiation},
+			"too many empty records": {typeData, "", maxUselessRecords + 1, ErrFlood},
+			"oversized":              {typeData, strings.Repeat("x", MaxPlaintextBytes+1), 1, ErrOversized},
+		} {
+			server, client := r.pair12(t, NewCache(2))
+			var stream []byte
+			for range test.records {
+				stream = append(stream, sealAny(t, client, test.kind, test.content)...)
+			}
+			if got, err := server.Open(nil, stream); len(got) > 0 || err != test.want {
+				t.Errorf("%s, %s: got %d bytes, %v; want no data, %v", tls.CipherSuiteName(suite), name, len(got), err, test.want)
+			}
+		}
+	}
+}

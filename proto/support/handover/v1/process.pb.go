@@ -973,7 +973,7 @@ func (x *Follower) GetDisconnect() []byte {
 	return nil
 }
 
-// Records is the state of a TLS 1.3 record layer.
+// Records is the state of a TLS record layer.
 type Records struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Suite uint32                 `protobuf:"varint,1,opt,name=suite,proto3" json:"suite,omitempty"`
@@ -1061,7 +1061,7 @@ func (x *Records) GetUpdateRequested() bool {
 	return false
 }
 
-// Keys is the state of one direction of a TLS 1.3 connection.
+// Keys is the state of one direction of a TLS connection.
 type Keys struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Secret []byte                 `protobuf:"bytes,1,opt,name=secret,proto3" json:"secret,omitempty"`
