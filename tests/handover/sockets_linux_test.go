@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"hawser/cluster/admin/api"
 	"hawser/edge/frame"
 	"hawser/edge/transport/message"
 	"hawser/proto/cause"
@@ -97,14 +98,15 @@ func tls12(suite uint16) *tls.Config {
 }
 
 // TestTLS12 carries an event stream, a client in the middle of a record and a client with a full socket
-// through two upgrades.
+// through two upgrades, with a rollback between them.
 func TestTLS12(t *testing.T) {
 	t.Parallel()
 	for _, suite := range []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, tls.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256} {
 		t.Run(tls.CipherSuiteName(suite), func(t *testing.T) {
 			t.Parallel()
 			const limits = "edge: {outbox_bytes: 16MiB, rate_bytes: 0, rate_messages: 0}\n"
-			n := startNode(t, true, harness.Setup{Args: slowPings(), Config: baseConfig + limits})
+			n := startNode(t, true, harness.Setup{Args: slowPings(), Config: baseConfig + limits,
+				Errors: []string{"upgrade rolled back; the old binary serves with its previous configuration"}})
 			n.tls = tls12(suite)
 			stream := n.follow("1.1", "channel=room.1", n.tls).wantOpen(`"subscribed"`)
 			halfRecord := n.connect(t)
@@ -115,6 +117,11 @@ func TestTLS12(t *testing.T) {
 			n.awaitKinds("carriable", map[string]float64{"event_stream": 1, "websocket": 2})
 
 			n.upgrade(3, 0)
+			n.Configure(baseConfig + limits + fmt.Sprintf("admin: {audit_file: '%s'}", t.TempDir())) // passes the check, but cannot start
+			if report, stderr, _ := n.tryUpgrade(); report.State != api.UpgradeRolledBack || report.Carried != 3 {
+				t.Fatalf("got %+v, %s; want a rollback with 3 connections", report, stderr)
+			}
+			n.Configure(baseConfig + limits)
 			n.upgrade(3, 0)
 			must(t, halfRecord.Wire.Release())
 			halfRecord.WantPong(t, "half a write")
