@@ -68,3 +68,23 @@ func TestUnusedTenantCheckpoint(t *testing.T) {
 	n.SetTenantReceivers("acme", 1, nil)
 	await(t, "an unused checkpoint", func() bool { return w.readTenantCheckpoint(t).Unused })
 }
+
+// TestTenantsSkipRestoredEvents restores a journal without the tenants' checkpoint.
+func TestTenantsSkipRestoredEvents(t *testing.T) {
+	w, x := newWorld(), newTarget(t)
+	w.restored = 1
+	w.write("node-1", as("acme", "restored", opened("restored", 1, 1, "")))
+	w.write("node-1", as("acme", "new", opened("new", 2, 1, "")))
+	if _, err := w.Save(t.Context(), "+tenants", []byte(`{"stream":"replaced","next":[9,0]}`), 0); err != nil {
+		t.Fatal(err)
+	}
+	w.beginTenants(t, map[string]*target{"acme": x})
+	await(t, "a checkpoint at the end of the journal", func() bool {
+		m := w.readTenantCheckpoint(t)
+		return m.Next[0] == 3 && len(m.Pending) == 0
+	})
+	restored, added := len(x.of("restored")), len(x.of("new"))
+	if restored != 0 || added != 1 {
+		t.Errorf("got %d restored and %d new events, want 0 and 1", restored, added)
+	}
+}

@@ -55,6 +55,8 @@ func (t *tenantTerm) load(ctx context.Context, extent Extent) error {
 		if err != nil {
 			return err
 		}
+	case m.Stream != extent.Stream && extent.Restored > 0:
+		t.start = extent.Restored + 1 // the backup lacks this checkpoint, so its events predate the receivers
 	case m.Stream != extent.Stream:
 		t.log.Warn("the journal was recreated; sending all of its events to the webhook", "webhook", t.receiver.Name)
 		t.start = 1

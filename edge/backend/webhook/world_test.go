@@ -30,6 +30,7 @@ type world struct {
 
 	// Set before a node starts.
 	capacity int
+	restored uint64 // see Extent.Restored
 	tls      *tls.Config
 }
 
@@ -44,7 +45,7 @@ func newWorld() *world { return &world{first: 1, marks: make(map[string]savedMar
 func (w *world) Extent(context.Context) (Extent, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return Extent{Stream: "one", First: w.first, Last: w.first + uint64(len(w.batches)) - 1}, nil
+	return Extent{Stream: "one", First: w.first, Last: w.first + uint64(len(w.batches)) - 1, Restored: w.restored}, nil
 }
 
 // Follow implements Journal.
