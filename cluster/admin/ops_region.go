@@ -39,7 +39,7 @@ var regionOperations = []operation{
 		summary: "List this region and the linked regions, with the state of each link and each region's latest summary.",
 		output:  api.Regions{}, serve: (*Server).listRegions},
 	{id: "inviteRegion", method: http.MethodPost, path: "/v1/region-invitations", role: access.Admin, place: onLeader, tag: "regions",
-		summary: "Create a token with which one other region can link to this region. The first token enables Raft command set 3, which older releases do not support.",
+		summary: "Create a token with which one other region can link to this region. The first token enables Raft command set 3, which releases before 0.3.0 do not support.",
 		input:   api.InviteRegion{}, output: api.RegionInvitation{}, serve: (*Server).inviteRegion},
 	{id: "linkRegion", method: http.MethodPost, path: "/v1/regions", role: access.Admin, place: onLeader, tag: "regions", long: true,
 		summary: "Link this region to the region that created a token. The request can be repeated if its outcome is unknown.",

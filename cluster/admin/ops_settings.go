@@ -38,7 +38,7 @@ var settingsOperations = []operation{
 		output:  api.Settings{}, serve: (*Server).getSettings},
 	{id: "changeSettings", method: http.MethodPost, path: "/v1/settings", role: access.Admin, place: onLeader, tag: "settings",
 		summary: "Validate new shared settings on every node, store them and wait until they are in effect. The request supports Idempotency-Key. " +
-			"The first change enables Raft command set 4, which older releases do not support.",
+			"The first change enables Raft command set 4, which releases before 0.4.0 do not support.",
 		input: api.ChangeSettings{}, output: api.SettingsOutcome{}, dry: true, long: true, unlimited: true, serve: (*Server).changeSettings},
 	{id: "exportSettings", method: http.MethodPost, path: "/v1/settings-export", role: access.Admin, place: here, tag: "settings",
 		summary: "Get the text of the shared settings. The response can contain secrets, so the request is recorded in the audit log.",

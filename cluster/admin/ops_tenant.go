@@ -53,7 +53,7 @@ var tenantOperations = []operation{
 			{name: "limit", kind: "integer", text: "The maximum number of tenants to return. The default is 100, and values above 1000 are treated as 1000."}},
 		output: api.Tenants{}, serve: (*Server).listTenants},
 	{id: "addTenant", method: http.MethodPost, path: "/v1/tenants", role: access.Admin, place: onLeader, tag: "tenants",
-		summary: "Register a tenant. The request fails if the tenant exists. The first tenant enables Raft command set 3, which older releases do not support.",
+		summary: "Register a tenant. The request fails if the tenant exists. The first tenant enables Raft command set 3, which releases before 0.3.0 do not support.",
 		input:   api.AddTenant{}, output: api.TenantOutcome{}, command: true, serve: (*Server).addTenant},
 	{id: "getTenant", method: http.MethodGet, path: "/v1/tenants/{tenant}", role: access.Viewer, place: reading, tag: "tenants",
 		summary: "Get a tenant's settings and usage. Secrets are replaced by placeholders.", output: api.Tenant{}, serve: (*Server).getTenant},
