@@ -81,8 +81,10 @@ func (r directResponse) sessions() int {
 // ask sends a direct message as a request, and returns the ID of that request.
 func (d *Delivery) ask(o bus.Outgoing, done func(directResponse, error)) (id uint64) {
 	sentAt := time.Now()
-	o.IsDelayed = func() bool { // the message may have waited for another core node
-		return d.cfg.Server.IsClient() && (d.Err() != nil || d.cfg.Peers.State().Since.After(sentAt))
+	o.IsDelayed = func() bool {
+		state := d.cfg.Peers.State()
+		changesCoreNode := d.cfg.Server.IsClient() && (d.Err() != nil || state.Since.After(sentAt))
+		return changesCoreNode || state.AwaitsCatchUp
 	}
 	return d.endpoint.Requests.SendTo(o.Subject, o, "the cluster", sentAt, func(answer []byte, err error) {
 		var r directResponse

@@ -11,9 +11,9 @@ import (
 // messages per second.
 const maxVerdicts = 16384
 
-// While another node catches up after a pause, a verdict waits for up to maxVerdictHold longer, which is
-// less than the default timeout of a request. It checks for the end of the pause every verdictPoll.
-const maxVerdictHold, verdictPoll = 4 * time.Second, 20 * time.Millisecond
+// verdictPoll is how often a verdict checks whether a paused node has caught up. Until then, that node may still
+// deliver the message, so a timeout of the request is more accurate than the response "gone".
+const verdictPoll = 20 * time.Millisecond
 
 // verdicts tracks the messages to users or sessions that may need a "gone" (recipient
 // not connected) response. The messages are keyed by reply subject.
@@ -119,7 +119,7 @@ func (v *verdicts) popExpired(now time.Time, isHeld bool) (due *verdict, next ti
 	if d.due.After(now) {
 		return nil, d.due, true
 	}
-	if isHeld && now.Sub(d.due) < maxVerdictHold {
+	if isHeld {
 		return nil, now.Add(verdictPoll), true
 	}
 	v.order[0] = nil

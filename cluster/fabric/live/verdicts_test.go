@@ -47,9 +47,13 @@ func TestVerdictAnsweredHereIsNotGone(t *testing.T) {
 func TestVerdictWaitsForAPausedNode(t *testing.T) {
 	v, now, gone := newVerdicts(time.Millisecond, func() {}), time.Unix(0, 0), 0
 	v.record("request", now, true, false)
-	for elapsed, want := range []int{0, 0, 0, 0, 0, 1} {
-		if v.expire(now.Add(time.Duration(elapsed)*time.Second), true, func(string) { gone++ }); gone != want {
-			t.Errorf("after %d s: got %d responses, want %d", elapsed, gone, want)
-		}
+	count := func(string) { gone++ }
+	v.expire(now.Add(time.Minute), true, count)
+	if gone != 0 {
+		t.Errorf("got %d responses during the pause, want none", gone)
+	}
+	v.expire(now.Add(time.Minute+verdictPoll), false, count)
+	if gone != 1 {
+		t.Errorf("got %d responses after the pause, want 1", gone)
 	}
 }
