@@ -168,18 +168,30 @@ func (c rawConn) mayOutliveSocket() bool {
 	return c.established.Load() && c.system.checkAccess(c.tenant, c.user) == nil
 }
 
+// Backlog implements ports.RawConn.
+func (c rawConn) Backlog() int { return max(c.out.Undroppable()-c.system.outboxBounds().Bytes, 0) }
+
 // Reply implements ports.RawConn.
-func (c rawConn) Reply(text bool, payload []byte) {
-	if c.queueReply(text, payload) {
+func (c rawConn) Reply(messages []session.RawMessage) {
+	if c.queueReplies(messages) {
 		c.flush()
 	}
+	c.system.enforceBacklogLimit()
 }
 
-// queueReply queues a message from the backend, and reports whether the caller must flush the socket.
-func (c *Conn) queueReply(text bool, payload []byte) (flush bool) {
-	f := rawFrame(c.system.framer, c.wire, text, payload)
-	flush, err := c.put(f)
-	if err == nil {
+// queueReplies queues the messages of one hook response, and reports whether the caller must flush
+// the socket. The outbox limit does not apply, because the client has had no time to read them.
+func (c *Conn) queueReplies(messages []session.RawMessage) (flush bool) {
+	frames := make([]*outbox.Frame, len(messages))
+	for i, m := range messages {
+		frames[i] = rawFrame(c.system.framer, c.wire, m.IsText, m.Payload)
+	}
+	flush, err := c.out.PutBurst(frames, c.system.outboxBounds())
+	if err != nil {
+		c.system.recorder.Dropped(ports.DropClosed, len(frames))
+		return false
+	}
+	for _, f := range frames {
 		c.system.countDeliveries(c.tenant, 1, f.Len())
 	}
 	return flush

@@ -123,13 +123,7 @@ func (c *Conn) markRaw(h ports.Handshake) ports.Handshake {
 
 // queueGreeting queues the connect hook's messages, and reports whether the caller must flush the socket.
 func (c *Conn) queueGreeting(g *session.RawGreeting) (flush bool) {
-	if g == nil {
-		return false
-	}
-	for _, m := range g.Messages {
-		flush = c.queueReply(m.IsText, m.Payload) || flush
-	}
-	return flush
+	return g != nil && c.queueReplies(g.Messages)
 }
 
 // dismissRaw reports whether it has closed the connection at the connect hook's request. No session
@@ -162,6 +156,11 @@ func (c rawConn) SignIn(user string, epoch uint64) error {
 		return nil
 	}
 	return s.checkAccess(c.tenant, user)
+}
+
+// ExpireAfter implements ports.RawConn.
+func (c rawConn) ExpireAfter(lifetime time.Duration) {
+	c.setExpiry(c.system.clock.Now().Add(lifetime))
 }
 
 // requireUser closes a raw connection that is still anonymous. It may be called from any goroutine.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"hawser/actors/session"
 	"hawser/proto/cause"
 )
 
@@ -53,6 +54,8 @@ type RawConn interface {
 	// Change subscribes to a channel or unsubscribes from it, and waits. It returns false if the
 	// attempt should be repeated. A subscription that can never start closes the connection.
 	Change(ctx context.Context, channel string, subscribe bool) bool
+	// Backlog returns the number of bytes that the client must read before the next call of Reply.
+	Backlog() int
 	// Post runs f in the connection's actor. A handover carries either all of f's effects or none.
 	// The remaining methods may be called only in the actor.
 	Post(f func())
@@ -66,8 +69,10 @@ type RawConn interface {
 	// SignIn gives an anonymous connection its user. The error is temporary if the user's permissions
 	// have changed since the given RawSender.Epoch. An epoch of 0 skips that check.
 	SignIn(user string, epoch uint64) error
-	// Reply sends a message to the client.
-	Reply(text bool, payload []byte)
+	// ExpireAfter replaces the time at which the login expires. The login is then no longer renewed.
+	ExpireAfter(lifetime time.Duration)
+	// Reply sends the messages of one response to the client, even if they exceed the outbox limit.
+	Reply(messages []session.RawMessage)
 	// Report records a failed message for "hawser session get" and for live traces.
 	Report(err error)
 	// Close is like Kick, but takes effect before it returns.

@@ -45,9 +45,15 @@ paths:
   - {path: slow, raw: text, rate_messages: 50, rate_burst: 5}
 `
 
+// Each of the replies in burstResponse exceeds edge.outbox_bytes.
+var (
+	burstReplies  = numberedTexts("%-500000d", 3)
+	burstResponse = `{"replies":[{"text":"` + strings.Join(burstReplies, `"},{"text":"`) + `"}]}`
+)
+
 // rawBackend lets the client write the responses. The connect hook returns the query string, and
-// the message hook returns a text that starts with "{". It responds to "whoami" with the user, and
-// echoes other messages after the context.
+// the message hook returns a text that starts with "{". It responds to "whoami" with the user and to
+// "burst" with burstResponse, and echoes other messages after the context.
 type rawBackend struct {
 	*httptest.Server
 	isDown, isStalled atomic.Bool
@@ -96,6 +102,8 @@ func (b *rawBackend) respond(body []byte) []byte {
 		}
 		query, _ := url.QueryUnescape(m.Query)
 		return []byte(cmp.Or(query, `{"user":"ann"}`))
+	case *m.Text == "burst":
+		return []byte(burstResponse)
 	case *m.Text == "whoami":
 		return fmt.Appendf(nil, `{"replies":[{"text":%q}]}`, "user "+m.User)
 	}

@@ -141,6 +141,20 @@ func checkRawOutage(n *rawNode, b *rawBackend) {
 	testkit.Eventually(n.T, "a message that directly follows the handshake arrives", func() bool { return len(b.idsOf("at once")) == 1 })
 }
 
+// TestRawLargeReplies sends a greeting and consecutive responses that exceed the outbox limit.
+func TestRawLargeReplies(t *testing.T) {
+	t.Parallel()
+	for _, engine := range []string{"poll", "goroutine"} {
+		t.Run(engine, func(t *testing.T) {
+			n, b := startRaw(t, "--edge.engine="+engine, "--edge.compression=off")
+			b.decision.Store(&burstResponse)
+			s := n.open("demo/text", "").say(slices.Repeat([]string{"burst"}, 8)...).say(`{"close":{}}`)
+			s.want(slices.Repeat(burstReplies, 1+8)...)
+			s.want("close 1000 ")
+		})
+	}
+}
+
 func TestRawBadResponses(t *testing.T) {
 	t.Parallel()
 	n, b := startRaw(t, "--edge.ping_interval=4m")
@@ -154,6 +168,7 @@ func TestRawBadResponses(t *testing.T) {
 		`{"close":{"code":1006}}`:                             invalid,
 		`{"replies":[{}]}`:                                    invalid,
 		`{"user":"a\u0000b"}`:                                 invalid,
+		`{"expires_ms":1000}`:                                 invalid,
 		`{"reply":"misspelled"}`:                              invalid,
 		`{`:                                                   invalid,
 	} {

@@ -73,6 +73,14 @@ func TestRawLoginByMessage(t *testing.T) {
 	}
 }
 
+func TestRawLoginByMessageExpires(t *testing.T) {
+	t.Parallel()
+	n, _ := startRaw(t)
+	extended := n.openAnonymous("demo/text").say(`{"user":"bob","expires_ms":5000}`, `{"user":"bob","expires_ms":600000}`).logIn("bob")
+	n.openAnonymous("demo/text").say(`{"user":"ann","expires_ms":6000}`).logIn("ann").want("close 1013 token_expired")
+	extended.say("whoami").want("user bob")
+}
+
 // TestRawPathHooks adds paths with their own hooks to a node whose other clients need tokens.
 func TestRawPathHooks(t *testing.T) {
 	t.Parallel()
@@ -105,6 +113,8 @@ paths:
 		wantStatus("demo/a", want)
 		wantStatus("demo/home", 403)
 	}
+	n.header = http.Header{"Authorization": {"Bearer eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJqIn0.c2ln"}} // a JWT of another issuer
+	wantStatus("demo/a", 401)
 	n.header = nil
 
 	var hanging []rawSocket

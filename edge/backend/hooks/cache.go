@@ -162,7 +162,7 @@ func newEntry(key cacheKey, r *request, d decision, now time.Time) *entry {
 	life := time.Duration(min(d.(interface{ GetCacheMs() uint64 }).GetCacheMs(), uint64(maxCacheTime.Milliseconds()))) * time.Millisecond
 	connect, _ := d.(*appv1.ConnectDecision)
 	if connect.GetExpiresMs() > 0 {
-		life = min(life, decisionLifetime(connect))
+		life = min(life, LifetimeOf(connect.ExpiresMs))
 	}
 	if life == 0 {
 		return nil

@@ -94,7 +94,7 @@ func (c *Client) mergeIdentity(d *appv1.ConnectDecision, token ports.Identity) p
 		id.Claims = d.Claims
 	}
 	if d.ExpiresMs > 0 {
-		if at := time.Now().Add(decisionLifetime(d)); id.Expires.IsZero() || at.Before(id.Expires) {
+		if at := time.Now().Add(LifetimeOf(d.ExpiresMs)); id.Expires.IsZero() || at.Before(id.Expires) {
 			id.Expires = at
 		}
 	}
@@ -111,6 +111,7 @@ func (c *Client) mergeIdentity(d *appv1.ConnectDecision, token ports.Identity) p
 	return id
 }
 
-func decisionLifetime(d *appv1.ConnectDecision) time.Duration {
-	return time.Duration(min(d.GetExpiresMs(), maxExpiresMs)) * time.Millisecond
+// LifetimeOf converts the expires_ms field of a response.
+func LifetimeOf(expiresMs uint64) time.Duration {
+	return time.Duration(min(expiresMs, maxExpiresMs)) * time.Millisecond
 }

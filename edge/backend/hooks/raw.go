@@ -64,6 +64,9 @@ func checkAnswer(a *appv1.MessageAnswer) error {
 			return err
 		}
 	}
+	if a.ExpiresMs > 0 && a.User == "" {
+		return errors.New(`the "expires_ms" field is valid only together with "user"`)
+	}
 	if a.User != "" {
 		if err := names.CheckUser(a.User); err != nil {
 			return fmt.Errorf("user: %w", err)
@@ -96,10 +99,7 @@ func greetingOf(d *appv1.ConnectDecision) *session.RawGreeting {
 	if len(d.Replies) == 0 && d.Close == nil {
 		return nil
 	}
-	g := new(session.RawGreeting)
-	for _, reply := range d.Replies {
-		g.Messages = append(g.Messages, RawMessageOf(reply))
-	}
+	g := &session.RawGreeting{Messages: RawMessagesOf(d.Replies)}
 	if d.Close != nil {
 		f := FarewellOf(d.Close)
 		g.CloseCode, g.CloseReason = f.Code, f.Reason
@@ -107,8 +107,15 @@ func greetingOf(d *appv1.ConnectDecision) *session.RawGreeting {
 	return g
 }
 
-// RawMessageOf converts a reply of a valid response.
-func RawMessageOf(reply *appv1.MessageAnswer_Reply) session.RawMessage {
+// RawMessagesOf converts the replies of a valid response.
+func RawMessagesOf(replies []*appv1.MessageAnswer_Reply) (messages []session.RawMessage) {
+	for _, reply := range replies {
+		messages = append(messages, rawMessageOf(reply))
+	}
+	return messages
+}
+
+func rawMessageOf(reply *appv1.MessageAnswer_Reply) session.RawMessage {
 	if text, isText := reply.Payload.(*appv1.MessageAnswer_Reply_Text); isText {
 		return session.RawMessage{Payload: []byte(text.Text), IsText: true}
 	}

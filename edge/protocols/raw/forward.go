@@ -23,6 +23,10 @@ const (
 	maxInvalid = 8
 	// maxOutage is how long the calls or the subscriptions for one message may fail before the connection is closed.
 	maxOutage = 10 * time.Minute
+	// maxStall is how long a message may wait for a client that reads nothing of its backlog.
+	maxStall = 30 * time.Second
+	// backlogInterval is the time between two checks of a client's backlog.
+	backlogInterval = 20 * time.Millisecond
 )
 
 var errOtherUser = status.Permanent(status.Forbidden, "the connection already has a different user")
@@ -31,6 +35,7 @@ var errOtherUser = status.Permanent(status.Forbidden, "the connection already ha
 func (q *queue) run() {
 	defer q.finish()
 	for more := true; more; {
+		q.awaitReader()
 		answer := q.deliver()
 		if answer == nil || !q.change(answer.Unsubscribe, false) || !q.change(answer.Subscribe, true) {
 			return
@@ -87,6 +92,23 @@ func (q *queue) backOff(failures int) bool {
 	return q.sleep(delay - rand.N(delay/4))
 }
 
+// awaitReader waits until the client has room for another response, which bounds the memory for
+// replies. It closes a client that has stopped reading, because no pong timeout applies to a full queue.
+func (q *queue) awaitReader() {
+	backlog, lastRead := q.conn.Backlog(), time.Now()
+	for backlog > 0 && q.sleep(backlogInterval) {
+		previous := backlog
+		backlog = q.conn.Backlog()
+		switch {
+		case backlog < previous:
+			lastRead = time.Now()
+		case time.Since(lastRead) >= maxStall:
+			q.conn.Post(func() { q.conn.Close(cause.SlowConsumer) })
+			return
+		}
+	}
+}
+
 // deliver returns the backend's response to the first message, or nil if the queue must stop.
 func (q *queue) deliver() *appv1.MessageAnswer {
 	type result struct {
@@ -103,7 +125,7 @@ func (q *queue) deliver() *appv1.MessageAnswer {
 			q.service.backend.Message(request, func(a *appv1.MessageAnswer, err error) { done(result{a, err}) })
 		})
 		if r.err == nil && r.answer.GetUser() != "" {
-			r.err = inActor(q, func() error { return q.signIn(r.answer.User, mayBeOutdated) })
+			r.err = inActor(q, func() error { return q.applyLogin(r.answer, mayBeOutdated) })
 			mayBeOutdated = false // a backend that disconnects the user's older sessions outdates every response
 		}
 		if q.ctx.Err() != nil {
@@ -190,7 +212,18 @@ func (q *queue) beginCall(m message) *appv1.MessageHook {
 	return request
 }
 
-// signIn applies the user in the response to the first message.
+// applyLogin applies the user and the expiry time in the response to the first message.
+func (q *queue) applyLogin(a *appv1.MessageAnswer, mayBeOutdated bool) error {
+	if err := q.signIn(a.User, mayBeOutdated); err != nil {
+		return err
+	}
+	if a.ExpiresMs > 0 {
+		q.conn.ExpireAfter(hooks.LifetimeOf(a.ExpiresMs))
+	}
+	return nil
+}
+
+// signIn gives the connection its user, unless it already has that user.
 func (q *queue) signIn(user string, mayBeOutdated bool) error {
 	q.link.mu.Lock()
 	current, epoch := cmp.Or(q.sender.User, q.user), q.sender.Epoch
@@ -234,9 +267,8 @@ func (q *queue) handleFailure(err error, invalid int, elapsed time.Duration) (re
 
 // commit applies the response to the first message, and reports whether to send another one.
 func (q *queue) commit(a *appv1.MessageAnswer) (more bool) {
-	for _, reply := range a.Replies {
-		m := hooks.RawMessageOf(reply)
-		q.conn.Reply(m.IsText, m.Payload)
+	if len(a.Replies) > 0 {
+		q.conn.Reply(hooks.RawMessagesOf(a.Replies))
 	}
 	if a.Close != nil {
 		q.close(cause.Kicked, hooks.FarewellOf(a.Close))

@@ -46,6 +46,7 @@ func (c stuckConn) Close(code cause.Code)                   { c.closed <- code }
 func (stuckConn) Change(context.Context, string, bool) bool { return false }
 func (stuckConn) Admit(int, bool) (time.Duration, bool)     { return 0, true }
 func (stuckConn) Sender() ports.RawSender                   { return ports.RawSender{} }
+func (stuckConn) Backlog() int                              { return 0 }
 func (stuckConn) Post(f func())                             { f() }
 func (stuckConn) Report(error)                              {}
 func (stuckConn) ResumeReading()                            {}
@@ -130,6 +131,34 @@ func TestQueue_HandoverDuringLogin(t *testing.T) {
 			}
 		}
 	})
+}
+
+// slowConn is a stuckConn whose client reads one byte per second until the given time.
+type slowConn struct {
+	stuckConn
+	until  time.Time
+	unread int // the backlog from then on
+}
+
+func (c slowConn) Backlog() int { return c.unread + max(int(time.Until(c.until).Seconds()), 0) }
+
+func TestQueue_WaitsForReader(t *testing.T) {
+	for unread, want := range []time.Duration{time.Minute, time.Minute + maxStall} {
+		testkit.Bubble(t, func(t *testing.T) {
+			b := recordingBackend{fixedBackend{answer: new(appv1.MessageAnswer)}, make(chan string, 1)}
+			d, began := &dialect{New(b, nil, slog.New(slog.DiscardHandler)), Text}, time.Now()
+			defer d.Close(t.Context())
+			c := slowConn{newStuckConn(d, "demo"), began.Add(time.Minute), unread}
+			d.Receive(c, true, nil)
+			<-b.users
+			if got := time.Since(began).Round(5 * time.Second); got != want {
+				t.Errorf("%d unread bytes: the call began after %v, want %v", unread, got, want)
+			}
+			if isClosed := len(c.closed) > 0; isClosed != (unread > 0) {
+				t.Errorf("%d unread bytes: closed is %v, want %v", unread, isClosed, !isClosed)
+			}
+		})
+	}
 }
 
 func TestQueue_TenantShare(t *testing.T) {

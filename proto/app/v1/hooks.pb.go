@@ -1087,6 +1087,9 @@ type MessageAnswer struct {
 	// The user of a connection that is still anonymous. If the connection already
 	// has a different user, it is closed with code 1008.
 	User string `protobuf:"bytes,7,opt,name=user,proto3" json:"user,omitempty"`
+	// If not 0, the login expires after this many milliseconds, and is not renewed.
+	// It replaces any earlier expiry time, and is valid only together with user.
+	ExpiresMs uint64 `protobuf:"varint,8,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
 	// Up to 64 channels to unsubscribe the connection from.
 	Unsubscribe []string `protobuf:"bytes,2,rep,name=unsubscribe,proto3" json:"unsubscribe,omitempty"`
 	// Up to 64 channels to subscribe the connection to, regardless of the
@@ -1144,6 +1147,13 @@ func (x *MessageAnswer) GetUser() string {
 		return x.User
 	}
 	return ""
+}
+
+func (x *MessageAnswer) GetExpiresMs() uint64 {
+	if x != nil {
+		return x.ExpiresMs
+	}
+	return 0
 }
 
 func (x *MessageAnswer) GetUnsubscribe() []string {
@@ -1474,10 +1484,12 @@ const file_app_v1_hooks_proto_rawDesc = "" +
 	"\x04text\x18\t \x01(\tH\x00R\x04text\x12\x18\n" +
 	"\x06binary\x18\n" +
 	" \x01(\fH\x00R\x06binaryB\t\n" +
-	"\apayload\"\xae\x03\n" +
+	"\apayload\"\xcd\x03\n" +
 	"\rMessageAnswer\x12-\n" +
 	"\x05error\x18\x01 \x01(\v2\x17.hawser.client.v1.ErrorR\x05error\x12\x12\n" +
-	"\x04user\x18\a \x01(\tR\x04user\x12 \n" +
+	"\x04user\x18\a \x01(\tR\x04user\x12\x1d\n" +
+	"\n" +
+	"expires_ms\x18\b \x01(\x04R\texpiresMs\x12 \n" +
 	"\vunsubscribe\x18\x02 \x03(\tR\vunsubscribe\x12\x1c\n" +
 	"\tsubscribe\x18\x03 \x03(\tR\tsubscribe\x12<\n" +
 	"\areplies\x18\x04 \x03(\v2\".hawser.app.v1.MessageAnswer.ReplyR\areplies\x12\x1d\n" +

@@ -154,6 +154,9 @@ page("apps/raw.md", async (p) => {
   await p.sh("/v1/disconnect");
   await until(() => results.length === 5);
   assert.deepEqual(results, ["BTC 0", "ETH 0", "BTC 7", 4401, 4401]);
+  await evaluate(p.code("createClient").replace("token-of-ann", "wrong"), { ...load("graphql-ws"), console: { error: record } }, load);
+  await until(() => results.length === 7);
+  assert.deepEqual(results.slice(5), [4403, 4403]);
 
   const { charger } = await evaluate(p.code("RPCClient"), load("ocpp-rpc"), load);
   p.cleanups.push(() => charger.close({ force: true }));
