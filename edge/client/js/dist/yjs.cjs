@@ -447,7 +447,9 @@ async function initDocument(app, channel, content) {
     await app.update(channel, [...once, ...guards, ...parts]);
     return true;
   } catch (error) {
-    if (error.code === 409) return false;
+    const { kind, code } = error;
+    if (code === 409) return false;
+    if (code === 413) throw new import_hawser3.HawserError(kind, code, `initDocument: the document is too large for ${channel}; remove some content, or divide it among several documents`, false, { cause: error });
     throw error;
   }
 }

@@ -138,7 +138,10 @@ export async function initDocument(app: DocumentStore, channel: string, content:
     await app.update(channel, [...once, ...guards, ...parts]);
     return true;
   } catch (error) {
-    if ((error as HawserError).code === 409) return false;
+    const { kind, code } = error as HawserError;
+    if (code === 409) return false;
+    // The server advises splitting the update, which cannot make a document fit.
+    if (code === 413) throw new HawserError(kind, code, `initDocument: the document is too large for ${channel}; remove some content, or divide it among several documents`, false, { cause: error });
     throw error;
   }
 }

@@ -223,6 +223,9 @@ test("a document gets its first content once, also from a saved copy", needsNode
   await author.saved();
   assert.equal(await initDocument(app, typed, textUpdate("Hello")), false);
   await assert.rejects(initDocument(app, newChannel(), "Hello" as never), { code: 400 });
+  for (const length of [900_000, 1_700_000]) {
+    await assert.rejects(initDocument(app, newChannel(), textUpdate("x".repeat(length))), { code: 413, message: /remove some content/ });
+  }
 });
 
 test("the status never reports a document as saved that the channel has lost", needsNode, async (t) => {
