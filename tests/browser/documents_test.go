@@ -115,6 +115,19 @@ func TestEditorRecipeWithoutConnection(t *testing.T) {
 	reader.Wait("output", "Saved")
 }
 
+// TestEditorRecipeSwitchesDocuments closes a document with an unsaved edit. The edit must be saved
+// without a change to the status line, which now belongs to the next document.
+func TestEditorRecipeSwitchesDocuments(t *testing.T) {
+	t.Parallel()
+	script := harness.Substitute(t, recipeBlock(t, "shared-editor", "editor.js"), "return editor;", "window.provider = provider; return editor;")
+	n := startRecipeNode(t, "shared-editor", script+"window.editor = editor;", "doc:*")
+	ann := openRecipe(t, n.site, "ann", n.Edge)
+	ann.Wait("output", "Saved")
+	ann.evaluate(`editor.commands.insertContent("x"), editor.destroy(), document.querySelector("output").textContent = "Next"`, nil)
+	ann.awaitValue("String(provider.saved)", "true")
+	ann.Wait("output", "Next")
+}
+
 // TestTiptapUniqueID adds an extension that waits for the provider's event to an editor whose document has already loaded.
 func TestTiptapUniqueID(t *testing.T) {
 	t.Parallel()

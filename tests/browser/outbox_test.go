@@ -165,3 +165,19 @@ func TestDatabaseRecipeAddsNoConflict(t *testing.T) {
 		t.Errorf("got %s rows in the outbox, want 4", got)
 	}
 }
+
+// TestDatabaseRecipeAllowsMigrations changes columns in a session that has cached the plans of the trigger.
+func TestDatabaseRecipeAllowsMigrations(t *testing.T) {
+	t.Parallel()
+	db := harness.StartPostgres(t)
+	db.Run(t, recipeBlock(t, "database-page", "orders.sql"))
+	db.Run(t, `
+		INSERT INTO orders VALUES (1, 1, 'new', 'Ann', 19.9);
+		UPDATE orders SET id = 2;
+		ALTER TABLE orders ALTER id TYPE bigint, ALTER total TYPE numeric(12, 3), DROP customer_name;
+		UPDATE orders SET id = 5000000000`)
+	const want = `{"id": 5000000000, "total": "19.900", "status": "new", "customerName": null}`
+	if got := db.Text(t, "SELECT data::text FROM page_orders"); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

@@ -200,6 +200,25 @@ func TestBoardRecipe(t *testing.T) {
 	check(n.openAMonthLater(t, "bob", "board:1"))
 }
 
+// TestBoardRecipeRefusesOrphanVote votes for a card that another user deletes before the vote arrives.
+func TestBoardRecipeRefusesOrphanVote(t *testing.T) {
+	t.Parallel()
+	script := harness.Substitute(t, recipeBlock(t, "live-board", "Board.jsx"), "const cards =", "window.entries = entries; const cards =")
+	script += `import { createRoot } from "react-dom/client"; createRoot(document.querySelector("div")).render(<App />);`
+	n, network := startRecipeNode(t, "live-board", script, "board:*"), newOutage(t)
+	ann, bob := openRecipe(t, n.site, "ann", network.forward(n.Edge)), openRecipe(t, n.site, "bob", n.Edge)
+	bob.Click("text=Add a card")
+	ann.Wait("p button", "Votes: 0")
+
+	network.begin()
+	bob.Click("text=Delete")
+	bob.Wait("fieldset:not(:has(p)) output", "Saved")
+	ann.Click("text=Votes: 0")
+	network.end()
+	ann.Wait("fieldset output", "Not saved")
+	ann.awaitValue(`[...entries.keys()].filter((key) => key.startsWith("votes:")).join()`, "")
+}
+
 // networkProblem matches what a page logs while a node is unreachable or degraded.
 var networkProblem = regexp.MustCompile(`^request failed|Failed to load resource|WebSocket|^console warning: hawser: `)
 
