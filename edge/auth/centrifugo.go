@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 
 	"hawser/actors/ports"
@@ -215,6 +216,11 @@ func (r *rules) checkCentrifugoToken(t token, want scope, now time.Time) (centri
 	if ahead := c.notBefore.Sub(now); !c.notBefore.IsZero() && ahead > r.Leeway {
 		return c, permanentError(ReasonNotYet, "token is not valid yet; it becomes valid in %s", formatDuration(ahead))
 	}
+	// Centrifugo ignores iat, so a future time is no reason to reject the token. But it must not
+	// count as proof that the token was issued after a token demand.
+	if c.issuedAt.Sub(now) > r.Leeway {
+		c.issuedAt = time.Time{}
+	}
 	onlyTenant := rules{Config: Config{Tenant: want.tenant}}
 	return c, onlyTenant.checkOnlyTenant(c.claims, want.tenant)
 }
@@ -226,7 +232,7 @@ func (o object) readCentrifugoClaims(permissions string) (c centrifugoClaims, er
 	if err := names.CheckUser(c.user); err != nil && c.user != "" {
 		return c, fmt.Errorf("sub: %w", err)
 	}
-	if err := cmp.Or(o.readPermissions(&c.claims, permissions), o.readTimes(&c.claims)); err != nil {
+	if err := cmp.Or(o.readPermissions(&c.claims, permissions), o.normalizeTimes().readTimes(&c.claims)); err != nil {
 		return c, err
 	}
 	if c.audience, err = o.listField("aud", maxAudiences); err != nil {
@@ -257,7 +263,33 @@ func (o object) readValidTo() (time.Time, error) {
 	case !t.IsZero():
 		return t, nil
 	}
-	return o.timeField("exp")
+	return o.normalizeTimes().timeField("exp")
+}
+
+// normalizeTimes returns the exp, nbf and iat claims as NumericDate values. Centrifugo also accepts
+// numbers in quotes, and the times after the year 9999 that result from counting milliseconds.
+// Invalid values are left for timeField to report.
+func (o object) normalizeTimes() object {
+	times := object{}
+	for _, name := range []string{"exp", "nbf", "iat"} {
+		raw, found := o[name]
+		if !found {
+			continue
+		}
+		var number json.Number
+		_ = json.Unmarshal(raw, &number) // Float64 fails if this has failed
+		switch value, err := number.Float64(); {
+		case err != nil:
+			times[name] = raw
+		case name == "exp" && value > maxNumeric && value/1000 <= maxNumeric:
+			// Centrifugo reads the milliseconds as seconds, so the token never expires.
+		case name == "iat" && value > maxNumeric: // a token demand needs the real time
+			times[name] = strconv.AppendFloat(nil, value/1000, 'f', -1, 64)
+		default:
+			times[name] = []byte(number)
+		}
+	}
+	return times
 }
 
 func (o object) readInfo() ([]byte, error) {

@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"reflect"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -61,6 +62,19 @@ func TestCentrifugoClaims(t *testing.T) {
 		{claims: jwt.MapClaims{"info": map[string]string{"a": strings.Repeat("x", MaxPublicBytes)}}},
 		{claims: jwt.MapClaims{"channels": []string{"b", "a"}, "subs": map[string]any{"a": nil, "c": nil}}, want: ports.Identity{Channels: []string{"a", "b", "c"}}},
 		{claims: jwt.MapClaims{"hw": map[string]any{"pub": []string{"a.*"}}}, want: ports.Identity{Publish: []string{"a.*"}}},
+		{claims: jwt.MapClaims{"iat": (now - 5) * 1000}, want: ports.Identity{Issued: time.Unix(now-5, 0)}},
+		{claims: jwt.MapClaims{"iat": strconv.FormatInt(now+5, 10)}, want: ports.Identity{Issued: time.Unix(now+5, 0)}},
+		{claims: jwt.MapClaims{"iat": now + 3600}},
+		{claims: jwt.MapClaims{"iat": (now + 3600) * 1000}},
+		{claims: jwt.MapClaims{"exp": now * 1000}},
+		{claims: jwt.MapClaims{"exp": nil}},
+		{claims: jwt.MapClaims{"exp": strconv.FormatInt(now+60, 10)}, want: ports.Identity{Expires: deadline(60)}},
+		{claims: jwt.MapClaims{"exp": strconv.FormatInt(now, 10)}, reason: ReasonExpired},
+		{claims: jwt.MapClaims{"nbf": strconv.FormatInt(now+3600, 10)}, reason: ReasonNotYet},
+		{claims: jwt.MapClaims{"nbf": now * 1000}, reason: ReasonBadClaims},
+		{claims: jwt.MapClaims{"exp": ""}, reason: ReasonBadClaims},
+		{claims: jwt.MapClaims{"exp": "Inf"}, reason: ReasonBadClaims},
+		{claims: jwt.MapClaims{"exp": 1e300}, reason: ReasonBadClaims},
 		{claims: jwt.MapClaims{"exp": now}, reason: ReasonExpired},
 		{claims: jwt.MapClaims{"exp": now - 1, "expire_at": 0}, reason: ReasonExpired},
 		{claims: jwt.MapClaims{"expire_at": now - 1}, reason: ReasonExpired},
@@ -70,8 +84,8 @@ func TestCentrifugoClaims(t *testing.T) {
 		{claims: jwt.MapClaims{"channels": []string{"a.*"}}, reason: ReasonBadClaims},
 	} {
 		got, err := verifyCentrifugo(v, signCentrifugo(t, jwt.SigningMethodHS512, []byte("secret"), c.claims))
-		if err == nil {
-			c.want.Issued = time.Unix(0, 0) // the tokens have no iat claim
+		if err == nil && c.want.Issued.IsZero() {
+			c.want.Issued = time.Unix(0, 0) // the token has no usable iat claim
 		}
 		if ReasonOf(err) != c.reason || !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%v: got %+v, %v, want %+v, %s", c.claims, got, err, c.want, c.reason)
