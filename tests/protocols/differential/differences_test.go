@@ -217,8 +217,24 @@ var differences = []accepted{
 		reason:   "The clocks of your servers can differ.",
 	},
 	{
-		behavior: "A client that exceeds `edge.rate_messages` gets error 111, and is closed if it continues.",
+		behavior: "A client that exceeds `edge.rate_messages` or `edge.rate_bytes` gets error 111, and is closed if it continues.",
 		reason:   "One client must not overload a node.",
+	},
+	{
+		behavior: "By default, a node accepts 100,000 connections (`edge.max_connections`), 2,000 new connections per second (`edge.accept_rate`) and 24 KiB of request headers (`edge.max_header_bytes`). Its send queues share 256 MiB (`edge.outbox_total_bytes`).",
+		reason:   "A node must not run out of memory. You can raise these limits.",
+	},
+	{
+		behavior: "A token is rejected if it exceeds `auth.max_token_bytes` (16 KiB by default), if `sub` exceeds 255 bytes, or if `expire_at` is in milliseconds.",
+		reason:   "Tokens, user IDs and expiry times have the same limits in every protocol.",
+	},
+	{
+		behavior: "A correctly signed token can have a number as its `sub` or `jti`, and an empty list as its `subs`. Centrifugo rejects such a token.",
+		reason:   "The meaning of these values is unambiguous.",
+	},
+	{
+		behavior: "A proxy response fails with error 100 if it is `null`, or if it has only unknown fields, as in `{\"status\":\"ok\"}`. To approve a subscription, respond with `{\"result\":{}}`.",
+		reason:   "A framework's error, such as `{\"detail\":\"forbidden\"}`, must not grant access.",
 	},
 }
 

@@ -53,10 +53,15 @@ func (t *translation) translateChannels() {
 		return
 	}
 	t.eachNamespace(t.path("channel.", "")+"namespaces", t.path("channel.without_namespace.", ""), t.translateNamespace)
-	const personal = "client.subscribe_to_user_personal_channel."
-	if t.flag(t.path(personal+"enabled", "user_subscribe_to_personal")) {
-		t.centrifugo.add("personal_prefix", strings.TrimPrefix(t.text(t.path(personal, "user_")+"personal_channel_namespace")+":#", ":"))
+	if t.hasPersonalChannel() {
+		t.centrifugo.add("personal_prefix", strings.TrimPrefix(t.text(t.path(personalSection, "user_")+"personal_channel_namespace")+":#", ":"))
 	}
+}
+
+const personalSection = "client.subscribe_to_user_personal_channel."
+
+func (t *translation) hasPersonalChannel() bool {
+	return t.flag(t.path(personalSection+"enabled", "user_subscribe_to_personal"))
 }
 
 func patternsOf(namespace string) []string {
@@ -161,9 +166,9 @@ func (t *translation) translateHistory(prefix string, allow []string) (rule fiel
 		return nil
 	case age < minHistoryAge && slices.ContainsFunc(allow, func(p string) bool { return p == "recovery" || strings.HasPrefix(p, "history") }):
 		t.note(prefix+"history_ttl", "raised to the minimum of 2m, so clients can read and recover publications for that long")
-	case age < minHistoryAge || age > maxHistoryAge || size > maxHistoryMessages:
-		t.note(prefix+"history_ttl", "the retention was adjusted to hawser's range of 2m to 720h and at most 100000 publications")
+		age = minHistoryAge
 	}
-	return fields{{"class", "history"}, {"history_messages", fmt.Sprint(min(size, maxHistoryMessages))},
-		{"history_age", textfile.Duration(min(max(age, minHistoryAge), maxHistoryAge))}}
+	size = clamp(t, prefix+"history_size", "history_messages", size, 1, maxHistoryMessages)
+	age = clamp(t, prefix+"history_ttl", "history_age", age, minHistoryAge, maxHistoryAge)
+	return fields{{"class", "history"}, {"history_messages", fmt.Sprint(size)}, {"history_age", textfile.Duration(age)}}
 }

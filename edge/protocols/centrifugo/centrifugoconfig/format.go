@@ -13,7 +13,7 @@ type fields [][2]string
 // word is a value that needs no quotes.
 type word string
 
-// add appends a string, a list of strings, a word or a bool, unless the value is empty or false.
+// add appends a string, a list of strings, a word, a number or a bool, unless the value is empty or false.
 func (f *fields) add(key string, value any) {
 	text := fmt.Sprint(value)
 	switch v := value.(type) {

@@ -100,7 +100,8 @@ func (t *translation) use(kind string, at proxyPaths, namespaces ...string) bool
 	u.User = nil
 	p.options.add("type", word(kind))
 	p.options.add("url", u.String())
-	p.options.add("timeout", word(textfile.Duration(min(max(cmp.Or(t.duration(at.own+"timeout"), time.Second), 10*time.Millisecond), time.Minute))))
+	timeout := clamp(t, at.own+"timeout", "the proxy's timeout", cmp.Or(t.duration(at.own+"timeout"), time.Second), 10*time.Millisecond, time.Minute)
+	p.options.add("timeout", word(textfile.Duration(timeout)))
 	p.options.add("headers", t.headerNames(at.shared+"http_headers"))
 	if t.isV6 {
 		p.options.add("emulated_headers", t.headerNames(at.shared+"emulated_headers"))

@@ -34,6 +34,7 @@ type translation struct {
 	proxies                      []*proxy
 	namespaces, rules            []fields
 	joinLeave                    []string
+	omitsTokenKeys               bool // a note already tells the user how to set up tokens
 }
 
 // Translate reads and translates a deployment. The caller must validate the result, which can
@@ -122,6 +123,9 @@ func (t *translation) reportIfSet(report func(path, text string), text string, p
 // plainOrigin matches the origins whose meaning is the same in both products.
 var plainOrigin = regexp.MustCompile(`^(\*|null|file://|[a-z][a-z0-9+.-]*://(\*\.)?[a-z0-9_-]+(\.[a-z0-9_-]+)*(:\d+)?)$`)
 
+// loopbackOrigin matches the patterns for any port of the visitor's machine.
+var loopbackOrigin = regexp.MustCompile(`^(https?://)?(localhost|127\.0\.0\.1):?\*$`)
+
 func (t *translation) translateServer() {
 	server, enabled := t.path("http_server.", ""), t.path(".enabled", "")
 	host := t.text(server + "address")
@@ -141,41 +145,41 @@ func (t *translation) translateServer() {
 			origins = append(origins, origin)
 		} else {
 			t.block(fmt.Sprintf("%s[%d]", t.nameOf(path), i),
-				`left out, so such pages cannot connect; edge.origins accepts exact origins, "https://*.example.org" and "loopback"`)
+				fmt.Sprintf("%q was left out, so such pages cannot connect; %s", origin, originRemedy(origin)))
 		}
 	}
 	t.edge.add("origins", origins)
 	t.ignore("health" + enabled) // the endpoint is always available
 }
 
-func (t *translation) translateLimits() {
-	client := t.path("client.", "client_")
-	for _, l := range []struct {
-		path      string
-		into      *fields
-		key, unit string
-		low, high int
-	}{
-		{client + "channel_limit", &t.edge, "max_channels", "", 1, 10_000},
-		{client + "connection_limit", &t.edge, "max_connections", "", 1, 10_000_000},
-		{client + "user_connection_limit", &t.auth, "max_sessions_per_user", "", 1, 1_000_000},
-		{t.path("websocket.", "websocket_") + "message_size_limit", &t.edge, "max_message_bytes", "B", 128, 64 << 10},
-	} {
-		if n := t.number(l.path); n >= l.low && n <= l.high {
-			l.into.add(l.key, word(strconv.Itoa(n)+l.unit))
-		} else if n != 0 {
-			t.note(l.path, "not translated; see the setting "+l.key)
-		}
+// originRemedy returns the advice for an origin that edge.origins cannot express.
+func originRemedy(origin string) string {
+	if loopbackOrigin.MatchString(origin) {
+		return `add "loopback" to edge.origins, which allows every port of the visitor's own machine`
 	}
-	t.noteIfSet("auth.max_sessions_per_user applies to the whole cluster and closes the oldest session", client+"user_connection_limit")
+	return `add each origin to edge.origins, in lower case and without a path, as in "https://app.example.org" or "https://*.example.org"`
+}
+
+// blockTokenKeys reports whether the token keys must be left out. If so, it adds the notes.
+func (t *translation) blockTokenKeys(token string) bool {
+	usesJWKS := t.blockIfSet(`not translated, so clients cannot log in with tokens; set auth.jwks_url to this URL, auth.audience to the tokens' "aud" claim, `+
+		`auth.issuer to their "iss" claim, and auth.tenant to "app". The tokens then need "sub" and "exp", their "channels", "subs" and "info" claims are ignored, `+
+		`and subscription tokens in Centrifugo's format fail, so use a subscribe proxy instead`,
+		token+"jwks_public_endpoint")
+	remedy := "use the auth section"
+	if !usesJWKS {
+		remedy += ", or set centrifugo.token_secret to do without it"
+	}
+	isRestricted := t.blockIfSet("hawser cannot apply this setting to tokens in Centrifugo's format, so the token keys are left out; "+remedy,
+		token+"audience_regex", token+"issuer_regex", token+"user_id_claim",
+		t.path("client.subscription_token.enabled", "separate_subscription_token_config"))
+	return usesJWKS || isRestricted
 }
 
 func (t *translation) translateTokens() {
 	token := t.path("client.token.", "token_")
-	if t.blockIfSet("hawser cannot apply this setting to tokens in Centrifugo's format, so the token keys are left out; "+
-		"use the auth section, or set centrifugo.token_secret to do without it",
-		token+"audience_regex", token+"issuer_regex", token+"user_id_claim", token+"jwks_public_endpoint",
-		t.path("client.subscription_token.enabled", "separate_subscription_token_config")) {
+	t.omitsTokenKeys = t.blockTokenKeys(token)
+	if t.omitsTokenKeys {
 		return
 	}
 	t.centrifugo.add("token_audience", t.text(token+"audience"))
@@ -247,7 +251,8 @@ func (t *translation) translateLogin() {
 	if isInsecure {
 		t.noteInsecureMode(admitsGuests)
 	}
-	if secret := t.path("client.token.", "token_") + "hmac_secret_key"; !hasLogin && !admitsGuests && !t.isSet(secret) {
+	needsSecret := !hasLogin && !admitsGuests && !t.omitsTokenKeys
+	if secret := t.path("client.token.", "token_") + "hmac_secret_key"; needsSecret && !t.isSet(secret) {
 		t.block(secret, "not set, and clients have no other way to log in; set "+t.variableOf(secret)+
 			" or add --centrifugo-env, and translate again, or set centrifugo.token_secret")
 	}

@@ -24,7 +24,7 @@ func TestTranslate(t *testing.T) {
 			"namespaces":[{"name":"aa","proxy_subscribe":true},{"name":"bb","Proxy_Subscribe":"true","history_size":3,"history_ttl":"1h"}]`,
 			want: `":9000"|api_key: "hush"|["https://*.a.org"]|"http://app/c"|["Authorization: Basic dTpw", "X-Key: a, b"]|headers: ["Cookie"]|type: rpc|timeout: 2s|` +
 				`namespaces: ["aa", "bb"]|"403 error 103 no way"|"$bb:*", subscribe: app, class: history, history_messages: 3, history_age: 1h`,
-			note: "allowed_origins[1]"},
+			note: `allowed_origins[1]: "http://localhost:*" was left out, so such pages cannot connect; add "loopback"`},
 		"granular mode": {settings: `"api_disable":true,"granular_proxy_mode":true,"connect_proxy_name":"p","proxies":[{"name":"p","endpoint":"http://app/p","binary_encoding":true}],
 			"publish_proxy_name":"p","rpc_namespaces":[{"name":"cart","rpc_proxy_name":"p"}]`,
 			want: `type: connect|type: publish|namespaces: [""]|namespaces: ["cart"]|binary: true|publish: app`},
@@ -42,7 +42,7 @@ func TestTranslate(t *testing.T) {
 		"short history":            {settings: v5 + `"history_size":1,"history_ttl":"30s","force_recovery":true`, want: "history_age: 2m", note: "history_ttl"},
 		"insecure mode":            {settings: v5 + `"client_insecure":true,"disallow_anonymous_connection_tokens":true`, want: "anonymous: refuse", unwanted: "allow", note: "client_insecure"},
 		"invalid header name":      {settings: v5 + `"proxy_connect_endpoint":"http://a/c","proxy_http_headers":["Cookie","a b"]`, want: `["Cookie"]`, note: "item 2"},
-		"WebSocket origin":         {settings: v5 + `"allowed_origins":["ws://a.org"]`, unwanted: "origins", note: "allowed_origins[0]"},
+		"WebSocket origin":         {settings: v5 + `"allowed_origins":["ws://a.org"]`, unwanted: "origins", note: `"ws://a.org" was left out, so such pages cannot connect; add each origin`},
 		"origins in one string":    {settings: v6 + `"client":{"allowed_origins":"http://a.org http://b.org"}`, unwanted: "origins", note: "allowed_origins[0]"},
 		"insecure without a login": {settings: `"client_insecure":true`, want: "anonymous: allow", unwanted: "for_client", note: "subscribe_for_anonymous"},
 		"placeholder":              {settings: v5 + `"token_rsa_public_key":"${hush}"`, unwanted: "public_key", note: "CENTRIFUGO_TOKEN_RSA_PUBLIC_KEY"},
@@ -53,6 +53,50 @@ func TestTranslate(t *testing.T) {
 			wantSettings(t, got, c.want, c.unwanted)
 			wantNote(t, got, c.note)
 		})
+	}
+}
+
+func TestLimits(t *testing.T) {
+	const (
+		v5 = `"token_hmac_secret_key":"hush","api_key":"hush"`
+		v6 = `"client.token.hmac_secret_key":"hush","http_api.key":"hush"`
+	)
+	for _, c := range []struct{ settings, want, unwanted, note string }{
+		{settings: v6, want: "outbox_bytes: 1MiB", unwanted: "max_"},
+		{settings: v6 + `,"client.queue_max_size":100000`, want: "outbox_bytes: 100000B"},
+		{settings: v5 + `,"client_queue_max_size":1`, want: "outbox_bytes: 65536B", note: "edge.outbox_bytes was set to 65536"},
+		{settings: v5 + `,"client_queue_max_size":2000000000`, want: "outbox_bytes: 256MiB", note: "out of range"},
+		{settings: v5 + `,"client_queue_max_size":1,"websocket_message_size_limit":1`, want: "max_message_bytes: 128B|outbox_bytes: 4096B", note: "out of range"},
+		{settings: v6 + `,"websocket.message_size_limit":524288`, want: "max_message_bytes: 524288B|outbox_bytes: 1MiB"},
+		{settings: v6 + `,"websocket.message_size_limit":2000000000`, want: "max_message_bytes: 64MiB|outbox_bytes: 64MiB", note: "out of range"},
+		{settings: v6 + `,"client.channel_limit":100000`, want: "max_channels: 10000\n", note: "100000 is out of range, so edge.max_channels was set to 10000"},
+		{settings: v6 + `,"client.channel_limit":-1`, want: "max_channels: 10000\n", note: "no limit"},
+		{settings: v6 + `,"client.connection_limit":20000000`, want: "max_connections: 10000000", note: "out of range"},
+		{settings: v6 + `,"client.user_connection_limit":2000000`, want: "max_sessions_per_user: 1000000", note: "out of range"},
+		{settings: v6 + `,"client.subscribe_to_user_personal_channel":{"enabled":true,"single_connection":true}`, want: "max_sessions_per_user: 1\n"},
+		{settings: v5 + `,"user_subscribe_to_personal":true,"user_personal_single_connection":true,"client_user_connection_limit":5`, want: "max_sessions_per_user: 1\n", note: "oldest"},
+		{settings: v5 + `,"user_personal_single_connection":true`, unwanted: "max_sessions_per_user"},
+		{settings: v5 + `,"proxy_rpc_endpoint":"http://app/r","proxy_rpc_timeout":"600s"`, want: "timeout: 1m", note: "proxy_rpc_timeout: 10m0s is out of range"},
+		{settings: v5 + `,"history_size":200000,"history_ttl":"1s","force_recovery":true`, want: "history_messages: 100000,", note: "history_size: 200000"},
+		{settings: v5 + `,"history_size":1,"history_ttl":"1000h"`, want: "history_age: 720h", note: "history_ttl"},
+	} {
+		got := mustTranslate(t, Deployment{File: writeFile(t, "config.json", "{"+c.settings+"}")})
+		wantSettings(t, got, c.want, c.unwanted)
+		wantNote(t, got, c.note)
+	}
+}
+
+func TestJWKSNote(t *testing.T) {
+	got, err := Translate(Deployment{File: writeFile(t, "config.json", `{"api_key":"hush","token_jwks_public_endpoint":"https://id.example/hush","token_issuer_regex":"a"}`)})
+	if err != nil || strings.Contains(got.YAML, "secret") {
+		t.Fatalf("got %v, want no advice to set a secret in\n%s", err, got.YAML)
+	}
+	for _, text := range []string{"auth.jwks_url", "auth.audience", "auth.tenant", `"channels"`, "subscription tokens"} {
+		wantNote(t, got, text)
+	}
+	got.YAML += `auth: {jwks_url: "https://id.example/keys", audience: a, issuer: i, tenant: app}`
+	if _, err := load(got); err != nil {
+		t.Errorf("a node refuses the note's remedy: %v", err)
 	}
 }
 
