@@ -87,7 +87,7 @@ func TestEditorRecipeKeepsDocuments(t *testing.T) {
 // TestEditorRecipeWithoutConnection starts a reader while offline, and closes a writer's second tab before it can save.
 func TestEditorRecipeWithoutConnection(t *testing.T) {
 	t.Parallel()
-	script := recipeBlock(t, "shared-editor", "editor.js") + "Object.assign(window, { editor, Y, IndexeddbPersistence });"
+	script := recipeBlock(t, "shared-editor", "editor.js") + "Object.assign(window, { editor, Y, idb });"
 	n, network := startRecipeNode(t, "shared-editor", script, "doc:*"), newOutage(t)
 	n.runEditorBackend(t, `await createDocument("doc:1", { type: "doc", content: [{ type: "heading", attrs: { level: 1 }, content: [{ type: "text", text: "Title" }] }] });`)
 	reader := openRecipe(t, n.site, "eve", network.forward(n.Edge))
@@ -103,7 +103,7 @@ func TestEditorRecipeWithoutConnection(t *testing.T) {
 	ann.Wait("output", "Offline")
 	// The second tab is a second document on the same local store.
 	ann.evaluate(`void (async () => {
-		const doc = new Y.Doc(), copy = await new IndexeddbPersistence("doc:1", doc).whenSynced;
+		const doc = new Y.Doc(), copy = await new idb.IndexeddbPersistence("doc:1", doc).whenSynced;
 		doc.getXmlFragment("default").get(0).get(0).insert(0, "New ");
 		await copy.set("flushed", 1);
 		window.closedTab = "yes";
