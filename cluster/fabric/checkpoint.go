@@ -3,6 +3,7 @@ package fabric
 import (
 	"context"
 	"strconv"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -23,13 +24,25 @@ func (f *Fabric) Checkpoint(ctx context.Context, tenant, channel string, since *
 		return nil, bad
 	}
 	if f.states.Has(channel) {
-		end, err := f.states.End(ctx, tenant, channel)
-		return &clusterv1.Checkpoint{Position: end}, err
+		return f.readStateCheckpoint(ctx, tenant, channel, since)
 	}
 	if s := f.findStream(tenant, channel); s != nil {
 		return f.history.Checkpoint(ctx, s, subject, since)
 	}
 	return new(clusterv1.Checkpoint), nil
+}
+
+func (f *Fabric) readStateCheckpoint(ctx context.Context, tenant, channel string, since *clientv1.Position) (*clusterv1.Checkpoint, error) {
+	end, err := f.states.End(ctx, tenant, channel)
+	c := &clusterv1.Checkpoint{Position: end}
+	if err != nil || since == nil || since.Incarnation != "" {
+		return c, err
+	}
+	oldest, err := f.states.ReadOldestTime(ctx, tenant, channel)
+	if !oldest.IsZero() {
+		c.OldestAgeMs = max(time.Since(oldest).Milliseconds(), 1)
+	}
+	return c, err
 }
 
 // PublishAfter is like Publish, but fails with error 412 unless the channel still ends at a position

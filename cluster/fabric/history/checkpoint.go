@@ -2,6 +2,7 @@ package history
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -38,11 +39,15 @@ func (h *History) Checkpoint(ctx context.Context, s *Stream, subject string, sin
 	}
 	var count int
 	var oldest time.Duration
+	var hasPublications bool
 	for c.Position.Seq < end.Seq {
 		page, err := awaitRead(ctx, h, func(done func([]streams.Message, *status.Error)) {
 			q := streams.Query{Seq: c.Position.Seq + 1, NextFor: subject, Batch: streams.PageMessages, MaxBytes: streams.PageBytes}
 			h.Reader.getWithParser(s, q,
-				func(header nats.Header, _ *streams.Message) { recordStamp(c.Progress, header.Get(HeaderStamp)) },
+				func(header nats.Header, m *streams.Message) {
+					recordStamp(c.Progress, header.Get(HeaderStamp))
+					readMarker(header, m)
+				},
 				func(a streams.Response) { done(a.Messages, a.Err) })
 		})
 		if err != nil {
@@ -55,6 +60,10 @@ func (h *History) Checkpoint(ctx context.Context, s *Stream, subject string, sin
 			oldest = max(oldest, time.Since(stored))
 		}
 		c.Position.Seq, count = page[len(page)-1].Seq, count+len(page)
+		hasPublications = hasPublications || slices.ContainsFunc(page, func(m streams.Message) bool { return !m.Marker })
+	}
+	if hasPublications {
+		c.OldestAgeMs = max(oldest.Milliseconds(), 1)
 	}
 	if count >= int(c.Retained) { // a restart makes NATS forget the IDs of displaced messages
 		c.ReachMs = 0

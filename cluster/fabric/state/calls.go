@@ -253,6 +253,24 @@ func (s *Store) End(ctx context.Context, tenant, name string) (*clientv1.Positio
 	})
 }
 
+// ReadOldestTime returns when a channel's oldest record was stored, or the zero time if the channel has no keys.
+func (s *Store) ReadOldestTime(ctx context.Context, tenant, name string) (time.Time, error) {
+	type location struct {
+		stream  *history.Stream
+		subject string
+		keys    int
+	}
+	at, err := readCopy(ctx, s, tenant, name, func(c *channel) location { return location{c.group.stream, c.subject, c.log.keys.Len()} })
+	if err != nil || at.keys == 0 {
+		return time.Time{}, err
+	}
+	oldest, err := s.fetchNext(at.stream, at.subject, 0)
+	if err != nil || oldest == nil {
+		return time.Time{}, err
+	}
+	return oldest.time, nil
+}
+
 // Description summarizes a channel for operators.
 type Description struct {
 	Stream          string // name of the JetStream stream

@@ -95,6 +95,9 @@ func (b *batch) execute(ctx context.Context, w *write) *clientv1.Error {
 		return &clientv1.Error{Code: http.StatusBadRequest, Message: err.Error()}
 	}
 	r := w.row
+	if failure := b.checkRepeatedPurge(ctx, r); failure != nil {
+		return failure
+	}
 	unreached, failure := b.term.deps.Execute(ctx, api.Command{Tenant: b.tenant, Method: r.method, Params: params.Bytes(), Writer: w, Attempt: r.attempt})
 	switch {
 	case r.attempt.Region == "":

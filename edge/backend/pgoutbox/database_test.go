@@ -174,10 +174,10 @@ func TestApplicationRole(t *testing.T) {
 		t.Fatal(err)
 	}
 	statements := []string{
-		`("method", "params") VALUES ($1, $2) RETURNING "hawser"."outbox"."id"`,                           // Django
-		`(method, params, created_at, writer) VALUES ($1, $2, NULL, NULL) RETURNING hawser.outbox.id`,     // SQLAlchemy
-		`("id","method","params") VALUES (DEFAULT,$1,$2) RETURNING "id","method","params"`,                // Sequelize
-		`("method","params") VALUES ($1,$2) RETURNING "hawser"."outbox"."id", "hawser"."outbox"."params"`, // Prisma
+		`("method", "params") VALUES ($1, $2) RETURNING "hawser"."outbox"."id"`,                                                       // Django
+		`(method, params, created_at, writer) VALUES ($1, $2, NULL, NULL) RETURNING hawser.outbox.id`,                                 // SQLAlchemy
+		`("id","method","params") VALUES (DEFAULT,$1,$2) RETURNING "id","method","params"`,                                            // Sequelize
+		`("method","params") VALUES ($1,$2) RETURNING "hawser"."outbox"."id", "hawser"."outbox"."method", "hawser"."outbox"."params"`, // Prisma
 	}
 	for i, rest := range statements {
 		params := map[string]any{"tenant": "demo", "channels": []string{"log.1", "log.2", "log.3"}, "data": i + 1}

@@ -47,7 +47,8 @@ type row struct {
 const fetchSQL = `SELECT b.i, o.id, o.writer::text, o.number, o.xmin::text, left(o.method, 100), coalesce(region, ''),
 		CASE WHEN region IS NOT NULL THEN (o.params - 'channel' - 'region')::text WHEN o.bytes <= $6 THEN o.params::text END,
 		o.copied OR age(o.xmin) >= age($7::xid) OR o.created_at < now() - make_interval(secs => $8),
-		age(o.xmin) >= age($7::xid) AND coalesce(o.created_at < to_timestamp($9), false), o.copied, date_part('epoch', o.created_at),
+		age(o.xmin) >= age($7::xid) AND coalesce(o.created_at < to_timestamp($9), false) OR o.method = 'purge' AND ` + isFromDumpSQL + `,
+		o.copied, date_part('epoch', o.created_at),
 		` + ageSQL + `
 	FROM unnest($1::text[], $2::text[], $3::bigint[], $4::int[]) WITH ORDINALITY AS b(tenant, lane, floor, count, i), LATERAL (
 		SELECT *, xmin, sum(bytes) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) AS total,
@@ -55,6 +56,11 @@ const fetchSQL = `SELECT b.i, o.id, o.writer::text, o.number, o.xmin::text, left
 				THEN nullif(params ->> 'region', '') END AS region
 		FROM hawser.outbox WHERE tenant = b.tenant AND lane = b.lane AND id >= b.floor %s ORDER BY id LIMIT b.count) o
 	WHERE o.total <= greatest($5, o.bytes) ORDER BY b.i, o.id`
+
+// isFromDumpSQL recognizes a restored row even if the dump's lease shows an orderly stop. A restore
+// loads the rows before it creates or enables the trigger.
+const isFromDumpSQL = `coalesce(age(o.xmin) >= (SELECT age(t.xmin) FROM pg_trigger t
+	WHERE t.tgrelid = 'hawser.outbox'::regclass AND t.tgname = 'complete_row' AND age(t.xmin) >= 0), false)`
 
 // inSnapshotSQL leaves out the rows that have committed after the floors were found, because such a
 // row may follow one that is below its lane's floor. A row from a dump can have any value of xact.

@@ -718,7 +718,10 @@ type Checkpoint struct {
 	// The highest number of each writer in the stamps that were read.
 	Progress map[string]uint32 `protobuf:"bytes,3,rep,name=progress,proto3" json:"progress,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// If all stamps were read: how far back, in milliseconds, the channel can recognize a repeated publication.
-	ReachMs       int64 `protobuf:"varint,4,opt,name=reach_ms,json=reachMs,proto3" json:"reach_ms,omitempty"`
+	ReachMs int64 `protobuf:"varint,4,opt,name=reach_ms,json=reachMs,proto3" json:"reach_ms,omitempty"`
+	// If all stamps were requested: the age of the channel's oldest stored message in milliseconds, at least 1.
+	// It is 0 if the channel has no publications or keys, or if its home runs release 0.4.0.
+	OldestAgeMs   int64 `protobuf:"varint,5,opt,name=oldest_age_ms,json=oldestAgeMs,proto3" json:"oldest_age_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -781,6 +784,13 @@ func (x *Checkpoint) GetReachMs() int64 {
 	return 0
 }
 
+func (x *Checkpoint) GetOldestAgeMs() int64 {
+	if x != nil {
+		return x.OldestAgeMs
+	}
+	return 0
+}
+
 var File_cluster_v1_home_proto protoreflect.FileDescriptor
 
 const file_cluster_v1_home_proto_rawDesc = "" +
@@ -839,13 +849,14 @@ const file_cluster_v1_home_proto_rawDesc = "" +
 	"\x10numbered_updates\x18\v \x01(\bR\x0fnumberedUpdates\x12=\n" +
 	"\n" +
 	"checkpoint\x18\f \x01(\v2\x1d.hawser.cluster.v1.CheckpointR\n" +
-	"checkpoint\"\x81\x02\n" +
+	"checkpoint\"\xa5\x02\n" +
 	"\n" +
 	"Checkpoint\x126\n" +
 	"\bposition\x18\x01 \x01(\v2\x1a.hawser.client.v1.PositionR\bposition\x12\x1a\n" +
 	"\bretained\x18\x02 \x01(\rR\bretained\x12G\n" +
 	"\bprogress\x18\x03 \x03(\v2+.hawser.cluster.v1.Checkpoint.ProgressEntryR\bprogress\x12\x19\n" +
-	"\breach_ms\x18\x04 \x01(\x03R\areachMs\x1a;\n" +
+	"\breach_ms\x18\x04 \x01(\x03R\areachMs\x12\"\n" +
+	"\roldest_age_ms\x18\x05 \x01(\x03R\voldestAgeMs\x1a;\n" +
 	"\rProgressEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01*\xe8\x03\n" +
