@@ -29,6 +29,7 @@ type Comparison struct {
 	Version     uint64 // the cluster's current version
 	IsStored    bool   // whether the cluster stores its settings
 	Text        string // the shared settings that a restore would store
+	HasOutbox   bool   // whether Text sets outbox.url
 	Differences []api.SettingsDifference
 	Missing     []string // the secrets that Text needs, but that neither the backup nor the cluster has
 	Warnings    []string // the differences that a restore cannot remove
@@ -74,6 +75,10 @@ func (r *restore) planConfiguration(ctx context.Context) error {
 		return nil
 	}
 	r.result.Differences, r.result.Warnings = c.Differences, append(r.result.Warnings, c.Warnings...)
+	if isWanted && c.HasOutbox {
+		r.warn("the restored settings include outbox.url; if this cluster replaces the outbox's owner, run hawser outbox take-over, " +
+			"and if it is only a copy, remove outbox.url")
+	}
 	const choices = "add --settings restore to use the settings and keys in the backup, or --settings keep to restore only the data"
 	switch {
 	case len(c.Differences) == 0 && (!isWanted || !c.IsStored && !saved.IsStored):

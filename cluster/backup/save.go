@@ -50,6 +50,7 @@ func (s *Service) save(ctx context.Context, c *contents, out io.Writer, withSecr
 		}
 		c.NATSVersion = store.ServerVersion()
 	}
+	c.Warnings = append(c.Warnings, s.describeRetired(ctx)...)
 	// The marks are read before the journal, so that none of them is past its end.
 	if s.Marks != nil {
 		if c.marks, err = s.Marks.LoadAll(ctx); err != nil {
@@ -72,6 +73,24 @@ func (s *Service) save(ctx context.Context, c *contents, out io.Writer, withSecr
 		w.fail(err)
 	}
 	return err
+}
+
+// describeRetired returns a warning if retired streams, which a backup omits, may have data.
+func (s *Service) describeRetired(ctx context.Context) []string {
+	retired, err := s.Fabric.RetiredStreams(ctx)
+	if err != nil && s.usesJetStream() {
+		return []string{"the backup omits any retired streams: " + err.Error()}
+	}
+	var names []string
+	for _, stream := range retired {
+		if isUnavailable := stream.Pattern == ""; isUnavailable || stream.Messages > 0 {
+			names = append(names, stream.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{"the backup omits the retired streams, which hold the data of earlier channel rules: " + summarize(names)}
 }
 
 func (s *Service) usesJetStream() bool { return s.Journal != nil || s.Fabric.HasStreams() }

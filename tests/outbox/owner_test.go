@@ -24,7 +24,9 @@ func TestRestoredCopy(t *testing.T) {
 
 	restored := startCluster(t, 1, db.URL())
 	admin := "--admin=http://" + restored.Nodes[0].Process.Admin
-	harness.MustRun(t, "restore", backup, "--yes", admin)
+	if out, text, code := harness.Run(t, nil, "restore", backup, "--yes", "--settings=restore", admin); code != 0 || !strings.Contains(out+text, "outbox take-over") {
+		t.Fatalf("restoring the settings: got exit code %d and %q, want advice on the outbox", code, out+text)
+	}
 	awaitDoctor(t, restored.Nodes[0], "hawser outbox take-over")
 	if _, text, code := harness.Run(t, nil, "outbox", "take-over", admin); code == 0 || !strings.Contains(text, "--yes") {
 		t.Errorf("taking the outbox of a running cluster: got exit code %d and %q", code, text)

@@ -69,6 +69,7 @@ func (s backupSettings) Compare(saved *backup.Configuration) (*backup.Comparison
 	}) {
 		c.Differences = append(c.Differences, api.SettingsDifference(difference))
 	}
+	c.HasOutbox = next.Outbox.URL != ""
 	c.Text, err = next.FormatShared(nil)
 	return c, err
 }
