@@ -2,18 +2,26 @@ package api
 
 import (
 	"context"
+	"errors"
 
 	"google.golang.org/protobuf/proto"
 
 	appv1 "hawser/proto/app/v1"
 )
 
-// purge deletes the history or the state of a channel.
+// purge deletes the history or the state of a channel. The channel needs no rule, because the
+// stream of a removed rule keeps its data.
 func (s *Server) purge(tenant string, q *appv1.PurgeRequest) future {
-	if _, err := s.access.Load().rule(tenant, q.GetChannel()); err != nil {
+	_, err := s.access.Load().rule(tenant, q.GetChannel())
+	lacksRule := errors.Is(err, errUnknownChannel)
+	if err != nil && !lacksRule {
 		return failedFuture(err)
 	}
 	return func(ctx context.Context) (proto.Message, error) {
-		return &appv1.PurgeResponse{}, s.broker.Purge(ctx, tenant, q.GetChannel())
+		err := s.broker.Purge(ctx, tenant, q.GetChannel())
+		if lacksRule && statusOf(err).GetCode() == 404 {
+			err = errUnknownChannel
+		}
+		return &appv1.PurgeResponse{}, err
 	}
 }

@@ -9,6 +9,9 @@ import (
 )
 
 func (c *cluster) Purge(_ context.Context, tenant, channel string) error {
+	if channel == "unknown" {
+		return newError(404, "the channel has no history")
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.published = append(c.published, "purge "+tenant+" "+channel)
@@ -32,6 +35,7 @@ func TestPurgeScope(t *testing.T) {
 		{eraser, `{"channel":"unknown"}`, 404},
 		{eraser, `{"channel":"*"}`, 400},
 		{eraser, `{"channel":"news"}`, 200},
+		{eraser, `{"channel":"retired"}`, 200}, // has data, but no rule
 	} {
 		if status, text := post(t, url+shortPath+"purge", call.bearer, call.body); status != call.want {
 			t.Errorf("%s: got %d %s, want %d", call.body, status, text, call.want)
@@ -39,7 +43,7 @@ func TestPurgeScope(t *testing.T) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if want := []string{"purge demo news"}; !slices.Equal(c.published, want) {
+	if want := []string{"purge demo news", "purge demo retired"}; !slices.Equal(c.published, want) {
 		t.Errorf("got %q, want %q", c.published, want)
 	}
 }
