@@ -57,11 +57,12 @@ func (s *System) checkRevocation(tenant, user string, issued time.Time) error {
 	if cutoff.IsZero() {
 		return nil
 	}
-	list.NoteIssueTime(tenant, user, issued.Unix() != 0)
 	switch {
 	case issued.Unix() >= cutoff.Unix():
+		list.NoteIssueTime(tenant, user, true)
 		return nil
 	case issued.Unix() == 0:
+		list.NoteIssueTime(tenant, user, false)
 		return errNoIssueTime
 	}
 	return errTokenRevoked

@@ -119,11 +119,22 @@ func TestDemandWithoutIssueTime(t *testing.T) {
 	if warning := demand("bob"); warning != "" {
 		t.Errorf("got the warning %q for a token with iat", warning)
 	}
+	outdated := harness.MintToken(t, "--user=ann")
 	harness.ConnectRaw(t, second.Process, login)
 	if warning := demand("ann"); !strings.Contains(warning, `"iat"`) {
 		t.Errorf("got the warning %q", warning)
 	}
 	wantRejected(first)
+	for _, n := range r.cluster.Nodes { // a rejected token with iat must not end the report
+		raw := harness.DialRaw(t, n.Process)
+		raw.Send(`{"id":1,"connect":{"token":%q}}`, outdated)
+		if code, _ := raw.Closed(); code != cause.TokenExpired {
+			t.Errorf("%s: got the close code %d for a revoked token", n.ID, code)
+		}
+	}
+	if demand("ann") == "" {
+		t.Error("a revoked token has ended the warning")
+	}
 	testkit.Eventually(t, "the log and doctor name the user", func() bool {
 		return strings.Contains(first.Log.String()+second.Log.String(), "no iat claim") && strings.Contains(run("doctor"), `"ann" of tenant "demo"`)
 	})

@@ -304,7 +304,7 @@ type TokenRevocations interface {
 	// time. It must not block.
 	TokensRevokedAt(tenant, user string) time.Time
 	// NoteIssueTime records whether the latest token of a user with revoked tokens had an iat claim.
-	// It must not block.
+	// It is not called for a token whose iat precedes the demand. It must not block.
 	NoteIssueTime(tenant, user string, isPresent bool)
 }
 
