@@ -99,7 +99,7 @@ var Table = [...]Cause{
 	{BadToken, "bad_token", Server, Token, true, "The token is missing, invalid, expired or issued for another tenant, or the backend rejected the login. Obtain new credentials."},
 	{Moved, "moved", Server, Retry, true, "The session has moved to another node. Reconnect to the URL in the disconnect message, or to the configured URL."},
 	{BadRequest, "bad_request", Server, Stop, true, "A message could not be decoded, or the first command was not \"connect\". Fix the client."},
-	{TokenExpired, "token_expired", Server, Token, true, "The token expired while the client was connected. Refresh tokens before they expire, or reconnect with a new token."},
+	{TokenExpired, "token_expired", Server, Token, true, "The token has expired or was revoked. Refresh tokens before they expire, or reconnect with a new token."},
 	{Forbidden, "forbidden", Server, Stop, true, "The client is not allowed to connect, for example because its user is blocked."},
 	{PongTimeout, "pong_timeout", Server, Retry, true, "The client did not respond to a ping within edge.pong_timeout. It may have crashed, been suspended or lost its network."},
 	{Replaced, "replaced", Server, Stop, true, "A newer connection resumed the session and replaced this connection."},

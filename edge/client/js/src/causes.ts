@@ -31,7 +31,7 @@ export const causes: Readonly<Record<number, Cause>> = {
   4001: { name: "bad_token", advice: "token", sentence: "The token is missing, invalid, expired or issued for another tenant, or the backend rejected the login. Obtain new credentials." },
   4307: { name: "moved", advice: "retry", sentence: "The session has moved to another node. Reconnect to the URL in the disconnect message, or to the configured URL." },
   4400: { name: "bad_request", advice: "stop", sentence: "A message could not be decoded, or the first command was not \"connect\". Fix the client." },
-  4401: { name: "token_expired", advice: "token", sentence: "The token expired while the client was connected. Refresh tokens before they expire, or reconnect with a new token." },
+  4401: { name: "token_expired", advice: "token", sentence: "The token has expired or was revoked. Refresh tokens before they expire, or reconnect with a new token." },
   4403: { name: "forbidden", advice: "stop", sentence: "The client is not allowed to connect, for example because its user is blocked." },
   4404: { name: "tenant_removed", advice: "stop", sentence: "An operator removed the tenant." },
   4408: { name: "pong_timeout", advice: "retry", sentence: "The client did not respond to a ping within edge.pong_timeout. It may have crashed, been suspended or lost its network." },

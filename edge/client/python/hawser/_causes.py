@@ -30,7 +30,7 @@ CAUSES: Final[dict[int, Cause]] = {
     4001: Cause("bad_token", "token", "The token is missing, invalid, expired or issued for another tenant, or the backend rejected the login. Obtain new credentials."),
     4307: Cause("moved", "retry", "The session has moved to another node. Reconnect to the URL in the disconnect message, or to the configured URL."),
     4400: Cause("bad_request", "stop", "A message could not be decoded, or the first command was not \"connect\". Fix the client."),
-    4401: Cause("token_expired", "token", "The token expired while the client was connected. Refresh tokens before they expire, or reconnect with a new token."),
+    4401: Cause("token_expired", "token", "The token has expired or was revoked. Refresh tokens before they expire, or reconnect with a new token."),
     4403: Cause("forbidden", "stop", "The client is not allowed to connect, for example because its user is blocked."),
     4404: Cause("tenant_removed", "stop", "An operator removed the tenant."),
     4408: Cause("pong_timeout", "retry", "The client did not respond to a ping within edge.pong_timeout. It may have crashed, been suspended or lost its network."),
