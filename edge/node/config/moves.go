@@ -45,6 +45,10 @@ func describeLoss(from, to history.Class) string {
 			return "" // only the home knows the stream
 		}
 		return fmt.Sprintf("channels of the rule %q get another home"+effect, from.Pattern)
+	case from.Pattern == to.Pattern && from.Class != to.Class:
+		return fmt.Sprintf("channels of the rule %q change their class from %s to %s"+effect, from.Pattern, from.Class, to.Class)
+	case from.Pattern == to.Pattern && from.StreamName("") != to.StreamName(""):
+		return fmt.Sprintf("channels of the rule %q move to another stream"+effect, from.Pattern)
 	case from.StreamName("") != to.StreamName(""):
 		return fmt.Sprintf("channels move from the stream of the rule %q to that of the rule %q"+effect, from.Pattern, to.Pattern)
 	}
