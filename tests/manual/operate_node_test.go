@@ -149,6 +149,8 @@ var settingsSteps = []operatorStep{
 	{page: "settings", marker: "rollback", check: "hawser config show | grep 'history_bytes: 6MiB'"},
 	{page: "settings", marker: "--if-version", check: "hawser config history", want: `"version": 8.*deploy 1234`},
 	{page: "settings", marker: "use-files", check: "grep 7MiB current/settings.yml; hawser config show | grep 'history_bytes: 1MiB'"},
-	{page: "security", marker: "--revoke", want: "auth.hmac_secret are revoked",
-		run: `hawser config show | sed "s/hmac_secret: .*/hmac_secret: $(hawser token keygen)/" >settings.yml; . example`},
+	{page: "security", marker: "--revoke", want: "auth.hmac_previous are revoked",
+		run: `leaked=$(hawser token keygen); hawser config show | sed "s/hmac_secret: .*/hmac_secret: $leaked/" | hawser config apply -
+		hawser config show | sed -E "s/( *)hmac_secret: .*/\1hmac_secret: $(hawser token keygen)\n\1hmac_previous: $leaked/" | hawser config apply -
+		hawser config show | sed /hmac_previous:/d >settings.yml; . example`},
 }
