@@ -10,11 +10,11 @@ import (
 // constant from the production code, or an estimate.
 type Costs struct {
 	// Handshake is the CPU time for one connection from accept to subscription, including a
-	// full TLS 1.3 handshake. The default is the figure in the TLS section of
+	// full TLS 1.3 handshake. The default is the figure in the section "One server with TLS" of
 	// deploy/manual/reference/benchmarks.md. TestCostsMatchBenchmarks compares the two.
 	Handshake time.Duration `json:"handshake_ns"`
 	// Resume is the additional CPU time for resuming a session. The default is the
-	// difference between a reconnect and a new connection in the Cluster section of the
+	// difference between a reconnect and a new connection in the section "Resuming a session" of the
 	// benchmarks. That benchmark does not use TLS, but the difference involves no TLS work.
 	Resume time.Duration `json:"resume_ns"`
 	// Subscribe is the CPU time of a subscription on the client's node, and
@@ -71,10 +71,10 @@ type Costs struct {
 // DefaultCosts returns the costs for this version of hawser.
 func DefaultCosts() Costs {
 	return Costs{
-		Handshake:       720 * time.Microsecond,
+		Handshake:       830 * time.Microsecond,
 		Resume:          90 * time.Microsecond,
-		Subscribe:       112 * time.Microsecond,
-		SubscribeOnCore: 30 * time.Microsecond,
+		Subscribe:       83 * time.Microsecond,
+		SubscribeOnCore: 31 * time.Microsecond,
 		CoreFailover:    11 * time.Second,
 		CoreTimeout:     6 * time.Second,
 		Busy:            0.3,

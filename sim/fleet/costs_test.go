@@ -25,7 +25,7 @@ func TestCostsMatchBenchmarks(t *testing.T) {
 		return d
 	}
 	costs := DefaultCosts()
-	if want := measured("TLS", "CPU per connect", "hawser"); costs.Handshake != want {
+	if want := measured("One server with TLS", "CPU per connect", "hawser"); costs.Handshake != want {
 		t.Errorf("Costs.Handshake is %v, but benchmarks.md has %v", costs.Handshake, want)
 	}
 	if want := measured("Large cluster", "Subscribe with history", "On non-core nodes"); costs.Subscribe != want {
@@ -34,7 +34,8 @@ func TestCostsMatchBenchmarks(t *testing.T) {
 	if want := measured("Large cluster", "Subscribe with history", "On each core node"); costs.SubscribeOnCore != want {
 		t.Errorf("Costs.SubscribeOnCore is %v, but benchmarks.md has %v", costs.SubscribeOnCore, want)
 	}
-	want := measured("Cluster", "CPU per reconnect", "hawser") - measured("Cluster", "CPU per connect", "hawser")
+	const resuming = "Resuming a session"
+	want := measured(resuming, "CPU per reconnect", "hawser") - measured(resuming, "CPU per connect", "hawser")
 	if costs.Resume != want {
 		t.Errorf("Costs.Resume is %v, but benchmarks.md has a difference of %v", costs.Resume, want)
 	}
