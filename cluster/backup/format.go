@@ -188,7 +188,8 @@ func (r *frameReader) fill(p []byte) error {
 
 func (r *frameReader) explainError(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return invalid("the backup is truncated: it ends after %d bytes, before its final checksum", r.offset)
+		// A damaged frame length can also point past the end of the file.
+		return invalid("the backup is truncated or corrupted: it ends after %d bytes, before its final checksum", r.offset)
 	}
 	return err
 }
