@@ -29,7 +29,8 @@ func (c *Conn) authenticateByCredential(e session.Authenticate, changes uint64, 
 	if l := s.logins.find(c); l != nil && !l.request.ByProxy {
 		login = l.request
 	}
-	if login.Refresh = false; e.Token != login.Token || login.Header[header] == "" {
+	login.Refresh = false
+	if e.Token != login.Token || login.Header[header] == "" {
 		headers := make(map[string]string, len(login.Header)+1)
 		maps.Copy(headers, login.Header)
 		headers[header] = "Bearer " + strings.ToValidUTF8(e.Token, "\uFFFD")

@@ -274,7 +274,8 @@ func (c *Conn) importExpiry(r *carriedv1.Connection) {
 // on, for example because it had no journal, the connection is recorded anew.
 func (c *Conn) importJournal(r *carriedv1.Connection) {
 	s := c.system
-	if c.journalHandle = s.importJournalHandle(r.Journal); c.journalHandle == nil && s.journal != nil && c.session.IsOpen() {
+	c.journalHandle = s.importJournalHandle(r.Journal)
+	if c.journalHandle == nil && s.journal != nil && c.session.IsOpen() {
 		c.journalHandle = s.journal.Open(ports.OpenRecord{SessionRef: c.sessionRef(), Claims: r.PrivateClaims, Resumed: true, From: s.config.Node, Protocol: c.dialectName()}, func(error) {})
 	}
 }

@@ -30,7 +30,8 @@ func TestHistoryAgainstModel(t *testing.T) {
 		for range 8 {
 			m.phase()
 		}
-		if m.w.close(); t.Failed() {
+		m.w.close()
+		if t.Failed() {
 			t.Fatalf("in round %d", round)
 		}
 	}

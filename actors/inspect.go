@@ -153,7 +153,8 @@ func (s *System) Busiest(tenant string, limit int) (found []BusyChannel) {
 		if entry.Subscribers == 0 {
 			continue
 		}
-		if found = append(found, entry); len(found) > 4*limit {
+		found = append(found, entry)
+		if len(found) > 4*limit {
 			found = topChannels(found, limit)
 		}
 	}

@@ -18,7 +18,8 @@ func TestPerShardUnderContention(t *testing.T) {
 		wg.Wait()
 		seen := 0
 		for shard, v := range p.all() {
-			if seen++; v != p.find(shard) || v.Load() != callers {
+			seen++
+			if v != p.find(shard) || v.Load() != callers {
 				t.Fatalf("shard %d: got count %d at %p, want %d at %p", shard, v.Load(), v, callers, p.find(shard))
 			}
 		}

@@ -73,7 +73,8 @@ func (p *fakePresence) Leave(_, channel, session, user string, generation uint64
 func (p *fakePresence) PrepareWatch(_, _ string, ready func()) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.prepared++; p.slow && ready != nil {
+	p.prepared++
+	if p.slow && ready != nil {
 		p.waiters = append(p.waiters, ready)
 	}
 	return p.slow
@@ -88,7 +89,8 @@ func (p *fakePresence) Watch(_, channel string) {
 func (p *fakePresence) Unwatch(_, channel string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.watched[channel]--; p.watched[channel] == 0 {
+	p.watched[channel]--
+	if p.watched[channel] == 0 {
 		delete(p.watched, channel)
 	}
 }

@@ -255,7 +255,8 @@ func (f ruleEncoder) bareFrame(w ports.Wire, m *clientv1.ServerMessage) *outbox.
 }
 
 func rawFrame(f ports.Framer, w ports.Wire, text bool, payload []byte) *outbox.Frame {
-	if w.Protocol = codec.Proto; text { // the framer derives the opcode from the protocol
+	w.Protocol = codec.Proto
+	if text { // the framer derives the opcode from the protocol
 		w.Protocol = codec.JSON
 	}
 	return f.Data(w, payload)

@@ -35,7 +35,8 @@ func (s *System) Approve(tenant string, h ports.Handshake, done func(*session.Ap
 	ask := func() {
 		s.requestApproval(login, "", func(id ports.Identity, epoch uint64, err error) {
 			id.Issued = login.Identity.Issued
-			if a.Identity, a.Epoch = id, epoch; err == nil && !id.Greeting.Closes() {
+			a.Identity, a.Epoch = id, epoch
+			if err == nil && !id.Greeting.Closes() {
 				err = s.checkIdentity(tenant, id)
 			}
 			done(a, err)

@@ -75,7 +75,8 @@ func (c *Conn) rejectRevoked(e session.Verified) bool {
 	if e.Err != nil {
 		return false
 	}
-	if e.Err = c.system.checkRevocation(c.tenant, e.Identity.User, e.Identity.Issued); e.Err == nil {
+	e.Err = c.system.checkRevocation(c.tenant, e.Identity.User, e.Identity.Issued)
+	if e.Err == nil {
 		return false
 	}
 	c.traceToken(e)

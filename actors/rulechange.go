@@ -163,7 +163,8 @@ func (s *System) reattachTopics() {
 func (ts *topics) failAttach(t *topic) {
 	ts.mu.Lock()
 	ts.moves.attaching--
-	if t.source, t.isLate = sourceDetached, true; t.refs == 1 {
+	t.source, t.isLate = sourceDetached, true
+	if t.refs == 1 {
 		ts.removeAndUnlock([]*topic{t})
 		return
 	}
@@ -210,7 +211,8 @@ func (s *System) finishAttach(t *topic, p *clientv1.Position) {
 // takeDormantTail returns the tail that a topic had earlier, or a new one. The caller must hold mu.
 func (ts *topics) takeDormantTail(t *topic) *recent.Tail {
 	tail := ts.moves.dormant[t]
-	if delete(ts.moves.dormant, t); tail == nil {
+	delete(ts.moves.dormant, t)
+	if tail == nil {
 		tail = recent.NewTail(t.key.channel, ts.config.tailLimits())
 	}
 	return tail

@@ -38,7 +38,8 @@ func (d *directory) assignUser(c *Conn, user string, now time.Time) (ok bool) {
 	if d.blocked[userKey{c.tenant, user}] > now.UnixNano() {
 		return false
 	}
-	if c.user = user; d.sessions[c.sessionID] == c {
+	c.user = user
+	if d.sessions[c.sessionID] == c {
 		d.link(c)
 	}
 	return true

@@ -395,7 +395,8 @@ func runStateModel(t *testing.T, r *rand.Rand) {
 				w.settle()
 				c.set(&c.stalled, false)
 				c.Flush()
-				if c.copies.read(c.client, f); c.copies[channel] != nil {
+				c.copies.read(c.client, f)
+				if c.copies[channel] != nil {
 					since = c.copies[channel].at.proto()
 				}
 			}

@@ -213,7 +213,8 @@ func NewSystem(config Config, deps Deps) (*System, error) {
 	}
 	s.tenants = deps.Tenants
 	s.filters = deps.Filters
-	if s.decider = deps.Decider; s.decider == nil {
+	s.decider = deps.Decider
+	if s.decider == nil {
 		s.decider = noDecider{}
 	}
 	s.topics = newTopics(deps.Broker, s.hot, settings)
@@ -428,7 +429,8 @@ func (s *System) DeliverLate(tenant string, p *clientv1.Publication, delay time.
 	}
 	slow := outbox.SlowPolicy(t.slow.Load())
 	if tail := t.tail.Load(); tail != nil && p.Seq != 0 {
-		if d.item = tail.Append(p, s.millis.Load()); d.item == nil {
+		d.item = tail.Append(p, s.millis.Load())
+		if d.item == nil {
 			return
 		}
 		slow = outbox.SlowDisconnect // channels with history never drop publications silently
@@ -568,7 +570,8 @@ func (s *System) sendDirect(c *Conn, m *clientv1.ServerMessage) bool {
 // subscriptions are kept; see ReviewSubscriptions and SuspendChannels.
 func (s *System) SetRules(rules []Rule) error {
 	c := s.config.Config
-	if c.Rules = rules; c.Validate() != nil {
+	c.Rules = rules
+	if c.Validate() != nil {
 		return c.Validate()
 	}
 	s.config.changing.Lock()
@@ -662,7 +665,8 @@ const maxIDAttempts = 4096
 // ring assigns to this node, so that the new session does not have to be relayed.
 func (s *System) newSessionID(tenant string) (id string) {
 	for range maxIDAttempts {
-		if id = s.randomID(); s.isHome == nil || s.isHome(tenant, id) {
+		id = s.randomID()
+		if s.isHome == nil || s.isHome(tenant, id) {
 			break
 		}
 	}

@@ -84,7 +84,8 @@ func TestFencedByAnotherNode(t *testing.T) {
 	// Resume on node a with the first token. The generation continues from node b's value,
 	// and node b is notified.
 	three := all["a"].resume("ann", first.ResumeToken)
-	if three.connected(); three.conn.generation != 3 || len(m.waiting) != 1 || m.waiting[0].to != "b" {
+	three.connected()
+	if three.conn.generation != 3 || len(m.waiting) != 1 || m.waiting[0].to != "b" {
 		t.Fatalf("generation %d, sent %v", three.conn.generation, m.waiting)
 	}
 	m.deliver(all, 0)

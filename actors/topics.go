@@ -166,7 +166,8 @@ func newTopics(broker ports.Broker, hot *recent.Cache, config *settings) *topics
 func (ts *topics) acquire(key channelKey, c *Conn, e session.Acquire) (t *topic, fresh bool) {
 	ts.mu.Lock()
 	t = ts.byKey.get(key)
-	if fresh = t == nil; fresh {
+	fresh = t == nil
+	if fresh {
 		t = ts.create(key)
 		fresh = !ts.moves.postpone(t)
 	}
@@ -187,7 +188,8 @@ func (ts *topics) acquire(key channelKey, c *Conn, e session.Acquire) (t *topic,
 // ts.mu.
 func (ts *topics) setWaiters(t *topic, waiters []waiter) {
 	if len(waiters) == 0 {
-		if delete(ts.waiters, t); len(ts.waiters) == 0 {
+		delete(ts.waiters, t)
+		if len(ts.waiters) == 0 {
 			ts.waiters = nil
 		}
 		return

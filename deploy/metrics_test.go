@@ -180,7 +180,8 @@ func TestInhibitions(t *testing.T) {
 	for _, r := range file.Rules {
 		for _, matcher := range append(r.Source, r.Target...) {
 			for _, alarm := range regexp.MustCompile(`Hawser\w+`).FindAllString(matcher, -1) {
-				if named++; !alarms[alarm] {
+				named++
+				if !alarms[alarm] {
 					t.Errorf("%s: there is no alarm %s", matcher, alarm)
 				}
 			}

@@ -38,7 +38,8 @@ func (o *naiveOutbox) wrote(n int) (written []byte) {
 		k := min(n, o.frames[0])
 		o.frames[0] -= k
 		n -= k
-		if o.begun = o.frames[0] > 0; !o.begun {
+		o.begun = o.frames[0] > 0
+		if !o.begun {
 			o.frames = o.frames[1:]
 		}
 	}

@@ -108,7 +108,8 @@ func (s *Session) handleOpened(e Opened, out []Effect) []Effect {
 	waiting, channels := s.transient.queued, s.transient.channels
 	*s.transient = transient{channels: channels}
 	for _, m := range waiting {
-		if out = s.runCommand(m, out); s.phase == phaseClosing {
+		out = s.runCommand(m, out)
+		if s.phase == phaseClosing {
 			return out
 		}
 	}

@@ -272,7 +272,8 @@ func (s *sessionFuzz) checkUpdate(e Update, superseded bool) {
 }
 
 func (s *sessionFuzz) release(channel string) {
-	if s.holding[channel]--; s.holding[channel] < 0 {
+	s.holding[channel]--
+	if s.holding[channel] < 0 {
 		s.t.Errorf("%s released without being held", channel)
 	}
 	if s.holding[channel] == 0 {
@@ -285,7 +286,8 @@ func (s *sessionFuzz) note(effect Effect) {
 	case Authenticate:
 		s.answers = append(s.answers, Verified{ID: e.ID, Refresh: e.Refresh, Now: s.now, Identity: Identity{Subscribe: []string{"c0"}}})
 	case Open:
-		if s.opened++; s.opened > 1 {
+		s.opened++
+		if s.opened > 1 {
 			s.t.Error("opened twice")
 		}
 		s.answers = append(s.answers, Opened{ID: e.ID, Session: "s"})
@@ -301,7 +303,8 @@ func (s *sessionFuzz) note(effect Effect) {
 			s.t.Errorf("member of %s without a subscription", e.Channel)
 		}
 	case Acquire:
-		if s.holding[e.Channel]++; s.holding[e.Channel] > 1 {
+		s.holding[e.Channel]++
+		if s.holding[e.Channel] > 1 {
 			s.t.Errorf("%s acquired twice", e.Channel)
 		}
 		s.answers = append(s.answers, Acquired{Channel: e.Channel, Attempt: e.Attempt, Since: e.Since, Selection: e.Selection})

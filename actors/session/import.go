@@ -126,7 +126,8 @@ func (s *Session) importSubscriptions(all []*carriedv1.Subscription) ([]Selectio
 		if p := state.Permit; p != nil {
 			s.setPermit(sub.channel, Permit{User: p.User, Claims: p.Claims, Data: p.Data, Publish: p.Publish})
 		}
-		if s.subs = append(s.subs, sub); !joined {
+		s.subs = append(s.subs, sub)
+		if !joined {
 			s.keepMemberData(sub.channel, state.MemberData)
 		}
 	}

@@ -156,7 +156,8 @@ func (s *story) step(line string) []Effect {
 		return nil
 	}
 	if w.verb == "degraded" {
-		if s.degraded = w.bare; w.bare == "over" {
+		s.degraded = w.bare
+		if w.bare == "over" {
 			s.degraded = ""
 		}
 		return nil

@@ -240,7 +240,8 @@ func (s *Session) removeSubscription(i int) {
 	last := len(s.subs) - 1
 	s.subs[i] = s.subs[last]
 	s.subs[last] = subscription{}
-	if s.subs = s.subs[:last]; last == 0 {
+	s.subs = s.subs[:last]
+	if last == 0 {
 		s.subs = nil
 	}
 }

@@ -385,7 +385,8 @@ func TestSecretArrivesAndChanges(t *testing.T) {
 	a, b := w.start("a", "shared secret"), w.start("b", "")
 	b.deps.IsPaused = func() bool { return true }
 	w.advance(0, "b")
-	if w.advance(time.Minute, "b"); b.Ready() == nil {
+	w.advance(time.Minute, "b")
+	if b.Ready() == nil {
 		t.Error("a paused node without a certificate is ready")
 	}
 	b.deps.IsPaused = nil

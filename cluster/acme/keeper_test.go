@@ -19,7 +19,8 @@ func TestBackoffStaysBelowRateLimit(t *testing.T) {
 				request = fmt.Sprint(o.Attempts)
 			}
 			at := o.nextOrderAt("", request)
-			if tokens = min(tokens+5*at.Sub(o.StartedAt).Hours(), 5) - 1; tokens < 0 {
+			tokens = min(tokens+5*at.Sub(o.StartedAt).Hours(), 5) - 1
+			if tokens < 0 {
 				t.Fatalf("changing names %v: attempt %d exceeds the rate limit", changing, o.Attempts+1)
 			}
 			o = orders{StartedAt: at, Attempts: o.Attempts + 1, Request: request}

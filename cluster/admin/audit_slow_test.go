@@ -24,7 +24,8 @@ func TestAuditStrangers(t *testing.T) {
 	join := api.Join{Node: joinNode("n3"), Cluster: strings.Repeat("c", 1000)}
 	join.Node.Zone = strings.Repeat("z", 50_000)
 	for i := range 30 {
-		if join.Token = ""; i%2 == 1 {
+		join.Token = ""
+		if i%2 == 1 {
 			join.Token = "hwj_x_" + strings.Repeat("t", 1000)
 		}
 		wantReason(t, g.ask("n2", "POST", "/v1/raft/join", join), api.ReasonUnauthorized)

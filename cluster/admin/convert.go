@@ -118,7 +118,8 @@ func recordedHealthReason(n *clusterv1.Node) string {
 // detector's status.
 func (s *Server) nodeWithStatus(v *ring.View, n *clusterv1.Node, leader string, st health.Status, differs health.SettingsDifference) api.Node {
 	node := s.toAPINode(v, n, leader)
-	if node.Status = s.toAPIStatus(st); node.Status != nil {
+	node.Status = s.toAPIStatus(st)
+	if node.Status != nil {
 		node.Status.DifferentSettings, node.Status.DiffersFrom = differs.Keys, differs.From
 	}
 	if node.HealthReason != "" && st.Penalty != "" {

@@ -83,7 +83,8 @@ func TestRealVoter(t *testing.T) {
 	backup := g.ask("n1", "GET", "/v1/raft/snapshot", nil)
 	into[api.Outcome](t, g.ask("n1", "PUT", "/v1/nodes/n2/weight", api.SetWeight{Weight: weight(70)}))
 	into[api.RaftDone](t, g.ask("n1", "PUT", "/v1/raft/snapshot", backup.body, "Content-Type", "application/octet-stream"))
-	if n = into[api.Node](t, g.ask("n1", "GET", "/v1/nodes/n2?consistency=linearizable", nil)); n.Weight != 50 {
+	n = into[api.Node](t, g.ask("n1", "GET", "/v1/nodes/n2?consistency=linearizable", nil))
+	if n.Weight != 50 {
 		t.Errorf("restored: got weight %d, want 50", n.Weight)
 	}
 	damaged := append([]byte(nil), backup.body...)

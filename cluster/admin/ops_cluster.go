@@ -137,7 +137,8 @@ func (s *Server) getTopology(c *call) (any, error) {
 	var probing sync.WaitGroup
 	probing.Go(func() { reports = s.probeNodes(c) })
 	topology, err := s.deps.Overview.Topology(c.r.Context())
-	if probing.Wait(); err == nil {
+	probing.Wait()
+	if err == nil {
 		addNodeLinks(topology, reports)
 	}
 	return topology, err

@@ -81,7 +81,8 @@ func (s *Server) changeSettings(c *call) (any, error) {
 	}
 	key, err := c.idempotencyKey(c.actor.Name)
 	audit := new(settingsAudit)
-	if r.Request, c.detail = hex.EncodeToString(key), audit; err == nil {
+	r.Request, c.detail = hex.EncodeToString(key), audit
+	if err == nil {
 		err = c.checkSettingsChange(r.ChangeSettings)
 	}
 	if err != nil {

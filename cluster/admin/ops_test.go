@@ -352,7 +352,8 @@ func TestDrainProgress(t *testing.T) {
 		t.Errorf("half way: got %+v", p)
 	}
 	g.cluster.Tick()
-	if p = into[api.DrainProgress](t, g.ask("n1", "GET", "/v1/nodes/n2/drain", nil)); p.State != "left" || p.Percent != 100 {
+	p = into[api.DrainProgress](t, g.ask("n1", "GET", "/v1/nodes/n2/drain", nil))
+	if p.State != "left" || p.Percent != 100 {
 		t.Errorf("done: got %+v", p)
 	}
 	wantReason(t, g.ask("n1", "POST", "/v1/nodes/n1/drain", nil), api.ReasonConflict) // n1 is the last active node
@@ -450,7 +451,8 @@ func TestRebalance(t *testing.T) {
 	g.cluster.Tick()
 	into[api.Outcome](t, g.ask("n2", "POST", "/v1/rebalance/resume", nil))
 	g.cluster.Tick()
-	if r = into[api.RebalanceStatus](t, g.ask("n2", "GET", "/v1/rebalance", nil)).Rebalance; r.State != "done" || r.Percent != 100 {
+	r = into[api.RebalanceStatus](t, g.ask("n2", "GET", "/v1/rebalance", nil)).Rebalance
+	if r.State != "done" || r.Percent != 100 {
 		t.Errorf("got %+v", r)
 	}
 	wantReason(t, g.ask("n2", "POST", "/v1/rebalance/cancel", nil), api.ReasonConflict)

@@ -224,7 +224,8 @@ func (s *Server) putCommand(name string, settings tenants.Settings, old *cluster
 	if err != nil {
 		return nil, invalidSettings(err)
 	}
-	if settings.Identity = stored.Identity; !ring.IsRegistered(old) {
+	settings.Identity = stored.Identity
+	if !ring.IsRegistered(old) {
 		settings.Identity = s.chooseIdentity(name, old)
 	}
 	document := settings.Encode()

@@ -81,7 +81,8 @@ func TestTripledCloseRate(t *testing.T) {
 				share := first.Seconds() / StepLength.Seconds()
 				found, elapsed := feed(d, time.Hour, changed(g, func(s *Step) {
 					extra := 2 * share * c.perMinute / 12
-					if share = 1; kind == 0 {
+					share = 1
+					if kind == 0 {
 						s.Closed["peer_lost"] += g.count(extra)
 						return
 					}
@@ -163,7 +164,8 @@ func TestHarmlessChanges(t *testing.T) {
 		"suspension with retries":     func(s *Step, _ int) { s.Closed["tenant_suspended"] = 100; shrink(s) },
 		"endless moves":               func(s *Step, _ int) { s.Closed["moved"], s.Opened = 500, s.Opened+500 },
 		"in-place upgrade": func(s *Step, i int) {
-			if s.Planned = i == 2; i < 12 {
+			s.Planned = i == 2
+			if i < 12 {
 				s.Opened += 1000
 			}
 		},

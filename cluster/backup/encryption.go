@@ -46,7 +46,8 @@ func ParseIdentities(text string) (*Key, error) {
 
 // ParsePassphrase returns a key that encrypts and decrypts with one line of text.
 func ParsePassphrase(text string) (*Key, error) {
-	switch text = strings.TrimRight(text, "\r\n"); {
+	text = strings.TrimRight(text, "\r\n")
+	switch {
 	case strings.TrimSpace(text) == "" || strings.Contains(text, "\n"):
 		return nil, errors.New("expected a passphrase on one line")
 	case isRecipient(text):

@@ -69,7 +69,8 @@ func (w *writer) Write(p []byte) (int, error) {
 	}
 	for rest := p; len(rest) > 0; {
 		n := min(len(rest), maxFrameBytes-len(w.data))
-		if w.data, rest = append(w.data, rest[:n]...), rest[n:]; len(w.data) == maxFrameBytes {
+		w.data, rest = append(w.data, rest[:n]...), rest[n:]
+		if len(w.data) == maxFrameBytes {
 			w.flush()
 		}
 	}
@@ -246,7 +247,8 @@ func openSection(file io.ReaderAt, offset, fileSize int64) io.Reader {
 func (r *sectionReader) Read(p []byte) (int, error) {
 	for len(r.data) == 0 && r.err == nil {
 		var kind byte
-		if kind, r.data, r.err = r.frames.next(); r.err == nil && kind != frameData {
+		kind, r.data, r.err = r.frames.next()
+		if r.err == nil && kind != frameData {
 			r.data, r.err = nil, io.EOF
 		}
 	}

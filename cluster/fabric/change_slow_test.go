@@ -117,7 +117,8 @@ func TestRulesChangeUnderTraffic(t *testing.T) {
 			if !n.recovers(t, "quiet", stayed) || n.recovers(t, "orders.quiet", moved) || !n.recovers(t, "orders.quiet", n.store(t, "orders.quiet")) {
 				t.Error("want a gap only for the position from before the channel's absence")
 			}
-			if c.apply(c.nodes, orders, all); n.recovers(t, "orders.quiet", retired) {
+			c.apply(c.nodes, orders, all)
+			if n.recovers(t, "orders.quiet", retired) {
 				t.Error("recovered across the retirement of a stream")
 			}
 			c.apply(c.nodes, all, orders)
@@ -135,7 +136,8 @@ func TestOutdatedNodes(t *testing.T) {
 	c.leader.Store(1)
 	c.apply(others, historyClass("a.>"))
 	others[0].store(t, "a.1")
-	if c.leader.Store(0); away.maintainsStreams() {
+	c.leader.Store(0)
+	if away.maintainsStreams() {
 		t.Error("a node that is catching up maintains the streams")
 	}
 	away.isCatchingUp.Store(false)

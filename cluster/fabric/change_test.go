@@ -82,7 +82,8 @@ func newLiveCluster(t *testing.T, size int, url string, classes history.Classes,
 			cfg.Subscribers, cfg.IsCatchingUp, cfg.CanaryInterval, cfg.CanaryTimeout = n, n.isCatchingUp.Load, time.Second, testkit.Patience
 			cfg.Reconcile, cfg.Forward = func() bool { return c.leader.Load() == int64(i) }, func() bool { return i == size-1 && !c.hasNoForwarder.Load() }
 		}
-		if c.receiver = n; url == "" && size > 1 {
+		c.receiver = n
+		if url == "" && size > 1 {
 			n.Fabric = c.open(fmt.Sprint("n", i), configure)
 		} else {
 			cfg := storedConfig(t)

@@ -42,7 +42,8 @@ func TestDeadRecordsAreCompacted(t *testing.T) {
 		}
 	}
 	for i := range 200 {
-		if write("busy", 200<<10); i%10 == 0 {
+		write("busy", 200<<10)
+		if i%10 == 0 {
 			write(fmt.Sprint("quiet-", i), 1)
 		}
 	}

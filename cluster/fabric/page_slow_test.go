@@ -56,7 +56,8 @@ func TestHistoryPagesBackwards(t *testing.T) {
 			for _, text := range slices.Backward(l.texts()) {
 				got = slices.Insert(got, 0, text[:3])
 			}
-			if q = (&clientv1.GetHistory{Channel: "h.room", Before: l.h.Earlier, Limit: limit}); q.Before == nil {
+			q = (&clientv1.GetHistory{Channel: "h.room", Before: l.h.Earlier, Limit: limit})
+			if q.Before == nil {
 				break
 			}
 		}

@@ -62,7 +62,8 @@ func (f *Fabric) BeginPause(ctx context.Context, canFetch bool, list func() []li
 		return nil
 	}
 	sessions := list()
-	if plan.Unneeded = len(sessions) == 0; plan.Unneeded {
+	plan.Unneeded = len(sessions) == 0
+	if plan.Unneeded {
 		return nil
 	}
 	return f.replay.Start(ctx, f.role.Cluster(), plan, sessions)

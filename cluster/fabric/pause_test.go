@@ -18,7 +18,8 @@ func TestMemoryStreamIsCarried(t *testing.T) {
 	handOver := func(damage bool) {
 		f.ExportOnClose(true)
 		closeFabric(t, f)
-		if cfg.Inherited = f.Export(); damage {
+		cfg.Inherited = f.Export()
+		if damage {
 			cfg.Inherited.Streams[0].Snapshot = []byte("damaged")
 		}
 		f = openFabric(t, cfg, newRecorder())

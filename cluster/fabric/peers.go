@@ -114,7 +114,8 @@ func (w *peerWatch) receive(node string, hasServer bool, m *nats.Msg) {
 		w.f.endpoint.Foreign.Add(1)
 		return
 	}
-	if h.Node = node; h.Leaving {
+	h.Node = node
+	if h.Leaving {
 		w.leftAt.Store(new(time.Now()))
 	}
 	if w.f.role.RecordHeartbeat(node, h.IsClient, hasServer, m.Data) {

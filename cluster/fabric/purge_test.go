@@ -61,7 +61,8 @@ func wantTruncated(t *testing.T, f *Fabric, channel string, want bool) {
 		if l.err != nil || l.h.Truncated != (want && last) {
 			t.Errorf("%s, before %v: got truncated %v (%v), want %v", channel, q.Before, l.h.GetTruncated(), l.err, want && last)
 		}
-		if q.Before = l.h.GetEarlier(); last {
+		q.Before = l.h.GetEarlier()
+		if last {
 			return
 		}
 	}

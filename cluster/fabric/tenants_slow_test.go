@@ -44,7 +44,8 @@ func TestFloodDoesNotAffectAnotherTenant(t *testing.T) {
 		for j := range 2 * size {
 			pending.Add(1)
 			other.Publish("noisy", "", &clientv1.Publication{Channel: fmt.Sprint("h.", j), Data: data[:1<<10]}, func(_ *clientv1.Position, err error) {
-				if pending.Add(-1); err != nil {
+				pending.Add(-1)
+				if err != nil {
 					refused.Add(1)
 				}
 			})

@@ -88,7 +88,8 @@ func (n *tenantNode) stored(tenant, channel string) (texts []string) {
 		for _, p := range h.Publications {
 			texts = append(texts, strings.TrimRight(string(p.Data), " "))
 		}
-		if q.Since = h.Position; !h.More {
+		q.Since = h.Position
+		if !h.More {
 			return texts
 		}
 	}
@@ -347,7 +348,8 @@ func TestTenantsWithOverlappingRules(t *testing.T) {
 	natstest.Eventually(t, "the unused stream is retired and the other is maintained", func() bool {
 		return len(n.Streams()) == 2 && slices.ContainsFunc(tenantStreams(t, js), func(s *jetstream.StreamInfo) bool { return s.Config.RePublish == nil })
 	})
-	if js = restart(rules); len(tenantStreams(t, js)) != 2 {
+	js = restart(rules)
+	if len(tenantStreams(t, js)) != 2 {
 		t.Error("a node that does not know the tenant has deleted its streams")
 	}
 	n.register(tenantOf("acme", 0))

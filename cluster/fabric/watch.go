@@ -65,7 +65,8 @@ func (f *Fabric) Watch(ctx context.Context, tenant, channel string, show func(Wa
 			if now.Sub(second) >= time.Second {
 				second, shown = now, 0
 			}
-			if shown++; shown > watchRate {
+			shown++
+			if shown > watchRate {
 				omitted++
 				continue
 			}

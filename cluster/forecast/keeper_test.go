@@ -131,7 +131,8 @@ func TestFailedSaveIsRepeated(t *testing.T) {
 		t.Fatal(err)
 	}
 	k.add(synthetic(1, 6*week))
-	if k.save(); !k.saveFailed {
+	k.save()
+	if !k.saveFailed {
 		t.Fatal("the first save did not fail")
 	}
 	if err := os.Remove(c.dir); err != nil {

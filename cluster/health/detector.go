@@ -137,7 +137,8 @@ func (d *Detector) RecordProbe(now time.Time, p Probe) {
 	if p.Requested {
 		m.probing = false
 	}
-	if m.isUnreachable = !p.Reachable; m.countsAsSuspect() && m.record.GetNatsClient() {
+	m.isUnreachable = !p.Reachable
+	if m.countsAsSuspect() && m.record.GetNatsClient() {
 		d.gate.RecordSuspect(m.suspectAt, p.Node)
 	}
 	if p.Refused && m.suspicion.Missed(now, d.policy.Heartbeat) > 0 {
@@ -218,7 +219,8 @@ func (d *Detector) Tick(now time.Time, s TickInput) []Effect {
 	}
 	d.leading = s.Leading
 	d.evaluateMembers(now)
-	if d.isFrozen = s.Frozen != ""; d.isFrozen {
+	d.isFrozen = s.Frozen != ""
+	if d.isFrozen {
 		d.lastFrozen = now
 	}
 	notices := d.notices

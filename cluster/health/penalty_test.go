@@ -19,14 +19,17 @@ func TestReleaseWithoutClientsIsRetried(t *testing.T) {
 	grey.slow = late
 	for _, pause := range []time.Duration{time.Minute, 2 * time.Minute, 4 * time.Minute} {
 		grey.clients = clients
-		if w.run(time.Minute); w.r.Cap("n3") != 0 {
+		w.run(time.Minute)
+		if w.r.Cap("n3") != 0 {
 			t.Fatalf("got cap %d for a bad release, want 0", w.r.Cap("n3"))
 		}
 		grey.clients = nil
-		if w.run(pause - jitterStep); w.r.Cap("n3") != 0 {
+		w.run(pause - jitterStep)
+		if w.r.Cap("n3") != 0 {
 			t.Fatalf("got cap %d before a pause of %v, want 0", w.r.Cap("n3"), pause)
 		}
-		if w.run(30 * time.Second); w.r.Cap("n3") != jitterHalf {
+		w.run(30 * time.Second)
+		if w.r.Cap("n3") != jitterHalf {
 			t.Fatalf("got cap %d after a pause of %v, want 500", w.r.Cap("n3"), pause)
 		}
 	}
@@ -44,10 +47,12 @@ func TestJitterWithoutEchoesExpires(t *testing.T) {
 		}
 	}
 	run(4*time.Minute, 300)
-	if run(time.Minute, 100_000); j.Cap() != 0 {
+	run(time.Minute, 100_000)
+	if j.Cap() != 0 {
 		t.Fatalf("got cap %d with jitter, want 0", j.Cap())
 	}
-	if run(3 * time.Minute); j.Cap() != Full {
+	run(3 * time.Minute)
+	if j.Cap() != Full {
 		t.Errorf("got cap %d after three minutes without samples, want %d", j.Cap(), Full)
 	}
 }
@@ -68,11 +73,13 @@ func TestSlowStartIsForgiven(t *testing.T) {
 	f.restart("n1", 2)
 	f.node("n1").StateSinceMs = f.now.UnixMilli()
 	f.change = func(b *clusterv1.Heartbeat) { b.Ready = b.GetNode() != "n1" }
-	if f.run(10 * time.Second); f.node("n1").GetHealthPermille() == Full {
+	f.run(10 * time.Second)
+	if f.node("n1").GetHealthPermille() == Full {
 		t.Fatal("a node that is not ready has its full weight")
 	}
 	f.change = nil
-	if f.run(4 * time.Second); f.node("n1").GetHealthPermille() != Full {
+	f.run(4 * time.Second)
+	if f.node("n1").GetHealthPermille() != Full {
 		t.Errorf("got health %d after the node became ready, want %d", f.node("n1").GetHealthPermille(), Full)
 	}
 }
@@ -161,7 +168,8 @@ func TestNewLeaderPenalizesLastingFault(t *testing.T) {
 	f.change = func(b *clusterv1.Heartbeat) { b.Ready = b.GetNode() != "n1" }
 	f.run(45 * time.Second)
 	f.s.Leading, f.s.LeadingSince = true, f.now
-	if f.run(5 * time.Second); f.node("n1").GetHealthPermille() == Full {
+	f.run(5 * time.Second)
+	if f.node("n1").GetHealthPermille() == Full {
 		t.Error("a node that is not ready has its full weight 5s after the election")
 	}
 }

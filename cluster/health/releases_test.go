@@ -71,7 +71,8 @@ func (w *town) crowd(id, release string, people int, shares ...float64) *crowd {
 func (w *town) person(c *crowd) person {
 	at := w.rng.Float64()
 	for i, share := range c.shares {
-		if at -= share; at < 0 {
+		at -= share
+		if at < 0 {
 			return person{i, networks[i].ms * math.Exp(networks[i].spread*w.rng.NormFloat64())}
 		}
 	}
@@ -189,7 +190,8 @@ func TestJitterOfReleaseIsFound(t *testing.T) {
 				t.Fatalf("%s: n2 has %q and cap %d, n1 %d", name, why, w.r.Cap("n2"), w.r.Cap("n1"))
 			}
 			w.crowds[1].slow = nil
-			if news = w.run(time.Minute); len(news) != 1 || news[0].Kind != Steady || w.r.Cap("n2") != Full {
+			news = w.run(time.Minute)
+			if len(news) != 1 || news[0].Kind != Steady || w.r.Cap("n2") != Full {
 				t.Fatalf("%s: got %q within a minute of its end, want it forgiven", name, news)
 			}
 			w.run(time.Minute)
@@ -263,7 +265,8 @@ func TestInnocentReleases(t *testing.T) {
 		w := newTown(t, "v1", "v1", "v2")
 		w.run(4 * time.Minute)
 		change(w)
-		if w.run(5 * time.Minute); len(w.news) > 0 {
+		w.run(5 * time.Minute)
+		if len(w.news) > 0 {
 			t.Errorf("%s: got %q", name, w.news)
 		}
 	}

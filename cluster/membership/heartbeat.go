@@ -80,7 +80,8 @@ func percentile(h *metrics.Float64Histogram, before []uint64, part float64) time
 	}
 	rank, seen := uint64(float64(sum)*part), uint64(0)
 	for i, n := range fresh {
-		if seen += n; seen > rank && !math.IsInf(h.Buckets[i+1], 0) {
+		seen += n
+		if seen > rank && !math.IsInf(h.Buckets[i+1], 0) {
 			return time.Duration(h.Buckets[i+1] * float64(time.Second))
 		}
 	}

@@ -283,7 +283,8 @@ func (m *Member) startNATS(ctx context.Context) error {
 	var seed hello
 	for _, url := range m.seedURLs() {
 		if h, err := m.requestHello(ctx, url); err == nil && h.Node != m.Self && (h.NATSRoute != "" || len(h.Cores) > 0) {
-			if seed = h; h.Cluster != "" {
+			seed = h
+			if h.Cluster != "" {
 				break
 			}
 		}

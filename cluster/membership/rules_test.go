@@ -100,7 +100,8 @@ func TestNameReused(t *testing.T) {
 		t.Helper()
 		index++
 		var result *clusterv1.Result
-		if state, result = ring.Apply(state, index, 1, c); !ring.IsDone(result) {
+		state, result = ring.Apply(state, index, 1, c)
+		if !ring.IsDone(result) {
 			t.Fatalf("%v: %v", c, result)
 		}
 		return ring.NewView(state).Node("n1")
@@ -115,7 +116,8 @@ func TestNameReused(t *testing.T) {
 		if own.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE {
 			t.Fatalf("%s process: got %v after its registration, want active", process, own)
 		}
-		if own = apply(shutdownDrain("n1", 2, own, 100, time.UnixMilli(2_000))); own.GetState() != clusterv1.NodeState_NODE_STATE_DRAINING {
+		own = apply(shutdownDrain("n1", 2, own, 100, time.UnixMilli(2_000)))
+		if own.GetState() != clusterv1.NodeState_NODE_STATE_DRAINING {
 			t.Fatalf("%s process: got %v after its departure, want draining", process, own)
 		}
 		apply(&clusterv1.Command{Body: &clusterv1.Command_RemoveNode{RemoveNode: &clusterv1.RemoveNode{Id: "n1", Force: true}}})

@@ -120,7 +120,8 @@ func (p *Port) getIdleConn(to target) *Conn {
 		return nil
 	}
 	c := idle[len(idle)-1]
-	if idle = idle[:len(idle)-1]; len(idle) == 0 {
+	idle = idle[:len(idle)-1]
+	if len(idle) == 0 {
 		delete(p.idleProbes, to)
 	} else {
 		p.idleProbes[to] = idle

@@ -59,7 +59,8 @@ func TestMemberStaysBehind(t *testing.T) {
 		{60, 500, 900, 0},
 	} {
 		var got uint64
-		if goal, got = goal.advance(time.Unix(round.second, 0), round.have, round.lead); got != round.want {
+		goal, got = goal.advance(time.Unix(round.second, 0), round.have, round.lead)
+		if got != round.want {
 			t.Errorf("%+v: got %d entries behind", round, got)
 		}
 	}

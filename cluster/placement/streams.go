@@ -93,7 +93,8 @@ func (s *stream) SetDeadline(t time.Time) error {
 func (s *stream) Write(b []byte) (written int, err error) {
 	for chunk := range slices.Chunk(b, bytesPerSecond) {
 		n, err := s.Conn.Write(chunk)
-		if written += n; err != nil {
+		written += n
+		if err != nil {
 			return written, err
 		}
 		if !s.deadline.IsZero() && time.Until(s.deadline) < maxCredit {

@@ -53,7 +53,8 @@ func (l *userList) remove(user string) *clientv1.Member {
 func (l *userList) head() []*clientv1.Member {
 	n, bytes := 0, 0
 	for ; n < min(len(l.members), maxMembers); n++ {
-		if bytes += len(l.members[n].Claims) + len(l.members[n].Data); bytes > maxResponseClaims {
+		bytes += len(l.members[n].Claims) + len(l.members[n].Data)
+		if bytes > maxResponseClaims {
 			break
 		}
 	}
@@ -123,7 +124,8 @@ func (a memberList) groupByUser() (members []*clientv1.Member, users int) {
 	l := userList{index: map[string]int{}}
 	anonymous := 0
 	for _, m := range a.list {
-		if l.add(m); m.GetUser() == "" {
+		l.add(m)
+		if m.GetUser() == "" {
 			anonymous++
 		}
 	}

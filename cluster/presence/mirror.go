@@ -243,7 +243,8 @@ func (m *mirror) tick(now time.Time) (changes []change, lacking []key) {
 				r.reportLeave(session, a.identity, &ch)
 			}
 		}
-		if r.updateUsers(&ch); !ch.isEmpty() {
+		r.updateUsers(&ch)
+		if !ch.isEmpty() {
 			changes = append(changes, ch)
 		}
 		if !r.current && now.Sub(r.requestedAt) >= 2*retryInterval {

@@ -135,7 +135,8 @@ func (s *Service) Export() *pausev1.Presence {
 		for session, a := range r.absent {
 			m.Absentees = append(m.Absentees, &pausev1.Absentee{Member: a.toRollMember(session), ExpiresMs: a.expires.UnixMilli()})
 		}
-		if m.ByUser = r.byUser != nil; m.ByUser {
+		m.ByUser = r.byUser != nil
+		if m.ByUser {
 			for _, u := range r.byUser.members {
 				m.Users = append(m.Users, &clusterv1.RollMember{Session: u.GetSession(), User: u.GetUser(), Claims: u.GetClaims(), Data: u.GetData(), Unsigned: u.GetUnsigned()})
 			}

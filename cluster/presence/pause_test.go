@@ -123,7 +123,8 @@ func TestSuspendWithholdsEvents(t *testing.T) {
 		}
 		w.enter("n2", entry{room, "a"})
 		pass(time.Minute)
-		if n.mu.Lock(); len(n.told[room]) > 0 {
+		n.mu.Lock()
+		if len(n.told[room]) > 0 {
 			t.Errorf("got %v while suspended", n.told[room])
 		}
 		n.mu.Unlock()

@@ -100,7 +100,8 @@ func (p *regionPair) forbidLeaves(prefix string) {
 		for _, other := range []*world{p.east, p.west} {
 			w.mu.Lock()
 			for e := range other.held {
-				if w.steady[e] = strings.HasPrefix(e.session, prefix); !w.steady[e] {
+				w.steady[e] = strings.HasPrefix(e.session, prefix)
+				if !w.steady[e] {
 					delete(w.steady, e)
 				}
 			}

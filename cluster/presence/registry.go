@@ -177,7 +177,8 @@ func (r *registry) applyClaims(now time.Time, m *clusterv1.Claims) (lacks bool) 
 		return false
 	}
 	r.finishResend(now, node, s)
-	if s.inSync = s.checksum == (checksum{m.GetCount(), m.GetSum(), m.GetDataSum()}); s.inSync {
+	s.inSync = s.checksum == (checksum{m.GetCount(), m.GetSum(), m.GetDataSum()})
+	if s.inSync {
 		s.index = m.GetModifyIndex()
 		return false
 	}
@@ -355,7 +356,8 @@ func (r *registry) removeMatching(e entry, which func(claim) bool) {
 		return
 	}
 	r.markChanged(e.key, ro, e.session)
-	if p.claims = slices.DeleteFunc(p.claims, which); len(p.claims) == 0 {
+	p.claims = slices.DeleteFunc(p.claims, which)
+	if len(p.claims) == 0 {
 		delete(ro.members, e.session)
 		ro.checksum.remove(memberDigest(e.session, p.user()))
 		ro.data -= p.dataDigest(e)
@@ -406,10 +408,12 @@ func (r *registry) setOwnership(now time.Time, ch *ownership) {
 		r.views[len(r.views)-1], r.sharedViews[len(r.sharedViews)-1] = ch, ch
 		return
 	}
-	if r.views = append(r.views, ch); len(r.views) > maxViews {
+	r.views = append(r.views, ch)
+	if len(r.views) > maxViews {
 		r.views = []*ownership{nil, ch}
 	}
-	if r.sharedViews = append(r.sharedViews, ch); len(r.sharedViews) > maxViews {
+	r.sharedViews = append(r.sharedViews, ch)
+	if len(r.sharedViews) > maxViews {
 		r.sharedViews = []*ownership{nil, ch}
 	}
 	for k, ro := range r.rolls {

@@ -161,7 +161,8 @@ func (p *outbox) addUpdate(node string, k key, ro *roll, begin, fresh bool, join
 		message.Channels = append(message.Channels, part)
 	}
 	room := func(n int) {
-		if size += n + claimCost; size > maxPart/2 {
+		size += n + claimCost
+		if size > maxPart/2 {
 			add(true)
 			part, size = new(clusterv1.RollChannel), 0
 		}

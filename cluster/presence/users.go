@@ -7,7 +7,8 @@ type userCounts map[string]int32
 func (u userCounts) add(user string) { u[user]++ }
 
 func (u userCounts) remove(user string) {
-	if u[user]--; u[user] <= 0 {
+	u[user]--
+	if u[user] <= 0 {
 		delete(u, user)
 	}
 }

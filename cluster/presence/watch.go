@@ -35,7 +35,8 @@ func (s *Service) PrepareWatch(tenant, channel string, ready func()) (waits bool
 		r = s.addWatcher(k, now)
 	}
 	r.heldUntil = now.Add(watchHold)
-	if waits = !r.known && !r.announces && !s.closed; waits && ready != nil {
+	waits = !r.known && !r.announces && !s.closed
+	if waits && ready != nil {
 		r.waiters = append(r.waiters, ready)
 	}
 	return waits

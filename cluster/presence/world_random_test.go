@@ -152,7 +152,8 @@ func (s *schedule) die(id string) {
 				s.enter(to, e)
 			}
 		})
-		if s.sessions[session] = to; !back {
+		s.sessions[session] = to
+		if !back {
 			delete(s.sessions, session)
 		}
 	}

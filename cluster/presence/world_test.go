@@ -273,7 +273,8 @@ func (w *world) leave(id string, e entry, forGood, keep bool) {
 	w.mu.Lock()
 	generation, held := w.held[e][id]
 	if held {
-		if delete(w.held[e], id); len(w.held[e]) == 0 {
+		delete(w.held[e], id)
+		if len(w.held[e]) == 0 {
 			delete(w.held, e)
 			if !keep {
 				delete(w.steady, e)

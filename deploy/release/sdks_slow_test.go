@@ -14,7 +14,8 @@ import (
 func TestPortablePackages(t *testing.T) {
 	b, d := &build{root: "../..", version: js.Version()}, &dist{dir: t.TempDir()}
 	files, err := b.files()
-	if d.writePortable(b, files); err != nil || d.err != nil {
+	d.writePortable(b, files)
+	if err != nil || d.err != nil {
 		t.Fatal(err, d.err)
 	}
 	for name, test := range map[string]struct{ probe, script string }{

@@ -318,7 +318,8 @@ func (o object) readChannels() ([]string, error) {
 		channels = slices.AppendSeq(channels, maps.Keys(subs))
 	}
 	slices.Sort(channels)
-	if channels = slices.Compact(channels); len(channels) > maxTokenChannels {
+	channels = slices.Compact(channels)
+	if len(channels) > maxTokenChannels {
 		return nil, fmt.Errorf("the token lists %d channels; the limit is %d", len(channels), maxTokenChannels)
 	}
 	for _, channel := range channels {

@@ -60,7 +60,8 @@ func checkOptions(t *testing.T, seed uint64) {
 	publisher.Go(func() {
 		for range 60 {
 			<-time.After(time.Duration(random.IntN(8)) * time.Millisecond)
-			if ch.publishNext(); random.IntN(25) == 0 {
+			ch.publishNext()
+			if random.IntN(25) == 0 {
 				ch.disturb(random.IntN(2) == 0)
 			}
 		}

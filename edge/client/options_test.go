@@ -56,7 +56,8 @@ func (ch *taggedChannel) handle(c *fleetConn, m *clientv1.ClientMessage) bool {
 		if q.Since != nil || q.Recover != "" {
 			begins = int(q.Since.GetSeq())
 		}
-		if replay = filter.Pick(ch.log[begins:]); q.Recover != "" && len(replay) > 0 {
+		replay = filter.Pick(ch.log[begins:])
+		if q.Recover != "" && len(replay) > 0 {
 			replay = replay[len(replay)-1:]
 			begins = int(replay[0].Seq) - 1
 		}

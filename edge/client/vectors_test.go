@@ -252,7 +252,8 @@ func take(stream iter.Seq2[[]byte, error], most any) (answers []json.RawMessage,
 		if err != nil {
 			return nil, err
 		}
-		if answers = append(answers, data); most == float64(len(answers)) {
+		answers = append(answers, data)
+		if most == float64(len(answers)) {
 			break
 		}
 	}

@@ -52,7 +52,8 @@ func TestFullDisk(t *testing.T) {
 	for block := make([]byte, 64<<10); err == nil; {
 		_, err = f.Write(block)
 	}
-	if f.Close(); !errors.Is(err, syscall.ENOSPC) {
+	f.Close()
+	if !errors.Is(err, syscall.ENOSPC) {
 		t.Fatal(err)
 	}
 	await(t, func() bool {

@@ -117,7 +117,8 @@ func TestLiveSettings(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) { tt.run(liveRig{t, r.node, r.base}) })
 		r.apply(nil)
 	}
-	if r.wantSubscribe(bystander, "news", true); bystander.Stats().Attempts != 1 {
+	r.wantSubscribe(bystander, "news", true)
+	if bystander.Stats().Attempts != 1 {
 		t.Error("a change has disconnected a client")
 	}
 }
@@ -128,10 +129,12 @@ func (r liveRig) testResumption() {
 	}
 	use("the first resume secret of this test")
 	one, two := r.connect("", ""), r.connect("", "")
-	if use("the second resume secret of this test"); !r.move(one) {
+	use("the second resume secret of this test")
+	if !r.move(one) {
 		r.Error("a client has lost its session after a change of the secret")
 	}
-	if r.apply(nil); r.move(two) {
+	r.apply(nil)
+	if r.move(two) {
 		r.Error("a session was resumed although resumption is disabled")
 	}
 }
@@ -172,7 +175,8 @@ func (r liveRig) testCallsInProgress() {
 	testkit.Eventually(r, "all calls have reached the hook", func() bool { return arrived.Load() >= 3 })
 	r.apply(func(c *config.Config) { c.Auth.HMACSecret = "the next signing secret of this test" })
 	release()
-	if calls.Wait(); rpcErr != nil || anonymousErr != nil || tokenErr == nil {
+	calls.Wait()
+	if rpcErr != nil || anonymousErr != nil || tokenErr == nil {
 		r.Errorf("got RPC %v, anonymous login %v and login with the removed key %v, want only the last to fail", rpcErr, anonymousErr, tokenErr)
 	}
 }
@@ -281,12 +285,14 @@ func (r liveRig) testAllOrNothing() {
 		r.Fatalf("got %v, want an error that names the file, and no change", err)
 	}
 	r.connect("", "")
-	if r.apply(add); !hasKey() {
+	r.apply(add)
+	if !hasKey() {
 		r.Error("the first API key is rejected")
 	}
 	r.connect("", "carl")
 	testkit.Eventually(r, "the first webhook receives an event", delivered.Load)
-	if r.apply(nil); hasKey() {
+	r.apply(nil)
+	if hasKey() {
 		r.Error("a removed API key is accepted")
 	}
 }

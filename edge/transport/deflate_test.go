@@ -67,7 +67,8 @@ func TestDeflate_Conformance(t *testing.T) {
 			if c.Skip != "" || !strings.HasPrefix(c.ID, "12.") && !strings.HasPrefix(c.ID, "13.") {
 				continue
 			}
-			if played++; !testkit.Sampled() || played%5 == 0 {
+			played++
+			if !testkit.Sampled() || played%5 == 0 {
 				cases = append(cases, c)
 			}
 		}

@@ -51,7 +51,8 @@ func testThaw(t *testing.T, r *rig) {
 	frozen = carrier.Freeze(t.Context())
 	frozen.Export(&state, func(*actors.Conn) (uint32, bool) { return 0, true })
 	for _, c := range conns {
-		if c.Kick(cause.Shutdown, 0); c.Outbox().Sealed() && c.Outbox().Queued() == 0 {
+		c.Kick(cause.Shutdown, 0)
+		if c.Outbox().Sealed() && c.Outbox().Queued() == 0 {
 			t.Error("a frame was written after the export")
 		}
 	}

@@ -223,7 +223,8 @@ func newRig(t *testing.T, engine string, o rigOptions) *rig {
 	descriptors := openDescriptors()
 	r := &rig{t: t, counts: newCounts()}
 	cfg := DefaultConfig()
-	if cfg.Engine = engine; engine == overHTTP2 || engine == overHTTP3 {
+	cfg.Engine = engine
+	if engine == overHTTP2 || engine == overHTTP3 {
 		offerHTTP2(t, &cfg)
 		cfg.HTTP3 = engine == overHTTP3
 	}

@@ -55,7 +55,8 @@ func (p *packets) there() {
 			return
 		}
 		p.mu.Lock()
-		if p.client = from; !p.begun {
+		p.client = from
+		if !p.begun {
 			p.early = append(p.early, bytes.Clone(b[:n]))
 		}
 		p.mu.Unlock()
@@ -71,7 +72,8 @@ func (p *packets) back() {
 		if err != nil {
 			return
 		}
-		if kept = append(kept, b[:n]); !p.answers() {
+		kept = append(kept, b[:n])
+		if !p.answers() {
 			continue // QUIC retransmits unacknowledged packets
 		}
 		p.mu.Lock()

@@ -116,7 +116,8 @@ func (c *quicClient) connect(r *rig, addr string) {
 	for got := []byte(nil); !bytes.Contains(got, []byte(`"connected"`)); {
 		b := make([]byte, 512)
 		n, err := stream.Read(b)
-		if got = append(got, b[:n]...); err != nil {
+		got = append(got, b[:n]...)
+		if err != nil {
 			t.Fatalf("got %q, %v, want connected", got, err)
 		}
 	}

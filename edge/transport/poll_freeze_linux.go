@@ -175,7 +175,8 @@ func (e pollCarrier) Freeze(ctx context.Context) Frozen {
 	suspending.Wait()
 	e.relayHome.Settle()
 	f := e.lockLoops()
-	if f.lostRelays = lostTunnels + lostGuests; f.lostRelays > 0 {
+	f.lostRelays = lostTunnels + lostGuests
+	if f.lostRelays > 0 {
 		e.log.Warn("closing relayed clients because their other node has not responded before the pause", "connections", f.lostRelays)
 	}
 	for _, s := range f.sockets() {
@@ -228,11 +229,13 @@ func (f *frozenLoops) Export(into *handoverv1.Process, carry func(*actors.Conn) 
 		case s.stage == stageHandshake && !s.held:
 			state = s.exportHandshake()
 		case s.isResumableTunnel():
-			if state = s.exportTunnel(); state != nil {
+			state = s.exportTunnel()
+			if state != nil {
 				tunnels++
 			}
 		case s.actor() != nil:
-			if state = carryConn(s.conn); state != nil {
+			state = carryConn(s.conn)
+			if state != nil {
 				state.Unread = s.in.Unread()
 			}
 		default:
@@ -288,7 +291,8 @@ func (s *pollSocket) exportTLS(state *handoverv1.Socket) {
 	if !s.secure {
 		return
 	}
-	if state.Tls = s.tls().records.Export(); state.Tls == nil {
+	state.Tls = s.tls().records.Export()
+	if state.Tls == nil {
 		state.Tls = new(handoverv1.Records) // the next process rejects this, and never treats the socket as plain
 	}
 	state.Unsent = slices.Clone(s.tls().unsent)

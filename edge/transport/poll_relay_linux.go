@@ -308,7 +308,8 @@ func (s *pollSocket) forwardToHome() (more bool) {
 	case !p.finSent:
 		s.writeToLine(data)
 	default: // the client is still sending after the home node closed the relay line
-		if p.discarded += len(data); p.discarded > message.MaxDiscardBytes {
+		p.discarded += len(data)
+		if p.discarded > message.MaxDiscardBytes {
 			s.end()
 			return false
 		}
@@ -331,7 +332,8 @@ func (s *pollSocket) writeToLine(b []byte) {
 	n := p.line.Write(b)
 	s.loop.engine.recorder.Relayed(n)
 	if len(p.unsent) > 0 {
-		if p.unsent = p.unsent[n:]; len(p.unsent) == 0 {
+		p.unsent = p.unsent[n:]
+		if len(p.unsent) == 0 {
 			p.unsent = nil
 		}
 		return
@@ -374,7 +376,8 @@ func (p *pollTunnel) flush() (complete bool) {
 		if n > 0 {
 			p.stalledSince = time.Since(p.socket.loop.engine.start)
 		}
-		if p.pending = p.pending[n:]; len(p.pending) == 0 {
+		p.pending = p.pending[n:]
+		if len(p.pending) == 0 {
 			p.pending = nil
 		}
 	}

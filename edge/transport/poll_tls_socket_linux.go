@@ -75,7 +75,8 @@ func (b *sealBuffer) gather(bufs [][]byte, skip int) (parts [][]byte, size int) 
 func (s *tlsSocket) write(bufs [][]byte) (n int, blocked bool, err error) {
 	if s.unsent != nil {
 		sent, blocked, err := tcp.Send(uintptr(s.fd), s.unsent)
-		if s.unsent = s.unsent[sent:]; blocked || err != nil {
+		s.unsent = s.unsent[sent:]
+		if blocked || err != nil {
 			return 0, blocked, err
 		}
 		s.unsent, n = nil, 1

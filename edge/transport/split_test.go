@@ -103,7 +103,8 @@ func exchange(t *testing.T, conn net.Conn, sent []byte, length int, random *rand
 	buf := make([]byte, 32<<10)
 	for len(got) < length {
 		n, err := conn.Read(buf)
-		if got = append(got, buf[:n]...); err != nil {
+		got = append(got, buf[:n]...)
+		if err != nil {
 			t.Fatalf("after %d of %d bytes: %v", len(got), length, err)
 		}
 	}

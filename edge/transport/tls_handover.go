@@ -129,7 +129,8 @@ func (e *core) tryHandover(secure *tls.Conn, tap *tlsTap, s *pendingConn, buf []
 		return TLSFIPS
 	}
 	var drained bool
-	if s.early, drained = tap.drain(secure, s.early, buf); !drained {
+	s.early, drained = tap.drain(secure, s.early, buf)
+	if !drained {
 		return TLSFailed
 	}
 	if err := e.handover.adopt(tap, state.CipherSuite, s); err != nil {
@@ -155,7 +156,8 @@ func (e *core) handOverStream(web *webConn, buf []byte) {
 	}
 	web.omit, _ = io.WriteString(secure, sse.StatusPrefix) // later writes fail too
 	var drained bool
-	if web.early, drained = tap.drain(secure, web.early, buf); drained && web.omit > 0 {
+	web.early, drained = tap.drain(secure, web.early, buf)
+	if drained && web.omit > 0 {
 		e.handover.detach(tap, state.CipherSuite, web)
 	}
 }

@@ -114,7 +114,8 @@ func TestTLS_RejectedTicket(t *testing.T) {
 	config := &tls.Config{InsecureSkipVerify: true, ServerName: "edge", MaxVersion: tls.VersionTLS12, ClientSessionCache: tls.NewLRUClientSessionCache(1)}
 	for range 2 {
 		secure := tls.Client(r.socket(t), config)
-		if openOn(t, secure).wantConnected(); secure.ConnectionState().DidResume {
+		openOn(t, secure).wantConnected()
+		if secure.ConnectionState().DidResume {
 			t.Error("the session was resumed")
 		}
 	}

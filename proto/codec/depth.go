@@ -34,7 +34,8 @@ func nestsBeyond(data []byte, most int) bool {
 			inText = !inText
 		case inText:
 		case c == '[' || c == '{':
-			if depth++; depth > most {
+			depth++
+			if depth > most {
 				return true
 			}
 		case c == ']' || c == '}':

@@ -15,7 +15,8 @@ const masked = "xxxxx"
 func RedactURLs(list string) string {
 	var items []string
 	for item := range strings.SplitSeq(list, ",") {
-		if item = strings.TrimSpace(item); item != "" {
+		item = strings.TrimSpace(item)
+		if item != "" {
 			items = append(items, redactURL(item))
 		}
 	}

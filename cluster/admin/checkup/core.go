@@ -148,7 +148,8 @@ func (s State) checkCoreZones(cores []api.Node, all *findings) {
 		if n.Zone == "" {
 			continue
 		}
-		if perZone[n.Zone]++; perZone[n.Zone] > perZone[fullest] {
+		perZone[n.Zone]++
+		if perZone[n.Zone] > perZone[fullest] {
 			fullest = n.Zone
 		}
 	}

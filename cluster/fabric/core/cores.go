@@ -210,7 +210,8 @@ func (m *Manager) coreLoop(ctx context.Context) {
 		Grace: conditions.DefaultGrace,
 	})}
 	for interval := coreCheck; ticks.Sleep(ctx, interval); {
-		if interval = ticks.Within(time.Second); m.CoreInUse() != "" && m.changeMu.TryLock() {
+		interval = ticks.Within(time.Second)
+		if m.CoreInUse() != "" && m.changeMu.TryLock() {
 			interval = coreCheck
 			w.check(ctx, time.Now())
 			m.changeMu.Unlock()

@@ -138,7 +138,8 @@ func (e remoteError) Unwrap() error { return e.wrapped }
 func (m *Manager) groupLoop(ctx context.Context) {
 	var refreshedAt time.Time
 	for interval := rolePoll; ticks.Sleep(ctx, interval); {
-		if interval = groupRefresh; !m.asksCore() {
+		interval = groupRefresh
+		if !m.asksCore() {
 			m.group.Store(nil)
 			continue
 		}

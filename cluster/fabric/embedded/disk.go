@@ -171,7 +171,8 @@ func (e *Server) guardDisk(now time.Time, space Space) bool {
 	if !e.restartJetStream() {
 		return false
 	}
-	if d.full.Store(full); full {
+	d.full.Store(full)
+	if full {
 		d.reclaimedAt, d.reclaimFree = time.Now(), space.Free
 	}
 	return true

@@ -193,12 +193,14 @@ func TestIndexIsRebuilt(t *testing.T) {
 	e, js := startWithClient(t, cfg)
 	created := fillStream(t, js, "S", jetstream.FileStorage)
 	indexes := func() int { return len(must(filepath.Glob(filepath.Join(escapeGlob(e.store.dir), indexFiles)))) }
-	if e.Close(); indexes() != 1 {
+	e.Close()
+	if indexes() != 1 {
 		t.Fatalf("got %d indexes after a normal stop, want 1", indexes())
 	}
 	e, _ = startWithClient(t, cfg)
 	e.disk.suspect.Store(true)
-	if e.Close(); indexes() != 0 {
+	e.Close()
+	if indexes() != 0 {
 		t.Fatalf("got %d indexes after a failed write, want none", indexes())
 	}
 	_, js = startWithClient(t, cfg)

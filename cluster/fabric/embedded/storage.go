@@ -67,7 +67,8 @@ func (e *Server) checkStorage(w *storageWatch, now time.Time) bool {
 	if !e.listsAllStreams() {
 		return false
 	}
-	if w.last.Err = err; err != nil {
+	w.last.Err = err
+	if err != nil {
 		return true
 	}
 	space, _ := SpaceOf(e.store.dir) // the zero value is never low

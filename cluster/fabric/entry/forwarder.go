@@ -278,7 +278,8 @@ type exporterState struct {
 func (r *Router) checkExport(now time.Time) {
 	s := &r.forwarder
 	before := s.exporting
-	if s.exporting = (exporterState{}); len(s.subs) == 0 {
+	s.exporting = (exporterState{})
+	if len(s.subs) == 0 {
 		return
 	}
 	s.exporting = exporterState{active: true, reconnects: r.endpoint.Lanes[0].Link.Connection.Stats().Reconnects}

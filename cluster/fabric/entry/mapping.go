@@ -48,7 +48,8 @@ func (r *Router) installMappings(p *port) (err error) {
 	s := &r.mappings
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.port, s.installed = p, nil; p == nil {
+	s.port, s.installed = p, nil
+	if p == nil {
 		return nil
 	}
 	for _, e := range r.exceptions() {

@@ -262,7 +262,8 @@ func (g *Clients) register(c *tenantConn) (response []byte, err error) {
 func (g *Clients) unregister(c *tenantConn) {
 	g.tenantsMu.Lock()
 	defer g.tenantsMu.Unlock()
-	if delete(g.byTenant[c.tenant], c); len(g.byTenant[c.tenant]) == 0 {
+	delete(g.byTenant[c.tenant], c)
+	if len(g.byTenant[c.tenant]) == 0 {
 		delete(g.byTenant, c.tenant)
 	}
 }

@@ -246,7 +246,8 @@ func (h *History) States(isUp func(server string) (up, known bool)) (all []Strea
 			continue // the stream is being created
 		}
 		found, age := state.Replicas, s.timeSinceCheck()
-		if state.Replicas = found.WithLiveness(isUp); state.Err == nil && state.Replicas.IsWorse(found, age) {
+		state.Replicas = found.WithLiveness(isUp)
+		if state.Err == nil && state.Replicas.IsWorse(found, age) {
 			s.wake()
 		}
 		all = append(all, state)

@@ -51,7 +51,8 @@ func (u *indexUpdate) run(ctx context.Context) (err error) {
 	if streams.IsRestoring(u.info.Config) || u.info.Config.Mirror != nil {
 		return fmt.Errorf("stream %s is being copied", u.stream.Name)
 	}
-	if u.epoch = Epoch(u.info); u.tally.IsOutdated(u.epoch, streams.Created(u.info)) {
+	u.epoch = Epoch(u.info)
+	if u.tally.IsOutdated(u.epoch, streams.Created(u.info)) {
 		u.tally = index.NewTally(u.stream.Class().HistoryMessages)
 	}
 	revision, err := u.openHead(ctx)
@@ -109,7 +110,8 @@ func (u *indexUpdate) advance(ctx context.Context) error {
 func (u *indexUpdate) readThrough(ctx context.Context, end uint64) error {
 	subject := streams.APIPrefix(u.store.history.cfg.JetStreamDomain) + "DIRECT.GET." + u.stream.Name
 	for u.head.Through < end {
-		if u.unfinished = u.read >= maxCatchUp; u.unfinished {
+		u.unfinished = u.read >= maxCatchUp
+		if u.unfinished {
 			return nil
 		}
 		query := streams.Query{Seq: u.head.Through + 1, Batch: int(min(end-u.head.Through, sweepPage)), MaxBytes: streams.PageBytes}
@@ -125,7 +127,8 @@ func (u *indexUpdate) readThrough(ctx context.Context, end uint64) error {
 			u.skipThrough(end)
 		}
 		for _, m := range page.Messages {
-			if u.skipThrough(min(m.Seq-1, end)); m.Seq > end {
+			u.skipThrough(min(m.Seq-1, end))
+			if m.Seq > end {
 				break
 			}
 			u.tally.Add(index.KeyOf(m.Subject), m.Seq)

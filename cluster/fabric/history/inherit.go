@@ -100,7 +100,8 @@ func (s *Stream) reconcileInheriting(ctx context.Context, suspect bool) (*jetstr
 		cancel()
 	}
 	info, err := s.keeper.Reconcile(ctx, s.now())
-	if o.settled = o.settled || err == nil; err == nil && promoting {
+	o.settled = o.settled || err == nil
+	if err == nil && promoting {
 		s.log.Info("copied the earlier "+s.Class().contents()+" of a newly registered tenant to its own stream", "tenant", o.tenant, "stream", s.Name, "bytes", info.State.Bytes)
 		_ = o.history.purgeSharedState(ctx, s.shared, o.tenant) // after a failure, the records remain until they expire
 	}

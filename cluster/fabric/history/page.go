@@ -238,7 +238,8 @@ func (p *page) proveNoGap(a streams.Response) {
 // is full.
 func (p *page) addMessages(messages []streams.Message, pending uint64) {
 	p.first, p.more = false, pending > 0
-	if p.unlimited = len(messages) == 0 && pending > 0; p.unlimited {
+	p.unlimited = len(messages) == 0 && pending > 0
+	if p.unlimited {
 		p.read()
 		return
 	}
@@ -265,7 +266,8 @@ func (p *page) addMessages(messages []streams.Message, pending uint64) {
 // marker, the read jumps over most of the markers that follow.
 func (p *page) readAfter(messages []streams.Message) {
 	p.reader.skipMarkers(p.stream, p.query.subject, messages[len(messages)-1], streams.PageMessages, func(m streams.Message) {
-		if p.cursor = m.Seq; m.Marker {
+		p.cursor = m.Seq
+		if m.Marker {
 			p.marker = m.Seq
 		}
 		p.read()

@@ -139,7 +139,8 @@ func (p *proof) evaluateIndex(e indexEntry, err *status.Error) {
 
 // awaitIndex repeats the lookup after the leader node has updated the index.
 func (p *proof) awaitIndex() {
-	if p.retries++; p.retries > maxIndexRetries {
+	p.retries++
+	if p.retries > maxIndexRetries {
 		p.done(false, 0, nil)
 		return
 	}

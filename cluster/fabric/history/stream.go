@@ -375,7 +375,8 @@ func (s *Stream) finishCheck(asks []waiter, view CheckResult, err error) time.Du
 		a.fn(view, why)
 	}
 	if err == nil {
-		if s.retry = streams.RetryFirst; s.isSwitching() {
+		s.retry = streams.RetryFirst
+		if s.isSwitching() {
 			return switchCheck
 		}
 		return view.replicas.NextCheck()

@@ -81,7 +81,8 @@ func (s *Stream) applyTenant(have jetstream.StreamConfig) jetstream.StreamConfig
 	} else {
 		want = withRaisedLimit(have, s.applyExcluded(s.Class().applyTo(have, s.prefix, s.intake)))
 	}
-	if want.MaxBytes = min(limit, firstReservation); have.MaxBytes > 0 {
+	want.MaxBytes = min(limit, firstReservation)
+	if have.MaxBytes > 0 {
 		want.MaxBytes = min(limit, have.MaxBytes)
 	}
 	want = withMetadata(want, metadataTenant, s.own.tenant)

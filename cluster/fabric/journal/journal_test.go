@@ -136,7 +136,8 @@ func wantAccount(t *testing.T, j *Journal, c Segment, state string, opened, clos
 		if i < 0 {
 			return false
 		}
-		if got = all[i]; len(got.Faults) > 0 {
+		got = all[i]
+		if len(got.Faults) > 0 {
 			t.Fatalf("%v: got faults %q, want none", c, got.Faults)
 		}
 		for name, n := range causes {

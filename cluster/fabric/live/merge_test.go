@@ -51,11 +51,13 @@ func TestMergeIsBounded(t *testing.T) {
 	var want []int
 	for second := 1; second <= 100; second++ {
 		want = append(want, second)
-		if r.add(1<<20, second); r.bytes > maxMergeBytes+1<<20 {
+		r.add(1<<20, second)
+		if r.bytes > maxMergeBytes+1<<20 {
 			t.Fatalf("the merge holds %d bytes", r.bytes)
 		}
 	}
-	if r.flush(r.now); !slices.Equal(r.got, want) || r.bytes != 0 {
+	r.flush(r.now)
+	if !slices.Equal(r.got, want) || r.bytes != 0 {
 		t.Errorf("got %v, and %d bytes are left", r.got, r.bytes)
 	}
 }

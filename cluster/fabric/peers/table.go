@@ -287,7 +287,8 @@ func (t *Table) Receive(h Heartbeat, now time.Time) {
 		}
 	}
 	t.receiveRoles(p, h, now)
-	if p.hears = nil; !h.IsClient {
+	p.hears = nil
+	if !h.IsClient {
 		p.hears = h.Hears
 	}
 	h.Hears = nil

@@ -93,7 +93,8 @@ func (t *Table) noteSilence(p *peer, now time.Time) {
 // findDelayed returns the value of State.Delayed, which is nil in a healthy cluster.
 func (t *Table) findDelayed(now time.Time) (starts map[string]time.Time) {
 	for _, p := range t.peers {
-		if t.noteSilence(p, now); now.Sub(p.silentAt) <= maxBacklogTime {
+		t.noteSilence(p, now)
+		if now.Sub(p.silentAt) <= maxBacklogTime {
 			if starts == nil {
 				starts = make(map[string]time.Time)
 			}
@@ -176,7 +177,8 @@ func (t *Table) count() (heard, all int) {
 			delete(hasLeft, p.id.Node) // a later process of that node may be running
 		}
 	}
-	if heard = len(isHeard); !t.around.IsClient {
+	heard = len(isHeard)
+	if !t.around.IsClient {
 		heard++
 	}
 	all = heard

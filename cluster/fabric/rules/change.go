@@ -76,7 +76,8 @@ func (c *change) run() {
 	p := routing.Progress{Version: c.next.Version, Step: 1, IsCatchingUp: c.next.isCatchingUp}
 	c.announce(p)
 	for _, step := range []func(){c.drain, c.switchClasses, c.configureStreams, c.deliverArrived, c.resume} {
-		if step(); c.isSuperseded() {
+		step()
+		if c.isSuperseded() {
 			return
 		}
 		p.Step++
@@ -159,7 +160,8 @@ func (c *change) resume() { c.awaitTrue(subscriberWait, errMoving, c.cfg.Subscri
 func (c *change) finish() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.settled.Store(c.next); !c.isSuperseded() {
+	c.settled.Store(c.next)
+	if !c.isSuperseded() {
 		c.held.release()
 		bus.Signal(c.wakeHold)
 		c.cfg.Parts.Reroute(true)

@@ -140,7 +140,8 @@ func (h *heldWrites) resumeDue(now time.Time) {
 		h.mu.Lock()
 	}
 	h.leadersDue.CompareAndSwap(leadersDue, nil)
-	if h.queue = nil; h.isReleasing.Load() {
+	h.queue = nil
+	if h.isReleasing.Load() {
 		h.tables.Store(nil)
 	}
 }

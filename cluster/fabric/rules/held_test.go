@@ -35,10 +35,12 @@ func TestHoldForLeaders(t *testing.T) {
 				got += write
 			})
 		}
-		if h.resumeDue(start); got != "" {
+		h.resumeDue(start)
+		if got != "" {
 			t.Errorf("%s: resumed %q during the hold", name, got)
 		}
-		if h.resumeDue(c.end(h)); got != c.want || h.leadersDue.Load() != nil {
+		h.resumeDue(c.end(h))
+		if got != c.want || h.leadersDue.Load() != nil {
 			t.Errorf("%s: resumed %q and holds until %v, want %q and no hold", name, got, h.leadersDue.Load(), c.want)
 		}
 	}
@@ -55,7 +57,8 @@ func TestHeldWritesAreBounded(t *testing.T) {
 	if len(got) != 1 {
 		t.Errorf("got %v, want one refusal", got)
 	}
-	if h.resumeDue(time.Now().Add(maxHoldTime)); !slices.Equal(got, []string{"flood true", "flood true", "other true"}) {
+	h.resumeDue(time.Now().Add(maxHoldTime))
+	if !slices.Equal(got, []string{"flood true", "flood true", "other true"}) {
 		t.Errorf("got %v, want three refusals", got)
 	}
 }

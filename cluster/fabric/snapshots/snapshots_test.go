@@ -74,7 +74,8 @@ func readChannel(t *testing.T, s *Store, channel string) (all []jetstream.RawStr
 		}
 		must(t, err)
 		m := response.Message
-		if m.Sequence, seq = m.Seq, m.Seq+1; m.Headers != nil {
+		m.Sequence, seq = m.Seq, m.Seq+1
+		if m.Headers != nil {
 			m.Header, err = nats.DecodeHeadersMsg(m.Headers)
 			must(t, err)
 		}

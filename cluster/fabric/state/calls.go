@@ -69,7 +69,8 @@ func (s *Store) enqueue(tenant, name string, r *request) error {
 			return err
 		}
 	}
-	if r.stream = s.cfg.History.Of(s.cfg.History.FindState(name), tenant); r.stream == nil {
+	r.stream = s.cfg.History.Of(s.cfg.History.FindState(name), tenant)
+	if r.stream == nil {
 		if s.isChanging(name) {
 			return status.ErrRuleChanging
 		}
@@ -122,7 +123,8 @@ func (s *Store) visit(tenant, name string, fn func(*channel)) {
 func (s *Store) Watch(tenant, name string, ready func(error)) {
 	var loaded bool
 	s.visit(tenant, name, func(c *channel) {
-		if loaded = (c.watchers > 0 || !c.suspect && time.Now().Before(c.currentUntil)) && !c.hasMoved(); loaded {
+		loaded = (c.watchers > 0 || !c.suspect && time.Now().Before(c.currentUntil)) && !c.hasMoved()
+		if loaded {
 			c.watchers++
 		}
 	})
@@ -142,7 +144,8 @@ func (s *Store) Watch(tenant, name string, ready func(error)) {
 // used again.
 func (s *Store) Unwatch(tenant, name string) {
 	s.visit(tenant, name, func(c *channel) {
-		if c.watchers = max(c.watchers-1, 0); c.watchers == 0 {
+		c.watchers = max(c.watchers-1, 0)
+		if c.watchers == 0 {
 			c.usedAt = time.Now()
 			s.schedule(c)
 		}
@@ -211,7 +214,8 @@ func (s *Store) Leave(tenant, name, session string, forGood bool) {
 	var mayOwn bool
 	s.visit(tenant, name, func(c *channel) {
 		if c.sessions != nil {
-			if c.sessions[session]--; c.sessions[session] <= 0 {
+			c.sessions[session]--
+			if c.sessions[session] <= 0 {
 				delete(c.sessions, session)
 			}
 		}

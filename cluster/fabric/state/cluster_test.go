@@ -84,7 +84,8 @@ func (w *steadyWriter) check(t *testing.T, keys map[string]string) {
 		if err != nil || i <= last {
 			t.Fatalf("%s: %q follows %d", w.key, text, last)
 		}
-		if last = i; len(missing) > 0 && missing[0] == i {
+		last = i
+		if len(missing) > 0 && missing[0] == i {
 			missing = missing[1:]
 		}
 	}

@@ -265,7 +265,8 @@ func (s *Store) workLoop(g *group) {
 		s.mu.Unlock()
 		c.step()
 		s.mu.Lock()
-		if c.scheduled = c.dirty && !c.removed; c.scheduled {
+		c.scheduled = c.dirty && !c.removed
+		if c.scheduled {
 			g.runnable = append(g.runnable, c)
 		}
 	}

@@ -72,7 +72,8 @@ func TestConditionalUpdates(t *testing.T) {
 // test therefore avoids the first check, and the one that follows when a running node first hears another.
 func TestCompactionIsInvisible(t *testing.T) {
 	a, b := openPair(t, func(cfg *fabric.Config) {
-		if cfg.CanaryInterval, cfg.CanaryTimeout = natstest.Patience/2, natstest.Patience; cfg.NodeID == "b" {
+		cfg.CanaryInterval, cfg.CanaryTimeout = natstest.Patience/2, natstest.Patience
+		if cfg.NodeID == "b" {
 			cfg.Members = func() map[string]bool { return map[string]bool{"a": true} }
 		}
 	})

@@ -42,10 +42,12 @@ func (c *channel) write(now time.Time) error {
 			return nil
 		}
 	}
-	if c.holdUntil = c.joiner.holdUntil(c.writes, now); !c.holdUntil.IsZero() {
+	c.holdUntil = c.joiner.holdUntil(c.writes, now)
+	if !c.holdUntil.IsZero() {
 		return nil
 	}
-	if c.holdUntil = c.waitForTurn(now, needsTurn); !c.holdUntil.IsZero() || c.stale {
+	c.holdUntil = c.waitForTurn(now, needsTurn)
+	if !c.holdUntil.IsZero() || c.stale {
 		return nil
 	}
 	s := c.store
@@ -163,7 +165,8 @@ func (c *channel) send(a *attempt) error {
 	case err == nil:
 		return c.handleStored(a, seq, data)
 	case a.unknown || !errors.Is(err, errConflict) && !errors.Is(err, errRefused):
-		if a.unknown = true; len(a.results) > 0 { // other records are harmless if they are repeated
+		a.unknown = true
+		if len(a.results) > 0 { // other records are harmless if they are repeated
 			c.attempt = a
 		}
 		return err

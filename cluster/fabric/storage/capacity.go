@@ -83,7 +83,8 @@ func (v inventory) checkRoom(isInMemory bool, growth, limit int64, key string) e
 		if r.isInMemory != isInMemory {
 			continue
 		}
-		if reserved += r.bytes; history.TenantOfStream(name) != "" {
+		reserved += r.bytes
+		if history.TenantOfStream(name) != "" {
 			ofTenants += r.bytes
 		} else if r.isRetired {
 			retired = append(retired, name)
@@ -97,7 +98,8 @@ func (v inventory) checkRoom(isInMemory bool, growth, limit int64, key string) e
 	if ofTenants > 0 {
 		text += fmt.Sprintf(", including %s for tenants", bytesize.Size(ofTenants))
 	}
-	if slices.Sort(retired); len(retired) > 0 {
+	slices.Sort(retired)
+	if len(retired) > 0 {
 		text += "; these streams of removed rules still reserve what they store, and \"hawser channel retired delete\" deletes them: " + strings.Join(retired, ", ")
 	}
 	return errors.New(text)

@@ -25,7 +25,8 @@ func TestPausingNeedsMajorityOfReplicas(t *testing.T) {
 		{diskReport{Node: "b", Stopped: true}, 4 * time.Second, false}, // writers get ErrDiskFull instead
 	} {
 		step.report.at = start.Add(step.after)
-		if d.record(&step.report); d.IsPaused("three") != step.want || d.IsPaused("other") {
+		d.record(&step.report)
+		if d.IsPaused("three") != step.want || d.IsPaused("other") {
 			t.Errorf("step %d: got paused %v, want %v for one stream", i, *d.paused.Load(), step.want)
 		}
 	}

@@ -108,7 +108,8 @@ func (r *Replay) backlogSubjects(sessions []live.Direct) (hashes []uint64) {
 		}
 	}
 	for _, s := range sessions {
-		if add(r.Endpoint.Subjects.Session + s.Tenant + "." + s.Session); s.User != "" {
+		add(r.Endpoint.Subjects.Session + s.Tenant + "." + s.Session)
+		if s.User != "" {
 			add(r.Endpoint.Subjects.User + s.Tenant + "." + names.EscapeUser(s.User))
 		}
 	}

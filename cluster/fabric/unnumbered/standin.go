@@ -188,7 +188,8 @@ func (s *StandIn) collect(ctx context.Context, q *pausev1.BacklogRequest) (*paus
 	case r.in <- bus.FlushMessage:
 	case <-r.done:
 	}
-	if <-r.done; r.result == nil {
+	<-r.done
+	if r.result == nil {
 		return nil, ErrNoRecording
 	}
 	return r.result, err

@@ -167,7 +167,8 @@ func (c *Conn) Write(p []byte) (int, error) {
 			break
 		}
 		end, onlySubs = end+len(o.raw), onlySubs && o.is("SUB")
-		if c.record(o); c.unpaced < subsPerBarrier {
+		c.record(o)
+		if c.unpaced < subsPerBarrier {
 			continue
 		}
 		if err := c.current.write(data[sent:end], deadline); err != nil {

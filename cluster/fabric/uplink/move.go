@@ -60,7 +60,8 @@ func (c *Conn) receiveInMove(l *leg, sid, message []byte) {
 		v.surplus[hash]--
 	case l.mode == buffering:
 		v.buffered = append(v.buffered, slices.Clone(message))
-		if v.bytes += len(message); v.bytes > maxQueuedBytes {
+		v.bytes += len(message)
+		if v.bytes > maxQueuedBytes {
 			c.failLocked(errOverflow)
 		}
 	case v.surplus[hash] > 0:

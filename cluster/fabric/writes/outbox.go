@@ -212,7 +212,8 @@ func (o *outboxes) awaitCheck(b *outbox) func() {
 			}
 		})
 	}
-	if b.checks++; b.checks > 2 { // the leader node has not acted yet
+	b.checks++
+	if b.checks > 2 { // the leader node has not acted yet
 		return func() { time.AfterFunc(outboxRetry, check) } // fails immediately if the fabric has closed
 	}
 	return check

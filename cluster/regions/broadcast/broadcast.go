@@ -311,7 +311,8 @@ func (s *Service) applyPeers(ctx context.Context, peers []regions.Peer) {
 		}
 		for _, node := range p.Nodes {
 			to := regions.Address{Region: p.Region, Node: node}
-			if reachable[to] = true; s.outlets[to] == nil && !s.closing {
+			reachable[to] = true
+			if s.outlets[to] == nil && !s.closing {
 				s.startOutlet(ctx, to)
 			}
 		}

@@ -90,7 +90,8 @@ func (n *node) wantGaps(t *testing.T, gaps ...string) {
 	synctest.Wait()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if slices.Sort(n.gaps); !slices.Equal(slices.Compact(n.gaps), gaps) {
+	slices.Sort(n.gaps)
+	if !slices.Equal(slices.Compact(n.gaps), gaps) {
 		t.Errorf("%s got the gaps %q, want %q", n.links.Self(), n.gaps, gaps)
 	}
 	n.gaps = nil

@@ -76,7 +76,8 @@ func (s *Service) updateInterruption() (hasLosses bool) {
 				next[tenant] = true
 			}
 		}
-		if hasLosses = len(next) > 0; len(s.unreachable) > 0 || next[allTenants] {
+		hasLosses = len(next) > 0
+		if len(s.unreachable) > 0 || next[allTenants] {
 			next = interruption{allTenants: true}
 		}
 	})

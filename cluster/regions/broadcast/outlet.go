@@ -84,7 +84,8 @@ func (o *outlet) sendLoop(ctx context.Context) {
 			})
 		}
 		closing := false
-		if s.locked(func() { closing = s.closing }); closing {
+		s.locked(func() { closing = s.closing })
+		if closing {
 			return
 		}
 		select {
@@ -128,7 +129,8 @@ func (o *outlet) writeStream(ctx context.Context, stream net.Conn, next func() *
 	})
 	for ctx.Err() == nil {
 		var batch *clusterv1.BroadcastBatch
-		if o.service.locked(func() { batch = next() }); batch == nil {
+		o.service.locked(func() { batch = next() })
+		if batch == nil {
 			select {
 			case <-o.pending:
 			case <-ctx.Done():

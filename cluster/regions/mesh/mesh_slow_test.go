@@ -170,7 +170,8 @@ func TestHub(t *testing.T) {
 	// Site a fills its share of a blocked handler's queue, which leaves room for site b.
 	release := make(chan bool)
 	stop := h.Listen("slow", func(m regions.Message) {
-		if <-release; m.Reply != nil {
+		<-release
+		if m.Reply != nil {
 			m.Reply(nil)
 		}
 	})

@@ -35,7 +35,8 @@ func (s *Service) send(d live.Direct, awaitsAll bool, done func(delivered bool, 
 	)
 	finish := func(sessions int, missed []string, err error) {
 		mu.Lock()
-		if parts--; err != nil {
+		parts--
+		if err != nil {
 			failure = err
 		}
 		unreached = append(unreached, missed...)

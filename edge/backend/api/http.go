@@ -225,7 +225,8 @@ func (s *Server) authenticate(x *exchange, r *http.Request) error {
 		return newError(401, "missing API key; send the header \"Authorization: Bearer KEY\" (to create a key, run \"hawser token app\")")
 	}
 	bearer = strings.TrimSpace(bearer)
-	if x.key = s.lookUpKey(bearer); x.key == nil {
+	x.key = s.lookUpKey(bearer)
+	if x.key == nil {
 		if s.mayBeValid(bearer) {
 			return errKeysLoading
 		}

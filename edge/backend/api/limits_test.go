@@ -243,7 +243,8 @@ func TestPendingBudgetIsFairBetweenTenants(t *testing.T) {
 				results <- err
 			}()
 		}
-		if synctest.Wait(); len(results) != 3 {
+		synctest.Wait()
+		if len(results) != 3 {
 			t.Errorf("one tenant got %d of 4 reservations, want 3", len(results))
 		}
 		for range 5 {

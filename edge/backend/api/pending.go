@@ -74,7 +74,8 @@ func (b *pendingBudget) reserve(ctx context.Context, tenant string, cost int) (r
 	}
 	r := &reservation{cost: cost, granted: make(chan struct{})}
 	b.waiting.Push(tenant, r)
-	if b.grantWaiting(); !r.isGranted() {
+	b.grantWaiting()
+	if !r.isGranted() {
 		b.mu.Unlock()
 		select {
 		case <-r.granted:

@@ -200,13 +200,15 @@ func (c *cache) insert(e *entry) *tenantCache {
 func (c *cache) remove(e *entry) {
 	t := c.tenants[e.tenant]
 	for _, o := range e.owners {
-		if delete(t.owners[o], e); len(t.owners[o]) == 0 {
+		delete(t.owners[o], e)
+		if len(t.owners[o]) == 0 {
 			delete(t.owners, o)
 		}
 	}
 	delete(c.entries, e.key)
 	t.order.Remove(e.element)
-	if c.bytes, t.bytes = c.bytes-e.bytes, t.bytes-e.bytes; t.bytes == 0 {
+	c.bytes, t.bytes = c.bytes-e.bytes, t.bytes-e.bytes
+	if t.bytes == 0 {
 		delete(c.tenants, e.tenant)
 	}
 }

@@ -111,7 +111,8 @@ func (c *Client) Connect(l ports.LoginRequest, done func(ports.Identity, error))
 	if token.User == "" {
 		r.requester = requesterAt(l.Remote)
 	}
-	if r.message = LoginMessage(l, c.cfg.Headers); l.Refresh {
+	r.message = LoginMessage(l, c.cfg.Headers)
+	if l.Refresh {
 		r.hook = "refresh"
 	}
 	r.done = func(d decision, err error) {
@@ -130,7 +131,8 @@ func (c *Client) Connect(l ports.LoginRequest, done func(ports.Identity, error))
 // Decide implements ports.Decider.
 func (c *Client) Decide(q ports.DecisionRequest, done func(data []byte, err error)) {
 	r := &request{trace: q.Trace, tenant: q.Tenant, requester: requester{tenant: q.Tenant, user: q.User}, session: q.Session, optional: !q.Required}
-	if r.hook, r.message = "publish", CommandMessage(q, c.privateClaims(q.Session)); q.Subscribe {
+	r.hook, r.message = "publish", CommandMessage(q, c.privateClaims(q.Session))
+	if q.Subscribe {
 		r.hook = "subscribe"
 	}
 	r.done = func(d decision, err error) {

@@ -55,7 +55,8 @@ func NewPoster(cfg Config, inOrder bool, r Recorder, report func(error)) (*Clien
 // even a refusal. Otherwise it is the error for the client.
 func (c *Client) Send(p Post, done func(error)) {
 	r := &request{hook: p.Hook, message: wrapperspb.Bytes(p.Body), post: &p, trace: p.Trace, tenant: p.Tenant, session: p.Session}
-	if r.requester = (requester{tenant: p.Tenant, user: p.User}); p.Remote != "" {
+	r.requester = (requester{tenant: p.Tenant, user: p.User})
+	if p.Remote != "" {
 		r.requester = requesterAt(p.Remote)
 	}
 	r.done = func(_ decision, err error) {

@@ -35,7 +35,8 @@ func (f *fakeRegions) execute(_ context.Context, c api.Command) (unreached []str
 		f.cutoffs[c.Method] = map[int64]bool{}
 	}
 	f.cutoffs[c.Method][c.Attempt.Cutoff.Unix()] = true
-	if f.tries++; slices.Contains(f.down, "east") {
+	f.tries++
+	if slices.Contains(f.down, "east") {
 		return nil, &clientv1.Error{Code: 503}
 	}
 	for _, region := range []string{"east", "north", "west"} {

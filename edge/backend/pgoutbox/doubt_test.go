@@ -64,7 +64,8 @@ func TestSlowedByOthers(t *testing.T) {
 	w := startWorld(t)
 	f, writes := w.healthyFabric(), 0
 	f.write = func(send func(callback), done callback) {
-		if writes++; writes%2 == 1 {
+		writes++
+		if writes%2 == 1 {
 			stored := make(chan struct{})
 			w.fabric.Publish("demo", "", &clientv1.Publication{Channel: "log.1"}, func(*clientv1.Position, error) { close(stored) })
 			<-stored

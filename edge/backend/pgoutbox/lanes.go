@@ -98,7 +98,8 @@ func (t *term) schedule(found map[string]page, now time.Time) (batches []*batch,
 					break
 				}
 				b := t.reserve(h)
-				if isFull = b == nil; isFull {
+				isFull = b == nil
+				if isFull {
 					break
 				}
 				batches, room = append(batches, b), room-b.cost

@@ -127,7 +127,8 @@ func (w *Worker) TakeOver(ctx context.Context, url string, force bool) (id, form
 		l, err := db.readLease(ctx)
 		c := w.newClaim(l)
 		isRefused := w.checkOwner(c, false) != nil || w.isRefused()
-		switch id, former = c.owner.id, l.owner.id; {
+		id, former = c.owner.id, l.owner.id
+		switch {
 		case err != nil:
 			return "", "", err
 		case id == "":

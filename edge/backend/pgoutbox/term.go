@@ -129,7 +129,8 @@ func (t *term) step(ctx, commands context.Context) error {
 		found, err = t.findLanes(ctx)
 	}
 	t.isEnding.Store(err != nil)
-	if close(*check); err != nil {
+	close(*check)
+	if err != nil {
 		return err
 	}
 	pause := time.Since(began) // surveys of stalled lanes take at most half of the connection's time

@@ -66,7 +66,8 @@ func (w *write) Publish(tenant, key string, p *clientv1.Publication, done callba
 func (w *write) Update(tenant string, u *clientv1.Update, _, _ string, _ bool, done callback) {
 	u.Writer, u.Number = w.writerName(), w.row.number
 	done(w.store(u.Channel, func(after *clientv1.Position, stored callback) {
-		if u.RetrySince = after; after == nil { // the channel had another class
+		u.RetrySince = after
+		if after == nil { // the channel had another class
 			stored(nil, api.NewError(http.StatusPreconditionFailed, "the channel's rule has changed"))
 			return
 		}

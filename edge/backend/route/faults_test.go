@@ -186,7 +186,8 @@ func TestNATSRouteIsLimitedAndAuthenticates(t *testing.T) {
 	for conn := range 10 {
 		callAs(routes, ports.Call{Conn: conn, User: "eve", Method: "billing.quote"})
 	}
-	if callAs(routes, ports.Call{Conn: t, User: "ann", Method: "billing.quote"}); len(pending) != 7 {
+	callAs(routes, ports.Call{Conn: t, User: "ann", Method: "billing.quote"})
+	if len(pending) != 7 {
 		t.Errorf("got %d requests, want 6 of one user and 1 of the other", len(pending))
 	}
 	for _, method := range []string{"billing.quote", "without.route"} {

@@ -82,7 +82,8 @@ func TestMarkFits(t *testing.T) {
 	for i := range maxBacklogs {
 		p.Backlogs[origin{tenant: fmt.Sprint(i)}.idOf(tenantScope)] = far
 	}
-	if exact.setProgress(p); len(exact.encode()) > len(plain.encode()) {
+	exact.setProgress(p)
+	if len(exact.encode()) > len(plain.encode()) {
 		t.Errorf("got %d bytes, want at most %d", len(exact.encode()), len(plain.encode()))
 	}
 }

@@ -42,7 +42,8 @@ func (c memberChange) describe(at time.Time) Change {
 // It is not a method of Receiver, because every package that uses the configuration would then
 // compile the generic code of the queue again (go.dev/issue/56718).
 func (c *candidate) applyFormat(r Receiver, change Change) bool {
-	if c.change = change; r.Format == nil {
+	c.change = change
+	if r.Format == nil {
 		return true
 	}
 	build := c.build

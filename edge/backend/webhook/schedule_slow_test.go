@@ -40,7 +40,8 @@ func TestOutageIsProbedGently(t *testing.T) {
 				t.Errorf("%s, %+v: %d requests in the first minute and %d in the next ten; down: %v", name, shape, early, s.requests-early, s.down)
 			}
 			recovered = true
-			if s.run(t, 2*time.Minute); s.len() > 0 || s.down != nil || len(s.tenants)+len(s.lanes)+len(s.failing) > 0 {
+			s.run(t, 2*time.Minute)
+			if s.len() > 0 || s.down != nil || len(s.tenants)+len(s.lanes)+len(s.failing) > 0 {
 				t.Errorf("%s, %+v: %d events remain after the recovery; down: %v", name, shape, s.len(), s.down)
 			}
 		}

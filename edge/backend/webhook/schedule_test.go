@@ -73,7 +73,8 @@ func (s *simulation) start(t *testing.T, r *request) {
 		}
 	}
 	s.requests++
-	if s.inFlight = append(s.inFlight, f); len(s.inFlight) > s.concurrency {
+	s.inFlight = append(s.inFlight, f)
+	if len(s.inFlight) > s.concurrency {
 		t.Fatalf("%d requests are in flight", len(s.inFlight))
 	}
 }
@@ -107,10 +108,12 @@ func TestFailuresAreIsolated(t *testing.T) {
 					})
 					for i := range 900 { // a burst of 300, then two per second
 						tenant, user := bad(i)
-						if s.open(tenant, user, fmt.Sprint("bad", i)); i < 300 {
+						s.open(tenant, user, fmt.Sprint("bad", i))
+						if i < 300 {
 							continue
 						}
-						if s.run(t, 500*time.Millisecond); i%60 == 0 {
+						s.run(t, 500*time.Millisecond)
+						if i%60 == 0 {
 							s.open("demo", fmt.Sprint("good", i), fmt.Sprint("good", i))
 						}
 					}
@@ -154,7 +157,8 @@ func TestNewEventIsTheNextProbe(t *testing.T) {
 				user = "ann"
 			}
 			s.open("demo", user, "good")
-			if s.run(t, probeNew+2*simulationStep); len(s.delivered) != 1 {
+			s.run(t, probeNew+2*simulationStep)
+			if len(s.delivered) != 1 {
 				t.Errorf("%s for %q: the new event was not delivered", name, users)
 			}
 		}

@@ -205,7 +205,8 @@ func TestTenantDirect(t *testing.T) {
 	n.tenantDirects.mu.Lock()
 	active := len(n.tenantDirects.active)
 	n.tenantDirects.mu.Unlock()
-	if n.end(); active > 0 || n.Stats().Waiting != 0 || n.tenantDirects.budget.bytes != 0 || !slices.Equal(second.of("client"), []string{"1"}) {
+	n.end()
+	if active > 0 || n.Stats().Waiting != 0 || n.tenantDirects.budget.bytes != 0 || !slices.Equal(second.of("client"), []string{"1"}) {
 		t.Errorf("got %d senders, %+v and the events %q, want only event 1", active, n.Stats(), second.of("client"))
 	}
 }

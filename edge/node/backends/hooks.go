@@ -87,7 +87,8 @@ func (hk *Hooks) Stage(next config.Config) (component.Change, error) {
 		c := hk.clientConfig(h)
 		c.URL, c.Headers = url, headers
 		client, err := hk.newClient(c, h.Outage)
-		if errs = append(errs, err); err == nil {
+		errs = append(errs, err)
+		if err == nil {
 			created = append(created, client)
 		}
 		return client

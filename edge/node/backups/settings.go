@@ -56,7 +56,8 @@ func (s backupSettings) Compare(saved *backup.Configuration) (*backup.Comparison
 	c := &backup.Comparison{Version: d.Version, IsStored: d.Stored, Warnings: s.compareLocal(saved)}
 	if !saved.HasSecrets {
 		var unset []string
-		if unset, c.Missing = next.TakeSecrets(current); len(unset) > 0 {
+		unset, c.Missing = next.TakeSecrets(current)
+		if len(unset) > 0 {
 			c.Warnings = append(c.Warnings, "these secrets were set at the time of the backup, but neither the backup nor the cluster has them: "+
 				strings.Join(unset, ", "))
 		}

@@ -93,7 +93,8 @@ func convertScalars(n *yaml.Node, convert func(string) (string, error)) (err err
 }
 
 func (c *Config) decodeShared(n *yaml.Node, prefix string) error {
-	if n = deref(n); n.Kind != yaml.MappingNode {
+	n = deref(n)
+	if n.Kind != yaml.MappingNode {
 		return fmt.Errorf("line %d: expected key: value pairs, found %s", n.Line, kindName(n))
 	}
 	seen := map[string]bool{}

@@ -63,7 +63,8 @@ func Load(s Sources) (Config, error) {
 func collect(s Sources) *loader {
 	l := newLoader(s.Base)
 	l.foreign = s.Foreign
-	if l.warn = s.Warn; l.warn == nil {
+	l.warn = s.Warn
+	if l.warn == nil {
 		l.warn = func(string) {}
 	}
 	if s.File != "" {
@@ -306,7 +307,8 @@ func (f *fileLoader) addSection(section string, node *yaml.Node) {
 // eachPair calls add for each key of a mapping. It reports an error if the node is not a
 // mapping or has duplicate keys.
 func (f *fileLoader) eachPair(node *yaml.Node, what string, add func(name string, line int, value *yaml.Node)) {
-	if node = deref(node); node.Kind != yaml.MappingNode {
+	node = deref(node)
+	if node.Kind != yaml.MappingNode {
 		f.fail(f.originAt(node.Line), "%s: expected key: value pairs, found %s", what, kindName(node))
 		return
 	}
@@ -326,7 +328,8 @@ func (f *fileLoader) eachPair(node *yaml.Node, what string, add func(name string
 var variable = regexp.MustCompile(`\$\{[A-Za-z_][A-Za-z0-9_]*\}`)
 
 func (f *fileLoader) addSetting(key Key, line int, value *yaml.Node) {
-	if value = deref(value); value.Kind == yaml.ScalarNode && variable.MatchString(value.Value) {
+	value = deref(value)
+	if value.Kind == yaml.ScalarNode && variable.MatchString(value.Value) {
 		f.fail(f.originAt(line), "%s: %s is not expanded in this file; set the environment variable %s instead",
 			key.Path, variable.FindString(value.Value), key.Env)
 		return

@@ -37,7 +37,8 @@ func TestRawPathSettings(t *testing.T) {
 	} {
 		c := Default()
 		paths, err := decodePaths("[{path: app, " + settings + "}]")
-		if c.Paths = paths; err == nil {
+		c.Paths = paths
+		if err == nil {
 			err = c.Validate()
 		}
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {

@@ -120,7 +120,8 @@ func (l *loader) findIgnored(base, stored Config) (keys []string) {
 	trial := *l
 	trial.problems, trial.missing, trial.found = nil, nil, map[string][]string{}
 	own := trial.apply(base, storedKeys())
-	if trial.problems = append(trial.problems, trial.missing...); len(trial.problems) > 0 {
+	trial.problems = append(trial.problems, trial.missing...)
+	if len(trial.problems) > 0 {
 		l.warn("the node uses the stored settings, so it ignores these errors: " + strings.ReplaceAll(trial.err().Error(), "\n", "; "))
 	}
 	ours, theirs := reflect.ValueOf(own.effective()), reflect.ValueOf(stored.effective())

@@ -218,7 +218,8 @@ func (w Webhook) readSecrets() (all [][]byte, err error) {
 	number := 0
 	for line := range strings.Lines(text) {
 		number++
-		if line = strings.TrimSpace(line); line == "" || strings.HasPrefix(line, "#") {
+		line = strings.TrimSpace(line)
+		if line == "" || strings.HasPrefix(line, "#") {
 			continue
 		}
 		secret, err := webhook.ParseSecret(line)

@@ -106,7 +106,8 @@ func (c linkedCluster) Disconnect(ctx context.Context, tenant, user, session str
 func (c linkedCluster) Change(ctx context.Context, request *clusterv1.ChangeAsk) (answer *clusterv1.ChangeAnswer, err error) {
 	answer = new(clusterv1.ChangeAnswer)
 	change := proto.CloneOf(request) // the registry modifies the request
-	if change.Subscribe = c.owner.sharedChannels(request.GetSubscribe()); len(change.Subscribe) == 0 && len(request.GetSubscribe()) > 0 {
+	change.Subscribe = c.owner.sharedChannels(request.GetSubscribe())
+	if len(change.Subscribe) == 0 && len(request.GetSubscribe()) > 0 {
 		if appapi.AttemptOf(ctx).Region != "" { // the channels are no longer shared
 			return answer, nil
 		}

@@ -94,7 +94,8 @@ func (rg *Regions) StartBroadcast(context.Context) (stop func(), err error) {
 	return func() {
 		rg.broadcasting.Lock()
 		defer rg.broadcasting.Unlock()
-		if rg.mayBroadcast = false; !rg.isBroadcasting {
+		rg.mayBroadcast = false
+		if !rg.isBroadcasting {
 			return
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), broadcastFlushTime)

@@ -135,7 +135,8 @@ func (rg ownRegion) listSessions(ctx context.Context, call *clusterv1.RegionCall
 	result := new(clusterv1.RegionCallResult)
 	if call.GetSession() != "" {
 		user, connected, err := rg.local.Cluster.UserOf(ctx, call.GetTenant(), call.GetSession())
-		if result.Incomplete = err != nil; connected {
+		result.Incomplete = err != nil
+		if connected {
 			result.Listed = append(result.Listed, &clusterv1.RegionCallResult_Session{Session: call.GetSession(), User: user})
 		}
 		return result

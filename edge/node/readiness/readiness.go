@@ -138,7 +138,8 @@ func (ck *Checker) Run(ctx context.Context) {
 // so that this problem precedes those of all other components.
 func (ck *Checker) ReportHeartbeat(h *membership.HeartbeatStats) {
 	err := ck.DeliveryErr()
-	if h.Ready = err == nil; err != nil {
+	h.Ready = err == nil
+	if err != nil {
 		h.Troubles = append(h.Troubles, &clusterv1.Trouble{What: "the node is not ready: " + err.Error(), Runbook: "a-node-is-not-ready"})
 	}
 }

@@ -299,7 +299,8 @@ func refusalOf(all responses) error {
 		if all.reports[n.Node] != nil {
 			reason = api.ReasonInvalid
 		}
-		if nodes[n.Problem] = append(nodes[n.Problem], n.Node); len(nodes[n.Problem]) == 1 {
+		nodes[n.Problem] = append(nodes[n.Problem], n.Node)
+		if len(nodes[n.Problem]) == 1 {
 			problems = append(problems, n.Problem)
 		}
 	}

@@ -98,7 +98,8 @@ func (t *translator) callMethod(id uint32, r *protocol.RPCRequest, out *ports.Tr
 
 // methodOf returns hawser's name for an RPC method. A namespace becomes the service.
 func methodOf(method string) string {
-	if method = strings.Replace(method, ":", ".", 1); strings.Contains(method, ".") {
+	method = strings.Replace(method, ":", ".", 1)
+	if strings.Contains(method, ".") {
 		return method
 	}
 	return defaultService + "." + cmp.Or(method, "rpc")

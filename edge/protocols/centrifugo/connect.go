@@ -85,7 +85,8 @@ func (t *translator) handleConnected(c *call, m *clientv1.ServerMessage, out *po
 	o.result = &protocol.ConnectResult{Client: connected.GetSession(), Version: t.dialect.version, Ping: (connected.GetPingMs() + 999) / 1000, Pong: true}
 	o.result.Expires, o.result.Ttl = t.connectionTTL(connected.GetExpiresMs())
 	o.result.Data, t.hasUser = t.dialect.payloadOf(o.data, false), connected.GetUser() != ""
-	if o.missing = len(o.channels); o.missing == 0 {
+	o.missing = len(o.channels)
+	if o.missing == 0 {
 		t.completeConnect(out)
 		return
 	}
@@ -143,7 +144,8 @@ func (t *translator) handleRestored(c *call, m *clientv1.ServerMessage, out *por
 		o.result.Subs[c.channel].Data = t.dialect.payloadOf(o.options[c.channel].Data(), false)
 		t.setSubscription(subscription{channel: c.channel, byServer: true})
 	}
-	if o.missing--; o.missing == 0 {
+	o.missing--
+	if o.missing == 0 {
 		out.Release = true
 		t.completeConnect(out)
 	}

@@ -124,7 +124,8 @@ func (d *Dialect) ask(p ports.Peer, proxy *centrifugoproxy.Proxy, id uint32, r c
 	}
 	r.Protocol = "json"
 	visit(p, func(t *translator, _ *ports.Translation) {
-		if r.Caller = t.caller(); !t.dialect.protocol.Text() {
+		r.Caller = t.caller()
+		if !t.dialect.protocol.Text() {
 			r.Protocol = "protobuf"
 		}
 		if c := t.findCall(id); c != nil && c.kind == kindSubscribe {

@@ -126,7 +126,8 @@ func (d *Dialect) applyLogin(p ports.Peer, id ports.Identity, r *centrifugoproxy
 		if !id.Expires.IsZero() && !id.Expires.After(out.Now) {
 			err = errLoginExpired
 		}
-		if t.setMeta(r.Meta); t.phase == phaseConnecting {
+		t.setMeta(r.Meta)
+		if t.phase == phaseConnecting {
 			t.work.opening.data, t.work.opening.options = r.Data(), r.Subs
 		}
 	})

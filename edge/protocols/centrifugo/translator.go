@@ -112,7 +112,8 @@ func (t *translator) FromClient(payload []byte, out *ports.Translation) {
 	}
 	for _, c := range commands {
 		before := len(out.Commands)
-		if t.translateCommand(c, out); t.phase == phaseClosing {
+		t.translateCommand(c, out)
+		if t.phase == phaseClosing {
 			return
 		}
 		if len(out.Commands) == before && len(commands) > 1 { // every command must count against the rate limit
@@ -162,7 +163,8 @@ func (t *translator) translatePush(m *clientv1.ServerMessage, out *ports.Transla
 			t.send(&protocol.Reply{Push: &protocol.Push{Refresh: &protocol.Refresh{Expires: expires, Ttl: ttl}}}, out)
 		}
 	case *clientv1.ServerMessage_Disconnect:
-		if t.phase = phaseClosing; t.work != nil {
+		t.phase = phaseClosing
+		if t.work != nil {
 			out.Farewell = t.work.farewell
 		}
 		if code := cause.Code(body.Disconnect.Code); t.isExplained(out.Now) && (code == cause.Kicked || code == cause.TokenExpired) {
@@ -187,7 +189,8 @@ func (t *translator) send(r *protocol.Reply, out *ports.Translation) {
 	}
 	// Clients send commands together with the connect command, but expect its reply first.
 	o := t.work.opening
-	if o.early = append(o.early, payload); len(o.early) > maxFrameCommands {
+	o.early = append(o.early, payload)
+	if len(o.early) > maxFrameCommands {
 		t.rejectConnection("too many commands failed before the connection was established", out)
 	}
 }

@@ -110,7 +110,8 @@ func TestIdleTranslatorIsSmall(t *testing.T) {
 	s := openStory(t)
 	s.client(`{"id":7,"subscribe":{"channel":"a"}}`, `> {"id":2,"subscribe":{"channel":"a"}}`)
 	s.server(`{"id":2,"subscribed":{"channel":"a"}}`, `< {"id":7,"subscribe":{}}`)
-	if s.wantIdle(); unsafe.Sizeof(translator{}) > 32 {
+	s.wantIdle()
+	if unsafe.Sizeof(translator{}) > 32 {
 		t.Errorf("a translator takes %d bytes, want at most 32", unsafe.Sizeof(translator{}))
 	}
 }
@@ -148,7 +149,8 @@ func TestCallsAreLimited(t *testing.T) {
 		if len(out.Messages) > 0 {
 			t.Fatalf("%s: got %s below the limit", command, out.Messages[0])
 		}
-		if s.translator.FromClient([]byte(command), out); len(out.Messages) != 1 || !bytes.Contains(out.Messages[0], []byte(`"code":111`)) {
+		s.translator.FromClient([]byte(command), out)
+		if len(out.Messages) != 1 || !bytes.Contains(out.Messages[0], []byte(`"code":111`)) {
 			t.Errorf("%s: got %s, want error 111", command, out.Messages)
 		}
 	}

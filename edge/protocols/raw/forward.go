@@ -189,7 +189,8 @@ func (q *queue) change(channels []string, subscribe bool) bool {
 func (q *queue) beginCall(m message) *appv1.MessageHook {
 	l := lock(q.conn)
 	defer l.mu.Unlock()
-	if q.isCalling = true; q.linger == nil {
+	q.isCalling = true
+	if q.linger == nil {
 		q.sender = q.conn.Sender()
 	}
 	request := &appv1.MessageHook{
@@ -278,7 +279,8 @@ func (q *queue) commit(a *appv1.MessageAnswer) (more bool) {
 	if q.isStopped { // the queue was canceled while this step was waiting for the actor
 		return false
 	}
-	if l.handled++; a.Context != nil {
+	l.handled++
+	if a.Context != nil {
 		l.context = *a.Context
 	}
 	q.service.handled.Add(1)

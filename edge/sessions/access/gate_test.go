@@ -23,7 +23,8 @@ func TestGateWaitsForWorkInProgress(t *testing.T) {
 	if err := g.Close(t.Context()); err != nil || g.Run(func() {}) || g.TakeReopened() {
 		t.Errorf("Close returned %v, or the gate is still open", err)
 	}
-	if g.Open(); !g.Run(func() {}) || !g.TakeReopened() || g.TakeReopened() {
+	g.Open()
+	if !g.Run(func() {}) || !g.TakeReopened() || g.TakeReopened() {
 		t.Error("the gate did not open, or did not request exactly one sync")
 	}
 }

@@ -48,10 +48,12 @@ func copyPages(t *testing.T, from *blockList, apply func([]*clusterv1.Block)) {
 	t.Helper()
 	for after, more := "", true; more; {
 		var blocks []*clusterv1.Block
-		if blocks, more = from.page(after); len(blocks) > blocksPage {
+		blocks, more = from.page(after)
+		if len(blocks) > blocksPage {
 			t.Fatalf("a page has %d entries", len(blocks))
 		}
-		if apply(blocks); more {
+		apply(blocks)
+		if more {
 			after = keyOfBlock(blocks[len(blocks)-1])
 		}
 	}
@@ -74,7 +76,8 @@ func TestBlockLists(t *testing.T) {
 		dir := t.TempDir()
 		l := newBlockedUsers(dir, defaultBlockLimits)
 		for n, i := range random.Perm(len(sent)) {
-			if l.merge(sent[i:i+1], now); n%50 == 0 {
+			l.merge(sent[i:i+1], now)
+			if n%50 == 0 {
 				must(t, l.save())
 			}
 		}
@@ -108,7 +111,8 @@ func TestBlockLimits(t *testing.T) {
 	if !block(l, "a", "1", now.Add(2*time.Hour), now) {
 		t.Error("an existing block cannot be extended at the limit")
 	}
-	if unblock(l, "a", "1", now); !block(l, "e", "0", now.Add(time.Hour), now) {
+	unblock(l, "a", "1", now)
+	if !block(l, "e", "0", now.Add(time.Hour), now) {
 		t.Error("a lifted block still counts")
 	}
 	if _, rejected := l.entryCounts(); rejected != 5 {
@@ -194,7 +198,8 @@ func TestSaveRecovers(t *testing.T) {
 	}
 
 	must(t, os.Remove(l.file.path))
-	if block(l, "demo", "eve", now.Add(time.Hour), now); l.save() == nil {
+	block(l, "demo", "eve", now.Add(time.Hour), now)
+	if l.save() == nil {
 		t.Error("appending to a missing file succeeded")
 	}
 	must(t, l.save())

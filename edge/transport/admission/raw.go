@@ -87,7 +87,8 @@ func (l *Link) AwaitApproval(r *Request, counted, client netip.Addr) *Refusal {
 func loginRefusal(err error, isBrowser bool) *Refusal {
 	failed := session.ErrorMessageFor(0, err).GetError()
 	refusal := RefuseLogin.withMessage(failed.Message)
-	if refusal.Status = http.StatusForbidden; failed.Temporary {
+	refusal.Status = http.StatusForbidden
+	if failed.Temporary {
 		refusal = RefuseLoginUnavailable.withMessage(failed.Message)
 	}
 	if failed.Code >= 400 && failed.Code <= 599 {

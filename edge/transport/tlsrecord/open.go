@@ -24,11 +24,13 @@ func (c *Conn) Open(dst, b []byte) ([]byte, error) {
 	var aead cipher.AEAD // shared by the records in b, even if the cache is full
 	for c.err == nil && len(b) > 0 {
 		var record []byte
-		if record, b, c.err = c.nextRecord(b); record == nil {
+		record, b, c.err = c.nextRecord(b)
+		if record == nil {
 			break
 		}
 		if aead == nil || c.in.sequence == 0 { // a key update restarts the sequence
-			if aead, c.err = c.cache.cipher(&c.in, len(record)-c.in.overhead()); c.err != nil {
+			aead, c.err = c.cache.cipher(&c.in, len(record)-c.in.overhead())
+			if c.err != nil {
 				break
 			}
 		}
@@ -50,13 +52,15 @@ func (c *Conn) nextRecord(b []byte) (record, rest []byte, err error) {
 		}
 		return b[:RecordBytes(b)], b[RecordBytes(b):], nil
 	}
-	if b = c.fillPartial(b, HeaderBytes); len(c.partial) < HeaderBytes {
+	b = c.fillPartial(b, HeaderBytes)
+	if len(c.partial) < HeaderBytes {
 		return nil, nil, nil
 	}
 	if err := c.checkHeader(c.partial); err != nil {
 		return nil, nil, err
 	}
-	if b = c.fillPartial(b, RecordBytes(c.partial)); len(c.partial) < RecordBytes(c.partial) {
+	b = c.fillPartial(b, RecordBytes(c.partial))
+	if len(c.partial) < RecordBytes(c.partial) {
 		return nil, nil, nil
 	}
 	record, c.partial = c.partial, nil
@@ -128,7 +132,8 @@ func (c *Conn) openRecord(aead cipher.AEAD, dst, record []byte) ([]byte, error) 
 }
 
 func (c *Conn) countUseless() error {
-	if c.useless++; c.useless > maxUselessRecords {
+	c.useless++
+	if c.useless > maxUselessRecords {
 		return ErrFlood
 	}
 	return nil
@@ -178,7 +183,8 @@ func (c *Conn) handleKeyUpdate(requested byte) error {
 	if epoch := c.cache.epoch.Load(); epoch != c.updatesEpoch {
 		c.updatesEpoch, c.updates = epoch, 0
 	}
-	if c.updates++; c.updates > maxUpdates {
+	c.updates++
+	if c.updates > maxUpdates {
 		return ErrFlood
 	}
 	if err := c.countUseless(); err != nil {

@@ -221,7 +221,8 @@ func (n *Lane) addSubscriber(subject string, c HistoryChannel, ready func(error)
 		n.startTracking(it)
 		n.unsent = append(n.unsent, it)
 	}
-	if it.refs++; it.refs == 1 {
+	it.refs++
+	if it.refs == 1 {
 		it.since = n.now().Sub(n.start)
 	}
 	if it.live {
@@ -388,7 +389,8 @@ func (n *Lane) markLive(sent []*interest) {
 	for _, it := range sent {
 		n.mu.Lock()
 		waiting := it.takeWaiting()
-		if it.live = true; it.refs > 0 {
+		it.live = true
+		if it.refs > 0 {
 			it.since = n.now().Sub(n.start)
 		}
 		n.mu.Unlock()

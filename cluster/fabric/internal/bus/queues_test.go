@@ -83,7 +83,8 @@ func TestRequestsWakeOnlyWithoutDeadline(t *testing.T) {
 		t.Fatalf("got %d wakes and deadline %v (%v), want 1 wake and the second request's deadline", wakes, next, more)
 	}
 	r.Expire(now.Add(time.Second))
-	if add(); wakes != 2 || r.Timeouts.Load() != 1 {
+	add()
+	if wakes != 2 || r.Timeouts.Load() != 1 {
 		t.Errorf("got %d wakes and %d timeouts, want 2 and 1", wakes, r.Timeouts.Load())
 	}
 }

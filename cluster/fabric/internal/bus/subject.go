@@ -205,7 +205,8 @@ func (s *Subjects) CheckDirect(subject string) error {
 	rest, direct := strings.CutPrefix(subject, s.Session)
 	if !direct {
 		check = func(name string) error { _, err := names.UnescapeUser(name); return err }
-		if rest, direct = strings.CutPrefix(subject, s.User); !direct {
+		rest, direct = strings.CutPrefix(subject, s.User)
+		if !direct {
 			return nil
 		}
 	}

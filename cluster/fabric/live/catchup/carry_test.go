@@ -23,7 +23,8 @@ func TestUpgradedSenderKeepsItsOrder(t *testing.T) {
 	w.flush()
 	w.expect(news, 1, 2)
 	w.expect(chat, 1)
-	if w.expectLost(); !w.tracker.HasCaughtUp() {
+	w.expectLost()
+	if !w.tracker.HasCaughtUp() {
 		t.Error("the lane has not caught up")
 	}
 }
@@ -36,7 +37,8 @@ func TestLaneAwaitsPausedSender(t *testing.T) {
 		w.send(news)
 		exported, w.isMuted = w.sender.Export(w.now), true
 	}, func() { w.subscribe(news) })
-	if w.wait(2 * patience); w.tracker.HasCaughtUp() {
+	w.wait(2 * patience)
+	if w.tracker.HasCaughtUp() {
 		t.Error("the lane has caught up without the sender")
 	}
 	w.isMuted = false

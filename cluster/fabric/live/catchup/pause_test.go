@@ -42,7 +42,8 @@ func TestPauseIsRepaired(t *testing.T) {
 	w.flush()
 	w.expect(news, 1, 2, 3)
 	w.expect(chat, 2)
-	if w.expectLost(); !w.tracker.HasCaughtUp() {
+	w.expectLost()
+	if !w.tracker.HasCaughtUp() {
 		t.Error("the lane has not caught up")
 	}
 }
@@ -60,7 +61,8 @@ func TestPauseAwaitsOnlyRunningSenders(t *testing.T) {
 		c.before(w)
 		w.isMuted = true
 		w.upgrade(func() {}, func() {})
-		if w.flush(); w.tracker.HasCaughtUp() == c.isAwaited {
+		w.flush()
+		if w.tracker.HasCaughtUp() == c.isAwaited {
 			t.Errorf("%s: got caught up %v", name, c.isAwaited)
 		}
 	}

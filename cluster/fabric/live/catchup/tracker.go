@@ -129,7 +129,8 @@ func (t *Tracker) Receive(m *nats.Msg, now time.Time) (deliver bool, age time.Du
 	}
 	text, subject, _ := strings.Cut(rest, ".")
 	elapsed, err := strconv.ParseUint(text, 10, 50)
-	if m.Subject = subject; err != nil || !t.admit(m, elapsed, now) {
+	m.Subject = subject
+	if err != nil || !t.admit(m, elapsed, now) {
 		return false, 0
 	}
 	t.cfg.Counters.Fetched.Add(1)
@@ -353,7 +354,8 @@ func (t *Tracker) ask(s *source, due time.Time) {
 	}
 	room := maxPartBytes
 	for key, g := range s.gaps {
-		if room -= len(key) + positionOverhead; room < 0 {
+		room -= len(key) + positionOverhead
+		if room < 0 {
 			break
 		}
 		q.Gaps = append(q.Gaps, &livev1.Gap{Key: key, After: g.after, Until: g.until})

@@ -35,7 +35,8 @@ func withRig(t *testing.T, run func(*rig)) {
 		r.Router = New(Config{Transport: r, Patience: patience, StallWait: stallWait})
 		run(r)
 		<-time.After(time.Minute)
-		if r.want(); len(r.waiting) != 0 {
+		r.want()
+		if len(r.waiting) != 0 {
 			t.Errorf("%d rounds have not ended", len(r.waiting))
 		}
 	})

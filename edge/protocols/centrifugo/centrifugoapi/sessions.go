@@ -174,7 +174,8 @@ func (c *disconnectCommand) closeExcept(x *execution, user string, kept map[stri
 		}
 		page := response.(*appv1.SessionsResponse)
 		for _, s := range page.GetSessions() {
-			if q.After = s.GetSession(); !kept[s.GetSession()] {
+			q.After = s.GetSession()
+			if !kept[s.GetSession()] {
 				sessions = append(sessions, s.GetSession())
 			}
 		}

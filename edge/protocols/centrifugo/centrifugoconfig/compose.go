@@ -125,7 +125,8 @@ func (s service) readVariables(dir string, scope variables) (variables, error) {
 	}
 	for _, entry := range list {
 		name, value, hasValue := strings.Cut(entry, "=")
-		if values[name] = nil; hasValue {
+		values[name] = nil
+		if hasValue {
 			values[name] = &value
 		}
 	}

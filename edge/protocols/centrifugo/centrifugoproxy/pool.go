@@ -110,7 +110,8 @@ func (p *Pool) Describe() string {
 func (p *Pool) Close() {
 	p.mu.Lock()
 	clients := p.clients
-	if p.clients = nil; clients != nil {
+	p.clients = nil
+	if clients != nil {
 		close(p.closing)
 	}
 	p.mu.Unlock()

@@ -25,7 +25,8 @@ func TestClientCannotShapeTheRequest(t *testing.T) {
 	}
 	p := &Proxy{Headers: []string{"A"}, ClientHeaders: []string{"A", "B", "Upgrade"}}
 	h := p.headerOf(Caller{Header: map[string]string{"A": "real"}, ClientHeader: map[string]string{"A": "forged", "B": "1\r\nC: 2", "Upgrade": "h2c"}})
-	if h.Del("User-Agent"); len(h) != 1 || h.Get("A") != "real" {
+	h.Del("User-Agent")
+	if len(h) != 1 || h.Get("A") != "real" {
 		t.Errorf("got the headers %v, want only the real A", h)
 	}
 }

@@ -237,7 +237,8 @@ func readToken(stdin io.Reader, args []string) (string, error) {
 	if err = errors.Join(err, bad); err != nil {
 		return "", fmt.Errorf("standard input: %w", err)
 	}
-	if text = strings.TrimSpace(text); text == "" {
+	text = strings.TrimSpace(text)
+	if text == "" {
 		return "", errors.New("no token was provided; pass the token as an argument or on standard input")
 	}
 	return text, nil

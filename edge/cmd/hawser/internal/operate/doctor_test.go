@@ -67,7 +67,8 @@ func TestDoctorSections(t *testing.T) {
 	found := 0
 	for _, m := range regexp.MustCompile(`(?:Runbook: |add\(|, )"([a-z-]+)"(?:\}|, ")`).FindAllStringSubmatch(text, -1) {
 		if strings.Contains(m[0], "Runbook: ") || strings.Contains(string(own), m[0]) {
-			if found++; !sections[m[1]] {
+			found++
+			if !sections[m[1]] {
 				t.Errorf("the RUNBOOK has no section %q", m[1])
 			}
 		}
