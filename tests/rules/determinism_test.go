@@ -29,6 +29,7 @@ var deterministic = []struct {
 	{"proto/cause", true},
 	{"proto/codec", true},
 	{"proto/names", true},
+	{"proto/support/backoff", true},
 	{"proto/support/mergepatch", true},
 	{"proto/support/statemap", true},
 }

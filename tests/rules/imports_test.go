@@ -9,6 +9,9 @@ import (
 // sealedGroups are the directories of edge that must not import the cluster or each other.
 var sealedGroups = []string{"edge/transport", "edge/auth", "edge/backend", "edge/balancer"}
 
+// clientSupport lists the support packages that the Go SDK shares with the server.
+var clientSupport = []string{"proto/support/backoff", "proto/support/mergepatch", "proto/support/wakeup"}
+
 // brokenRule returns the import rule that forbids package from to import package to, or
 // "" if the import is allowed. deploy/manual/develop/architecture.md explains the rules.
 func brokenRule(from, to string) string {
@@ -29,8 +32,9 @@ func brokenRule(from, to string) string {
 			return "rule 6: a protocol imports only actors, auth, backend, module and proto, and no other protocol"
 		}
 	case within(from, "edge/client", "edge/frame"):
-		if !within(to, "proto", "edge/frame", "edge/client") || within(to, "proto/support") && to != "proto/support/mergepatch" {
-			return "rule 3: the client imports only frame and proto, and from proto/support only mergepatch"
+		isServerSupport := within(to, "proto/support") && !within(to, clientSupport...)
+		if !within(to, "proto", "edge/frame", "edge/client") || isServerSupport {
+			return "rule 3: the client imports only frame and proto, and from proto/support only clientSupport"
 		}
 	case top == "edge" && !within(from, "edge/cmd"):
 		if within(to, "actors", "cluster") && !within(from, "edge/sessions", "edge/observe", "edge/node") {
