@@ -4114,7 +4114,7 @@ function readCount(name, value) {
 }
 
 // src/options.ts
-var VERSION = "0.4.0";
+var VERSION = "0.5.0";
 var defaults = {
   clientName: "hawser-js",
   clientVersion: VERSION,

@@ -4043,7 +4043,7 @@ function readCount(name, value) {
   if (!Number.isSafeInteger(value) || value < 0) throw invalidValue(name, "an integer of at least 0", value);
   return value;
 }
-var VERSION = "0.4.0";
+var VERSION = "0.5.0";
 var defaults = {
   clientName: "hawser-js",
   clientVersion: VERSION,
