@@ -6,6 +6,7 @@ import (
 
 	"hawser/cluster/health"
 	"hawser/proto/support/ticks"
+	"hawser/proto/support/wakeup"
 )
 
 // echoLoop sends echoes until Close is called. It does not send any while this node is
@@ -69,9 +70,6 @@ func (c *Monitor) handleEcho(_ string, data []byte, _ func([]byte)) {
 		return
 	}
 	if c.echoes.Add(time.Now(), trip) {
-		select {
-		case c.outlierSignal <- struct{}{}:
-		default: // echoLoop already has a pending wake-up signal
-		}
+		wakeup.Send(c.outlierSignal)
 	}
 }

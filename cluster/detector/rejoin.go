@@ -5,6 +5,7 @@ import (
 	"time"
 
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/wakeup"
 )
 
 // Backoff before an evicted node registers again. The delay doubles whenever the node is
@@ -46,10 +47,7 @@ func (c *Monitor) watchSelf(w *selfWatch, now time.Time) {
 		if c.deps.OnEvicted != nil {
 			c.deps.OnEvicted(record.GetReason())
 		}
-		select {
-		case c.evictedSignal <- struct{}{}:
-		default:
-		}
+		wakeup.Send(c.evictedSignal)
 	}
 	w.later = time.Time{}
 }

@@ -13,6 +13,7 @@ import (
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/wakeup"
 )
 
 const (
@@ -205,9 +206,6 @@ func (f *Feed) install(next *clusterv1.TenantsCopy) {
 	}
 	f.copy.Store(next)
 	if have.GetTenantsHash() != next.GetTenantsHash() {
-		select {
-		case f.dirty <- struct{}{}:
-		default: // a save is already pending
-		}
+		wakeup.Send(f.dirty)
 	}
 }

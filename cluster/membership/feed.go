@@ -10,6 +10,7 @@ import (
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/ticks"
+	"hawser/proto/support/wakeup"
 )
 
 // A node has three sources of ring updates, so its ring stays current if one source fails.
@@ -123,10 +124,7 @@ func (m *Member) serveRingGet(data []byte, reply func([]byte)) {
 // requestRingFetch notifies FollowRing that another node has a newer ring, so that
 // FollowRing fetches it.
 func (m *Member) requestRingFetch() {
-	select {
-	case m.behind <- struct{}{}:
-	default: // a fetch is already pending
-	}
+	wakeup.Send(m.behind)
 }
 
 // pollEvery is how often a node without NATS polls other nodes for the ring. The requests

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/ticks"
 )
 
 // Deps holds the dependencies of a Port. Only Logger is required.
@@ -197,23 +198,10 @@ func (p *Port) acceptLoop() {
 		default: // the process is most likely out of file descriptors, so wait for some to be released
 			delay = min(max(2*delay, 5*time.Millisecond), time.Second)
 			p.log.Warn("cannot accept connections on the peer port; if the error is \"too many open files\", raise the open-file limit", "err", err)
-			if !p.backOff(delay) {
+			if !ticks.Sleep(p.ctx, delay) {
 				return
 			}
 		}
-	}
-}
-
-// backOff waits for the given delay. It returns false if the Port is closed in the
-// meantime.
-func (p *Port) backOff(delay time.Duration) bool {
-	timer := time.NewTimer(delay)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-p.ctx.Done():
-		return false
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/wakeup"
 )
 
 // FollowerConfig configures a Follower.
@@ -129,10 +130,7 @@ func (f *Follower) install(next *ring.View) bool {
 	f.view.Store(next)
 	close(f.changed)
 	f.changed = make(chan struct{})
-	select {
-	case f.dirty <- struct{}{}:
-	default: // a save is already pending and will write the newest view
-	}
+	wakeup.Send(f.dirty) // a save that is already pending will write the newest view
 	return true
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/ticks"
 )
 
 // Layer provides connections between voters. In production it is the "raft" protocol of the
@@ -153,14 +154,7 @@ func (s *streams) backOff(err error) bool {
 		return false
 	}
 	s.log.Warn("cannot accept a Raft connection; retrying", "err", err)
-	timer := time.NewTimer(100 * time.Millisecond)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-s.ctx.Done():
-		return false
-	}
+	return ticks.Sleep(s.ctx, 100*time.Millisecond)
 }
 
 // handleConn reads the connection's header (greeting). It then either responds to a status

@@ -13,6 +13,7 @@ import (
 	clientv1 "hawser/proto/client/v1"
 	clusterv1 "hawser/proto/cluster/v1"
 	pausev1 "hawser/proto/support/pause/v1"
+	"hawser/proto/support/wakeup"
 )
 
 // Gossip carries messages between nodes. It is implemented by fabric.Fabric. Tell must not
@@ -259,14 +260,7 @@ func (s *Service) updateLocal(f func()) {
 	s.wake()
 }
 
-func (s *Service) wake() { signal(s.kick) }
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default: // a wakeup is already pending
-	}
-}
+func (s *Service) wake() { wakeup.Send(s.kick) }
 
 // enqueue queues a message from another node.
 func (s *Service) enqueue(m inbound) {

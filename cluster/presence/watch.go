@@ -1,6 +1,10 @@
 package presence
 
-import "time"
+import (
+	"time"
+
+	"hawser/proto/support/wakeup"
+)
 
 // A watch is in effect once the owner has sent the first list, because the owner reports every
 // change that follows that list. Subscribers wait for it before they receive their reply. The
@@ -67,7 +71,7 @@ func (s *Service) addWatcher(k key, now time.Time) *mirroredRoll {
 	if s.local.watched[k] == 0 {
 		s.mirror.add(k, now)
 		s.addedWatches++
-		signal(s.newWatch)
+		wakeup.Send(s.newWatch)
 	}
 	s.local.watch(k)
 	return s.mirror.channels[k]

@@ -13,6 +13,7 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/conditions"
 	"hawser/proto/support/ticks"
+	"hawser/proto/support/wakeup"
 )
 
 // checkInterval is how often the leader checks whether the ticket keys need to change.
@@ -76,10 +77,7 @@ func (k *Keeper) SetSecret(secret string) error {
 		return fmt.Errorf("tickets: %w", err)
 	}
 	k.vault.Store(&v)
-	select {
-	case k.wake <- struct{}{}:
-	default:
-	}
+	wakeup.Send(k.wake)
 	return nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"hawser/cluster/regions"
 	clientv1 "hawser/proto/client/v1"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/wakeup"
 )
 
 const (
@@ -139,7 +140,7 @@ func (s *Service) Open() {
 	s.openedAt = time.Now()
 	stopAccepting := s.deps.Links.Accept(serviceName, s.receive)
 	stopLegacy := s.deps.Links.Accept(legacyServiceName, s.receiveLegacy) // never listens alone, which would identify release 0.4.0
-	stopWatching := s.deps.Links.Watch(func(regions.Peer) { signal(s.changed) })
+	stopWatching := s.deps.Links.Watch(func(regions.Peer) { wakeup.Send(s.changed) })
 	s.loops.Go(func() { s.followLoop(ctx) })
 	s.stop = func() {
 		stopWatching()
@@ -158,7 +159,7 @@ func (s *Service) Close(ctx context.Context) {
 	s.locked(func() { s.closing, outlets = true, slices.Collect(maps.Values(s.outlets)) })
 	close(s.stopping)
 	for _, o := range outlets {
-		signal(o.pending)
+		wakeup.Send(o.pending)
 	}
 	for _, o := range outlets {
 		select {
@@ -190,7 +191,7 @@ func (s *Service) Send(tenant string, p *clientv1.Publication) {
 		if s.deps.CheckTenant(o.to.Region, tenant) == nil {
 			o.queue.add(item)
 			o.countDrops()
-			signal(o.pending)
+			wakeup.Send(o.pending)
 		}
 	}
 }
@@ -208,7 +209,7 @@ func (s *Service) ReportLoss() {
 	}
 	for _, o := range s.outlets {
 		o.queue.missed = true
-		signal(o.pending)
+		wakeup.Send(o.pending)
 	}
 }
 
@@ -358,11 +359,4 @@ func (s *Service) locked(f func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f()
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/wakeup"
 )
 
 const (
@@ -41,7 +42,7 @@ func (s *Service) Resume(cursors []*clusterv1.BroadcastCursor) {
 	}
 	s.locked(func() { s.needsLinks, s.lostAt[allTenants] = true, time.Now() })
 	s.interruption.Store(&interruption{allTenants: true})
-	signal(s.changed)
+	wakeup.Send(s.changed)
 }
 
 // recordLoss starts an interruption for the given tenants.
@@ -58,7 +59,7 @@ func (s *Service) recordLoss(region string, tenants ...string) {
 		}
 		s.lostAt[tenant] = now
 	}
-	signal(s.changed)
+	wakeup.Send(s.changed)
 }
 
 // updateInterruption recomputes the set of affected tenants, and reports whether any loss has not

@@ -14,6 +14,7 @@ import (
 
 	"hawser/cluster/regions"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/wakeup"
 )
 
 const (
@@ -150,7 +151,7 @@ func (o *outlet) writeStream(ctx context.Context, stream net.Conn, next func() *
 func (o *outlet) ackLoop(stream net.Conn) {
 	o.service.streams.Add(1)
 	defer o.service.streams.Add(-1)
-	for ack := make([]byte, ackSize); ; signal(o.pending) {
+	for ack := make([]byte, ackSize); ; wakeup.Send(o.pending) {
 		if _, err := io.ReadFull(stream, ack); err != nil {
 			return
 		}

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"hawser/proto/support/fair"
+	"hawser/proto/support/wakeup"
 )
 
 // Limits of a queue. A frame counts as the size of its body plus frameOverhead.
@@ -66,7 +67,7 @@ func (q *queue) push(tenant string, f frame, p priority) bool {
 	if q.closed = used > fatalBytes; !q.closed {
 		q.frames.Push(tenant, f)
 	}
-	signal(q.changed)
+	wakeup.Send(q.changed)
 	return !q.closed
 }
 
@@ -97,7 +98,7 @@ func (q *queue) finish(tenant string) {
 		q.inFlight.Add(-1, tenant)
 	}
 	if q.frames.Held(tenant) > 0 {
-		signal(q.changed)
+		wakeup.Send(q.changed)
 	}
 }
 
@@ -105,5 +106,5 @@ func (q *queue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.closed, q.frames = true, fair.Queue[string, frame]{}
-	signal(q.changed)
+	wakeup.Send(q.changed)
 }

@@ -13,6 +13,7 @@ import (
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/status"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/wakeup"
 )
 
 // A ruleTable holds everything that follows from the classes. It is immutable.
@@ -99,7 +100,7 @@ func (s *Service) SetClasses(classes history.Classes) {
 		u.unlock()
 	}
 	s.endSubscriptions(func(sub *subscription) error { return s.checkChanging(sub.key.channel) })
-	signal(s.kick)
+	wakeup.Send(s.kick)
 }
 
 // checkChanging returns an error while the fabric is changing the route of a channel.

@@ -14,6 +14,7 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/conditions"
 	"hawser/proto/support/ticks"
+	"hawser/proto/support/wakeup"
 )
 
 const (
@@ -122,7 +123,7 @@ func (s *Service) Run(ctx context.Context) {
 	loops.Go(func() { s.runUplinks(ctx) })
 	defer links.Watch(func(p regions.Peer) {
 		if u := s.table.Load().uplinks[p.Region]; u != nil {
-			signal(u.kick)
+			wakeup.Send(u.kick)
 		}
 		s.handlePeer(p)
 	})()
@@ -154,13 +155,6 @@ func (s *Service) endRefusedTenants() {
 			u.interruptIfRefused(f)
 		}
 		u.unlock()
-	}
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }
 

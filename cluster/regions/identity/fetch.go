@@ -15,6 +15,7 @@ import (
 	"hawser/cluster/tenants"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/wakeup"
 )
 
 const (
@@ -73,7 +74,7 @@ func (p *peer) request(node string, done func()) {
 		p.waiters, done = append(p.waiters, done), nil
 	}
 	p.mu.Unlock()
-	signal(p.pending)
+	wakeup.Send(p.pending)
 	if done != nil {
 		done()
 	}

@@ -11,6 +11,7 @@ import (
 	"hawser/cluster/tenants"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/wakeup"
 )
 
 // The subjects on a link.
@@ -49,7 +50,7 @@ func New(d Deps) (s *Service, stop func()) {
 	s = &Service{deps: d, ownChanged: make(chan struct{}, 1), peersChanged: make(chan struct{}, 1)}
 	s.gate = &gate{Links: d.Links, service: s, watchers: map[*func(regions.Peer)]bool{}}
 	s.peers.Store(new(map[string]*peer))
-	d.Tenants.Watch(func(_, _ *tenants.Set) { signal(s.ownChanged) })
+	d.Tenants.Watch(func(_, _ *tenants.Set) { wakeup.Send(s.ownChanged) })
 	return s, d.Links.Listen(listSubject, s.handleList)
 }
 
@@ -67,7 +68,7 @@ func (s *Service) Run(ctx context.Context) {
 				old.unlinked.Store(true)
 			}
 		}
-		signal(s.peersChanged)
+		wakeup.Send(s.peersChanged)
 	})()
 	for {
 		select {
@@ -138,11 +139,4 @@ func (s *Service) Remotes(name string) (all []tenants.Remote) {
 		all = append(all, s.peer(link.Region).lookUp(link.Region, name))
 	}
 	return all
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

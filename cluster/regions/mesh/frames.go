@@ -10,6 +10,7 @@ import (
 	"hawser/cluster/regions"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/names"
+	"hawser/proto/support/wakeup"
 )
 
 const (
@@ -67,7 +68,7 @@ func (l *link) enqueue(subject string, f *clusterv1.LinkFrame) uint64 {
 	}
 	l.queue = append(l.queue, outgoing{subject, data})
 	l.stats.SentBytes += uint64(len(data))
-	signal(l.pending)
+	wakeup.Send(l.pending)
 	return uint64(len(data))
 }
 

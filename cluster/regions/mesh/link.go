@@ -17,6 +17,7 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/conditions"
 	"hawser/proto/support/ticks"
+	"hawser/proto/support/wakeup"
 )
 
 const (
@@ -195,7 +196,7 @@ func (l *link) advance() {
 		l.state.Up, l.state.Since, l.state.RoundTrip, l.complete, l.diagnosis = up, time.Now(), 0, time.Now(), nil
 	}
 	l.state.Generation = l.mesh.generation.Add(1)
-	signal(l.mesh.changed)
+	wakeup.Send(l.mesh.changed)
 }
 
 func (l *link) peer() regions.Peer {

@@ -14,6 +14,7 @@ import (
 	"hawser/cluster/regions"
 	"hawser/cluster/regions/pairing"
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/wakeup"
 )
 
 // Deps holds the dependencies of a Mesh. The functions are called only while Run is running.
@@ -94,7 +95,7 @@ func (m *Mesh) followLoop(ctx context.Context, loops *sync.WaitGroup) {
 				l.stop()
 			}
 		}
-		signal(m.changed)
+		wakeup.Send(m.changed)
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -108,13 +109,6 @@ func (m *Mesh) serveLeaf(id string, conn net.Conn) {
 		if server := l.server.Load(); l.id == id && server != nil {
 			_ = server.Serve(conn) // the canary reports the loss of a connection
 		}
-	}
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"hawser/cluster/regions"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/wakeup"
 )
 
 const (
@@ -168,7 +169,7 @@ func (b *inbox) add(m regions.Message) bool {
 		return false
 	}
 	b.messages, b.bytes[m.From.Region] = append(b.messages, m), total
-	signal(b.pending)
+	wakeup.Send(b.pending)
 	return true
 }
 

@@ -13,6 +13,7 @@ import (
 	"hawser/cluster/regions"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/apilimits"
+	"hawser/proto/support/wakeup"
 )
 
 const (
@@ -53,7 +54,7 @@ func (s *Service) IsSettled() bool {
 // it when the results of Deps.CheckTenant may have changed. It does not block.
 func (s *Service) RecheckTenants() {
 	s.rechecks.Add(1)
-	signal(s.syncNow)
+	wakeup.Send(s.syncNow)
 }
 
 // syncLoop merges the lists of the linked regions into this node's list until ctx is done.

@@ -14,6 +14,7 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/names"
 	"hawser/proto/support/apilimits"
+	"hawser/proto/support/wakeup"
 )
 
 // The subjects on a link.
@@ -95,8 +96,8 @@ func (s *Service) Run(ctx context.Context) {
 	defer links.Listen(supersededSubject, s.handleSuperseded)()
 	defer links.Watch(func(regions.Peer) {
 		s.linked.Store(len(links.Peers()) > 0)
-		signal(s.syncNow)
-		signal(s.superseded.wake)
+		wakeup.Send(s.syncNow)
+		wakeup.Send(s.superseded.wake)
 	})()
 	running.Go(func() { s.syncLoop(ctx) })
 	running.Go(func() { s.supersedeLoop(ctx) })
@@ -163,11 +164,4 @@ func isValidTarget(tenant, user, session string) bool {
 		return names.CheckUser(user) == nil
 	}
 	return user == "" && apilimits.IsSessionID(session)
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"hawser/cluster/regions"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/wakeup"
 )
 
 const (
@@ -58,7 +59,7 @@ func (s *Service) Supersede(issuer regions.Address, token *clusterv1.RegionSuper
 	q.mu.Lock()
 	q.byNode[issuer] = append(q.byNode[issuer], supersededToken{token, time.Now()})
 	q.mu.Unlock()
-	signal(q.wake)
+	wakeup.Send(q.wake)
 }
 
 // supersedeLoop sends the pending tokens to the reachable nodes. It runs until ctx is done.
@@ -95,7 +96,7 @@ func (s *Service) sendSuperseded(ctx context.Context, to regions.Address) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if s.removeSuperseded(to, len(request.Tokens)); len(q.byNode[to]) > 0 {
-		signal(q.wake)
+		wakeup.Send(q.wake)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"hawser/cluster/tenants"
+	"hawser/proto/support/wakeup"
 )
 
 // Deps holds the dependencies of a Meter. The functions must not block. All fields except
@@ -82,10 +83,7 @@ func (m *Meter) setTenants(set *tenants.Set) {
 		accounts[t.Name] = a
 	}
 	m.accounts.Store(&accounts)
-	select {
-	case m.changed <- struct{}{}:
-	default:
-	}
+	wakeup.Send(m.changed)
 }
 
 // account returns the account of a tenant, or nil if the name is not registered.

@@ -4,6 +4,8 @@ import (
 	"math"
 	"sync"
 	"time"
+
+	"hawser/proto/support/wakeup"
 )
 
 // never is a timestamp so far in the future that it is not reached. Timestamps are positive
@@ -63,10 +65,7 @@ func (w *waiter) sleep(mu *sync.Mutex, now, at int64) {
 func (w *waiter) set(now, at int64) {
 	switch {
 	case at <= now:
-		select {
-		case w.now <- struct{}{}:
-		default:
-		}
+		wakeup.Send(w.now)
 	case at == never: // stop the timer so that synctest can detect a deadlock
 		w.timer.Stop()
 	default:
