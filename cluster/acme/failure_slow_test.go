@@ -32,7 +32,7 @@ func TestFailingNamesDoNotBlockFirstCertificate(t *testing.T) {
 	w.advance(expeditedBackoff, "a")
 	w.wantNames("b", "ws.example.test")
 	w.wantProblem("b", "the CA could not validate b.example.test: ")
-	w.advance(firstBackoff, "a")
+	w.advance(orderBackoff.First, "a")
 	w.wantOrders(3)
 	w.wantLogged(`level=WARN msg="an ACME order failed"`, 2)
 	w.wantLogged(`"serving a new ACME certificate" node=a`, 1)

@@ -236,7 +236,7 @@ func TestFailedRenewalKeepsCertificate(t *testing.T) {
 	w.wantOrders(2)
 
 	w.ca.SendChallengesTo(w.listen("a"))
-	w.advance(firstBackoff, "b")
+	w.advance(orderBackoff.First, "b")
 	w.wantProblem("a", "")
 	if w.served("a").Equal(first) {
 		t.Error("the certificate was not renewed")
@@ -291,7 +291,7 @@ func TestChangedNames(t *testing.T) {
 	w := newWorld(t, false, "a", "b")
 	w.issue()
 	w.setNames("b", "b.example.test", "ws.example.test")
-	w.advance(firstBackoff, "b", "a")
+	w.advance(orderBackoff.First, "b", "a")
 	w.wantNames("b", "b.example.test", "ws.example.test")
 	w.setNames("b", "ws.example.test")
 	w.advance(time.Hour, "b", "a")
@@ -334,7 +334,7 @@ func TestLeaderChangeDuringOrder(t *testing.T) {
 			ordering.Go(func() { w.keeper("a").step(ctx) })
 			<-reached
 			w.locked(func() { w.leader = "b" })
-			w.advance(2*firstBackoff, "b")
+			w.advance(2*orderBackoff.First, "b")
 			orders := w.ca.Orders.Load()
 			if crash {
 				stop()
@@ -434,7 +434,7 @@ func TestHTTPChallengeWithAccountBinding(t *testing.T) {
 
 	w.config.HTTPChallenge, w.config.Email, w.config.EABKeyID, w.config.EABKey = true, "ops@example.test", acmetest.EABKeyID, acmetest.EABKey
 	w.keeper("a").SetConfig(w.config)
-	w.advance(firstBackoff, "a")
+	w.advance(orderBackoff.First, "a")
 	w.wantNames("b", "ws.example.test")
 }
 

@@ -154,8 +154,8 @@ func TestFailedDownload(t *testing.T) {
 		wait   time.Duration
 		orders int64
 	}{
-		"an outage keeps the order": {http.StatusBadGateway, firstBackoff, 1},
-		"a lost order is replaced":  {http.StatusNotFound, firstBackoff, 2},
+		"an outage keeps the order": {http.StatusBadGateway, orderBackoff.First, 1},
+		"a lost order is replaced":  {http.StatusNotFound, orderBackoff.First, 2},
 		"an old order is abandoned": {http.StatusBadGateway, maxOrderAge, 2},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -4,6 +4,8 @@ import (
 	"crypto/x509"
 	"slices"
 	"time"
+
+	"hawser/proto/support/backoff"
 )
 
 const (
@@ -16,12 +18,8 @@ const (
 	maxOrderAge  = 6 * time.Hour
 	// maxLimits is the number of rate limits that the state remembers.
 	maxLimits = 8
-	// firstBackoff is the usual minimum time between two orders. It doubles with each failure.
-	firstBackoff = time.Minute
-	// maxBackoff limits the backoff for the first persistentFailures attempts, which take about
-	// a day. Later attempts use persistentBackoff, because a CA may suspend an account after many
-	// consecutive failures.
-	maxBackoff         = time.Hour
+	// After persistentFailures attempts, which take about a day, persistentBackoff replaces
+	// orderBackoff, because a CA may suspend an account after many consecutive failures.
 	persistentFailures = 30
 	persistentBackoff  = 6 * time.Hour
 	// changedBackoff limits the backoff after the names or the settings have changed.
@@ -38,14 +36,17 @@ const (
 	failureInterval = time.Hour / failureBurst
 )
 
+// orderBackoff is the usual minimum time between two orders. It doubles with each failure.
+var orderBackoff = backoff.Policy{First: time.Minute, Max: time.Hour}
+
 // nextOrderAt returns the earliest time for an order with the given directory and digest.
 func (o orders) nextOrderAt(directory, request string) time.Time {
-	wait := min(firstBackoff<<min(max(o.Attempts-1, 0), 10), maxBackoff)
+	wait := orderBackoff.Delay(o.Attempts - 1)
 	switch {
 	case o.Expedited:
 		wait = expeditedBackoff
 	case directory != o.Directory:
-		wait = firstBackoff
+		wait = orderBackoff.First
 	case request != o.Request:
 		wait = min(wait, changedBackoff)
 	case o.Attempts >= persistentFailures:

@@ -191,7 +191,7 @@ func TestFlapping(t *testing.T) {
 			w.pass(5 * time.Second)
 		}
 		t.Logf("back after %v", waits)
-		if waits[5] < 8*waits[0] || waits[5] > maxRejoinDelay {
+		if waits[5] < 8*waits[0] || waits[5] > rejoinBackoff.Max {
 			t.Errorf("back after %v, want it to take longer each time", waits)
 		}
 	})

@@ -5,17 +5,18 @@ import (
 	"time"
 
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/backoff"
 	"hawser/proto/support/wakeup"
 )
 
-// Backoff before an evicted node registers again. The delay doubles whenever the node is
-// evicted again within rejoinWindow, because every eviction of a flapping node forces
+// rejoinBackoff is the delay before an evicted node registers again. It doubles whenever the
+// node is evicted again within rejoinWindow, because every eviction of a flapping node forces
 // sessions to move.
+var rejoinBackoff = backoff.Policy{First: time.Second, Max: 5 * time.Minute}
+
 const (
-	minRejoinDelay = time.Second
-	maxRejoinDelay = 5 * time.Minute
-	rejoinWindow   = 10 * time.Minute
-	rejoinRetry    = 5 * time.Second // delay after a failed registration
+	rejoinWindow = 10 * time.Minute
+	rejoinRetry  = 5 * time.Second // delay after a failed registration
 )
 
 // replacedAfter is how long the ring must show a later incarnation before this node
@@ -74,7 +75,7 @@ func (c *Monitor) watchReplaced(w *selfWatch, theirs, own uint64, now time.Time)
 // rejoinLoop registers this node again after each eviction, until Close is called.
 func (c *Monitor) rejoinLoop() {
 	var last time.Time
-	wait := minRejoinDelay
+	wait := rejoinBackoff.First
 	for {
 		select {
 		case <-c.ctx.Done():
@@ -84,9 +85,9 @@ func (c *Monitor) rejoinLoop() {
 		if c.deps.Register == nil {
 			continue
 		}
-		wait = min(2*wait, maxRejoinDelay)
+		wait = rejoinBackoff.Next(wait)
 		if last.IsZero() || time.Since(last) > rejoinWindow {
-			wait = minRejoinDelay
+			wait = rejoinBackoff.First
 		}
 		last = time.Now()
 		if !sleepUntil(c.ctx, last.Add(c.withJitter(wait))) {

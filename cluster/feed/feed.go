@@ -12,6 +12,7 @@ import (
 	"hawser/cluster/nodecall"
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/backoff"
 	"hawser/proto/support/conditions"
 	"hawser/proto/support/wakeup"
 )
@@ -20,10 +21,10 @@ const (
 	// startupWait is how long a restarted node stays unready because its saved copy is outdated.
 	// Afterward, it serves clients with that copy.
 	startupWait = 10 * time.Second
-
-	minRetry = 50 * time.Millisecond
-	maxRetry = 2 * time.Second
 )
+
+// retryBackoff is the delay after a failed attempt to catch up.
+var retryBackoff = backoff.Policy{First: 50 * time.Millisecond, Max: 2 * time.Second}
 
 // ErrLoading is returned by Ready until the node has the cluster's records.
 var ErrLoading = errors.New("have not been loaded from the cluster yet")
@@ -134,7 +135,7 @@ func (f *Feed) IsLoading() bool {
 
 // Run applies each change that the ring announces, until ctx is done.
 func (f *Feed) Run(ctx context.Context) {
-	for delay := minRetry; ; {
+	for delay := retryBackoff.First; ; {
 		changed := f.deps.Changed()
 		view := f.deps.View()
 		var retry <-chan time.Time
@@ -143,9 +144,9 @@ func (f *Feed) Run(ctx context.Context) {
 			err := f.CatchUp(ctx, f.HeaderOf(view.State), leader)
 			f.outdated.Report(err)
 			if err != nil {
-				retry, delay = time.After(delay), min(2*delay, maxRetry)
+				retry, delay = time.After(delay), retryBackoff.Next(delay)
 			} else {
-				delay = minRetry
+				delay = retryBackoff.First
 				f.caughtUp.CompareAndSwap(false, view.Node(f.deps.Self).GetIncarnation() == f.deps.Incarnation())
 			}
 		}

@@ -171,7 +171,7 @@ func TestDistribute(t *testing.T) {
 			t.Errorf("a running node that is behind: outdated %v, ready %v", n3.Outdated(), n3.Ready())
 		}
 		n3.cutOff.Store(false)
-		<-time.After(2 * maxRetry)
+		<-time.After(2 * retryBackoff.Max)
 		c.wantCurrent(n3)
 	})
 }
@@ -207,7 +207,7 @@ func TestRestart(t *testing.T) {
 			t.Fatal("a node without a copy is ready")
 		}
 		n2.cutOff.Store(false)
-		<-time.After(2 * maxRetry)
+		<-time.After(2 * retryBackoff.Max)
 		c.put("acme", "b")
 		c.announce(n2)
 		c.put("acme", "c") // during savePause

@@ -1,17 +1,19 @@
 package health
 
-import "time"
+import (
+	"time"
+
+	"hawser/proto/support/backoff"
+)
 
 // A node whose weight is 0 does not receive clients, so it may never produce the samples
 // that would end its penalty. A penalty therefore expires if no window has had enough
 // samples for a while. That waiting time is called the pause.
-const (
-	minRetryPause = time.Minute
-	maxRetryPause = 30 * time.Minute
-	// retryForget is how long a node must keep its full weight before jitterPenalty.pause
-	// is reset to minRetryPause.
-	retryForget = time.Hour
-)
+var retryPause = backoff.Policy{First: time.Minute, Max: 30 * time.Minute}
+
+// retryForget is how long a node must keep its full weight before jitterPenalty.pause
+// is reset to retryPause.First.
+const retryForget = time.Hour
 
 // jitterPenalty limits the weight of a node that shows jitter. Two consecutive abnormal
 // windows remove half of the node's full weight, and two consecutive normal windows restore
@@ -26,13 +28,13 @@ type jitterPenalty struct {
 	retried bool          // the last change raised the cap without new evidence, to measure the node again
 }
 
-func newJitterPenalty() jitterPenalty { return jitterPenalty{cap: Full, pause: minRetryPause} }
+func newJitterPenalty() jitterPenalty { return jitterPenalty{cap: Full, pause: retryPause.First} }
 
 // step advances the penalty by jitterStep. Call it before evaluating that step.
 func (l *jitterPenalty) step() {
 	if l.cap == Full {
 		if l.full += jitterStep; l.full >= retryForget {
-			l.pause, l.retried = minRetryPause, false
+			l.pause, l.retried = retryPause.First, false
 		}
 		return
 	}
@@ -53,7 +55,7 @@ func (l *jitterPenalty) recordAbnormal() bool {
 		return false
 	}
 	if l.retried {
-		l.pause, l.retried = min(2*l.pause, maxRetryPause), false
+		l.pause, l.retried = retryPause.Next(l.pause), false
 	}
 	l.abnormal = 0
 	l.cap -= jitterHalf

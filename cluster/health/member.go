@@ -4,16 +4,14 @@ import (
 	"time"
 
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/backoff"
 )
 
 // If a suspected node responds to the voters' probes, it cannot become suspect again until
 // a backoff period has passed. The period doubles each time a suspicion turns out to be
 // wrong, and a heartbeat resets it. This is similar to the local health multiplier in
 // Lifeguard (arXiv:1707.00788).
-const (
-	minSuspectBackoff = 2 * time.Second
-	maxSuspectBackoff = 10 * time.Second
-)
+var suspectBackoff = backoff.Policy{First: 2 * time.Second, Max: 10 * time.Second}
 
 const (
 	sightingLife      = 3 * time.Second // how long a probe result remains valid
@@ -130,7 +128,7 @@ func (m *member) countsAsSuspect() bool {
 // responds to the voters' probes even though its heartbeats are missing.
 func (m *member) clearSuspicion(now time.Time) {
 	m.suspect = ""
-	m.backoffUntil = now.Add(min(minSuspectBackoff<<min(m.refutations, 8), maxSuspectBackoff))
+	m.backoffUntil = now.Add(suspectBackoff.Delay(m.refutations))
 	m.refutations++
 }
 

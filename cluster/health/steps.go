@@ -3,6 +3,8 @@ package health
 import (
 	"math"
 	"time"
+
+	"hawser/proto/support/backoff"
 )
 
 // Health levels in the ring, in permille.
@@ -80,7 +82,8 @@ func (s Steps) lower(now time.Time, score float64, p Policy) Steps {
 	if s.rose.IsZero() || now.Sub(s.rose) > dampWindow {
 		s.damped = 0
 	} else {
-		s.damped = max(min(2*s.Dwell(p), dwellMax), p.StepUp)
+		damping := backoff.Policy{First: p.StepUp, Max: max(dwellMax, p.StepUp)}
+		s.damped = damping.Next(s.Dwell(p))
 	}
 	nearest := uint32(math.Round(max(score, 0)*Full/stepSize)) * stepSize
 	s.level = min(nearest, s.level-stepSize)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"hawser/proto/cause"
+	"hawser/proto/support/backoff"
 )
 
 // Intervals of the loop that runs an Evacuation.
@@ -36,9 +37,6 @@ const (
 	roundLength, roundInvite, roundReject = 10 * time.Second, time.Second, 4 * time.Second
 	roundSample                           = 64
 
-	// The delay between two requests for the same client to move starts at firstInvitePause
-	// and doubles up to maxInvitePause.
-	firstInvitePause, maxInvitePause = 2 * time.Second, 16 * time.Second
 	// If a client closes its connection normally within followWithin of being invited to
 	// move, it is assumed to have moved to another node.
 	followWithin = 8 * time.Second
@@ -54,14 +52,17 @@ const (
 	// connections, whichever is more.
 	stepsForAll, minStepBatch = 12, 50
 
-	// Backend NATS clients are disconnected repeatedly. The delay between the attempts
-	// doubles from firstReleasePause to maxReleasePause.
-	firstReleasePause, maxReleasePause = 4 * time.Second, time.Minute
 	// blindReleases is how many times backend NATS clients are disconnected when there is
 	// no evidence of a healthy node. The second attempt is for clients that reconnected to
 	// another node in the minority partition.
 	blindReleases = 2
 )
+
+// inviteBackoff is the delay between two requests for the same client to move.
+var inviteBackoff = backoff.Policy{First: 2 * time.Second, Max: 16 * time.Second}
+
+// releaseBackoff is the delay between two attempts to disconnect the backend NATS clients.
+var releaseBackoff = backoff.Policy{First: 4 * time.Second, Max: time.Minute}
 
 // Evacuee is a client connection on a node that is being evacuated.
 type Evacuee interface {
@@ -224,7 +225,7 @@ func (e *Evacuation[C]) planAll(now time.Time, s Survey, conns []C, proven bool)
 		// After two invitations, a client has tried both another node's URL and its own
 		// configured URL.
 		if proven && state.invitations >= 2 && !e.returned[state.session] && !now.Before(state.closeAfter) {
-			state.next = now.Add(maxInvitePause)
+			state.next = now.Add(inviteBackoff.Max)
 			p.Close = append(p.Close, Order[C]{c, e.nextTarget(s)})
 		} else {
 			p.Invite = append(p.Invite, e.invite(now, s, c, state))
@@ -281,7 +282,7 @@ func (e *Evacuation[C]) invite(now time.Time, s Survey, c C, state *evacuee) Ord
 		state.counted = true
 		e.invited++
 	}
-	state.last, state.next = now, now.Add(min(firstInvitePause<<min(state.invitations, 8), maxInvitePause))
+	state.last, state.next = now, now.Add(inviteBackoff.Delay(state.invitations))
 	state.invitations++
 	return order
 }
@@ -298,7 +299,7 @@ func (e *Evacuation[C]) releaseDue(now time.Time, s Survey, proven bool) bool {
 		return false
 	}
 	e.releases++
-	e.releasePause = min(max(2*e.releasePause, firstReleasePause), maxReleasePause)
+	e.releasePause = releaseBackoff.Next(e.releasePause)
 	e.nextRelease = now.Add(e.releasePause)
 	return true
 }

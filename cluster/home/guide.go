@@ -5,6 +5,7 @@ import (
 
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/backoff"
 )
 
 // Guide asks relayed clients to reconnect so that they no longer need a relay. The SDKs
@@ -45,15 +46,17 @@ const (
 	// initialGuideDelay is the delay before a newly relayed client is first asked to
 	// reconnect. It equals the maximum age of a load report.
 	initialGuideDelay = 2 * time.Second
-	// maxGuideDelay is the maximum delay between two reconnect requests to the same client.
-	maxGuideDelay = time.Minute
-	// maxPoolGuideDelay applies instead if the entry node is in another pool. Reconnecting then
-	// helps only after the load balancer has learned the tenant's pool, which may never happen.
-	maxPoolGuideDelay = 5 * time.Minute
 	// Each call to Step asks at most 1/guideBatchDivisor of the relayed clients to
 	// reconnect, or minGuideBatch clients if that is more.
 	guideBatchDivisor, minGuideBatch = 20, 50
 )
+
+// guideBackoff is the delay between two reconnect requests to the same client.
+var guideBackoff = backoff.Policy{First: initialGuideDelay, Max: time.Minute}
+
+// poolGuideBackoff replaces guideBackoff if the entry node is in another pool. Reconnecting then
+// helps only after the load balancer has learned the tenant's pool, which may never happen.
+var poolGuideBackoff = backoff.Policy{First: initialGuideDelay, Max: 5 * time.Minute}
 
 // Step returns the relayed clients that should be asked to reconnect now. The "self"
 // parameter is this node's ID.
@@ -96,16 +99,16 @@ func (g *Guide[C]) Step(now time.Time, v *ring.View, self string, loads ring.Loa
 		if now.Before(a.next) || len(due) == most || guest.Conn.Moving() { // the client is considered again in a later step
 			continue
 		}
-		otherPool, maxDelay := v.Node(guest.Entry).GetPool() != v.Node(self).GetPool(), maxGuideDelay
+		otherPool, policy := v.Node(guest.Entry).GetPool() != v.Node(self).GetPool(), guideBackoff
 		if otherPool {
-			maxDelay = maxPoolGuideDelay
+			policy = poolGuideBackoff
 		}
 		if _, known := helps[guest.Entry]; !known {
 			helps[guest.Entry] = must || otherPool || hasRoom(v.PoolOf(self), guest.Entry, loads)
 		}
 		if helps[guest.Entry] || !keepsURL(guest.Conn) && url != "" && v.Node(guest.Entry).GetPublicUrl() != url {
 			due = append(due, Due[C]{guest.Conn, must})
-			a.next, a.pause = now.Add(a.pause), min(2*a.pause, maxDelay)
+			a.next, a.pause = now.Add(a.pause), policy.Next(a.pause)
 		}
 	}
 	for key, a := range g.backoffs {

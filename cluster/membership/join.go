@@ -14,16 +14,16 @@ import (
 	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
 	"hawser/cluster/placement"
+	"hawser/proto/support/backoff"
 	"hawser/proto/support/conditions"
 	"hawser/proto/support/ticks"
 )
 
-// RetryEvery is the delay between attempts to bootstrap, join or register. After an
-// authentication failure, the delay doubles up to maxRetryDelay.
-const (
-	RetryEvery    = time.Second
-	maxRetryDelay = 30 * time.Second
-)
+// RetryEvery is the delay between attempts to bootstrap, join or register.
+const RetryEvery = time.Second
+
+// unauthorizedBackoff replaces RetryEvery after an authentication failure.
+var unauthorizedBackoff = backoff.Policy{First: RetryEvery, Max: 30 * time.Second}
 
 // Enter adds the node to its cluster and keeps the node in the ring until ctx is done.
 // Depending on the node's state, Enter bootstraps a cluster, joins a cluster or registers a
@@ -71,7 +71,7 @@ func (m *Member) enterRing(ctx context.Context) bool {
 // failures, because the seed nodes log every rejected token or certificate.
 func nextWait(last time.Duration, err error) time.Duration {
 	if refused := new(api.Error); errors.As(err, &refused) && refused.Code == http.StatusUnauthorized {
-		return min(2*last, maxRetryDelay)
+		return unauthorizedBackoff.Next(last)
 	}
 	return RetryEvery
 }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"hawser/proto/support/backoff"
 	"hawser/proto/support/conditions"
 	"hawser/proto/support/ticks"
 )
@@ -184,6 +185,9 @@ func (p *Port) markClosed() (closers []interface{ Close() error }) {
 	return closers
 }
 
+// acceptBackoff is the delay after a failure to accept a connection.
+var acceptBackoff = backoff.Policy{First: 5 * time.Millisecond, Max: time.Second}
+
 // acceptLoop accepts connections until Close.
 func (p *Port) acceptLoop() {
 	var delay time.Duration
@@ -196,7 +200,7 @@ func (p *Port) acceptLoop() {
 		case errors.Is(err, net.ErrClosed):
 			return
 		default: // the process is most likely out of file descriptors, so wait for some to be released
-			delay = min(max(2*delay, 5*time.Millisecond), time.Second)
+			delay = acceptBackoff.Next(delay)
 			p.log.Warn("cannot accept connections on the peer port; if the error is \"too many open files\", raise the open-file limit", "err", err)
 			if !ticks.Sleep(p.ctx, delay) {
 				return

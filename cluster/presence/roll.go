@@ -7,6 +7,7 @@ import (
 	"time"
 
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/backoff"
 )
 
 // An outbox collects the member list messages (Rolls) to send to other nodes.
@@ -111,6 +112,9 @@ func (r *registry) updateWatchers(now time.Time, p *outbox, k key, ro *roll, joi
 // fewer than one update in a million. A missed update is detected at the next change.
 const maxRepeats = 6
 
+// repeatBackoff is the interval between two resends of a checksum.
+var repeatBackoff = backoff.Policy{First: retryInterval, Max: retryInterval << maxRepeats}
+
 // repeatChecksums resends the checksums of recently changed member lists.
 func (r *registry) repeatChecksums(now time.Time, p *outbox) {
 	if now.Sub(r.repeatedAt) < 2*tickEvery { // the lists that are due share one message for each node
@@ -136,7 +140,7 @@ func (r *registry) repeatChecksums(now time.Time, p *outbox) {
 			}
 		}
 		ro.repeats++
-		ro.repeatAt = now.Add(retryInterval << ro.repeats)
+		ro.repeatAt = now.Add(repeatBackoff.Delay(ro.repeats))
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"hawser/cluster/fabric/embedded"
 	"hawser/cluster/ring"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/backoff"
 	"hawser/proto/support/ticks"
 )
 
@@ -25,12 +26,11 @@ const (
 	stableFor = 10 * time.Second
 	// moveTimeout is long enough to copy 10 GiB (the default nats.max_store) at 6 MB/s.
 	moveTimeout = 30 * time.Minute
-	// If moving a replica fails, the Spreader waits for firstBackoff before it tries to
-	// move that stream to the same node again. The delay doubles with each failure, up to
-	// maxBackoff.
-	firstBackoff = 30 * time.Second
-	maxBackoff   = time.Hour
 )
+
+// moveBackoff is how long the Spreader waits after a failure before it tries to move that
+// stream to the same node again.
+var moveBackoff = backoff.Policy{First: 30 * time.Second, Max: time.Hour}
 
 // Replicas reads and changes the location of replicas. *core.Manager implements it.
 type Replicas interface {
@@ -59,7 +59,7 @@ type Spreader struct {
 	nodes       map[string]nodeState // the state of each node when the cluster was last checked
 	stableSince time.Time
 	current     *activeMove // nil if this leader is not moving a replica
-	backoffs    map[target]backoff
+	backoffs    map[target]retryState
 }
 
 type nodeState struct {
@@ -74,7 +74,7 @@ type activeMove struct {
 
 type target struct{ stream, node string }
 
-type backoff struct {
+type retryState struct {
 	delay time.Duration
 	until time.Time
 	// rejected is true if NATS refused to start moving the replica. Restarting the target
@@ -132,7 +132,7 @@ func (s *Spreader) trackStability(view *ring.View, nats *api.NATS, now time.Time
 	if !maps.Equal(nodes, s.nodes) || !isHealthy(view, nats) {
 		s.stableSince = now
 	}
-	maps.DeleteFunc(s.backoffs, func(t target, b backoff) bool {
+	maps.DeleteFunc(s.backoffs, func(t target, b retryState) bool {
 		node, isMember := nodes[t.node]
 		return !isMember || b.rejected && node != s.nodes[t.node]
 	})
@@ -239,11 +239,11 @@ func (s *Spreader) followMove(ctx context.Context, nats *api.NATS, now time.Time
 
 func (s *Spreader) recordFailure(m move, err error, now time.Time) {
 	t := target{m.stream, m.to}
-	delay := min(max(2*s.backoffs[t].delay, firstBackoff), maxBackoff)
+	delay := moveBackoff.Next(s.backoffs[t].delay)
 	if s.backoffs == nil {
-		s.backoffs = map[target]backoff{}
+		s.backoffs = map[target]retryState{}
 	}
-	s.backoffs[t] = backoff{delay: delay, until: now.Add(delay), rejected: errors.Is(err, embedded.ErrMoveRejected)}
+	s.backoffs[t] = retryState{delay: delay, until: now.Add(delay), rejected: errors.Is(err, embedded.ErrMoveRejected)}
 	s.failed.Add(1)
 	s.Log.Warn("cannot move a stream replica to another zone", "stream", m.stream, "from", m.from, "to", m.to, "retry_in", delay.String(), "err", err)
 }

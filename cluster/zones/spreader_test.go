@@ -222,7 +222,7 @@ func TestStuckMoveIsCanceled(t *testing.T) {
 				t.Errorf("got %d cancellations and the moves %v, want one of each", w.canceled, w.requests)
 			}
 			w.moveTime = time.Second
-			w.run(firstBackoff)
+			w.run(moveBackoff.First)
 			if got := w.Stats(); got != (Stats{Moved: 1, Failed: 1}) {
 				t.Errorf("got %+v, want that the second attempt succeeds", got)
 			}

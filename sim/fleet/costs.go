@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"hawser/edge/client/machine"
+	"hawser/proto/support/backoff"
 )
 
 // Costs holds the timings that the model assumes. Each value is a benchmark result, a
@@ -110,5 +111,7 @@ func (c *Config) elapsed(cpu time.Duration) time.Duration {
 
 // backoff returns the maximum time that a client waits after n consecutive failed attempts.
 func (c Costs) backoff(n int) time.Duration {
-	return min(c.BackoffMost, c.BackoffFirst<<min(n, 6))
+	const maxDoublings = 6
+	reconnect := backoff.Policy{First: c.BackoffFirst, Max: c.BackoffMost}
+	return reconnect.Delay(min(n, maxDoublings))
 }

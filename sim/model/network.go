@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"hawser/proto/support/backoff"
 	"hawser/sim/scenario"
 )
 
@@ -77,14 +78,13 @@ func (n *network) newPath(from, to string) *netPath {
 	return w
 }
 
-// firstRetry is the minimum TCP retransmission timeout on Linux. The timeout doubles after
-// each retransmission.
-const firstRetry = 200 * time.Millisecond
+// rto is the TCP retransmission timeout on Linux, which doubles from TCP_RTO_MIN to TCP_RTO_MAX.
+var rto = backoff.Policy{First: 200 * time.Millisecond, Max: 2 * time.Minute}
 
 // delay returns a random transit time for one TCP segment, including retransmissions.
 func (n *network) delay(w *netPath) time.Duration {
 	d := w.latency + w.late + n.upTo(w.jitter) + n.upTo(w.lateBy)
-	for retry := firstRetry; w.loss > 0 && n.rng.Float64() < w.loss && retry < time.Minute; retry *= 2 {
+	for retry := rto.First; w.loss > 0 && n.rng.Float64() < w.loss && retry < time.Minute; retry = rto.Next(retry) {
 		d += retry
 	}
 	return d
@@ -191,9 +191,9 @@ func (n *network) releaseStalledPipes() {
 // nextRetransmission returns when TCP will next retransmit the segment that was lost at
 // time p.since.
 func (p *pipe) nextRetransmission() time.Duration {
-	at, gap := p.since+firstRetry, firstRetry
+	at, gap := p.since+rto.First, rto.First
 	for at < p.network.loop.now {
-		gap = min(2*gap, 2*time.Minute) // TCP_RTO_MAX
+		gap = rto.Next(gap)
 		at += gap
 	}
 	return at

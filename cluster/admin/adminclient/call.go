@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"hawser/cluster/admin/api"
+	"hawser/proto/support/backoff"
 	"hawser/proto/support/ticks"
 )
 
@@ -277,7 +278,8 @@ func (c *Client) preferURL(at string) {
 // capped by Retry-After. Half of the delay is randomized, so that clients do not retry in
 // lockstep.
 func (c *Client) retryDelay(try int, last error) time.Duration {
-	pause := min(maxPause, c.cfg.Pause<<(try-1))
+	retryBackoff := backoff.Policy{First: c.cfg.Pause, Max: maxPause}
+	pause := retryBackoff.Delay(try - 1)
 	var f *responseError
 	if errors.As(last, &f) && f.retryAfter > 0 {
 		pause = min(pause, f.retryAfter)

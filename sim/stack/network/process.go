@@ -8,6 +8,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"hawser/proto/support/backoff"
 )
 
 // Process opens sockets for one execution of a program on a host. Go cannot kill
@@ -87,12 +89,11 @@ func (h *Host) sortedListeners() []*Listener {
 	return all
 }
 
-// The timeouts for the first SYN and the last SYN of a dial. The timeout doubles on each
-// retry (RFC 6298 §2). Linux gives up after 127 s (net.ipv4.tcp_syn_retries = 6).
-const (
-	firstSYNTimeout = time.Second
-	lastSYNTimeout  = 64 * time.Second
-)
+// synTimeout is the timeout for each SYN of a dial. It doubles on each retry (RFC 6298 §2).
+var synTimeout = backoff.Policy{First: time.Second, Max: 64 * time.Second}
+
+// synRetries is net.ipv4.tcp_syn_retries, with which Linux gives up after 127 s.
+const synRetries = 6
 
 // DialContext opens a *Conn to "host:port", where host is the name or IP of a simulated
 // host. It takes one round trip. It fails with syscall.ECONNREFUSED if nothing is
@@ -106,7 +107,8 @@ func (p *Process) DialContext(ctx context.Context, network, address string) (net
 	if to.prompt.Load() {
 		return k.connect(to, port)
 	}
-	for wait := firstSYNTimeout; wait <= lastSYNTimeout; wait *= 2 {
+	for retries := range synRetries + 1 {
+		wait := synTimeout.Delay(retries)
 		trip, answered := k.sendSYN()
 		if !answered {
 			trip = wait

@@ -3,6 +3,8 @@ package network
 import (
 	"math/rand/v2"
 	"time"
+
+	"hawser/proto/support/backoff"
 )
 
 // stream is one direction of a connection. It holds the data that has been written but not
@@ -34,12 +36,9 @@ const (
 	lost         // all data is dropped
 )
 
-// retryAfter is the initial retransmission timeout, which doubles on each retry. RFC 6298
-// recommends 1 s, but Linux uses 200 ms (TCP_RTO_MIN).
-const retryAfter = 200 * time.Millisecond
-
-// maxRetryAfter is the maximum retransmission timeout, TCP_RTO_MAX on Linux.
-const maxRetryAfter = 120 * time.Second
+// rto is the retransmission timeout, which doubles on each retry. RFC 6298 recommends starting
+// at 1 s, but Linux starts at 200 ms (TCP_RTO_MIN) and stops at 120 s (TCP_RTO_MAX).
+var rto = backoff.Policy{First: 200 * time.Millisecond, Max: 120 * time.Second}
 
 func (s *stream) isSilent() bool { return s.fate == lost || s.path.isSilent() }
 
@@ -82,7 +81,7 @@ func (s *stream) arrivalTime(now int64, size int) int64 {
 // delay returns a random transit time for a segment, including retransmissions.
 func (s *stream) delay(l *Link) int64 {
 	d := s.losslessDelay(l)
-	for retry := retryAfter; retry < maxRetryAfter && s.randomBool(l.Loss); retry *= 2 {
+	for retry := rto.First; retry < rto.Max && s.randomBool(l.Loss); retry = rto.Next(retry) {
 		d += int64(retry)
 	}
 	return d
@@ -218,9 +217,9 @@ func (s *stream) discardInFlight(now int64) {
 // nextRetry returns the next retransmission time for a segment, given when it was first
 // sent.
 func nextRetry(since, now int64) int64 {
-	wait := retryAfter
+	wait := rto.First
 	for since += int64(wait); since < now; since += int64(wait) {
-		wait = min(2*wait, maxRetryAfter)
+		wait = rto.Next(wait)
 	}
 	return since
 }
