@@ -169,7 +169,9 @@ func (w *world) wantOrders(want int64) {
 
 func (w *world) wantProblem(id, want string) {
 	w.t.Helper()
-	if got := w.keeper(id).Status().Problem; (got == nil) != (want == "") || got != nil && !strings.Contains(got.Error(), want) {
+	got := w.keeper(id).Status().Problem
+	hasWrongText := got != nil && !strings.Contains(got.Error(), want)
+	if (got == nil) != (want == "") || hasWrongText {
 		w.t.Fatalf("node %s reports the problem %v, want %q", id, got, want)
 	}
 }

@@ -80,7 +80,8 @@ func TestTokensFile(t *testing.T) {
 	wantReason(t, g.ask("n1", "GET", "/v1/nodes", nil, bearer("secret")...), api.ReasonUnauthorized)
 	for _, bad := range []string{"bob viewer", "bob king " + tokenSum("x"), "bob viewer abc", "bob viewer abc def"} {
 		write(bad)
-		if err := g.servers["n1"].Reload(kept); err == nil || !strings.Contains(err.Error(), "must be") && !strings.Contains(err.Error(), "expected") {
+		err := g.servers["n1"].Reload(kept)
+		if !errorMentions(err, "must be") && !errorMentions(err, "expected") {
 			t.Errorf("%q: got %v, want an error that says what to write", bad, err)
 		}
 	}
@@ -251,11 +252,17 @@ func TestConfig(t *testing.T) {
 	} {
 		c := good()
 		change(&c)
-		if err := c.Validate(); err == nil || !strings.Contains(err.Error(), name) || !strings.Contains(err.Error(), "must") && !strings.Contains(err.Error(), "configure") {
+		err := c.Validate()
+		hasAdvice := errorMentions(err, "must") || errorMentions(err, "configure")
+		if !errorMentions(err, name) || !hasAdvice {
 			t.Errorf("%s: got %v, want an error that names it and what is wanted", name, err)
 		}
 	}
 	if _, err := admin.Open(t.Context(), admin.Config{}, admintest.New("n1").Member("n1").Deps()); err == nil {
 		t.Error("an empty Config was opened")
 	}
+}
+
+func errorMentions(err error, text string) bool {
+	return err != nil && strings.Contains(err.Error(), text)
 }

@@ -149,8 +149,9 @@ func TestChoiceOfVotersIsStored(t *testing.T) {
 		t.Helper()
 		done := into[api.RaftDone](t, g.ask("n2", "POST", "/v1/raft/"+verb, api.RaftMember{ID: id}))
 		core := g.cluster.View().State.GetCore()
-		if choice := strings.Join(core.GetVoters(), ",") + "/" + strings.Join(core.GetNonVoters(), ","); choice != wantChoice ||
-			!strings.Contains(done.Message, wantNote) || wantNote == "" && done.Message != "" {
+		choice := strings.Join(core.GetVoters(), ",") + "/" + strings.Join(core.GetNonVoters(), ",")
+		hasUnwantedNote := wantNote == "" && done.Message != ""
+		if choice != wantChoice || !strings.Contains(done.Message, wantNote) || hasUnwantedNote {
 			t.Errorf("%s %s: got the choice %s and %+v, want %s and %q", verb, id, choice, done, wantChoice, wantNote)
 		}
 	}

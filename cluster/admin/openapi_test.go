@@ -65,10 +65,14 @@ func TestOperations(t *testing.T) {
 			t.Errorf("two operations %s", o.id)
 		}
 		seen[o.id] = true
-		if o.tag == "" || o.summary == "" || o.serve == nil || o.output == nil && o.media == "" {
+		lacksResponse := o.output == nil && o.media == ""
+		if o.tag == "" || o.summary == "" || o.serve == nil || lacksResponse {
 			t.Errorf("%s: want tag, summary, serve, and output or media", o.id)
 		}
-		if o.method == http.MethodGet && (o.command || o.input != nil) || o.command && o.place != onLeader {
+		mayWrite := o.command || o.input != nil
+		isWritingGet := o.method == http.MethodGet && mayWrite
+		bypassesLeader := o.command && o.place != onLeader
+		if isWritingGet || bypassesLeader {
 			t.Errorf("%s: a GET changes nothing, and a command goes to the leader", o.id)
 		}
 	}
@@ -205,7 +209,8 @@ func (d *document) checkObject(s schema, value any, at string) error {
 func checkScalar(s schema, value any, at string) error {
 	switch v := value.(type) {
 	case string:
-		if s.Type != "string" || s.Enum != nil && !slices.Contains(s.Enum, v) {
+		violatesEnum := s.Enum != nil && !slices.Contains(s.Enum, v)
+		if s.Type != "string" || violatesEnum {
 			return fmt.Errorf("%s: %q is not of %s %v", at, v, s.Type, s.Enum)
 		}
 		if _, err := time.Parse(time.RFC3339, v); s.Format == "date-time" && err != nil {
@@ -217,7 +222,10 @@ func checkScalar(s schema, value any, at string) error {
 		}
 	case float64:
 		whole := s.Type == "integer" && v == float64(int64(v))
-		if !whole && s.Type != "number" || s.Minimum != nil && v < *s.Minimum || s.Maximum != nil && v > *s.Maximum {
+		hasWrongType := !whole && s.Type != "number"
+		isTooSmall := s.Minimum != nil && v < *s.Minimum
+		isTooLarge := s.Maximum != nil && v > *s.Maximum
+		if hasWrongType || isTooSmall || isTooLarge {
 			return fmt.Errorf("%s: %v is no %s in its range", at, v, s.Type)
 		}
 	default:

@@ -237,7 +237,9 @@ func (s *Server) transferLeadership(c *call) (any, error) {
 func checkTransfer(members []placement.Server, self, to string) error {
 	other := false
 	for _, m := range members {
-		other = other || m.Voter && m.ID != self
+		if m.Voter && m.ID != self {
+			other = true
+		}
 		if m.ID == to && m.Voter {
 			return nil
 		}

@@ -109,7 +109,7 @@ func (s *Server) listTenants(c *call) (any, error) {
 	limit := int(min(cmp.Or(c.uintParam("limit"), defaultTenantPage), maxTenantPage))
 	page := &api.Tenants{Tenants: []api.Tenant{}, Source: c.source}
 	for _, r := range records {
-		if !strings.HasPrefix(r.GetName(), prefix) || state == "" && r.GetRemoved() || state != "" && stateOf(r) != state {
+		if !strings.HasPrefix(r.GetName(), prefix) || !matchesState(r, state) {
 			continue
 		}
 		page.Total++
@@ -157,6 +157,15 @@ func stateOf(r *clusterv1.TenantRecord) string {
 		return api.TenantSuspended
 	}
 	return api.TenantActive
+}
+
+// matchesState reports whether a tenant is in the given state. An empty state matches every
+// tenant that has not been removed.
+func matchesState(r *clusterv1.TenantRecord, state string) bool {
+	if state == "" {
+		return !r.GetRemoved()
+	}
+	return stateOf(r) == state
 }
 
 // describeTenant converts a record to its API form, which has no secrets.

@@ -188,7 +188,8 @@ func (c *call) admitJoin(input *api.Join) (*clusterv1.JoinToken, error) {
 		return nil, api.Errorf(api.ReasonRefused, "node %s is configured for cluster %q, but this is cluster %q; correct cluster.name or cluster.join on the joining node", access.Clip(input.Node.ID), access.Clip(input.Cluster), ours)
 	}
 	if input.Token == "" {
-		if c.actor.Role >= access.Operator || c.actor.Node != "" && c.actor.Node == input.Node.ID {
+		hasOwnCertificate := c.actor.Node != "" && c.actor.Node == input.Node.ID
+		if c.actor.Role >= access.Operator || hasOwnCertificate {
 			if err := c.beginJoin(); err != nil || c.actor.Via == "" || c.actor.Role >= access.Operator {
 				return nil, err
 			}

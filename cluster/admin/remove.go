@@ -135,8 +135,9 @@ func explainNoSuccessor(view *ring.View, leader string) string {
 // removed without the force option.
 func (s *Server) isDrained(n *clusterv1.Node) bool {
 	h := s.statusByNode()[n.GetId()].Heartbeat
-	return n.GetState() == clusterv1.NodeState_NODE_STATE_DRAINING && h.GetIncarnation() == n.GetIncarnation() && h != nil &&
-		h.GetSessions() == 0 && h.GetMovesPending() == 0
+	isCurrent := h != nil && h.GetIncarnation() == n.GetIncarnation()
+	isEmpty := h.GetSessions() == 0 && h.GetMovesPending() == 0
+	return n.GetState() == clusterv1.NodeState_NODE_STATE_DRAINING && isCurrent && isEmpty
 }
 
 // checkRemoval verifies that the ring's rules and the Raft quorum allow the removal. It

@@ -91,7 +91,9 @@ func TestTripledCloseRate(t *testing.T) {
 					s.Closed["peer_lost"] += g.count(extra * 0.17)
 					s.Closed["pong_timeout"] += g.count(extra * 0.03)
 				}))
-				if len(found) != 1 || found[0].Signal != Closes || kind == 0 && !slices.Equal(found[0].Causes, []string{"peer_lost"}) {
+				foundCloses := len(found) == 1 && found[0].Signal == Closes
+				hasWrongCause := foundCloses && kind == 0 && !slices.Equal(found[0].Causes, []string{"peer_lost"})
+				if !foundCloses || hasWrongCause {
 					t.Errorf("%v closes a minute, fault %d: got %v, want closes with their cause", c.perMinute, i, found)
 				}
 				delays = append(delays, elapsed-StepLength+first+firstRequest)

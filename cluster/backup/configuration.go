@@ -80,8 +80,10 @@ func (r *restore) planConfiguration(ctx context.Context) error {
 			"and if it is only a copy, remove outbox.url")
 	}
 	const choices = "add --settings restore to use the settings and keys in the backup, or --settings keep to restore only the data"
+	isEitherStored := c.IsStored || saved.IsStored
+	wantsStoredSettings := isWanted && isEitherStored
 	switch {
-	case len(c.Differences) == 0 && (!isWanted || !c.IsStored && !saved.IsStored):
+	case len(c.Differences) == 0 && !wantsStoredSettings:
 		return nil
 	case mustChoose && !r.request.DryRun:
 		return api.Errorf(api.ReasonConflict, "the backup has other values of %s, which --dry-run shows; %s", summarizeKeys(c.Differences), choices)

@@ -65,7 +65,11 @@ func TestEncryption(t *testing.T) {
 			if err == nil {
 				_, err = Verify(plain)
 			}
-			if (err == nil) != (c.want == "") || err != nil && (!errors.As(err, new(*InvalidError)) || !strings.Contains(err.Error(), c.want)) {
+			isExpected := err == nil
+			if c.want != "" {
+				isExpected = errors.As(err, new(*InvalidError)) && strings.Contains(err.Error(), c.want)
+			}
+			if !isExpected {
 				t.Errorf("case %d: got %v, want %q", i, err, c.want)
 			}
 		}

@@ -140,7 +140,9 @@ func (r *restore) planData(ctx context.Context) (err error) {
 	b := r.backup
 	r.closeStore() // it has the channel rules of the time at which it was opened
 	r.plans, r.journal, r.result.Replaced, r.result.Warnings = nil, nil, []string{}, r.result.Warnings[:r.firstDataWarning]
-	if r.usesJetStream() || r.change != nil && slices.ContainsFunc(b.Streams, func(s *snapshots.Stream) bool { return s.Kind() != snapshots.KindJournal }) {
+	isChannelStream := func(s *snapshots.Stream) bool { return s.Kind() != snapshots.KindJournal }
+	willUseJetStream := r.change != nil && slices.ContainsFunc(b.Streams, isChannelStream)
+	if r.usesJetStream() || willUseJetStream {
 		if r.store, err = r.Fabric.OpenSnapshots(r.Journal); err != nil {
 			return err
 		}

@@ -78,8 +78,8 @@ func (c *Monitor) handleAck(ack *clusterv1.HeartbeatAck) {
 	c.leader, c.leaderAt = ack.GetLeader(), time.Now()
 	c.mu.Unlock()
 	state := c.deps.View().State
-	behind := ack.GetModifyIndex() > state.GetModifyIndex() ||
-		ack.GetModifyIndex() == state.GetModifyIndex() && ack.GetRingHash() != state.GetRingHash()
+	hasDiverged := ack.GetModifyIndex() == state.GetModifyIndex() && ack.GetRingHash() != state.GetRingHash()
+	behind := ack.GetModifyIndex() > state.GetModifyIndex() || hasDiverged
 	if behind && c.deps.OnBehind != nil {
 		c.deps.OnBehind(ack)
 	}
@@ -100,7 +100,10 @@ func (c *Monitor) handleHeartbeat(subject string, data []byte, reply func([]byte
 	b.RoundTrips = b.RoundTrips[:min(len(b.RoundTrips), maxGroups)]
 	b.Release = b.Release[:min(len(b.Release), maxRelease)]
 	c.mu.Lock()
-	counts := c.detector != nil && c.detector.RecordHeartbeat(time.Now(), b)
+	counts := false
+	if c.detector != nil {
+		counts = c.detector.RecordHeartbeat(time.Now(), b)
+	}
 	c.mu.Unlock()
 	if counts {
 		c.count.received.Add(1)

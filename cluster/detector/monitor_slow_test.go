@@ -54,7 +54,11 @@ func (w *world) checkFleet() {
 	w.t.Helper()
 	for i, m := range w.nodes {
 		fleet := m.control.Fleet()
-		if want := len(w.nodes); i < len(w.voters) && len(fleet) != want || i >= len(w.voters) && fleet != nil {
+		isExpected := fleet == nil
+		if i < len(w.voters) {
+			isExpected = len(fleet) == len(w.nodes)
+		}
+		if !isExpected {
 			w.t.Errorf("%s knows %d nodes", m.id, len(fleet))
 		}
 		for _, s := range fleet {

@@ -27,7 +27,11 @@ func TestEchoes(t *testing.T) {
 		w.pass(5 * time.Second)
 		for _, s := range w.node(0).control.Fleet() {
 			n := len(s.Heartbeat.GetRttUs())
-			if s.Node == m.id && (n < 4*7 || n > 6*7) || s.Node != m.id && n > 0 {
+			least, most := 0, 0
+			if s.Node == m.id {
+				least, most = 4*7, 6*7
+			}
+			if n < least || n > most {
 				t.Errorf("%s sent %d round trips, want about 33 of %s", s.Node, n, m.id)
 			}
 		}

@@ -391,7 +391,9 @@ func (m *member) matching(subject string) (all []*listener) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for l := range m.listeners {
-		if prefix, wild := strings.CutSuffix(l.pattern, "*"); l.pattern == subject || wild && strings.HasPrefix(subject, prefix) {
+		prefix, wild := strings.CutSuffix(l.pattern, "*")
+		matchesWildcard := wild && strings.HasPrefix(subject, prefix)
+		if l.pattern == subject || matchesWildcard {
 			all = append(all, l)
 		}
 	}

@@ -169,7 +169,10 @@ func (d *Detector) MayEvict(now time.Time, node string, incarnation uint64) bool
 	for id, m := range d.members {
 		missed := m.suspicion.Missed(now, d.policy.Heartbeat)
 		late := missed > 0 && missed < 2*d.policy.SuspectAfter
-		if !m.countsAsSuspect() && (late || m.suspect != "" || d.mayHaveBeenEvicted(now, m.record)) {
+		if m.countsAsSuspect() {
+			continue
+		}
+		if late || m.suspect != "" || d.mayHaveBeenEvicted(now, m.record) {
 			maybe = append(maybe, id)
 		}
 	}

@@ -610,7 +610,10 @@ func TestDetectorJitter(t *testing.T) {
 		f.run(5 * time.Minute)
 		l.share, l.factor = 0.3, 10
 		f.run(18 * time.Second)
-		if got := f.node("n5").GetHealthPermille(); on && got > 500 || !on && got != Full {
+		got := f.node("n5").GetHealthPermille()
+		lacksPenalty := on && got > 500
+		hasUnwantedPenalty := !on && got != Full
+		if lacksPenalty || hasUnwantedPenalty {
 			t.Errorf("jitter %v: health %d, want it lowered only when it is on", on, got)
 		}
 	}

@@ -102,7 +102,9 @@ func TestPenaltyHasReason(t *testing.T) {
 	f.run(time.Minute)
 	want := func(text string) {
 		t.Helper()
-		if got := f.status("n1").Penalty; !strings.Contains(got, text) || text == "" && got != "" {
+		got := f.status("n1").Penalty
+		hasUnwantedPenalty := text == "" && got != ""
+		if !strings.Contains(got, text) || hasUnwantedPenalty {
 			t.Errorf("got %q, want %q", got, text)
 		}
 	}

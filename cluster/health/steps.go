@@ -57,7 +57,8 @@ func (s Steps) Step(now time.Time, score float64, p Policy) Steps {
 	case s.above.IsZero():
 		s.above = now
 	}
-	passed := score >= level+half+p.Deadband || !s.above.IsZero() && now.Sub(s.above) >= dwellMax
+	hasStayedAbove := !s.above.IsZero() && now.Sub(s.above) >= dwellMax
+	passed := score >= level+half+p.Deadband || hasStayedAbove
 	switch {
 	case s.level > 0 && score < level-half-p.Deadband:
 		return s.lower(now, score, p)

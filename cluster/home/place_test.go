@@ -75,7 +75,9 @@ func TestPlaceOfSessions(t *testing.T) {
 		for i := range 50 {
 			own, _ := c.loads("n1")
 			got := Entry{Self: "n1", Own: own, Loads: c.loads, Known: true, Sent: none, Random: float64(i) / 50}.Place(c.view, Session{"t", "s", c.node})
-			if got != c.want && !(c.want == "others" && (got == "n2" || got == "n3")) {
+			isOther := got == "n2" || got == "n3"
+			matchesOthers := c.want == "others" && isOther
+			if got != c.want && !matchesOthers {
 				t.Errorf("%s: got %q, want %s", name, got, c.want)
 				break
 			}

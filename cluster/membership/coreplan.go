@@ -71,8 +71,10 @@ func nextRoleChange(s *clusterv1.State, now time.Time) *clusterv1.Node {
 		switch isWanted := slices.Contains(wanted, n.GetId()); {
 		case isWanted && n.GetNatsClient():
 			return n
-		case !isWanted && ring.IsCore(n) && (surplus == nil || HasGone(n)):
-			surplus = n
+		case !isWanted && ring.IsCore(n):
+			if surplus == nil || HasGone(n) {
+				surplus = n
+			}
 		}
 	}
 	if len(wanted) < min(int(s.GetCore().GetSize()), ring.DefaultCoreSize) {

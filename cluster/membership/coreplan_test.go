@@ -91,7 +91,9 @@ func TestClientsSpreadOverCoreNodes(t *testing.T) {
 		}
 		s.Nodes[0].State = clusterv1.NodeState_NODE_STATE_DOWN
 		for id, was := range before {
-			if now := rankCores(s, id)[0]; now == "n1" || was != "n1" && now != was {
+			now := rankCores(s, id)[0]
+			movedNeedlessly := was != "n1" && now != was
+			if now == "n1" || movedNeedlessly {
 				t.Errorf("%s: after n1 has failed, %s prefers %s instead of %s", layout, id, now, was)
 			}
 		}

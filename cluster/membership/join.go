@@ -81,7 +81,10 @@ func nextWait(last time.Duration, err error) time.Duration {
 func IsPermanent(err error) bool {
 	refused, alert := new(api.Error), tls.AlertError(0)
 	certificate := new(tls.CertificateVerificationError)
-	return errors.As(err, &refused) && !refused.Temporary || errors.As(err, &alert) || errors.As(err, &certificate)
+	if errors.As(err, &refused) && !refused.Temporary {
+		return true
+	}
+	return errors.As(err, &alert) || errors.As(err, &certificate)
 }
 
 func (m *Member) tryToEnter(ctx context.Context) error {
@@ -282,7 +285,11 @@ func (m *Member) joinRole() string {
 func (m *Member) startNATS(ctx context.Context) error {
 	var seed hello
 	for _, url := range m.seedURLs() {
-		if h, err := m.requestHello(ctx, url); err == nil && h.Node != m.Self && (h.NATSRoute != "" || len(h.Cores) > 0) {
+		h, err := m.requestHello(ctx, url)
+		if err != nil || h.Node == m.Self {
+			continue
+		}
+		if h.NATSRoute != "" || len(h.Cores) > 0 {
 			seed = h
 			if h.Cluster != "" {
 				break
@@ -295,9 +302,11 @@ func (m *Member) startNATS(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*requestTimeout)
 	defer cancel()
 	// An operator who lists nats.routes has asked for a full mesh.
-	m.hasCoreSupport.Store(len(seed.Cores) > 0 && m.record.GetNatsRoute() != "" && (seed.HasCore || !m.cfg.HasNATSRoutes))
+	allowsCores := seed.HasCore || !m.cfg.HasNATSRoutes
+	m.hasCoreSupport.Store(len(seed.Cores) > 0 && m.record.GetNatsRoute() != "" && allowsCores)
+	joinsAsClient := m.hasCoreSupport.Load() && seed.JoinsAsClient
 	var err error
-	if m.fabric.Role().IsClient() || m.hasCoreSupport.Load() && seed.JoinsAsClient {
+	if m.fabric.Role().IsClient() || joinsAsClient {
 		err = m.useCoresOf(ctx, seed)
 	} else {
 		err = m.joinServerOf(ctx, seed)

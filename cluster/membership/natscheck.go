@@ -85,7 +85,8 @@ func (m *Member) serveHears(w http.ResponseWriter, r *http.Request) {
 // Second, this node must either be registered or have bootstrapped a cluster that has no
 // other nodes yet.
 func (m *Member) canVerifyNATS() bool {
-	return (m.registered.Load() || m.isAloneAsFounder()) && m.fabric.Ready() == nil
+	isMember := m.registered.Load() || m.isAloneAsFounder()
+	return isMember && m.fabric.Ready() == nil
 }
 
 func (m *Member) isAloneAsFounder() bool { return m.cfg.bootstrapsAlone() && len(m.Others()) == 0 }

@@ -354,7 +354,8 @@ func (g *NATSGroup) tryExpel(ctx context.Context, node string, how embedded.Remo
 	for {
 		err := g.fabric.Role().RemoveServer(ctx, node, how)
 		stays := new(embedded.RemovalBlockedError)
-		if err == nil || how.DryRun || errors.As(err, &stays) && !stays.InProgress {
+		isPermanent := errors.As(err, &stays) && !stays.InProgress
+		if err == nil || how.DryRun || isPermanent {
 			return err
 		}
 		if ctx.Err() == nil || last == nil { // prefer the earlier error to a context error

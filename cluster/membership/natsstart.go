@@ -29,7 +29,10 @@ func (s *StartupStatus) IsAlone(cfg Config) bool {
 // it. The node either has to be admitted first, or has to learn its routes from the nodes with
 // which it creates the cluster.
 func (s *StartupStatus) HoldsNATS(cfg Config) bool {
-	return s.Outside || cfg.BootstrapExpect > 1 && !cfg.HasNATSRoutes && len(s.Last.State.GetNodes()) == 0
+	if s.Outside {
+		return true
+	}
+	return cfg.BootstrapExpect > 1 && !cfg.HasNATSRoutes && len(s.Last.State.GetNodes()) == 0
 }
 
 // Role returns the role in which the node starts. If it turns out to be outdated, FollowRole changes it.

@@ -33,8 +33,7 @@ func (m *Member) AwaitRegistration(ctx context.Context) {
 	const timeout = 5 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for !m.registered.Load() && ticks.Sleep(ctx, pausePoll) {
-	}
+	_ = ticks.Await(ctx, pausePoll, m.registered.Load) // the caller proceeds after a timeout too
 }
 
 // Pause tells the cluster that this node is about to be silent for up to ring.MaxPause. If
@@ -105,7 +104,10 @@ func (m *Member) earlierPause() *clusterv1.Node {
 	self := view.Node(m.Self)
 	var earlier []*clusterv1.Node
 	for _, n := range view.State.GetNodes() {
-		if n.GetId() != m.Self && ring.IsPaused(n, time.Now()) && (m.pausedAtMs.Load() == 0 || n.GetModifyIndex() < self.GetModifyIndex()) {
+		if n.GetId() == m.Self || !ring.IsPaused(n, time.Now()) {
+			continue
+		}
+		if m.pausedAtMs.Load() == 0 || n.GetModifyIndex() < self.GetModifyIndex() {
 			earlier = append(earlier, n)
 		}
 	}
@@ -123,7 +125,8 @@ func (m *Member) earlierPause() *clusterv1.Node {
 // toward a quorum. If the voters are unknown, every eligible node may be one.
 func mayPauseTogether(state *clusterv1.State, nodes []*clusterv1.Node, voters []string) bool {
 	isInQuorum := func(n *clusterv1.Node) bool {
-		return !n.GetNatsClient() || slices.Contains(voters, n.GetId()) || len(voters) == 0 && n.GetVoterEligible()
+		mayBeVoter := len(voters) == 0 && n.GetVoterEligible()
+		return !n.GetNatsClient() || slices.Contains(voters, n.GetId()) || mayBeVoter
 	}
 	return len(nodes) <= ring.MaxAbsent(len(state.GetNodes()), state.GetHealth().GetFreezePermille()) && !slices.ContainsFunc(nodes, isInQuorum)
 }

@@ -141,7 +141,9 @@ func probeTargets(s *clusterv1.State, self string, now time.Time) (ids []string)
 	nodes := s.GetNodes()
 	next := 1 + slices.IndexFunc(nodes, func(n *clusterv1.Node) bool { return n.GetId() == self })
 	for i, n := range slices.Concat(nodes[next:], nodes[:next]) {
-		if n.GetId() != self && !ring.IsPaused(n, now) && (i < maxProbed || s.GetCore() != nil && ring.IsCore(n)) {
+		isCore := s.GetCore() != nil && ring.IsCore(n)
+		isSelected := i < maxProbed || isCore
+		if n.GetId() != self && !ring.IsPaused(n, now) && isSelected {
 			ids = append(ids, n.GetId())
 		}
 	}

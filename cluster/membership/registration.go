@@ -137,8 +137,7 @@ func (m *Member) keepRegistered(ctx context.Context) {
 		if isRecordOf(record, m.Record()) && m.registered.Load() {
 			m.joinedMs.Store(record.GetJoinedMs())
 		}
-		missing := !m.registered.Load() || record != nil && record.GetIncarnation() < m.Incarnation() ||
-			ring.IsUp(record) && isRecordOf(record, m.Record()) && record.GetPausedAtMs() != 0 && m.pausedAtMs.Load() == 0 // CancelPause has failed
+		missing := m.needsRegistration(record)
 		switch {
 		case !missing || m.left.Load() || m.IsRemoved():
 			since = time.Time{}
@@ -149,4 +148,17 @@ func (m *Member) keepRegistered(ctx context.Context) {
 			since = time.Time{}
 		}
 	}
+}
+
+// needsRegistration reports whether this process has not registered yet, or its record in the
+// ring is outdated. The record may be nil.
+func (m *Member) needsRegistration(record *clusterv1.Node) bool {
+	if !m.registered.Load() {
+		return true
+	}
+	if record != nil && record.GetIncarnation() < m.Incarnation() {
+		return true
+	}
+	isCurrent := ring.IsUp(record) && isRecordOf(record, m.Record())
+	return isCurrent && record.GetPausedAtMs() != 0 && m.pausedAtMs.Load() == 0 // CancelPause has failed
 }

@@ -30,8 +30,11 @@ type rankedCores struct {
 // Cores implements core.Cluster.
 func (m *Member) Cores() []string {
 	view, cached := m.View(), m.cores.Load()
-	if cached != nil && (cached.view == view || cached.view == nil && !m.registered.Load()) {
-		return cached.nodes
+	if cached != nil {
+		usesSeedRanking := cached.view == nil && !m.registered.Load()
+		if cached.view == view || usesSeedRanking {
+			return cached.nodes
+		}
 	}
 	ranked := &rankedCores{view, rankCores(view.State, m.Self)}
 	m.cores.CompareAndSwap(cached, ranked)
@@ -74,7 +77,10 @@ func (m *Member) FollowRole(ctx context.Context) {
 	for range ticks.Each(ctx, RetryEvery) {
 		view := m.View()
 		own := view.Node(m.Self)
-		if !m.registered.Load() || view.State.GetModifyIndex() < m.registeredAt.Load() || own.GetNatsRoute() == "" || m.left.Load() || m.pausedAtMs.Load() != 0 {
+		if !m.hasRegisteredAsOf(view) || own.GetNatsRoute() == "" {
+			continue
+		}
+		if m.left.Load() || m.pausedAtMs.Load() != 0 {
 			continue
 		}
 		var err error

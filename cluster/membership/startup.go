@@ -58,8 +58,10 @@ func CheckMembership(ctx context.Context, cfg Config, web *http.Client) (*Startu
 	if cfg.Continues {
 		return s, nil // the previous process was a member a moment ago
 	}
-	if cluster == "" && (cfg.hasLog() || cfg.bootstrapsAlone()) {
-		return s, nil // the node has a Raft log or is about to bootstrap the cluster
+	if cluster == "" {
+		if cfg.hasLog() || cfg.bootstrapsAlone() {
+			return s, nil // the node has a Raft log or is about to bootstrap the cluster
+		}
 	}
 	if err := checkRunningReleases(ctx, cfg, web, s.Last); err != nil {
 		return nil, err
@@ -192,7 +194,16 @@ func (m *Member) IsRemoved() bool {
 		return true
 	}
 	view := m.View()
-	return m.registered.Load() && view.State.GetModifyIndex() >= m.registeredAt.Load() && (view.Node(m.Self) == nil || m.isNameReused())
+	if !m.hasRegisteredAsOf(view) {
+		return false
+	}
+	return view.Node(m.Self) == nil || m.isNameReused()
+}
+
+// hasRegisteredAsOf reports whether this process has registered and the view is recent enough
+// to reflect that.
+func (m *Member) hasRegisteredAsOf(view *ring.View) bool {
+	return m.registered.Load() && view.State.GetModifyIndex() >= m.registeredAt.Load()
 }
 
 // isNameReused reports whether the record with this node's ID belongs to a machine that

@@ -95,7 +95,8 @@ func (p *Port) sendProbe(ctx context.Context, c *Conn, to target) (*clusterv1.Pr
 		err = readMessage(c, answer)
 	}
 	rtt := p.now().Sub(start)
-	if err == nil && (answer.Number != request.Number || answer.Node != to.node) {
+	isMismatch := answer.Number != request.Number || answer.Node != to.node
+	if err == nil && isMismatch {
 		err = errors.New("the response does not match the probe")
 	}
 	if !stop() && err == nil {

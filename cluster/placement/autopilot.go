@@ -185,7 +185,14 @@ func (p *planner) isSettled() bool {
 // until it stops (see removeLeft).
 func (p *planner) targetVoters() int {
 	able := p.count(func(m member) bool {
-		return m.Healthy && (m.Voter && (m.Eligible || m.Leaving || m.Left) || m.Member && m.Eligible && m.For >= p.c.StableFor)
+		if !m.Healthy {
+			return false
+		}
+		mayKeepVote := m.Eligible || m.Leaving || m.Left
+		if m.Voter && mayKeepVote {
+			return true
+		}
+		return m.Member && m.Eligible && m.For >= p.c.StableFor
 	})
 	n := min(p.c.Voters, able)
 	return max(1, n-(n+1)%2)
@@ -221,11 +228,15 @@ func (p *planner) removeLeft() decision {
 	even := p.count(isVoter)%2 == 0
 	for _, m := range append(p.filter(isStandby), p.filter(isVoter)...) {
 		gone := !m.Healthy && m.For >= p.c.DeadAfter && !(m.Voter && m.Rank == rankCore)
-		if !m.Left || m.Leader || !gone && !(m.Voter && even) {
+		isSurplusVoter := m.Voter && even
+		isDue := gone || isSurplusVoter
+		if !m.Left || m.Leader || !isDue {
 			continue
 		}
 		others := func(o member) bool { return o.ID != m.ID }
-		if !m.Voter || p.hasQuorum(p.count(isVoter, others), p.count(isVoter, isHealthy, others)) && p.count(isVoter, others) > 0 {
+		remaining := p.count(isVoter, others)
+		keepsQuorum := p.hasQuorum(remaining, p.count(isVoter, isHealthy, others)) && remaining > 0
+		if !m.Voter || keepsQuorum {
 			return decision{changeRemove, m.ID, "the node has left the cluster"}
 		}
 	}

@@ -216,7 +216,10 @@ func (g *Group) checkMembers(ctx context.Context, servers []Server) ([]member, m
 		// A Raft member is missing from the ring if RemoveNode has deleted its record.
 		// However, a missing member that still responds has not been removed and is about
 		// to register.
-		m.Left = m.Left || m.Member && view.Node(m.ID) == nil && !m.Healthy && m.For >= g.cfg.Autopilot.DeadAfter
+		isDead := !m.Healthy && m.For >= g.cfg.Autopilot.DeadAfter
+		if m.Member && isDead && view.Node(m.ID) == nil {
+			m.Left = true
+		}
 	}
 	g.autopilot.since, g.autopilot.goals = since, goals
 	return members, reasons

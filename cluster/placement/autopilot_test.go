@@ -90,7 +90,8 @@ func TestDecide(t *testing.T) {
 			if d.Change != "" {
 				got = string(d.Change) + " " + d.ID
 			}
-			if got != c.want || got != "" && d.Reason == "" {
+			lacksReason := got != "" && d.Reason == ""
+			if got != c.want || lacksReason {
 				t.Errorf("got %q (%s), want %q", got, d.Reason, c.want)
 			}
 		})

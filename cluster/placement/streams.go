@@ -201,7 +201,8 @@ func (s *streams) readGreeting(conn net.Conn) (kind byte, err error) {
 		return 0, err
 	}
 	kind = head[len(greetMagic)]
-	if string(head[:len(greetMagic)]) != greetMagic || kind != kindRaft && kind != kindStatus {
+	isUnknownKind := kind != kindRaft && kind != kindStatus
+	if string(head[:len(greetMagic)]) != greetMagic || isUnknownKind {
 		return 0, fmt.Errorf("placement: invalid Raft greeting %q", head)
 	}
 	cluster := make([]byte, head[len(head)-1])

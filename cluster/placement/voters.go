@@ -46,7 +46,9 @@ func (c AutopilotConfig) followRoles(view *ring.View, members []member) Autopilo
 	}
 	var ranks []voterRank
 	for _, n := range s.GetNodes() {
-		if rank := rankOf(s, n.GetId(), n); canVote(n) || rank == rankCore && n.GetVoterEligible() {
+		rank := rankOf(s, n.GetId(), n)
+		isEligibleCore := rank == rankCore && n.GetVoterEligible()
+		if canVote(n) || isEligibleCore {
 			ranks = append(ranks, rank)
 		}
 	}

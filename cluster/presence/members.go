@@ -120,7 +120,7 @@ func (s *Service) findMembers(now time.Time, id uint64, q *membersRequest) (answ
 	if watched && q.byUser {
 		answer.byUser = s.mirror.listUsers(q.key) // only the loop modifies the list
 		ok = answer.byUser != nil
-	} else if watched && (s.suspended || !now.Before(q.patientUntil) || !s.isMirrorBehind(q)) {
+	} else if watched && !s.shouldAwaitMirror(now, q) {
 		answer, ok = s.mirror.list(q.key, maxMembers)
 	}
 	s.mu.Unlock()
@@ -139,13 +139,22 @@ func (s *Service) findMembers(now time.Time, id uint64, q *membersRequest) (answ
 	return answer, false
 }
 
+// shouldAwaitMirror reports whether a request should wait for a watched channel's mirror to
+// catch up. The caller must hold mu.
+func (s *Service) shouldAwaitMirror(now time.Time, q *membersRequest) bool {
+	return !s.suspended && now.Before(q.patientUntil) && s.isMirrorBehind(q)
+}
+
 // isMirrorBehind reports whether a watched channel's mirror is being repaired, or lacks a session that
 // entered on this node before the request. The client would then see members that it has already
 // seen leave on another node, or would not see itself. The caller must hold mu.
 func (s *Service) isMirrorBehind(q *membersRequest) bool {
 	r := s.mirror.channels[q.key]
+	if !r.current {
+		return true
+	}
 	_, listed := r.members[q.entered]
-	return !r.current || !listed && s.local.held[entry{q.key, q.entered}] != nil
+	return !listed && s.local.held[entry{q.key, q.entered}] != nil
 }
 
 // handleGet responds to another node's request for the members of a channel.

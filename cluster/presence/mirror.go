@@ -123,7 +123,8 @@ func (m *mirror) applyUpdate(now time.Time, from string, c *clusterv1.RollChanne
 	if c.GetMore() {
 		return ch, false
 	}
-	if r.checksum == (checksum{c.GetTotal(), c.GetSum(), c.GetDataSum()}) && (r.current || r.known) {
+	hasList := r.current || r.known
+	if r.checksum == (checksum{c.GetTotal(), c.GetSum(), c.GetDataSum()}) && hasList {
 		r.owner, r.current = from, true
 		return ch, false
 	}

@@ -78,7 +78,10 @@ func (s *Service) setSuspended(suspended bool) {
 // Sink. The first list of a channel normally causes none. The caller must hold mu.
 func (s *Service) isFrozen(c *clusterv1.RollChannel) bool {
 	r := s.mirror.channels[key{tenant: c.GetTenant(), channel: c.GetChannel()}]
-	return s.suspended && r != nil && (r.known || r.announces)
+	if !s.suspended || r == nil {
+		return false
+	}
+	return r.known || r.announces
 }
 
 // requestMissingClaims asks the nodes that have not reported their sessions to this process

@@ -327,7 +327,8 @@ func (r *registry) addClaim(node string, e entry, id identity, rank int64) {
 		}
 	}
 	isNewer := func(c claim) bool { return c.node != node && c.lost.IsZero() && c.rank > rank }
-	if p.identity != id && (rank == 0 || !slices.ContainsFunc(p.claims, isNewer)) {
+	isSuperseded := func() bool { return rank != 0 && slices.ContainsFunc(p.claims, isNewer) }
+	if p.identity != id && !isSuperseded() {
 		ro.data += id.dataDigest(e) - p.dataDigest(e)
 		ro.replaceUser(e.session, p.user(), id.user())
 		p.identity = id

@@ -79,8 +79,9 @@ func (r *registry) flushRoll(now time.Time, p *outbox, k key, ro *roll) {
 func (ro *roll) changesSinceFlush() (joined []*clusterv1.RollMember, left []string) {
 	for _, session := range slices.Sorted(maps.Keys(ro.was)) {
 		was, p := ro.was[session], ro.members[session]
+		isUnchanged := p != nil && was.wasMember && was.identity == p.identity
 		switch {
-		case p != nil && (!was.wasMember || was.identity != p.identity):
+		case p != nil && !isUnchanged:
 			joined = append(joined, p.toRollMember(session))
 		case p == nil && was.wasMember:
 			left = append(left, session)

@@ -108,10 +108,11 @@ func (s *Service) flushWatches(now time.Time) (pause time.Duration) {
 // expireWatches ends the waits that have lasted for watchTimeout and the holds that have expired.
 // If all is true, it ends every wait.
 func (s *Service) expireWatches(now time.Time, all bool) {
+	isExpired := func(addedAt time.Time) bool { return all || now.Sub(addedAt) >= watchTimeout }
 	var ready []func()
 	s.mu.Lock()
 	for k, r := range s.mirror.channels { // the order of different channels does not matter
-		if len(r.waiters) > 0 && (all || now.Sub(r.addedAt) >= watchTimeout) {
+		if len(r.waiters) > 0 && isExpired(r.addedAt) {
 			s.watchTimeouts.Add(1)
 			r.announces = true
 			ready, r.waiters = append(ready, r.waiters...), nil

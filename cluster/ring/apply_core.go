@@ -44,8 +44,11 @@ func HasCoreNodes(s *clusterv1.State) bool {
 // SupportsCore reports whether the cluster can have core nodes. Nodes that are down count too, because
 // they could not return with an older release.
 func SupportsCore(s *clusterv1.State) bool {
+	if len(s.GetNodes()) == 0 {
+		return false
+	}
 	isOlder := func(n *clusterv1.Node) bool { return n.GetCommandSet() < CoreSet }
-	return len(s.GetNodes()) > 0 && (s.GetCommandSet() >= CoreSet || !slices.ContainsFunc(s.GetNodes(), isOlder))
+	return s.GetCommandSet() >= CoreSet || !slices.ContainsFunc(s.GetNodes(), isOlder)
 }
 
 // JoinsAsClient reports whether the given node should join without a NATS server. A cluster switches

@@ -158,7 +158,10 @@ func TestSetNodeState(t *testing.T) {
 		if r.GetCode() != c.want {
 			t.Errorf("%v to %v: got %v (%s), want %v", c.from, c.to, r.GetCode(), r.GetMessage(), c.want)
 		}
-		if got := w.node("n1"); c.want == ok && (got.GetState() != c.to || got.GetReason() != "because" || got.GetDrain() != nil || got.GetStateSinceMs() != w.now) {
+		got := w.node("n1")
+		hasNewState := got.GetState() == c.to && got.GetStateSinceMs() == w.now
+		isApplied := hasNewState && got.GetReason() == "because" && got.GetDrain() == nil
+		if c.want == ok && !isApplied {
 			t.Errorf("%v to %v: got %v", c.from, c.to, got)
 		}
 	}

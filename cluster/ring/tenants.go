@@ -107,7 +107,11 @@ func restoreTenants(s, backup *clusterv1.State) error {
 		}
 	}
 	// A cluster with older nodes cannot store the list. The backup's tenants have none of these credentials.
-	if len(backup.GetRevoked()) > 0 && (s.GetCommandSet() >= RevocationSet || ch.setCommandSet(RevocationSet).ok()) {
+	restoresRevoked := len(backup.GetRevoked()) > 0
+	if restoresRevoked && s.GetCommandSet() < RevocationSet {
+		restoresRevoked = ch.setCommandSet(RevocationSet).ok()
+	}
+	if restoresRevoked {
 		if o := ch.revoke(backup.GetRevoked()); !o.ok() {
 			return errors.New(o.message)
 		}

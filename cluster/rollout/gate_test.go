@@ -32,7 +32,8 @@ func (p pods) RoundTrip(r *http.Request) (*http.Response, error) {
 	case revision != "released":
 		w.Header().Set(RevisionHeader, revision)
 	}
-	if problem == "unready" || problem == "behind" && r.URL.Path == Path {
+	reportsBehind := problem == "behind" && r.URL.Path == Path
+	if problem == "unready" || reportsBehind {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
 	return w.Result(), nil
@@ -59,7 +60,8 @@ func newGate(p pods, lag *error) *Gate {
 
 func wantErr(t *testing.T, p pods, got error, want string) {
 	t.Helper()
-	if (got == nil) != (want == "") || got != nil && !strings.Contains(got.Error(), want) {
+	hasWrongText := got != nil && !strings.Contains(got.Error(), want)
+	if (got == nil) != (want == "") || hasWrongText {
 		t.Errorf("%q: got %v, want %q", p, got, want)
 	}
 }

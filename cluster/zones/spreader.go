@@ -134,7 +134,8 @@ func (s *Spreader) trackStability(view *ring.View, nats *api.NATS, now time.Time
 	}
 	maps.DeleteFunc(s.backoffs, func(t target, b retryState) bool {
 		node, isMember := nodes[t.node]
-		return !isMember || b.rejected && node != s.nodes[t.node]
+		mayAcceptNow := b.rejected && node != s.nodes[t.node]
+		return !isMember || mayAcceptNow
 	})
 	s.nodes = nodes
 }
@@ -143,10 +144,14 @@ func (s *Spreader) trackStability(view *ring.View, nats *api.NATS, now time.Time
 // returns false during a rolling restart, during a node removal or a change of roles, and while the
 // ring is frozen.
 func isHealthy(view *ring.View, nats *api.NATS) bool {
+	if nats == nil || nats.Leader == "" || view.State.GetFrozen() {
+		return false
+	}
 	nodes := slices.DeleteFunc(slices.Clone(view.State.GetNodes()), (*clusterv1.Node).GetNatsClient)
-	return nats != nil && nats.Leader != "" && len(nats.Servers) == len(nodes) && !view.State.GetFrozen() &&
-		!slices.ContainsFunc(nats.Servers, func(s api.NATSServer) bool { return !s.Up || !s.Member }) &&
-		!slices.ContainsFunc(nodes, func(n *clusterv1.Node) bool { return n.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE })
+	isUnavailable := func(s api.NATSServer) bool { return !s.Up || !s.Member }
+	isInactive := func(n *clusterv1.Node) bool { return n.GetState() != clusterv1.NodeState_NODE_STATE_ACTIVE }
+	hasAllServers := len(nats.Servers) == len(nodes) && !slices.ContainsFunc(nats.Servers, isUnavailable)
+	return hasAllServers && !slices.ContainsFunc(nodes, isInactive)
 }
 
 // zonesByServer returns the zones of the nodes that can store replicas.

@@ -64,5 +64,8 @@ func isPortClosed(err error) bool {
 // Linux, for example.
 func CannotUpgrade(err error) bool {
 	e, ok := errors.AsType[*api.Error](err)
-	return ok && (e.Reason == api.ReasonUnsupported || e.Unknown == api.UnknownOperation)
+	if !ok {
+		return false
+	}
+	return e.Reason == api.ReasonUnsupported || e.Unknown == api.UnknownOperation
 }

@@ -254,7 +254,11 @@ func TestUntrusted(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = client.Cluster(t.Context())
-		if err == nil || strings.Contains(err.Error(), "2 attempts") != c.again || !c.again && !strings.Contains(err.Error(), "certificate") {
+		if err == nil {
+			t.Fatalf("%d addresses: got no error", len(c.urls))
+		}
+		lacksCause := !c.again && !strings.Contains(err.Error(), "certificate")
+		if strings.Contains(err.Error(), "2 attempts") != c.again || lacksCause {
 			t.Errorf("%d addresses: got %v, want a second try: %v", len(c.urls), err, c.again)
 		}
 	}

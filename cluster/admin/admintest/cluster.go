@@ -321,7 +321,8 @@ func (m *Member) Autopilot() placement.Autopilot {
 func (m *Member) TransferLeadership(_ context.Context, to string) error {
 	servers, _, _ := m.Servers()
 	for _, s := range servers {
-		if s.Voter && s.ID != m.id && (to == "" || to == s.ID) {
+		isWanted := to == "" || to == s.ID
+		if s.Voter && s.ID != m.id && isWanted {
 			m.cluster.SetLeader(s.ID)
 			return nil
 		}

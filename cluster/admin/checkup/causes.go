@@ -15,7 +15,10 @@ const heartbeatFresh = 1500 * time.Millisecond
 
 // HasFailed reports whether no node can reach n. If no node has probed n, the result follows the ring.
 func (s State) HasFailed(n api.Node) bool {
-	return !s.isReached(n.ID) && n.PausedSince == nil && (s.failedProbe(n.ID) != nil || !isRunning(n))
+	if s.isReached(n.ID) || n.PausedSince != nil {
+		return false
+	}
+	return s.failedProbe(n.ID) != nil || !isRunning(n)
 }
 
 // A quorum is a group of nodes of which a majority must be running.
@@ -125,7 +128,9 @@ func (s State) describeFailure(n api.Node) string {
 }
 
 func (s State) firstAid(n api.Node) string {
-	if p := s.failedProbe(n.ID); n.State == "left" || p != nil && p.Refused {
+	p := s.failedProbe(n.ID)
+	hasStopped := p != nil && p.Refused
+	if n.State == "left" || hasStopped {
 		return "start it"
 	}
 	return "check its process, machine and network"

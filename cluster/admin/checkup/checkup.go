@@ -114,7 +114,11 @@ func HasTwoServers(c *api.Cluster) bool {
 	for _, n := range c.Nodes {
 		nodes += n
 	}
-	return nodes == 2 && c.NATS != nil && len(c.NATS.Servers) == 2 && c.NATS.Servers[0].Member && c.NATS.Servers[1].Member
+	if nodes != 2 || c.NATS == nil {
+		return false
+	}
+	servers := c.NATS.Servers
+	return len(servers) == 2 && servers[0].Member && servers[1].Member
 }
 
 func (s State) checkCluster(all *findings) {
@@ -269,8 +273,9 @@ func (s State) checkNode(n api.Node, all *findings) {
 	}
 	status, observer := n.Status, s.Nodes.Source
 	isSilent := status == nil || time.Duration(status.HeartbeatAgeMS)*time.Millisecond > heartbeatLate
+	lacksLeaderView := s.Cluster.Leader == "" || observer.Consistency == "stale"
 	switch {
-	case status == nil && (s.Cluster.Leader == "" || observer.Consistency == "stale"): // most nodes receive no heartbeats
+	case status == nil && lacksLeaderView: // most nodes receive no heartbeats
 	case status == nil && reportOf(s.Reachability, n.ID) != nil: // the node or the leader is new, and the node reports its own problems
 	case isSilent && s.isReached(n.ID):
 		add("nats-loss", "the node is running, but its heartbeats do not reach %s through NATS", observer.Node)

@@ -19,7 +19,8 @@ const maxMeshNodes = 5
 func (s State) CoreNodes() (cores []api.Node) {
 	reportsRoles := slices.ContainsFunc(s.Nodes.Nodes, func(n api.Node) bool { return n.NATSRole != "" }) // older releases do not
 	for _, n := range s.Nodes.Nodes {
-		if n.NATSRole == api.RoleCore || !reportsRoles && s.Server(n.ID) != nil {
+		isImplicitCore := !reportsRoles && s.Server(n.ID) != nil
+		if n.NATSRole == api.RoleCore || isImplicitCore {
 			cores = append(cores, n)
 		}
 	}

@@ -89,15 +89,17 @@ func consequenceOf(f api.Finding) api.Consequence {
 // causeOf returns the cause that explains a finding, or nil. It prefers a cause on the finding's own node.
 func (s State) causeOf(f api.Finding, causes []cause) *cause {
 	isAutomaticFreeze := f.Runbook == "frozen-ring" && strings.HasPrefix(s.Cluster.FrozenReason, health.AutoReason)
-	isCommon, isVital := isAutomaticFreeze || slices.Contains(anyFaultSymptoms, f.Runbook), slices.Contains(vitalSymptoms, f.Runbook)
+	isCommon := isAutomaticFreeze || slices.Contains(anyFaultSymptoms, f.Runbook)
+	isSymptom := isCommon || slices.Contains(vitalSymptoms, f.Runbook)
 	i := slices.IndexFunc(causes, func(c cause) bool {
 		if f.Runbook == NodeLinkRunbook {
 			return c.explainsLink(s.nodesIn(f.What))
 		}
-		return slices.Contains(c.Nodes, f.Where) && (c.isTotal || isCommon || isVital || f.Runbook == c.Runbook)
+		explainsFinding := c.isTotal || isSymptom || f.Runbook == c.Runbook
+		return slices.Contains(c.Nodes, f.Where) && explainsFinding
 	})
 	if i < 0 {
-		i = slices.IndexFunc(causes, func(c cause) bool { return c.isVital && (isCommon || isVital) })
+		i = slices.IndexFunc(causes, func(c cause) bool { return c.isVital && isSymptom })
 	}
 	if i < 0 && isCommon && len(causes) > 0 {
 		i = 0

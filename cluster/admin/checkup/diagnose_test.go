@@ -173,7 +173,11 @@ func TestDiagnose(t *testing.T) {
 		if !slices.EqualFunc(got, c.want, strings.HasPrefix) || report.OK != (c.want == nil) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
-		if c.advice == "" && len(report.Advice) > 0 || c.advice != "" && (len(report.Advice) != 1 || !strings.HasPrefix(report.Advice[0].What, c.advice)) {
+		adviceMatches := len(report.Advice) == 0
+		if c.advice != "" {
+			adviceMatches = len(report.Advice) == 1 && strings.HasPrefix(report.Advice[0].What, c.advice)
+		}
+		if !adviceMatches {
 			t.Errorf("%s: got the advice %v, want %q", name, report.Advice, c.advice)
 		}
 	}

@@ -307,7 +307,8 @@ func (s *Service) applyPeers(ctx context.Context, peers []regions.Peer) {
 		}
 		linked[p.Region], up[p.Region] = true, p.Up
 		s.statsOf(p.Region)
-		if !p.Up && (s.needsLinks || !s.isAwaited(p.Region)) {
+		canWait := !s.needsLinks && s.isAwaited(p.Region)
+		if !p.Up && !canWait {
 			s.unreachable[p.Region] = true
 		}
 		for _, node := range p.Nodes {
@@ -319,8 +320,9 @@ func (s *Service) applyPeers(ctx context.Context, peers []regions.Peer) {
 		}
 	}
 	for to, o := range s.outlets {
+		isAbsent := up[to.Region] && !reachable[to]
 		switch {
-		case linked[to.Region] && (reachable[to] || !up[to.Region]):
+		case linked[to.Region] && !isAbsent:
 			o.absentSince = time.Time{}
 			o.countDrops()
 		case linked[to.Region] && o.absentSince.IsZero():
@@ -342,7 +344,10 @@ func (s *Service) isAwaited(region string) bool {
 
 // needsEarly reports whether a new outlet to a region starts with the early publications. The caller holds s.mu.
 func (s *Service) needsEarly(region string) bool {
-	return s.isAwaited(region) || s.early != nil && time.Since(s.reachedAt[region]) < reachTime
+	if s.isAwaited(region) {
+		return true
+	}
+	return s.early != nil && time.Since(s.reachedAt[region]) < reachTime
 }
 
 func (s *Service) uptimeMs() int64 { return time.Since(s.began).Milliseconds() }

@@ -215,7 +215,13 @@ func (s *Service) IsCutOff(tenant, channel string) bool {
 		return false
 	}
 	r := s.find(channel)
-	return r != nil && (r.isDisputed(channel) || r.uplink != nil && r.uplink.isCutOff(r, tenant, channel))
+	if r == nil {
+		return false
+	}
+	if r.isDisputed(channel) {
+		return true
+	}
+	return r.uplink != nil && r.uplink.isCutOff(r, tenant, channel)
 }
 
 // HomeOf returns the region that stores a channel, or "" if it is this region. A nil Service

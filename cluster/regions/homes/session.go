@@ -121,10 +121,12 @@ func (c *session) sendResult(tenant string, id uint64, e *clusterv1.HomeEvent, e
 	e.Kind = kindResult
 	if err == nil && len(e.Publications)+len(e.Page.GetPublications())+len(e.State.GetOps()) > 0 {
 		var body []byte
-		if body, err = encode(e); err == nil && c.out.push(tenant, frame{id: id, body: body}, bulk) {
-			return true
-		}
+		body, err = encode(e)
 		if err == nil {
+			queued := c.out.push(tenant, frame{id: id, body: body}, bulk)
+			if queued {
+				return true
+			}
 			c.service.refused.Add(1)
 			err = errBusy
 		}
@@ -221,6 +223,7 @@ func (c *session) call(q *clusterv1.HomeRequest, done respond) {
 	if q.Publication != nil {
 		q.Publication.Channel = channel
 	}
+	isUpdate := q.Method == methodUpdate || q.Method == methodDependent
 	switch {
 	case q.Method == methodFetch:
 		f.Fetch(tenant, channel, q.Since, func(pubs []*clientv1.Publication, recovered bool, err error) {
@@ -252,7 +255,7 @@ func (c *session) call(q *clusterv1.HomeRequest, done respond) {
 		c.startWorker(func(ctx context.Context) { stored(nil, f.Purge(ctx, tenant, channel)) })
 	case q.Method == methodSync:
 		states.Sync(tenant, channel, func(err error) { stored(nil, err) })
-	case (q.Method == methodUpdate || q.Method == methodDependent) && q.Update != nil:
+	case isUpdate && q.Update != nil:
 		q.Update.Channel = channel
 		states.Update(tenant, q.Update, q.Session, q.User, q.CancelOnly, stored)
 	case q.Method == methodRead:

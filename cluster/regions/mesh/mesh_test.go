@@ -134,7 +134,8 @@ func TestSenderLimits(t *testing.T) {
 	for err = nil; err == nil; sent++ {
 		err = w.Tell(to, "x", data)
 	}
-	if !errors.Is(err, regions.ErrDown) && (sent != 8 || w.Stats()[0].Refused != 2) { // on a slow machine, the canary fails first
+	hasOverflowed := sent == 8 && w.Stats()[0].Refused == 2
+	if !errors.Is(err, regions.ErrDown) && !hasOverflowed { // on a slow machine, the canary fails first
 		t.Errorf("got %v for message %d, and %+v", err, sent, w.Stats())
 	}
 }

@@ -84,7 +84,8 @@ func (s *Service) CallSome(ctx context.Context, call *clusterv1.RegionCall, sele
 			all.ByRegion[up[i]] = result
 		}
 		// An earlier release reports success without having revoked the tokens or lifted the demand.
-		if result == nil || result.GetIncomplete() || changesTokens(call) && !result.GetTokensRevoked() {
+		ignoredTokens := changesTokens(call) && !result.GetTokensRevoked()
+		if result == nil || result.GetIncomplete() || ignoredTokens {
 			all.Unreached = append(all.Unreached, up[i])
 		}
 	}

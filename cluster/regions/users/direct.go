@@ -42,7 +42,8 @@ func (s *Service) send(d live.Direct, awaitsAll bool, done func(delivered bool, 
 		unreached = append(unreached, missed...)
 		delivered += sessions
 		sessions = delivered
-		last := parts == 0 || parts > 0 && sessions > 0 && !awaitsAll
+		finishesEarly := parts > 0 && sessions > 0 && !awaitsAll
+		last := parts == 0 || finishesEarly
 		if last {
 			parts = 0
 		}
@@ -86,8 +87,13 @@ func (s *Service) relay(d live.Direct, awaitsAll bool, done func(sessions int, u
 		switch err := s.tell(regions.Address{Region: region}, directSubject, m); {
 		case err == nil:
 			s.counts.directsSent.Add(1)
-		case m.GetId() == 0 || !s.recordResult(region, &clusterv1.RegionDirectResult{Id: m.GetId(), Unconfirmed: true}):
+		case m.GetId() == 0:
 			s.counts.directsUnreached.Add(1)
+		default:
+			counted := s.recordResult(region, &clusterv1.RegionDirectResult{Id: m.GetId(), Unconfirmed: true})
+			if !counted {
+				s.counts.directsUnreached.Add(1)
+			}
 		}
 	}
 	if done != nil && m.GetId() == 0 {

@@ -43,7 +43,11 @@ func (s *Service) awaitDirect(tenant string, up, down []string, awaitsAll bool, 
 	a := &s.awaited
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.closed || !a.shares.acquire(tenant) {
+	acquired := false
+	if !a.closed {
+		acquired = a.shares.acquire(tenant)
+	}
+	if !acquired {
 		s.counts.refused.Add(1)
 		return 0
 	}
@@ -70,7 +74,8 @@ func (s *Service) recordResult(region string, result *clusterv1.RegionDirectResu
 		d.unreached = union(d.unreached, []string{region})
 	}
 	d.sessions += int(result.GetSessions())
-	complete := d.sessions > 0 && !d.awaitsAll || len(d.waiting) == 0
+	finishesEarly := d.sessions > 0 && !d.awaitsAll
+	complete := finishesEarly || len(d.waiting) == 0
 	if complete {
 		a.remove(result.GetId())
 	}

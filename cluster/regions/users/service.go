@@ -117,8 +117,10 @@ func (s *Service) Goroutines() int {
 // regions that do not have the same tenant, because their users are not this tenant's users.
 func (s *Service) splitPeers(tenant string) (up, down []string) {
 	for _, p := range s.deps.Links.Peers() {
-		switch err := s.deps.CheckTenant(p.Region, tenant); {
-		case !p.Up || err != nil && !errors.Is(err, regions.ErrTenantDiffers): // the region may have changed during the outage
+		err := s.deps.CheckTenant(p.Region, tenant)
+		isUnverified := err != nil && !errors.Is(err, regions.ErrTenantDiffers)
+		switch {
+		case !p.Up || isUnverified: // the region may have changed during the outage
 			down = append(down, p.Region)
 		case err == nil:
 			up = append(up, p.Region)
