@@ -38,7 +38,8 @@ func TestBatches(t *testing.T) {
 	c.Clients, _ = PopulationOf("mixed")
 	c.Operations.DeploysPerDay = 12
 	batched, exact := newFleet(c), newFleet(c)
-	if exact.batch = 0; batched.batch != maxBatch {
+	exact.batch = 0
+	if batched.batch != maxBatch {
 		t.Fatalf("the batch length is %v, want %v", batched.batch, maxBatch)
 	}
 	got, want := batched.run(), exact.run()

@@ -73,7 +73,8 @@ func TestQueueOfHandshakes(t *testing.T) {
 	if first != time.Millisecond || last != time.Second {
 		t.Errorf("idle: first after %v, last after %v, want 1ms and 1s", first, last)
 	}
-	if first, last = n.queueHandshakes(500*time.Millisecond, time.Millisecond, 10); first != 501*time.Millisecond || last != 510*time.Millisecond {
+	first, last = n.queueHandshakes(500*time.Millisecond, time.Millisecond, 10)
+	if first != 501*time.Millisecond || last != 510*time.Millisecond {
 		t.Errorf("half way: first after %v, last after %v, want 501ms and 510ms", first, last)
 	}
 }

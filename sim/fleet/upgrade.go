@@ -53,7 +53,8 @@ func (f *fleet) beginUpgrade(i int) *upgrade {
 		u.closing[kind] = count - u.moving[kind]
 		all += count
 	}
-	if u.rate = e.DrainRate; u.rate == 0 {
+	u.rate = e.DrainRate
+	if u.rate == 0 {
 		u.rate = upgradeMoveRate
 	}
 	u.rate = max(u.rate, int(float64(all)/(0.8*e.DrainTimeout.Seconds()))+1)

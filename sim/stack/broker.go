@@ -88,7 +88,8 @@ func (b *broker) beginOutage() {
 }
 
 func (b *broker) endOutage() error {
-	if b.outages--; b.outages > 0 {
+	b.outages--
+	if b.outages > 0 {
 		return nil // another outage is still active
 	}
 	b.host.Restart() // does nothing unless the host has crashed

@@ -156,7 +156,8 @@ func stoppedAtOnce(r *report.Result) (most int) {
 	for _, one := range red {
 		n := 0
 		for _, s := range red {
-			if s.From <= one.From && (one.From < s.To || s.To < 0) {
+			endsLater := one.From < s.To || s.To < 0
+			if s.From <= one.From && endsLater {
 				n++
 			}
 		}

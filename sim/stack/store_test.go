@@ -94,7 +94,8 @@ func (w *storeWorld) run(seed uint64, dir string) error {
 		}
 		defer func() { _ = n.fabric.Close(context.Background()) }()
 		ready := make(chan error, 1)
-		if n.fabric.States().Watch("t", "c", func(err error) { ready <- err }); <-ready != nil {
+		n.fabric.States().Watch("t", "c", func(err error) { ready <- err })
+		if err := <-ready; err != nil {
 			return fmt.Errorf("%s cannot watch the channel", n.id)
 		}
 	}
@@ -186,7 +187,8 @@ func (w *storeWorld) checkCopies() error {
 			if number <= last {
 				return fmt.Errorf("%s: %d follows %d", writer.id, number, last)
 			}
-			if last = number; len(missing) > 0 && missing[0] == number {
+			last = number
+			if len(missing) > 0 && missing[0] == number {
 				missing = missing[1:]
 			}
 		}

@@ -124,6 +124,7 @@ func (r *run) exceptCoreFailure(s step) {
 // has no notice. The node is unknown for a backend on a non-core node, which may use any core node.
 func (s step) lossThroughCore() func(ledger.Client, *ledger.Feed, string) bool {
 	return func(c ledger.Client, _ *ledger.Feed, node string) bool {
-		return !c.Warned && (node == nodeID(s.node) || node == "")
+		mayUseCore := node == nodeID(s.node) || node == ""
+		return !c.Warned && mayUseCore
 	}
 }

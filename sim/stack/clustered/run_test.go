@@ -120,7 +120,9 @@ func (r *run) watchBystanders(s step) (report func()) {
 	}
 	before, isBystander := map[*client]int{}, map[key]bool{}
 	for _, c := range r.clients {
-		if failed := r.nodes[s.node]; s.action == changeCore || c.node.Load() != failed && c.subscribedAt.Load() != failed {
+		failed := r.nodes[s.node]
+		isElsewhere := c.node.Load() != failed && c.subscribedAt.Load() != failed
+		if s.action == changeCore || isElsewhere {
 			before[c], isBystander[key{c.name, c.Account.Feed()}] = c.Disconnects(), true
 		}
 	}

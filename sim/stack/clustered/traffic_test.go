@@ -211,7 +211,8 @@ func (r *run) publish(ctx context.Context, m *member, f *feed, n uint64, isPatie
 		readErr = api.Call(ctx, "history", &appv1.HistoryRequest{Tenant: tenant, Channel: f.Name, Newest: true, Limit: 2}, nil)
 	})
 	err = api.Call(ctx, method, request, nil)
-	if reading.Wait(); err == nil && readErr != nil {
+	reading.Wait()
+	if err == nil && readErr != nil {
 		return fmt.Errorf("reading the history: %w", readErr)
 	}
 	return err
