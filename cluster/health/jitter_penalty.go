@@ -33,7 +33,8 @@ func newJitterPenalty() jitterPenalty { return jitterPenalty{cap: Full, pause: r
 // step advances the penalty by jitterStep. Call it before evaluating that step.
 func (l *jitterPenalty) step() {
 	if l.cap == Full {
-		if l.full += jitterStep; l.full >= retryForget {
+		l.full += jitterStep
+		if l.full >= retryForget {
 			l.pause, l.retried = retryPause.First, false
 		}
 		return

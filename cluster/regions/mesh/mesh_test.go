@@ -134,8 +134,10 @@ func TestSenderLimits(t *testing.T) {
 	for err = nil; err == nil; sent++ {
 		err = w.Tell(to, "x", data)
 	}
-	hasOverflowed := sent == 8 && w.Stats()[0].Refused == 2
-	if !errors.Is(err, regions.ErrDown) && !hasOverflowed { // on a slow machine, the canary fails first
+	if errors.Is(err, regions.ErrDown) { // on a slow machine, the canary fails first
+		return
+	}
+	if sent != 8 || w.Stats()[0].Refused != 2 {
 		t.Errorf("got %v for message %d, and %+v", err, sent, w.Stats())
 	}
 }
