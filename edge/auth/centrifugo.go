@@ -334,10 +334,12 @@ func (o object) readChannels() ([]string, error) {
 // clients, compactInfo counts it as omitted and returns nil, so that the user can still connect.
 func (v *Verifier) compactInfo(info json.RawMessage, mustBeObject bool) []byte {
 	compact, err := codec.CompactMemberData(info)
-	switch {
-	case err == nil && len(compact) == 0:
+	if err == nil && len(compact) == 0 {
 		return nil
-	case err != nil || mustBeObject && (!bytes.HasPrefix(compact, []byte("{")) || len(compact) > MaxPublicBytes):
+	}
+	isSmallObject := bytes.HasPrefix(compact, []byte("{")) && len(compact) <= MaxPublicBytes
+	hasWrongShape := mustBeObject && !isSmallObject
+	if err != nil || hasWrongShape {
 		v.omitted(1)
 		return nil
 	}

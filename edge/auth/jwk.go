@@ -189,7 +189,9 @@ func (j jwk) ecdsaPublicKey() (*ecdsa.PublicKey, error) {
 	size := coordinateBytes(curve)
 	x, errX := decodeNumber(j.X)
 	y, errY := decodeNumber(j.Y)
-	if errX != nil || errY != nil || j.X == "" || j.Y == "" || len(x) > size || len(y) > size {
+	isValidX := errX == nil && j.X != "" && len(x) <= size
+	isValidY := errY == nil && j.Y != "" && len(y) <= size
+	if !isValidX || !isValidY {
 		return nil, fmt.Errorf("the \"x\" and \"y\" fields must each contain %d bytes, encoded in base64url", size)
 	}
 	// RFC 7518 §6.2.1.2 requires full-length coordinates, but some issuers omit leading

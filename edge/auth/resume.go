@@ -164,8 +164,9 @@ var issueBuffers = sync.Pool{New: func() any { return new([maxResumeBody + sha25
 // lengths should always be valid. The session, tenant and user are validated when the
 // client connects. The node ID is validated as part of the configuration.
 func (r *Resumer) Issue(c ResumeClaims) string {
-	if len(c.Session) > MaxSessionBytes || len(c.Tenant) > names.MaxTenantBytes || len(c.User) > names.MaxUserBytes ||
-		len(c.Node) > MaxNodeBytes || c.Expires.UnixMilli() < 0 {
+	isTooLong := len(c.Session) > MaxSessionBytes || len(c.Tenant) > names.MaxTenantBytes ||
+		len(c.User) > names.MaxUserBytes || len(c.Node) > MaxNodeBytes
+	if isTooLong || c.Expires.UnixMilli() < 0 {
 		panic(fmt.Sprintf("auth: resume claims out of range: session %d bytes, tenant %d, user %d, node %d, expires %v",
 			len(c.Session), len(c.Tenant), len(c.User), len(c.Node), c.Expires))
 	}

@@ -91,11 +91,15 @@ func movesUnderLoad(t *testing.T, p Protocol, seed uint64, cuts bool) {
 	}
 	stats := c.Stats()
 	t.Logf("%d moves, %d attempts, %d duplicates dropped, %d commands repeated", stats.Moves, stats.Attempts, stats.Duplicates, f.superseded)
-	if text := seen.text(); strings.Contains(text, "gap") || !cuts && text != "connected" {
+	text := seen.text()
+	sawUnexpectedEvent := !cuts && text != "connected"
+	if strings.Contains(text, "gap") || sawUnexpectedEvent {
 		t.Errorf("the application saw\n%s", text)
 	}
-	if !cuts && (stats.Moves < 5 || len(moves) != int(stats.Moves) || moves[len(moves)-1] != c.Session()) {
-		t.Errorf("%d moves, of which the application saw %d: %v", stats.Moves, len(moves), moves)
+	if !cuts {
+		if stats.Moves < 5 || len(moves) != int(stats.Moves) || moves[len(moves)-1] != c.Session() {
+			t.Errorf("%d moves, of which the application saw %d: %v", stats.Moves, len(moves), moves)
+		}
 	}
 	for n := range rounds {
 		if k := f.done[strconv.Itoa(n)]; !cuts && k != 1 {

@@ -85,7 +85,8 @@ func checkOptions(t *testing.T, seed uint64) {
 	}
 	selected := func(after, until int) (seqs []int) {
 		for seq := after + 1; seq <= until; seq++ {
-			if selection.selects(seq) && (cfg.Since == nil || uint64(seq) > cfg.Since.Seq) {
+			isAfterSince := cfg.Since == nil || uint64(seq) > cfg.Since.Seq
+			if selection.selects(seq) && isAfterSince {
 				seqs = append(seqs, seq)
 			}
 		}

@@ -550,11 +550,13 @@ func (a *actor) expect(s object) error {
 	a.stage.wait(func() bool {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		return len(a.received) >= len(wanted) && (a.ended || s["closed"] == nil)
+		awaitsClose := s["closed"] != nil && !a.ended
+		return len(a.received) >= len(wanted) && !awaitsClose
 	})
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if len(a.received) < len(wanted) || s["closed"] == true && !a.ended {
+	isCloseMissing := s["closed"] == true && !a.ended
+	if len(a.received) < len(wanted) || isCloseMissing {
 		return fmt.Errorf("received %v", show(a.received))
 	}
 	if s["closed"] == true {
@@ -638,7 +640,8 @@ func (a *actor) say(s object) error {
 		if err != nil {
 			return err
 		}
-		if s["answers"] != nil && (i == 0 || decoded[0].GetRpc() != nil) {
+		isReply := func() bool { return i == 0 || decoded[0].GetRpc() != nil }
+		if s["answers"] != nil && isReply() {
 			id, ok := a.asked[s.text("answers")]
 			if !ok {
 				return fmt.Errorf("nobody asked for %s", s.text("answers"))

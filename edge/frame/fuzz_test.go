@@ -189,7 +189,8 @@ func FuzzText(f *testing.F) {
 			if n == cut {
 				n += s.scan(maskedText[cut:], rotateKey(k, cut))
 			}
-			if n != at || n == len(text) && s.isComplete() == open {
+			endsInWrongState := n == len(text) && s.isComplete() == open
+			if n != at || endsInWrongState {
 				t.Fatalf("% x cut at %d: got %d, complete %v, want %d, open %v", text, cut, n, s.isComplete(), at, open)
 			}
 		}
@@ -226,7 +227,8 @@ func checkText(t *testing.T, text []byte) {
 	if at < 0 {
 		at = len(text)
 	}
-	if n != at || n == len(text) && s.isComplete() == open {
+	endsInWrongState := n == len(text) && s.isComplete() == open
+	if n != at || endsInWrongState {
 		t.Errorf("% x: got %d, complete %v, want %d, open %v", text, n, s.isComplete(), at, open)
 	}
 }

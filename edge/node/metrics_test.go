@@ -89,13 +89,14 @@ func (d described) scrape(t *testing.T) {
 	var m metric
 	for lines.Scan() {
 		line := lines.Text()
+		isOwnSample := strings.HasPrefix(line, "hawser_") || strings.HasPrefix(line, "conn_")
 		if rest, ok := strings.CutPrefix(line, "# HELP "); ok {
 			m = metric{}
 			m.name, m.help, _ = strings.Cut(rest, " ")
 			m.help = strings.ReplaceAll(m.help, `\"`, `"`) // the exposition escapes quotes
 		} else if rest, ok := strings.CutPrefix(line, "# TYPE "); ok {
 			_, m.kind, _ = strings.Cut(rest, " ")
-		} else if _, known := d[m.name]; !known && (strings.HasPrefix(line, "hawser_") || strings.HasPrefix(line, "conn_")) {
+		} else if _, known := d[m.name]; !known && isOwnSample {
 			m.labels = labelsOf(line)
 			d[m.name] = m
 		}

@@ -20,7 +20,8 @@ func TestTopology(t *testing.T) {
 		return err == nil && len(top.Unanswered) == 0 && len(top.Links) > 1 && !slices.ContainsFunc(top.Links, func(l api.Link) bool { return l.State != api.StateOK })
 	})
 	for _, l := range top.Links {
-		if l.State != api.StateOK || l.From == "clients" && l.Count != 1 {
+		hasWrongCount := l.From == "clients" && l.Count != 1
+		if l.State != api.StateOK || hasWrongCount {
 			t.Errorf("got %+v, want a sound link of one client", l)
 		}
 	}

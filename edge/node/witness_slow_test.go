@@ -50,7 +50,8 @@ func TestWrongNATS(t *testing.T) {
 			until(t, "the node says that nobody hears it", func() bool {
 				why := n.member().NATSCheckError()
 				admitted = n.Ready() == nil || n.member().IsRegistered()
-				return admitted || why != nil && why != membership.ErrNATSUnverified
+				hasFailedCheck := why != nil && why != membership.ErrNATSUnverified
+				return admitted || hasFailedCheck
 			})
 			if !admitted {
 				break

@@ -50,7 +50,14 @@ func TestProxiedClientKeepsURL(t *testing.T) {
 				}
 				conn.Write(masked(frame.Text, resuming))
 				p.entry.until("the client is served", func() bool { return len(atHome)+p.entry.counts.placedAs(DecideHere) > 0 })
-				if placement == PlaceRelay && (len(atHome) == 0 || !<-atHome) {
+				if placement != PlaceRelay {
+					return
+				}
+				keepsURL := false
+				if len(atHome) > 0 {
+					keepsURL = <-atHome
+				}
+				if !keepsURL {
 					t.Error("a move would lead the client past its proxy")
 				}
 			})

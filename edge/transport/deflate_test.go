@@ -64,7 +64,8 @@ func TestDeflate_Conformance(t *testing.T) {
 		played := 0
 		var cases []wsconform.Case
 		for _, c := range wsconform.Cases() {
-			if c.Skip != "" || !strings.HasPrefix(c.ID, "12.") && !strings.HasPrefix(c.ID, "13.") {
+			isCompressionCase := strings.HasPrefix(c.ID, "12.") || strings.HasPrefix(c.ID, "13.")
+			if c.Skip != "" || !isCompressionCase {
 				continue
 			}
 			played++

@@ -135,7 +135,8 @@ func TestEventStream(t *testing.T) {
 				l.wantEnd()
 			}
 			r.until("the connection has gone with the request", func() bool { return r.system.Conns() == 0 && r.counts.settled() })
-			if n := r.counts.closedAs(cause.ClientClosed); n != 0 && accept == admission.TypeEvents || n != 1 && accept == admission.TypeLines {
+			wantClosed := map[string]int{admission.TypeEvents: 0, admission.TypeLines: 1}
+			if n := r.counts.closedAs(cause.ClientClosed); n != wantClosed[accept] {
 				t.Errorf("%s: %d connections were closed normally", accept, n)
 			}
 			if status := l.command(`{"ping":{}}`); status != http.StatusNotFound {
@@ -247,7 +248,8 @@ func TestEventStreamOfAnotherNode(t *testing.T) {
 		*other = elsewhereStreams{}
 		answer := r.request(t, "POST", "/ws/demo?stream="+id, `{"ping":{}}`)
 		answer.Body.Close()
-		if answer.StatusCode != want || want == 204 && *other != (elsewhereStreams{"node-2", "demo", id, `{"ping":{}}`}) {
+		isMisrouted := want == 204 && *other != (elsewhereStreams{"node-2", "demo", id, `{"ping":{}}`})
+		if answer.StatusCode != want || isMisrouted {
 			t.Errorf("%s: got %d, %+v, want %d", id, answer.StatusCode, *other, want)
 		}
 	}

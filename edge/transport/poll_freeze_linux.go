@@ -201,8 +201,11 @@ func (s *pollSocket) settle() {
 		s.open(st)
 	}
 	switch {
-	case s.stage == stageRelayed && (s.state.tunnel.clientEOF || s.state.tunnel.finSent || s.hasReadError()):
-		s.end()
+	case s.stage == stageRelayed:
+		isHalfClosed := s.state.tunnel.clientEOF || s.state.tunnel.finSent
+		if isHalfClosed || s.hasReadError() {
+			s.end()
+		}
 	case s.stage != stageOpen:
 	case s.hasReadError():
 		s.endWithError(s.tls().records.Err())

@@ -296,14 +296,14 @@ func (s *pollSocket) forwardToHome() (more bool) {
 		return false
 	case err == syscall.EINTR:
 		return true
-	case err != nil && (err != io.EOF || p.finSent):
-		s.endWithError(err)
-		return false
-	case err == io.EOF:
+	case err == io.EOF && !p.finSent:
 		p.clientEOF = true
 		p.line.SetEndReason(byte(cause.EndFIN))
 		p.line.CloseWrite()
 		s.loop.setCloseDeadline(s)
+		return false
+	case err != nil:
+		s.endWithError(err)
 		return false
 	case !p.finSent:
 		s.writeToLine(data)
@@ -320,7 +320,10 @@ func (s *pollSocket) forwardToHome() (more bool) {
 // resumeForwarding schedules a read if input that has already left the socket is waiting for room
 // in the relay line. epoll reports no read event for such input.
 func (s *pollSocket) resumeForwarding() {
-	if s.stage == stageRelayed && (len(s.state.tunnel.unsent) > 0 || s.hasReadError()) {
+	if s.stage != stageRelayed {
+		return
+	}
+	if len(s.state.tunnel.unsent) > 0 || s.hasReadError() {
 		s.scheduleRead()
 	}
 }
@@ -347,7 +350,8 @@ func (s *pollSocket) writeToLine(b []byte) {
 // relay line and all data is written, it half-closes the socket.
 func (s *pollSocket) flushToClient() {
 	p := s.state.tunnel
-	if !p.flush() || p.finSent {
+	isComplete := p.flush()
+	if !isComplete || p.finSent {
 		return
 	}
 	p.finSent = true

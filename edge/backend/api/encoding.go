@@ -59,14 +59,15 @@ func normalizeContentType(r *http.Request, streaming bool) error {
 // supportedType returns the canonical name of a media type, or "" if it is not supported.
 func supportedType(kind string, streaming bool) string {
 	protocol, format, _ := strings.Cut(kind, "+")
+	isKnownFormat := format == "proto" || format == "json"
 	switch protocol {
 	case "application/grpc", "application/grpc-web":
-		if format == "proto" || format == "json" || kind == protocol {
+		if isKnownFormat || kind == protocol {
 			return kind
 		}
 		return ""
 	case "application/connect":
-		if streaming && (format == "proto" || format == "json") {
+		if streaming && isKnownFormat {
 			return kind
 		}
 		return ""
@@ -115,9 +116,12 @@ func decodeRequest(raw []byte, q proto.Message, encodings []encoding) (encoding,
 	}
 	for _, e := range encodings[1:] {
 		proto.Reset(q)
+		if err := e.unmarshal(raw, q); err != nil {
+			continue
+		}
 		// A Connect client sends the data field as a base64 string, which must not be
 		// published as literal text.
-		if e.unmarshal(raw, q) == nil && (e != plainJSON || !hasStringData(q)) {
+		if e != plainJSON || !hasStringData(q) {
 			return e, nil
 		}
 	}

@@ -68,7 +68,6 @@ func (s *Server) newCommandRequest(c Command) (proto.Message, error) {
 		return nil, newError(404, fmt.Sprintf("unknown method %q%s", names.Clip(c.Method), didYouMean(names.Clip(c.Method), Methods())))
 	}
 	q := request.New().Interface()
-	regions, hasRegions := s.cluster.(Regions)
 	switch region := c.Attempt.Region; {
 	case s.IsPaused():
 		return nil, newError(503, "this node is being upgraded")
@@ -78,10 +77,15 @@ func (s *Server) newCommandRequest(c Command) (proto.Message, error) {
 		return nil, newError(400, `"channels" must be a list of channels that is not empty`)
 	case scopeOf(q) == ScopeRead:
 		return nil, newError(400, fmt.Sprintf("method %q only reads, and nobody would receive its response", c.Method))
-	case region != "" && (!hasRegions || !regions.IsLinked(region)):
+	case region != "" && !s.isLinked(region):
 		return nil, newError(410, fmt.Sprintf("the command has not reached region %q, which is no longer linked", names.Clip(region)))
 	}
 	return q, nil
+}
+
+func (s *Server) isLinked(region string) bool {
+	regions, hasRegions := s.cluster.(Regions)
+	return hasRegions && regions.IsLinked(region)
 }
 
 // findOmissions examines a response for the parts of a command that have not taken effect.

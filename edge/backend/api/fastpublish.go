@@ -21,8 +21,11 @@ var (
 // isSimplePublish reports whether r is a small, uncompressed JSON request to /v1/publish
 // that does not use any feature of the Connect protocol.
 func isSimplePublish(r *http.Request) bool {
-	return r.URL.Path == shortPath+"publish" && r.ContentLength > 0 && r.ContentLength <= maxSimpleBytes && !isRPCClient(r) &&
-		r.Header["Content-Encoding"] == nil && r.Header["Connect-Timeout-Ms"] == nil
+	isSmall := r.ContentLength > 0 && r.ContentLength <= maxSimpleBytes
+	if r.URL.Path != shortPath+"publish" || !isSmall {
+		return false
+	}
+	return !isRPCClient(r) && r.Header["Content-Encoding"] == nil && r.Header["Connect-Timeout-Ms"] == nil
 }
 
 // servePublish serves a request for which isSimplePublish is true. It sends the same

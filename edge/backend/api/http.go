@@ -182,7 +182,8 @@ func (s *Server) serveStandardService(x *exchange, r *http.Request, target route
 func (s *Server) rejectUnknownMethod(x *exchange, r *http.Request) {
 	name, short := strings.CutPrefix(r.URL.Path, shortPath)
 	code := connect.CodeNotFound
-	if !short && (isRPCClient(r) || strings.HasPrefix(r.URL.Path, longPath)) {
+	isRPC := isRPCClient(r) || strings.HasPrefix(r.URL.Path, longPath)
+	if !short && isRPC {
 		code = connect.CodeUnimplemented
 	}
 	text := fmt.Sprintf("unknown method %q; see /v1/openapi.json%s", names.Clip(r.URL.Path), didYouMean(names.Clip(name), append(Methods(), AppendMethod)))

@@ -115,7 +115,8 @@ func (c *cache) find(r *request, now time.Time) (decision, cacheSlot) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e := c.entries[key]
-	if e != nil && (r.fresh || !now.Before(e.until)) {
+	isUsable := e != nil && !r.fresh && now.Before(e.until)
+	if e != nil && !isUsable {
 		c.remove(e)
 		e = nil
 	}

@@ -85,7 +85,9 @@ func CheckURL(text string) error {
 
 // checkSubject validates a URL of the form nats://SUBJECT.
 func checkSubject(u *url.URL) error {
-	if u.Port() != "" || u.User != nil || u.Path != "" || u.RawQuery != "" || u.Fragment != "" || names.CheckDotted(u.Host) != nil {
+	hasPortOrUser := u.Port() != "" || u.User != nil
+	hasSuffix := u.Path != "" || u.RawQuery != "" || u.Fragment != ""
+	if hasPortOrUser || hasSuffix || names.CheckDotted(u.Host) != nil {
 		return errors.New("a nats:// URL must contain only a subject (for example, nats://shop.hooks), because hook requests use the node's own NATS connection")
 	}
 	return nil

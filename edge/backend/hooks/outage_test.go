@@ -100,7 +100,11 @@ func TestSlowRequestIsNoOutage(t *testing.T) {
 	withModel(t, func(t *testing.T, start func(modelApp) *Client) {
 		var stuck atomic.Int32
 		c := start(func(ctx context.Context, channel string) result { // three workers; a request for "slow" blocks a worker forever
-			if stuck.Load() >= 3 || channel == "slow" && stuck.Add(1) > 0 {
+			if stuck.Load() >= 3 {
+				return hang(ctx)
+			}
+			if channel == "slow" {
+				stuck.Add(1)
 				return hang(ctx)
 			}
 			return refuseAll()

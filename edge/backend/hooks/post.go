@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -36,7 +37,7 @@ const minOrderedWait = 10 * time.Second
 // HTTP proxy, and follows redirects. If inOrder is true, it sends the requests of a session one at a time.
 func NewPoster(cfg Config, inOrder bool, r Recorder, report func(error)) (*Client, error) {
 	u, err := url.Parse(cfg.URL)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" {
+	if err != nil || !slices.Contains([]string{"http", "https"}, u.Scheme) {
 		return nil, fmt.Errorf("%s is not an HTTP URL", names.RedactURLs(cfg.URL))
 	}
 	cfg.URL, cfg.isDirect = u.Scheme+"://"+u.Host, true

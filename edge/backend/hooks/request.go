@@ -111,7 +111,8 @@ func (c *Client) send(r *request, slot cacheSlot) {
 		results <- res
 	}()
 	res, ended := c.awaitResult(a, results)
-	if !ended || res.failure != nil && errors.Is(res.failure.Err, context.DeadlineExceeded) {
+	missedDeadline := res.failure != nil && errors.Is(res.failure.Err, context.DeadlineExceeded)
+	if !ended || missedDeadline {
 		res.failure = r.exchange.describeTimeout(c.cfg.Timeout)
 	}
 	took := time.Since(a.began)

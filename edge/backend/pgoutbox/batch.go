@@ -73,7 +73,8 @@ func (b *batch) run(ctx context.Context) {
 		if isPurge {
 			b.channel = knownEnd{}
 		}
-		if isAlone || failure != nil && w.wasSent { // after a crash, the stamp of a later row would hide this refusal
+		isRefusedAfterSend := failure != nil && w.wasSent
+		if isAlone || isRefusedAfterSend { // after a crash, the stamp of a later row would hide this refusal
 			return
 		}
 	}
@@ -110,5 +111,9 @@ func (b *batch) execute(ctx context.Context, w *write) *clientv1.Error {
 
 // shouldRetry reports whether a failure says nothing against the row itself.
 func (b *batch) shouldRetry(e *clientv1.Error) bool {
-	return e != nil && (e.Temporary || e.Code == http.StatusTooManyRequests || e.Code > http.StatusInternalServerError) && !b.term.deps.IsRemoved(b.tenant)
+	if e == nil {
+		return false
+	}
+	isTransient := e.Temporary || e.Code == http.StatusTooManyRequests || e.Code > http.StatusInternalServerError
+	return isTransient && !b.term.deps.IsRemoved(b.tenant)
 }

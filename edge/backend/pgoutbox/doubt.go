@@ -42,7 +42,8 @@ func (w *write) originName() string {
 func leavesResultUnknown(err error) bool {
 	e := statusOf(err)
 	isRefusal := strings.HasPrefix(e.Message, "the channel's rule or stream leader is changing") || strings.HasPrefix(e.Message, "the nodes have different rules")
-	return err != nil && (e.Code == 0 || e.Code >= http.StatusInternalServerError) && !isRefusal
+	isServerFailure := e.Code == 0 || e.Code >= http.StatusInternalServerError
+	return err != nil && isServerFailure && !isRefusal
 }
 
 // reportUnverified reports a row that has run although its channel could not rule out a repeat. Such a
@@ -62,5 +63,9 @@ func (t *term) leavesDoubt() bool {
 			return true
 		}
 	}
-	return t.forgottenID != 0 || len(t.locked) > 0 || t.db.formerEnd != nil && !t.hasCaughtUp
+	if t.forgottenID != 0 || len(t.locked) > 0 {
+		return true
+	}
+	inheritedDoubt := t.db.formerEnd != nil
+	return inheritedDoubt && !t.hasCaughtUp
 }

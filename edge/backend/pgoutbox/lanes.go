@@ -122,7 +122,9 @@ func (t *term) schedule(found map[string]page, now time.Time) (batches []*batch,
 	for _, c := range t.cursors { // includes the tenants that rest
 		oldest = older(oldest, older(c.oldest, c.previous))
 	}
-	t.hasCaughtUp = t.hasCaughtUp || len(t.cursors) == 0 && oldest.age < now.Sub(t.beganAt)
+	if !t.hasCaughtUp {
+		t.hasCaughtUp = len(t.cursors) == 0 && oldest.age < now.Sub(t.beganAt)
+	}
 	t.status.update(func(s *status) {
 		s.Lag, s.oldest, s.stall = oldest.age, oldest.laneID, ""
 		if l := t.lanes[oldest.laneID]; l != nil {
@@ -141,7 +143,10 @@ func (t *term) isReady(id laneID, now time.Time) bool {
 		return false
 	}
 	l := t.lanes[id]
-	return l == nil || !l.isRunning && !now.Before(l.readyAt)
+	if l == nil {
+		return true
+	}
+	return !l.isRunning && !now.Before(l.readyAt)
 }
 
 // reserve returns a batch for a lane, or nil if its tenant has used up its share of the memory.
@@ -178,7 +183,9 @@ func (t *term) collect(b *batch) {
 	if b.failure == nil && 2*b.conflicts > b.done {
 		b.stall = contended
 	}
-	if c, ok := t.cursors[b.tenant]; ok && (b.failure.GetCode() == http.StatusForbidden || b.failure.GetCode() == http.StatusTooManyRequests) {
+	code := b.failure.GetCode()
+	isTenantRefused := code == http.StatusForbidden || code == http.StatusTooManyRequests
+	if c, ok := t.cursors[b.tenant]; ok && isTenantRefused {
 		c.restUntil = time.Now().Add(restTime)
 		t.cursors[b.tenant] = c
 	}

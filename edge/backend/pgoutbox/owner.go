@@ -59,7 +59,8 @@ func (w *Worker) compete(ctx context.Context, db *database) (held bool, err erro
 		return false, err
 	}
 	c.preempts = isStranger || l.process == c.process
-	if l.isLive && !c.preempts || !w.deps.IsReady() {
+	mustAwaitExpiry := l.isLive && !c.preempts
+	if mustAwaitExpiry || !w.deps.IsReady() {
 		return false, nil
 	}
 	if isStranger {
@@ -103,7 +104,8 @@ func (w *Worker) checkOwner(c claim, isStranger bool) error {
 		return foreignError(fmt.Sprintf("the table belongs to cluster %q, not to %q", l.name, c.owner.name))
 	case isOwnLease && isStranger:
 		return foreignError(fmt.Sprintf("the table belongs to a machine that runs a copy of the data directory of node %q", l.node))
-	case !isRecorded && !isOwnLease && (isStranger || w.deps.ReleaseOf(l.node) == NoMember):
+	case isRecorded || isOwnLease: // the table is this cluster's
+	case isStranger || w.deps.ReleaseOf(l.node) == NoMember:
 		return foreignError(fmt.Sprintf("the table belongs to node %q of another cluster with the name %q", l.node, l.name))
 	}
 	return nil

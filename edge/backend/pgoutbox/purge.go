@@ -20,7 +20,8 @@ const (
 // checkRepeatedPurge refuses a purge that an earlier term may have run, unless the channel is empty or
 // proves that the purge has not finished. The proof is a message from before the row's insertion.
 func (b *batch) checkRepeatedPurge(ctx context.Context, r *row) *clientv1.Error {
-	mayBeRepeat := r.method == "purge" && (r.isInherited || r.isCopied)
+	mayHaveRun := r.isInherited || r.isCopied
+	mayBeRepeat := r.method == "purge" && mayHaveRun
 	if !mayBeRepeat || names.CheckChannel(b.name) != nil { // the command itself rejects an invalid name
 		return nil
 	}

@@ -185,7 +185,8 @@ func (d *database) settle(ctx context.Context, finished []row, lease time.Durati
 // storableText replaces the characters that the database might reject, because that would block all rows.
 func (d *database) storableText(text string) string {
 	return strings.Map(func(r rune) rune {
-		if r == 0 || r > unicode.MaxASCII && d.encoding != "UTF8" {
+		isEncodable := r <= unicode.MaxASCII || d.encoding == "UTF8"
+		if r == 0 || !isEncodable {
 			return '?'
 		}
 		return r

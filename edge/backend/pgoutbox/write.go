@@ -114,13 +114,18 @@ func (w *write) store(channel string, send func(after *clientv1.Position, stored
 		}
 		err = w.findEnd(c.position)
 	}
-	if err == nil && !w.isRecognized && (w.isUnverified || w.mayHaveRun() && w.mayHaveStartedOver()) {
+	if err == nil && !w.isRecognized && w.mayBeDuplicate() {
 		w.reportUnverified()
 	}
 	if e := statusOf(err); e.Code == http.StatusForbidden { // for example, the tenant is suspended in the channel's home region
 		return nil, api.NewError(http.StatusServiceUnavailable, e.Message)
 	}
 	return at, err
+}
+
+// mayBeDuplicate reports whether the row may have run before without leaving proof in the channel.
+func (w *write) mayBeDuplicate() bool {
+	return w.isUnverified || (w.mayHaveRun() && w.mayHaveStartedOver())
 }
 
 func (w *write) sendOnce(send func(after *clientv1.Position, stored callback)) (*clientv1.Position, error) {
@@ -170,7 +175,12 @@ func (w *write) findEnd(since *clientv1.Position) error {
 		c.reach = c.scannedAt.Add(-time.Duration(end.GetReachMs()) * time.Millisecond)
 	}
 	name, epoch := w.originName(), end.GetPosition().GetIncarnation()
-	if end.GetPosition() != nil && (w.term.origins.note(name, epoch) || since == nil || end.Retained == 0 || time.Since(c.trustedAt) > trustTime) {
+	needsConfirmation := false
+	if end.GetPosition() != nil {
+		isEpochPending := w.term.origins.note(name, epoch)
+		needsConfirmation = isEpochPending || since == nil || end.Retained == 0 || time.Since(c.trustedAt) > trustTime
+	}
+	if needsConfirmation {
 		if !w.term.confirmLease() {
 			return errEnding
 		}

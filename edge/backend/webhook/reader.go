@@ -48,7 +48,7 @@ func newEventReader(r Receiver) *eventReader {
 func (r *eventReader) read(batch uint64, b *clusterv1.JournalBatch) iter.Seq[candidate] {
 	return func(yield func(candidate) bool) {
 		for i, record := range b.GetRecords() {
-			if r.ledger == nil || len(r.receiver.Tenants) > 0 && !slices.Contains(r.receiver.Tenants, record.GetTenant()) {
+			if r.ledger == nil || !r.receiver.isTenantAccepted(record.GetTenant()) {
 				continue // the ledger does not need the sessions of other tenants
 			}
 			kind, at := r.ledger.add(b, record), position{batch, i}

@@ -88,7 +88,12 @@ func ParseSecret(text string) ([]byte, error) {
 
 // isEventAccepted reports whether an event passes the receiver's filters.
 func (r Receiver) isEventAccepted(kind, tenant string) bool {
-	return (len(r.Events) == 0 || slices.Contains(r.Events, kind)) && (len(r.Tenants) == 0 || slices.Contains(r.Tenants, tenant))
+	isKindAccepted := len(r.Events) == 0 || slices.Contains(r.Events, kind)
+	return isKindAccepted && r.isTenantAccepted(tenant)
+}
+
+func (r Receiver) isTenantAccepted(tenant string) bool {
+	return len(r.Tenants) == 0 || slices.Contains(r.Tenants, tenant)
 }
 
 // MemberChannels returns the patterns of the channels for which the receiver gets member
@@ -103,7 +108,8 @@ func (r Receiver) MemberChannels() []string {
 // Watches reports whether the journal must record the subscriptions to a tenant's channel for the
 // receiver. Without a Format, Tenants is ignored, so that tenants can be added without a gap.
 func (r Receiver) Watches(tenant, channel string) bool {
-	return (r.Format == nil || slices.Contains(r.Tenants, tenant)) && slices.ContainsFunc(r.Channels, func(p string) bool { return names.Match(p, channel) })
+	watchesTenant := r.Format == nil || slices.Contains(r.Tenants, tenant)
+	return watchesTenant && slices.ContainsFunc(r.Channels, func(p string) bool { return names.Match(p, channel) })
 }
 
 // StateChannels returns the patterns of the channels for which the receiver gets state events.

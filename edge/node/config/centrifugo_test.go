@@ -22,7 +22,9 @@ func TestCentrifugoSection(t *testing.T) {
 		c := Default()
 		c.Centrifugo = centrifugonode.Section{Tenant: "shop", TokenSecret: long, Anonymous: "token"}
 		change(&c)
-		if err := c.Validate(); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		err := c.Validate()
+		hasWrongText := err != nil && !strings.Contains(err.Error(), want)
+		if (err == nil) != (want == "") || hasWrongText {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}

@@ -29,7 +29,8 @@ const channelPatternSyntax = `must be a channel name or a pattern; "*" matches o
 const maxReleaseBytes = 64
 
 func (k *checker) checkNode(n Node) {
-	if len(n.ID) > maxNodeIDBytes || n.ID != "" && !names.IsToken(n.ID) {
+	isMalformedID := n.ID != "" && !names.IsToken(n.ID)
+	if len(n.ID) > maxNodeIDBytes || isMalformedID {
 		k.fail("node.id", n.ID, "must consist of at most %d letters, digits, underscores and hyphens", maxNodeIDBytes)
 	}
 	if len(n.Release) > maxReleaseBytes || strings.ContainsFunc(n.Release, func(r rune) bool { return r <= ' ' || r > '~' }) {
@@ -155,7 +156,8 @@ func (k *checker) checkTenant(a Auth) {
 			k.fail("auth.tenant_claim", a.TenantClaim, "cannot be combined with auth.tenant, which sets the tenant of all tokens")
 		}
 	}
-	if a.JWKSURL != "" && len(a.Audience) == 0 && (a.Tenant != "" || a.TenantClaim != "") {
+	assignsTenant := a.Tenant != "" || a.TenantClaim != ""
+	if a.JWKSURL != "" && len(a.Audience) == 0 && assignsTenant {
 		k.fail("auth.audience", a.Audience, "must be set to the name of your API or your application's ID at the identity provider; otherwise tokens issued for other applications would be accepted")
 	}
 }
@@ -165,7 +167,8 @@ func isKeySetURL(s string) bool {
 	if err != nil || u.Host == "" {
 		return false
 	}
-	return u.Scheme == "https" || u.Scheme == "http" && isLoopback(u.Hostname())
+	isLocalHTTP := u.Scheme == "http" && isLoopback(u.Hostname())
+	return u.Scheme == "https" || isLocalHTTP
 }
 
 func (k *checker) checkSecret(path string, s Secret) {
@@ -269,7 +272,8 @@ func (k *checker) checkNATS(n NATS) {
 		k.fail("nats.password", n.Password, "requires nats.user")
 	}
 	k.checkSetTogether("nats.tls_cert_file", n.TLSCertFile, "nats.tls_key_file", n.TLSKeyFile)
-	if d := n.JetStreamDomain; d != "" && (!names.IsToken(d) || n.URL == "") {
+	isDomainUsable := names.IsToken(n.JetStreamDomain) && n.URL != ""
+	if d := n.JetStreamDomain; d != "" && !isDomainUsable {
 		k.fail("nats.jetstream_domain", d, "must consist of letters, digits, underscores and hyphens, and requires nats.url because the embedded server has no domain")
 	}
 	k.natsLogin(n)

@@ -72,7 +72,8 @@ func (k *checker) checkHooks(c Config) {
 	}
 	if h.URL == "" {
 		for i, r := range c.Channels {
-			if (r.Subscribe == ByApp || r.Publish == ByApp) && !h.PerTenant && !c.anyProtocol(func(s module.Summary) bool { return s.Decides }) {
+			needsHook := r.Subscribe == ByApp || r.Publish == ByApp
+			if needsHook && !h.PerTenant && !c.anyProtocol(func(s module.Summary) bool { return s.Decides }) {
 				k.fail("hooks.url", "", "required because channels[%d] sets \"subscribe\" or \"publish\" to \"app\"", i)
 				break
 			}
@@ -130,7 +131,12 @@ func receivesToken(hookURL string) bool {
 func (c Config) hookWarnings() []string {
 	var all []string
 	requireTLS := func(key, hookURL string) {
-		if u, err := url.Parse(hookURL); err == nil && (u.Scheme == "http" || u.Scheme == "grpc") && !isLoopback(u.Hostname()) {
+		u, err := url.Parse(hookURL)
+		if err != nil {
+			return
+		}
+		isPlaintext := u.Scheme == "http" || u.Scheme == "grpc"
+		if isPlaintext && !isLoopback(u.Hostname()) {
 			all = append(all, key+" "+hookURL+" does not use TLS: hooks.token and client cookies are sent unencrypted; use "+u.Scheme+"s://")
 		}
 	}

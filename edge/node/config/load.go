@@ -399,7 +399,8 @@ func (l *loader) apply(base Config, keys []Key) Config {
 	target := reflect.ValueOf(&base).Elem()
 	for _, key := range keys {
 		s, ok := l.settings[key.Path] // a _file key is stored under its secret's path
-		if !ok || l.foreign && s.key.file {
+		isForeignFile := ok && l.foreign && s.key.file
+		if !ok || isForeignFile {
 			continue
 		}
 		l.applying = key.Path

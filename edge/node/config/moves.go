@@ -16,8 +16,11 @@ func (c Config) MoveWarnings(before Config) (all []string) {
 	unmatched := history.Class{Rule: ChannelRule{Pattern: ">"}}
 	old, next := before.Classes(), append(c.Classes(), unmatched)
 	for i, from := range old {
+		if !from.HasStream() && from.Home == "" {
+			continue
+		}
 		for j, to := range next {
-			if !from.HasStream() && from.Home == "" || !names.Overlap(from.Pattern, to.Pattern) {
+			if !names.Overlap(from.Pattern, to.Pattern) {
 				continue
 			}
 			takesAll := func(c history.Class) bool {

@@ -41,7 +41,8 @@ func TestRawPathSettings(t *testing.T) {
 		if err == nil {
 			err = c.Validate()
 		}
-		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+		hasWrongText := err != nil && !strings.Contains(err.Error(), want)
+		if (err == nil) != (want == "") || hasWrongText {
 			t.Errorf("%.80s: got %v, want %q", settings, err, want)
 		}
 		if again, err := decodePaths(formatItems(paths)); err != nil || !reflect.DeepEqual(again, paths) {

@@ -28,7 +28,8 @@ func (c Config) Warnings() []string {
 		all = append(all, "auth.allow_anonymous: anyone who can reach "+c.Edge.Listen+" can connect")
 	}
 	hasCookie := slices.ContainsFunc(c.Hooks.Headers, func(name string) bool { return strings.EqualFold(name, "Cookie") })
-	if slices.Contains(c.Edge.Origins, "null") && (hasCookie || c.Auth.AllowAnonymous) {
+	admitsWithoutToken := hasCookie || c.Auth.AllowAnonymous
+	if slices.Contains(c.Edge.Origins, "null") && admitsWithoutToken {
 		all = append(all, "edge.origins null: any site can use a sandboxed frame to connect, either anonymously or with the visitor's cookies; serve your pages over HTTP and list their origins instead")
 	}
 	all = append(all, c.acmeWarnings()...)
@@ -51,8 +52,8 @@ func (c Config) Warnings() []string {
 	if c.Applications.Listen != "" && c.Applications.TLSCertFile == "" && !IsLocal(c.Applications.Listen) {
 		all = append(all, "applications.listen "+c.Applications.Listen+" does not use TLS: API keys are sent unencrypted; set applications.tls_cert_file and applications.tls_key_file")
 	}
-	if hasShared && c.Applications.Listen != "" && len(c.Applications.Keys) == 0 && c.Applications.KeysFile == "" &&
-		!c.anyProtocol(func(s module.Summary) bool { return s.AdmitsBackends }) {
+	lacksAPIKeys := c.Applications.Listen != "" && len(c.Applications.Keys) == 0 && c.Applications.KeysFile == ""
+	if hasShared && lacksAPIKeys && !c.anyProtocol(func(s module.Summary) bool { return s.AdmitsBackends }) {
 		all = append(all, "applications.keys: no keys are configured, so no backend can call "+c.Applications.Listen+"; generate a key with hawser token app")
 	}
 	for _, trusted := range []struct {
@@ -116,7 +117,9 @@ func (c Config) balancerWarnings() (all []string) {
 		if isAnyHost(host) || host == bound {
 			continue
 		}
-		if own, other := net.ParseIP(host), net.ParseIP(advertised); isLoopback(host) || own != nil && other != nil && !own.Equal(other) {
+		own, other := net.ParseIP(host), net.ParseIP(advertised)
+		advertisesOtherIP := own != nil && other != nil && !own.Equal(other)
+		if isLoopback(host) || advertisesOtherIP {
 			all = append(all, fmt.Sprintf("%s %s: load balancers configured by xDS or \"hawser front\" will connect to %s, which is derived from this node's cluster address; listen on that address or on :%s",
 				l.key, l.address, net.JoinHostPort(advertised, port), port))
 		}

@@ -96,12 +96,16 @@ const (
 )
 
 func (c Config) canSendWebhooks() bool {
-	return c.Journal.Mode != JournalOff && (c.NATS.URL != "" || c.NATS.JetStream)
+	mayHaveJetStream := c.NATS.URL != "" || c.NATS.JetStream
+	return c.Journal.Mode != JournalOff && mayHaveJetStream
 }
 
 func isWebhookURL(text string) bool {
 	u, err := url.Parse(text)
-	return err == nil && u.Host != "" && (u.Scheme == "https" || u.Scheme == "http")
+	if err != nil || u.Host == "" {
+		return false
+	}
+	return u.Scheme == "https" || u.Scheme == "http"
 }
 
 // checkWebhooks validates the webhooks list.

@@ -16,11 +16,12 @@ func (c Config) WebhookChannelWarnings(w Webhook, hasImpliedRules bool) (all []s
 	}
 	wantsState, hasState := slices.Contains(w.Events, webhook.StateChanged), false
 	isStateOnly := wantsState && !isSent(ChannelRule{Presence: true})
+	mayMatchImpliedRule := hasImpliedRules && !isStateOnly
 	for _, pattern := range w.Channels {
 		rules := c.rulesOf(pattern)
 		hasState = hasState || slices.ContainsFunc(rules, ChannelRule.IsState)
 		switch {
-		case slices.ContainsFunc(rules, isSent) || hasImpliedRules && !isStateOnly:
+		case slices.ContainsFunc(rules, isSent) || mayMatchImpliedRule:
 		case len(rules) == 0:
 			all = append(all, fmt.Sprintf("webhook %s: the pattern %q matches no channel rule, so it causes no event", w.Name, pattern))
 		default:

@@ -81,7 +81,8 @@ func (c linkedCluster) callRegions(ctx context.Context, call *clusterv1.RegionCa
 	}
 	results := c.owner.users.CallSome(ctx, call, selection, nil)
 	for _, r := range results.ByRegion {
-		if !r.GetIncomplete() && (r.GetSessions() > 0 || len(r.GetListed()) > 0 || len(r.GetRefusals()) > 0) {
+		foundSession := r.GetSessions() > 0 || len(r.GetListed()) > 0 || len(r.GetRefusals()) > 0
+		if !r.GetIncomplete() && foundSession {
 			return results, nil
 		}
 	}

@@ -165,12 +165,17 @@ func (rg ownRegion) listSessions(ctx context.Context, call *clusterv1.RegionCall
 // connected as the token's user. A token that was issued before a login has no user, so it matches
 // any user.
 func (rg ownRegion) CloseSuperseded(tokens []*clusterv1.RegionSuperseded_Token) (closed int, ok bool) {
-
 	ok = rg.local.Access.Gate.Run(func() {
 		for _, t := range tokens {
 			s, err := rg.local.Placer.Open(t.GetToken())
-			if err == nil && s.Node == rg.env.Node && s.Tenant == t.GetTenant() && (s.User == "" || s.User == t.GetUser()) &&
-				rg.deps.System().CloseSuperseded(s) {
+			if err != nil {
+				continue
+			}
+			matchesUser := s.User == "" || s.User == t.GetUser()
+			if s.Node != rg.env.Node || s.Tenant != t.GetTenant() || !matchesUser {
+				continue
+			}
+			if rg.deps.System().CloseSuperseded(s) {
 				closed++
 			}
 		}

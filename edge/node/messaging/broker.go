@@ -105,7 +105,13 @@ func (br *Broker) configure(cfg config.Config) (f fabric.Config, err error) {
 		f.Dialer = machine.Dialer(d.Host.Dial)
 	}
 	startsAlone := cfg.Cluster.BootstrapExpect == 1 && f.Embedded.Alone
-	f.Reconcile = func() bool { return !d.Hold.IsActive() && (d.Leader.IsLocal() || startsAlone && !br.HasGrown()) }
+	isStillAlone := func() bool { return startsAlone && !br.HasGrown() }
+	f.Reconcile = func() bool {
+		if d.Hold.IsActive() {
+			return false
+		}
+		return d.Leader.IsLocal() || isStillAlone()
+	}
 	f.Members = func() map[string]bool { return br.otherMembers(startsAlone) }
 	f.Version, f.IsCatchingUp, f.Subscribers = cfg.Version, br.env.IsCatchingUp, subscribers{br}
 	f.Forward, f.Tenants, f.Home = br.isForwarder, d.Tenants, br.homeOf

@@ -155,7 +155,10 @@ func (pl *Placement) Troubles(time.Time) (all []*clusterv1.Trouble) {
 	}
 	view, examples := pl.deps.Member.View(), map[string]string{}
 	for t := range pl.deps.Tenants.Current().All() {
-		if t.Pool != "" && !view.PoolAccepts(t.Pool) && (examples[t.Pool] == "" || t.Name < examples[t.Pool]) {
+		if t.Pool == "" || view.PoolAccepts(t.Pool) {
+			continue
+		}
+		if examples[t.Pool] == "" || t.Name < examples[t.Pool] {
 			examples[t.Pool] = t.Name
 		}
 	}

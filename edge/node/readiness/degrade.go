@@ -46,7 +46,10 @@ func (ck *Checker) degradeLoop(ctx context.Context) {
 			continue
 		}
 		now = now.Update(at, why == nil, ck.deps.Member.IsEvicted())
-		if _, led := ck.deps.Leader.ID(); led || why != nil && ck.deps.Member.Group == nil { // a non-voter can only detect a leader through NATS
+		_, hasLeader := ck.deps.Leader.ID()
+		// A non-voter can only detect a leader through NATS.
+		cannotDetectLeader := !hasLeader && why != nil && ck.deps.Member.Group == nil
+		if hasLeader || cannotDetectLeader {
 			headless.Report(nil)
 		} else {
 			headless.Report(errLeaderless)
@@ -55,7 +58,8 @@ func (ck *Checker) degradeLoop(ctx context.Context) {
 		if outage := ck.deps.Broker.HistoryOutage(); reason == "" && outage != nil {
 			reason, why = actors.DegradedHistory, outage
 		}
-		if reason != ck.deps.System.Degraded() && (reason != "" || mayEnd) {
+		mayChange := reason != "" || mayEnd
+		if reason != ck.deps.System.Degraded() && mayChange {
 			ck.deps.System.SetDegraded(reason != "", reason)
 			told.Report(degradedError(reason, why), "reason", reason, "connections", ck.deps.System.Conns())
 		}

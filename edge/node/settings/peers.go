@@ -195,7 +195,11 @@ func (s *Service) callUntilAway(ctx context.Context, id string, m method, r requ
 	defer cancel(nil)
 	watching.Go(func() {
 		// An evicted node may still be running, for example without NATS, so it gets time to respond.
-		if ticks.Sleep(ctx, retryDelay) && ticks.Await(ctx, 5*pollInterval, func() bool { return id != s.env.Node && !ring.IsUp(record()) }) == nil {
+		if !ticks.Sleep(ctx, retryDelay) {
+			return
+		}
+		isAway := func() bool { return id != s.env.Node && !ring.IsUp(record()) }
+		if err := ticks.Await(ctx, 5*pollInterval, isAway); err == nil {
 			cancel(errAway)
 		}
 	})

@@ -153,9 +153,10 @@ func (s *Service) synchronize(ctx context.Context) (time.Duration, error) {
 	switch {
 	case !s.isConfirmed:
 		return pollInterval, errUnconfirmed
-	case isBehind && (!s.feed.HasCaughtUp() || time.Since(s.behindSince) > maxLag):
-		return pollInterval, errors.New("node: the cluster has newer settings, but no other node has sent them yet")
 	case isBehind:
+		if !s.feed.HasCaughtUp() || time.Since(s.behindSince) > maxLag {
+			return pollInterval, errors.New("node: the cluster has newer settings, but no other node has sent them yet")
+		}
 		return pollInterval, s.deps.Store.Ready()
 	case s.deps.Store.Current().Source == config.Awaited:
 		return retryDelay, errNoSharedSettings
@@ -181,7 +182,10 @@ func (s *Service) copyFromServingNode(ctx context.Context) bool {
 // applyCopy makes the current version in the feed take effect.
 func (s *Service) applyCopy() error {
 	records := s.feed.Copy()
-	if records == nil || s.hasApplied && records.GetTenantsHash() == s.appliedHash {
+	if records == nil {
+		return nil
+	}
+	if s.hasApplied && records.GetTenantsHash() == s.appliedHash {
 		return nil
 	}
 	h, err := settings.Read(records.GetTenants())
@@ -191,11 +195,13 @@ func (s *Service) applyCopy() error {
 	store, v := s.deps.Store, h.Current()
 	store.reloading.Lock()
 	defer store.reloading.Unlock()
-	switch running := store.current.Load(); {
+	running := store.current.Load()
+	hasNewText := func() bool { return v.IsStored && v.Text != running.document.Text }
+	switch {
 	case v.Number < running.config.Version && !s.isConfirmed:
 		return nil // the node's Raft member is still replaying its log
 	case v.Number == 0 && running.config.Source != config.FromCluster:
-	case v.Number != running.config.Version || v.IsStored && v.Text != running.document.Text:
+	case v.Number != running.config.Version || hasNewText():
 		next, err := s.configOf(h)
 		if err == nil {
 			next.Ignored = s.findIgnored(next)

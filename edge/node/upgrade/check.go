@@ -106,7 +106,8 @@ func checkDataDir(dir, node string) error {
 	}
 	for _, sub := range slices.Concat([]string{".", membership.RaftDir}, embedded.StoreDirs()) {
 		err := probeWrite(filepath.Join(dir, sub))
-		if err != nil && (sub == "." || !errors.Is(err, fs.ErrNotExist)) {
+		isMissingSubdirectory := sub != "." && errors.Is(err, fs.ErrNotExist)
+		if err != nil && !isMissingSubdirectory {
 			return fmt.Errorf("the node could not start again, because it cannot write: %w", err)
 		}
 	}

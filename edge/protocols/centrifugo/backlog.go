@@ -45,13 +45,18 @@ func (t *translator) admit(c *protocol.Command, out *ports.Translation) {
 	switch {
 	case w != nil && len(w.calls)+len(w.waiting)+len(w.backlog) >= maxCalls:
 		t.fail(c.Id, errorTooManyRequests, "too many commands are in flight", out)
-	case w == nil || isRefresh || len(w.backlog) == 0 && t.hasRoomFor(c, out):
+	case w == nil || isRefresh || t.canSkipBacklog(c, out):
 		t.translateRequest(c, out)
 	case w.backlogBytes+c.SizeCF() > maxBacklogBytes:
 		t.fail(c.Id, errorTooManyRequests, "too much data is waiting for earlier commands", out)
 	default:
 		w.enqueue(c)
 	}
+}
+
+// canSkipBacklog reports whether no command is ahead of c and the session has room for it. t.work must not be nil.
+func (t *translator) canSkipBacklog(c *protocol.Command, out *ports.Translation) bool {
+	return len(t.work.backlog) == 0 && t.hasRoomFor(c, out)
 }
 
 func (w *work) enqueue(c *protocol.Command) {

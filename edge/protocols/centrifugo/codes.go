@@ -103,7 +103,10 @@ const firstApplicationCode = 1000
 // on the code.
 func errorOf(k kind, e *clientv1.Error) *protocol.Error {
 	code := errorCodeOf(k, e)
-	return &protocol.Error{Code: code, Message: e.Message, Temporary: e.Temporary || code == errorInternal || (k == kindRefresh || k == kindRelist || k == kindSubRefresh) && code == errorTokenExpired}
+	isRefresh := k == kindRefresh || k == kindRelist || k == kindSubRefresh
+	needsNewerToken := isRefresh && code == errorTokenExpired
+	isTemporary := e.Temporary || code == errorInternal || needsNewerToken
+	return &protocol.Error{Code: code, Message: e.Message, Temporary: isTemporary}
 }
 
 func errorCodeOf(k kind, e *clientv1.Error) uint32 {

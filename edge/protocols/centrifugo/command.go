@@ -116,10 +116,12 @@ func presenceCommand(channel string) *clientv1.ClientMessage {
 // translateResponse answers a call that has no effect on the translator's subscriptions.
 func (t *translator) translateResponse(c *call, r ports.Reply, out *ports.Translation) {
 	m, reply := r.Message, &protocol.Reply{Id: c.clientID}
-	switch e := m.GetError(); {
+	e := m.GetError()
+	isDoneOrMissing := e == nil || e.Code == status.NotFound
+	switch {
 	case c.kind == kindRPC && c.clientID == 0: // a send command
 		return
-	case c.kind == kindUnsubscribe && (e == nil || e.Code == status.NotFound): // clients reconnect if unsubscribing fails
+	case c.kind == kindUnsubscribe && isDoneOrMissing: // clients reconnect if unsubscribing fails
 		reply.Unsubscribe = &protocol.UnsubscribeResult{}
 		t.forgetSubscription(c.channel)
 	case e != nil:

@@ -71,7 +71,8 @@ func (t *translator) restrictSubscription(m *clientv1.Subscribe) {
 	if !s.policy.MayRecover(m.Channel, t.hasUser) {
 		m.Since = nil
 	}
-	m.Presence = m.Presence && s.policy.MayRead("presence", m.Channel, t.hasUser) ||
+	keepsPresence := m.Presence && s.policy.MayRead("presence", m.Channel, t.hasUser)
+	m.Presence = keepsPresence ||
 		slices.ContainsFunc(s.joinLeave, func(pattern string) bool { return names.Match(pattern, m.Channel) })
 }
 

@@ -33,7 +33,8 @@ func (d *Dialect) Introduce(p ports.Peer, h ports.Handshake) (intro ports.Introd
 		}
 		intro.Greeting = t.work.opening.greeting
 		intro.Identifies = !t.renews && s.policy.Find(centrifugoproxy.Connect, "") != nil
-		intro.Renews = (t.renews || intro.Identifies) && s.policy.Find(centrifugoproxy.Refresh, "") != nil
+		mayExpire := t.renews || intro.Identifies
+		intro.Renews = mayExpire && s.policy.Find(centrifugoproxy.Refresh, "") != nil
 		t.renewedByProxy = intro.Renews
 		t.setCaller(centrifugoproxy.Caller{Header: pick(h.Header, s.headers), ClientHeader: pick(intro.ClientHeader, s.clientHeaders), Meta: t.caller().Meta})
 	})
@@ -145,7 +146,10 @@ func expiryOf(seconds int64) time.Time {
 // compactInfo returns nil for an info that cannot be shown to other clients, as for the info in a token.
 func (d *Dialect) compactInfo(info []byte, ofConnection bool) []byte {
 	compact, err := codec.CompactMemberData(info)
-	if err != nil || ofConnection && codec.CheckClaims(compact) != nil {
+	if err == nil && ofConnection {
+		err = codec.CheckClaims(compact)
+	}
+	if err != nil {
 		d.settings.Load().log.Warn(`the "info" from a Centrifugo proxy is omitted; it must be JSON of at most 1 KiB, and an object for a connection`)
 		return nil
 	}
@@ -157,7 +161,9 @@ func (d *Dialect) compactInfo(info []byte, ofConnection bool) []byte {
 
 // peekClaims returns a JWT's claims if a proxy or a namespace needs them. It does not verify the token.
 func (d *Dialect) peekClaims(token string) map[string]json.RawMessage {
-	if s := d.settings.Load(); !s.keepsMeta && len(s.policy.Namespaces) == 0 || !ports.IsJWT(token) {
+	s := d.settings.Load()
+	needsClaims := s.keepsMeta || len(s.policy.Namespaces) > 0
+	if !needsClaims || !ports.IsJWT(token) {
 		return nil
 	}
 	return decodeClaims(token)

@@ -82,8 +82,11 @@ func (t *translator) isSubscribing(channel string) bool {
 }
 
 func (t *translator) isUnsubscribing(channel string) bool {
+	if t.work == nil {
+		return false
+	}
 	matches := func(c *call) bool { return c.kind == kindUnsubscribe && c.channel == channel }
-	return t.work != nil && (slices.ContainsFunc(t.work.calls, matches) || slices.ContainsFunc(t.work.waiting, matches))
+	return slices.ContainsFunc(t.work.calls, matches) || slices.ContainsFunc(t.work.waiting, matches)
 }
 
 // runWaiting runs the channel's waiting calls, up to and including the next subscribe call.
@@ -107,7 +110,9 @@ func (t *translator) startSubscription(c *call, out *ports.Translation) {
 	s := c.subscribe
 	isRecovering, known := s.command.Since != nil, t.findSubscription(c.channel)
 	t.restrictSubscription(s.command)
-	if isRecovering && (s.command.Since == nil || known != nil && known.lost) {
+	wasLost := known != nil && known.lost
+	canRecover := s.command.Since != nil && !wasLost
+	if isRecovering && !canRecover {
 		s.lost, s.command.Since = true, nil
 	}
 	m := &clientv1.ClientMessage{Body: &clientv1.ClientMessage_Subscribe{Subscribe: s.command}}

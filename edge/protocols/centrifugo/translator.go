@@ -167,7 +167,9 @@ func (t *translator) translatePush(m *clientv1.ServerMessage, out *ports.Transla
 		if t.work != nil {
 			out.Farewell = t.work.farewell
 		}
-		if code := cause.Code(body.Disconnect.Code); t.isExplained(out.Now) && (code == cause.Kicked || code == cause.TokenExpired) {
+		code := cause.Code(body.Disconnect.Code)
+		takesExplanation := code == cause.Kicked || code == cause.TokenExpired
+		if t.isExplained(out.Now) && takesExplanation {
 			out.Farewell = &t.work.explanation.Farewell
 		}
 	}
@@ -216,7 +218,13 @@ func (t *translator) ensureWork() *work {
 }
 
 func (t *translator) releaseWork() {
-	if w := t.work; w != nil && len(w.calls)+len(w.waiting)+len(w.backlog) == 0 && w.opening == nil && w.farewell == nil && w.explanation == nil {
+	w := t.work
+	if w == nil {
+		return
+	}
+	hasCommands := len(w.calls)+len(w.waiting)+len(w.backlog) > 0
+	hasFarewell := w.farewell != nil || w.explanation != nil
+	if !hasCommands && !hasFarewell && w.opening == nil {
 		t.work = nil
 	}
 }

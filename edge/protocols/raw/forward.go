@@ -96,7 +96,10 @@ func (q *queue) backOff(failures int) bool {
 // replies. It closes a client that has stopped reading, because no pong timeout applies to a full queue.
 func (q *queue) awaitReader() {
 	backlog, lastRead := q.conn.Backlog(), time.Now()
-	for backlog > 0 && q.sleep(backlogInterval) {
+	for backlog > 0 {
+		if !q.sleep(backlogInterval) {
+			return
+		}
 		previous := backlog
 		backlog = q.conn.Backlog()
 		switch {
@@ -137,7 +140,11 @@ func (q *queue) deliver() *appv1.MessageAnswer {
 		if r.err == hooks.ErrInvalidResponse {
 			invalid++
 		}
-		if !inActor(q, func() bool { return q.handleFailure(r.err, invalid, time.Since(began)) }) || !q.backOff(failures) {
+		mayRetry := inActor(q, func() bool { return q.handleFailure(r.err, invalid, time.Since(began)) })
+		if !mayRetry {
+			return nil
+		}
+		if !q.backOff(failures) {
 			return nil
 		}
 	}
@@ -159,8 +166,11 @@ func (q *queue) admit(isRepeat bool) *appv1.MessageHook {
 			}
 			return verdict{request: q.beginCall(m)}
 		})
-		if v.wait == 0 || !q.sleep(v.wait) {
+		if v.wait == 0 {
 			return v.request
+		}
+		if !q.sleep(v.wait) {
+			return nil
 		}
 	}
 }

@@ -167,7 +167,8 @@ func (q *queue) account(messages, bytes int) (isWithinShare bool) {
 	q.bytes += bytes
 	isWithinShare = q.service.charge(q.conn.Tenant(), messages, bytes)
 	wasFull := q.isFull
-	q.isFull = q.linger == nil && len(q.messages) > 0 && (len(q.messages) >= maxWaiting || q.bytes >= maxWaitingBytes || !isWithinShare)
+	isAtLimit := len(q.messages) >= maxWaiting || q.bytes >= maxWaitingBytes || !isWithinShare
+	q.isFull = q.linger == nil && len(q.messages) > 0 && isAtLimit
 	switch {
 	case q.isFull && !wasFull:
 		q.service.paused.Add(1)

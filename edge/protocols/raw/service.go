@@ -124,7 +124,12 @@ func (s *Service) Close(ctx context.Context) error {
 // It cannot use a conditions.Log, which stops warning when the node shuts down.
 func (s *Service) countDiscarded(tenant string, n int) {
 	s.discarded.Add(uint64(n))
-	if last, now := s.warnedAt.Load(), time.Now().Unix(); n > 0 && now-last >= 60 && s.warnedAt.CompareAndSwap(last, now) {
+	last, now := s.warnedAt.Load(), time.Now().Unix()
+	isWarningDue := n > 0 && now-last >= 60
+	if !isWarningDue {
+		return
+	}
+	if s.warnedAt.CompareAndSwap(last, now) {
 		s.log.Warn("discarding messages of a closed raw connection that the backend has not accepted", "tenant", tenant, "messages", n)
 	}
 }

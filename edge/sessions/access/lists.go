@@ -127,7 +127,10 @@ func (a *Lists) checkSaved(path string, err error) {
 	}
 	a.saveErrors.Add(1)
 	now, last := time.Now().UnixMilli(), a.saveErrorLoggedMs.Load()
-	if now-last >= time.Minute.Milliseconds() && a.saveErrorLoggedMs.CompareAndSwap(last, now) {
+	if now-last < time.Minute.Milliseconds() {
+		return
+	}
+	if a.saveErrorLoggedMs.CompareAndSwap(last, now) {
 		a.Logger.Warn("cannot save an access list to disk; recent blocks, revocations and kicks may be lost if the node restarts", "path", path, "err", err)
 	}
 }

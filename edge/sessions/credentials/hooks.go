@@ -103,7 +103,8 @@ type hookEndpoint struct {
 func (e *hookEndpoint) open(h *Hooks) (client, replaced *hooks.Client) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.closed || e.client != nil && e.client.Timeout() == h.Base.Timeout {
+	isCurrent := e.client != nil && e.client.Timeout() == h.Base.Timeout
+	if e.closed || isCurrent {
 		return e.client, nil
 	}
 	own, log := e.settings, h.Log.With("tenant", e.tenant)

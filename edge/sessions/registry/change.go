@@ -41,7 +41,8 @@ func (r *Registry) Change(ctx context.Context, ask *clusterv1.ChangeAsk) (all *c
 		all.Refusals = append(all.Refusals, a.GetRefusals()...)
 	}
 	all.Refusals = FirstRefusals(all.Refusals)
-	all.TokensRevoked = (ask.GetRevokeTokensMs() != 0 || isLifted) && len(all.Refusals) == 0 && len(unanswered) == 0
+	changesRevocation := ask.GetRevokeTokensMs() != 0 || isLifted
+	all.TokensRevoked = changesRevocation && len(all.Refusals) == 0 && len(unanswered) == 0
 	return all, unanswered
 }
 
@@ -152,8 +153,12 @@ func (r *Registry) Channels(ctx context.Context, ask *clusterv1.ChannelsAsk) (al
 		for _, c := range a.GetChannels() {
 			subscribers[c.GetChannel()] += c.GetSubscribers()
 		}
-		if n := len(a.GetChannels()); a.GetMore() && n > 0 && (end == "" || a.GetChannels()[n-1].GetChannel() < end) {
-			end = a.GetChannels()[n-1].GetChannel()
+		n := len(a.GetChannels())
+		if !a.GetMore() || n == 0 {
+			continue
+		}
+		if last := a.GetChannels()[n-1].GetChannel(); end == "" || last < end {
+			end = last
 		}
 	}
 	for channel, n := range subscribers {

@@ -82,7 +82,8 @@ func (r *Registry) requestRemote(ctx context.Context, node, name string, request
 	for {
 		wasPaused := ring.IsPaused(r.View().Node(node), time.Now())
 		response, err := nodecall.OverNATS(r.Fabric)(ctx, node, name, request)
-		if retry := string(response) == pausedResponse || err != nil && wasPaused; !retry {
+		failedDuringPause := err != nil && wasPaused
+		if string(response) != pausedResponse && !failedDuringPause {
 			return response, err
 		}
 		if !ticks.Sleep(ctx, pauseRetryInterval) {

@@ -45,10 +45,16 @@ func (p *originPolicy) isAllowed(header, host string) bool {
 	o, _ := origin.Parse(header)
 	here := !p.open || p.isOwnHost(host)
 	if len(p.rules) == 0 {
-		return here && (o.SameHost(host) || o.SameName(host))
+		if !here {
+			return false
+		}
+		return o.SameHost(host) || o.SameName(host)
 	}
 	return slices.ContainsFunc(p.rules, func(r origin.Rule) bool {
-		return r.Allows(o) && (here || r.Names() || o.Local())
+		if !r.Allows(o) {
+			return false
+		}
+		return here || r.Names() || o.Local()
 	})
 }
 
@@ -60,8 +66,14 @@ func (p *originPolicy) allowHandshake(header, host string) bool {
 		return true
 	}
 	o, _ := origin.Parse(header)
-	_, notIP := netip.ParseAddr(o.Host)
-	return o.SameHost(host) && (o.Scheme == "https" || o.Scheme == "http" && (notIP == nil || o.Local()))
+	if !o.SameHost(host) {
+		return false
+	}
+	if o.Scheme == "http" {
+		_, notIP := netip.ParseAddr(o.Host)
+		return notIP == nil || o.Local()
+	}
+	return o.Scheme == "https"
 }
 
 // isFromBrowser reports whether a browser could have sent an Origin header. Browsers send "null" or
@@ -70,7 +82,8 @@ func (p *originPolicy) allowHandshake(header, host string) bool {
 func isFromBrowser(header string) bool {
 	first, _, _ := strings.Cut(strings.ReplaceAll(header, ",", " "), " ") // the RFC allows a list, and proxies join repeated headers
 	_, host, hasScheme := strings.Cut(first, "://")
-	return first == origin.Null.String() || hasScheme && !strings.ContainsAny(host, "/?#")
+	isSchemeAndHost := hasScheme && !strings.ContainsAny(host, "/?#")
+	return first == origin.Null.String() || isSchemeAndHost
 }
 
 // allowFetch is like isAllowed, but for plain HTTP requests. Browsers omit the Origin header

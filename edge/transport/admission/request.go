@@ -92,7 +92,8 @@ func (a *Admission) Route(head []byte, in *Entry) (Request, *Refusal) {
 	} else if in.refusal != nil && bypassesLimits(r, in.refusal) {
 		a.admitExtra(in, sender)
 	}
-	if in.refusal != nil && (in.refusal.Reason != RefuseRate.Reason || a.limiter == nil) {
+	mayLiftRefusal := in.refusal != nil && in.refusal.Reason == RefuseRate.Reason && a.limiter != nil
+	if in.refusal != nil && !mayLiftRefusal {
 		return Request{HTTP: r}, in.refusal
 	}
 	request, refusal := a.route(r)
@@ -114,7 +115,8 @@ func (a *Admission) route(r *http.Request) (Request, *Refusal) {
 		return a.checkDialect(r, m)
 	}
 	name, found := strings.CutPrefix(r.URL.Path, WebSocketPath)
-	if !found || name == names.Reserved && !offersWebSocket(r) {
+	isReservedHTTP := found && name == names.Reserved && !offersWebSocket(r)
+	if !found || isReservedHTTP {
 		return Request{HTTP: r, Fallback: true}, nil
 	}
 	if wantsStream(r) {

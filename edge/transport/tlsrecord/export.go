@@ -27,7 +27,8 @@ func (c *Conn) Import(cache *Cache, r *handoverv1.Records) error {
 	epoch := cache.epoch.Load()
 	c.cache, c.in.firstEpoch, c.out.firstEpoch = cache, epoch, epoch
 	err := errors.Join(c.in.restore(r.GetSuite(), r.GetRead()), c.out.restore(r.GetSuite(), r.GetWrite()))
-	if err == nil && (r.GetMessageBytes() >= keyUpdateBytes || len(r.GetPartial()) > HeaderBytes+maxCiphertextBytes) {
+	isOversized := r.GetMessageBytes() >= keyUpdateBytes || len(r.GetPartial()) > HeaderBytes+maxCiphertextBytes
+	if err == nil && isOversized {
 		err = errors.New("tlsrecord: the exported state has an invalid partial record")
 	}
 	if err != nil {

@@ -76,7 +76,10 @@ func (c *Conn) fillPartial(b []byte, size int) []byte {
 }
 
 func (c *Conn) checkHeader(header []byte) error {
-	isKnownType := header[0] == typeData || c.IsTLS12() && (header[0] == typeAlert || header[0] == typeHandshake)
+	isKnownType := header[0] == typeData
+	if header[0] == typeAlert || header[0] == typeHandshake {
+		isKnownType = c.IsTLS12()
+	}
 	switch {
 	case !isKnownType || header[1] != 3 || header[2] != 3:
 		return ErrMalformed

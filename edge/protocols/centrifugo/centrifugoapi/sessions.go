@@ -160,7 +160,9 @@ func (c *disconnectCommand) close(x *execution, t target) error {
 // asksToReconnect reports whether Centrifugo's clients reconnect after a disconnect code. The code
 // 0 selects the default, which is final.
 func asksToReconnect(code uint32) bool {
-	return code != 0 && (code < 3500 || code >= 4000 && code < 4500 || code >= 5000)
+	isFinalBuiltIn := code >= 3500 && code < 4000
+	isFinalCustom := code >= 4500 && code < 5000
+	return code != 0 && !isFinalBuiltIn && !isFinalCustom
 }
 
 // closeExcept closes the connections of a user that are not in the set "kept".

@@ -34,8 +34,8 @@ func (t *translation) eachNamespace(list, without string, f func(name, prefix st
 	f("", without)
 }
 
-// hasDefault reports whether a setting is absent or has the given value. If not, it adds a note.
-func (t *translation) hasDefault(path, value, consequence string) bool {
+// requireDefault reports whether a setting is absent or has the given value. If not, it adds a note.
+func (t *translation) requireDefault(path, value, consequence string) bool {
 	if t.value(path) == nil || t.text(path) == value {
 		return true
 	}
@@ -46,7 +46,9 @@ func (t *translation) hasDefault(path, value, consequence string) bool {
 func (t *translation) translateChannels() {
 	hasUsualNames := true
 	for _, s := range [][2]string{{"private_prefix", "$"}, {"namespace_boundary", ":"}, {"user_boundary", "#"}, {"user_separator", ","}} {
-		hasUsualNames = t.hasDefault(t.path("channel.", "channel_")+s[0], s[1], "all channels are closed; write the rules by hand") && hasUsualNames
+		path := t.path("channel.", "channel_") + s[0]
+		isUsual := t.requireDefault(path, s[1], "all channels are closed; write the rules by hand")
+		hasUsualNames = hasUsualNames && isUsual
 	}
 	if !hasUsualNames {
 		t.addRules("", fields{{"subscribe", "refuse"}})
@@ -126,7 +128,8 @@ func (t *translation) translateNamespace(name, prefix string) {
 func (t *translation) translatePermissions(name, prefix string) (allow []string, mayPublish bool) {
 	forcesRecovery := t.flag(prefix + "force_recovery")
 	for _, permission := range centrifugoproxy.Permissions {
-		if t.flag(prefix+"allow_"+permission) || permission == "recovery" && forcesRecovery {
+		isForced := permission == "recovery" && forcesRecovery
+		if t.flag(prefix+"allow_"+permission) || isForced {
 			allow = append(allow, permission)
 		}
 	}
@@ -147,7 +150,8 @@ func (t *translation) translatePermissions(name, prefix string) (allow []string,
 	for _, always := range []string{"force_positioning", "allow_positioning", "allow_tags_filter"} {
 		t.flag(prefix + always)
 	}
-	if enabled, _ := t.useChannelProxy("subscribe", name, prefix); enabled {
+	hasSubscribeProxy, _ := t.useChannelProxy("subscribe", name, prefix)
+	if hasSubscribeProxy {
 		drop("subscribe")
 	}
 	enabled, mayPublish := t.useChannelProxy("publish", name, prefix)
@@ -155,8 +159,13 @@ func (t *translation) translatePermissions(name, prefix string) (allow []string,
 		drop("publish")
 	}
 	mayPublish = mayPublish || slices.Contains(allow, "publish_for_client") || slices.Contains(allow, "publish_for_subscriber")
-	return allow, mayPublish && !t.blockIfSet(`hawser does not check the format, so clients cannot publish; add "publish: app, publish_to: channel" to the rule to accept that`,
+	if !mayPublish {
+		return allow, false
+	}
+	checksFormat := t.blockIfSet("hawser does not check the format, so clients cannot publish; "+
+		`add "publish: app, publish_to: channel" to the rule to accept that`,
 		prefix+"publication_data_format", "channel.publication_data_format")
+	return allow, !checksFormat
 }
 
 func (t *translation) translateHistory(prefix string, allow []string) (rule fields) {

@@ -47,7 +47,8 @@ func (d Deployment) read() (*input, error) {
 		}
 	}
 	maps.DeleteFunc(in.variables, func(name string, v variable) bool {
-		return !strings.HasPrefix(name, variablePrefix) || v == variable{} && !strings.HasPrefix(name, customPrefix) // empty means unset
+		countsAsUnset := v == variable{} && !strings.HasPrefix(name, customPrefix)
+		return !strings.HasPrefix(name, variablePrefix) || countsAsUnset
 	})
 	return in, nil
 }

@@ -64,7 +64,8 @@ func (all variables) expand(text string) (result variable) {
 		}
 		m := reference.FindStringSubmatch(match)
 		v, isSet := all[cmp.Or(m[1], m[2])]
-		isSet = isSet && (m[3] == "" || v != variable{})
+		countsAsUnset := m[3] != "" && v == variable{}
+		isSet = isSet && !countsAsUnset
 		switch operator := m[4]; {
 		case operator == "-" && !isSet, operator == "+" && isSet:
 			v = all.expand(m[5])

@@ -170,6 +170,7 @@ func (s *source) expandCustom(match string) string {
 func (s *source) unusedVariables() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.unused)), func(name string) bool {
 		v := s.unused[name]
-		return strings.HasPrefix(name, customPrefix) || !v.isUnresolved && !hasEffect(v.value)
+		mayHaveEffect := v.isUnresolved || hasEffect(v.value)
+		return strings.HasPrefix(name, customPrefix) || !mayHaveEffect
 	})
 }

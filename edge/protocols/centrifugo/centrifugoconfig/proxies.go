@@ -33,8 +33,10 @@ func (t *translation) isGranular() bool { return !t.isV6 && t.flag("granular_pro
 // the given section.
 func (t *translation) locate(kind, section, namePath string) proxyPaths {
 	statuses := t.path("http.", "http_") + "status_to_code_transforms"
-	switch name := t.text(namePath); {
-	case t.isV6 && (name == "" || name == "default"):
+	name := t.text(namePath)
+	isDefault := name == "" || name == "default"
+	switch {
+	case t.isV6 && isDefault:
 		return proxyPaths{section, section, section + statuses}
 	case !t.isV6 && !t.isGranular():
 		return proxyPaths{"proxy_" + kind + "_", "proxy_", "proxy_http_status_code_transforms"}
@@ -57,26 +59,41 @@ func (t *translation) useClientProxy(kind string) bool {
 	} else if t.isGranular() {
 		enabled = t.isSet(namePath)
 	}
-	return !enabled || t.use(kind, t.locate(kind, section, namePath))
+	if !enabled {
+		return true
+	}
+	return t.use(kind, t.locate(kind, section, namePath))
 }
 
 func (t *translation) useChannelProxy(kind, namespace, prefix string) (enabled, usable bool) {
 	namePath := prefix + kind + "_proxy_name"
 	isNamed := t.text(namePath) != ""
-	enabled = t.flag(prefix+t.path(kind+"_proxy_enabled", "proxy_"+kind)) || !t.isV6 && isNamed
-	return enabled, enabled && t.use(kind, t.locate(kind, "channel.proxy."+kind+".", namePath), namespace)
+	isEnabledByName := !t.isV6 && isNamed
+	enabled = t.flag(prefix+t.path(kind+"_proxy_enabled", "proxy_"+kind)) || isEnabledByName
+	if !enabled {
+		return false, false
+	}
+	return true, t.use(kind, t.locate(kind, "channel.proxy."+kind+".", namePath), namespace)
 }
 
 func (t *translation) translateRPC() {
-	switch rpc := t.path("rpc.", "rpc_"); {
-	case !t.isV6 && !t.isGranular():
+	if !t.isV6 && !t.isGranular() {
 		if t.isSet("proxy_rpc_endpoint") {
 			t.use("rpc", t.locate("rpc", "", ""))
 		}
-	case t.hasDefault(rpc+"namespace_boundary", ":", "the RPC proxies are left out; add them to centrifugo.proxies"):
+		return
+	}
+	rpc := t.path("rpc.", "rpc_")
+	hasUsualBoundary := t.requireDefault(rpc+"namespace_boundary", ":",
+		"the RPC proxies are left out; add them to centrifugo.proxies")
+	if hasUsualBoundary {
 		t.eachNamespace(rpc+"namespaces", t.path("rpc.without_namespace.", ""), func(name, prefix string) {
 			namePath := prefix + t.path("proxy_name", "rpc_proxy_name")
-			if isNamed := t.text(namePath) != ""; t.isV6 && t.flag(prefix+"proxy_enabled") || !t.isV6 && isNamed {
+			isEnabled := t.text(namePath) != "" // in version 5, the name enables the proxy
+			if t.isV6 {
+				isEnabled = t.flag(prefix + "proxy_enabled")
+			}
+			if isEnabled {
 				t.use("rpc", t.locate("rpc", "rpc.proxy.", namePath), name)
 			}
 		})
@@ -92,7 +109,7 @@ func (t *translation) use(kind string, at proxyPaths, namespaces ...string) bool
 		}
 	}
 	u, err := url.Parse(t.text(at.own + "endpoint"))
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
+	if err != nil || !slices.Contains([]string{"http", "https"}, u.Scheme) || u.Hostname() == "" {
 		t.block(at.own+"endpoint", "not an HTTP URL, so the requests that need this proxy are refused; serve the proxy over HTTP, and translate again")
 		return false
 	}
@@ -109,7 +126,9 @@ func (t *translation) use(kind string, at proxyPaths, namespaces ...string) bool
 	p.options.add("static_headers", static)
 	p.options.add("binary", t.flag(at.shared+"binary_encoding"))
 	p.options.add("include_meta", t.flag(at.shared+"include_connection_meta"))
-	p.options.add("concurrent", t.number(t.path("client.", "client_")+"concurrency") > 1 && (kind == "publish" || kind == "rpc"))
+	concurrency := t.number(t.path("client.", "client_") + "concurrency")
+	isOrderedKind := kind == "publish" || kind == "rpc"
+	p.options.add("concurrent", concurrency > 1 && isOrderedKind)
 	p.options.add("statuses", t.translateStatuses(at.statuses))
 	t.proxies = append(t.proxies, p)
 	return true

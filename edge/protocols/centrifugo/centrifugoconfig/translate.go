@@ -129,12 +129,13 @@ var loopbackOrigin = regexp.MustCompile(`^(https?://)?(localhost|127\.0\.0\.1):?
 func (t *translation) translateServer() {
 	server, enabled := t.path("http_server.", ""), t.path(".enabled", "")
 	host := t.text(server + "address")
-	if t.blockIfSet("not translated, so the node listens only on 127.0.0.1; set edge.tls_cert_file or acme.domains, and then edge.listen",
-		server+"tls"+enabled, server+"tls_autocert"+enabled) {
-		host = "127.0.0.1"
-	}
-	if t.blockIfSet("hawser serves Centrifugo clients only over WebSocket, so the node listens only on 127.0.0.1; set edge.listen to accept that",
-		t.path("websocket.disabled", "websocket_disable")) {
+	usesTLS := t.blockIfSet("not translated, so the node listens only on 127.0.0.1; "+
+		"set edge.tls_cert_file or acme.domains, and then edge.listen",
+		server+"tls"+enabled, server+"tls_autocert"+enabled)
+	disablesWebSocket := t.blockIfSet("hawser serves Centrifugo clients only over WebSocket, "+
+		"so the node listens only on 127.0.0.1; set edge.listen to accept that",
+		t.path("websocket.disabled", "websocket_disable"))
+	if usesTLS || disablesWebSocket {
 		host = "127.0.0.1"
 	}
 	t.edge.add("listen", net.JoinHostPort(host, strconv.Itoa(cmp.Or(t.number(server+"port"), 8000))))
@@ -190,7 +191,8 @@ func (t *translation) translateTokens() {
 		t.centrifugo.add("token_previous_secret", t.secret(token+"hmac_previous_secret_key"))
 	}
 	for _, path := range []string{token + "rsa_public_key", token + "ecdsa_public_key"} {
-		switch key := t.secret(path); {
+		key := t.secret(path)
+		switch {
 		case key == "":
 		case t.PublicKey != "":
 			t.block(path, "hawser accepts only one public key for these tokens, and uses the RSA key; sign all tokens with that key")
@@ -224,8 +226,13 @@ func (t *translation) translateAPI() {
 	if !isInsecure && !t.isSet(api+"key") {
 		t.block(api+"key", "not set, so the backend cannot call the HTTP API; set "+t.variableOf(api+"key")+" and translate again, or set centrifugo.api_key")
 	}
-	if t.flag(api+"external") || !t.blockIfSet("hawser serves /api on the client port, so the API key is left out; set centrifugo.api_key to accept that",
-		server+"internal_port", server+"internal_address") {
+	isInternal := false
+	if !t.flag(api + "external") {
+		isInternal = t.blockIfSet("hawser serves /api on the client port, so the API key is left out; "+
+			"set centrifugo.api_key to accept that",
+			server+"internal_port", server+"internal_address")
+	}
+	if !isInternal {
 		t.centrifugo.add("api_key", key)
 	}
 }
@@ -237,7 +244,9 @@ func (t *translation) translateLogin() {
 	hasLogin := len(t.proxies) > 0 || t.centrifugo.has("token_secret") || t.PublicKey != ""
 	t.useClientProxy("refresh")
 	isInsecure := t.flag(t.path("client.", "client_") + "insecure")
-	admitsGuests := (allows || isInsecure && !hasLogin) && !refuses && !isGuardLost
+	reliesOnInsecureMode := isInsecure && !hasLogin
+	wantsGuests := allows || reliesOnInsecureMode
+	admitsGuests := wantsGuests && !refuses && !isGuardLost
 	switch {
 	case admitsGuests:
 		t.centrifugo.add("anonymous", word("allow"))

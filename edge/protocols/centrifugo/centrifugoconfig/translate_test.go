@@ -142,7 +142,9 @@ func wantSettings(t *testing.T, got Translation, wanted, unwanted string) {
 // wantNote requires a note that contains the text, or no notes if the text is empty.
 func wantNote(t *testing.T, got Translation, text string) {
 	t.Helper()
-	if notes := strings.Join(got.Notes, "\n"); !strings.Contains(notes, text) || text == "" && notes != "" || strings.Contains(notes, "hush") {
+	notes := strings.Join(got.Notes, "\n")
+	hasUnwantedNotes := text == "" && notes != ""
+	if !strings.Contains(notes, text) || hasUnwantedNotes || strings.Contains(notes, "hush") {
 		t.Errorf("got the notes %q, want %q and no value", notes, text)
 	}
 }

@@ -14,8 +14,10 @@ func (t *translation) noteUnsupported() {
 		t.blockIfSet("unidirectional transports are not supported; use a Centrifugo client library or hawser's event streams", transport+enabled)
 	}
 	t.blockIfSet("not supported; make the backend call the HTTP API", "grpc_api"+enabled)
-	t.hasDefault(t.path("websocket.", "websocket_")+"handler_prefix", "/connection/websocket", "change the clients' URL or rewrite the path in a reverse proxy")
-	t.hasDefault(t.path("http_api.", "api_")+"handler_prefix", "/api", "change the backend's URL or rewrite the path in a reverse proxy")
+	t.requireDefault(t.path("websocket.", "websocket_")+"handler_prefix", "/connection/websocket",
+		"change the clients' URL or rewrite the path in a reverse proxy")
+	t.requireDefault(t.path("http_api.", "api_")+"handler_prefix", "/api",
+		"change the backend's URL or rewrite the path in a reverse proxy")
 	t.blockIfSet("not supported; make the backend send the header X-Centrifugo-Error-Mode: transport",
 		t.path("http_api.", "api_")+"error_mode")
 	t.noteConsumers()
@@ -24,7 +26,10 @@ func (t *translation) noteUnsupported() {
 // noteConsumers adds one note for each consumer, instead of one for each of its options.
 func (t *translation) noteConsumers() {
 	for _, prefix := range t.items("consumers") {
-		isEnabled := t.flag(prefix+"enabled") || !t.isV6 && !t.flag(prefix+"disabled")
+		isEnabled := t.flag(prefix + "enabled")
+		if !isEnabled && !t.isV6 {
+			isEnabled = !t.flag(prefix + "disabled")
+		}
 		switch item := strings.TrimSuffix(prefix, "."); {
 		case !isEnabled:
 		case t.text(prefix+"type") == "postgresql":

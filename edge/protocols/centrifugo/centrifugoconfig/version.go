@@ -53,9 +53,10 @@ func (in *input) chooseVersion() (int, error) {
 		five, six = in.variablesByVersion()
 	}
 	switch {
-	case len(six) > 0 && (len(five) == 0 || in.isCompleteAsVersion6()):
-		return 6, nil
 	case len(six) > 0:
+		if len(five) == 0 || in.isCompleteAsVersion6() {
+			return 6, nil
+		}
 		return 0, fmt.Errorf("the settings are a mixture of Centrifugo 5 (%s) and Centrifugo 6 (%s), and each version ignores those of the other; "+
 			"add --centrifugo-version with the version that you run", summarize(five), summarize(six))
 	case len(five) > 0 || len(matchingNames(newSource(in, false).values, version3Key)) > 0:

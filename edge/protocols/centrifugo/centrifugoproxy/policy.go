@@ -50,7 +50,10 @@ func split(channel string) (namespace, rest string) {
 // Find returns the first proxy of a kind that serves the namespace, or nil.
 func (p *Policy) Find(kind Kind, namespace string) *Proxy {
 	for _, proxy := range p.Proxies {
-		if proxy.Kind == kind && (len(proxy.Namespaces) == 0 || slices.Contains(proxy.Namespaces, namespace)) {
+		if proxy.Kind != kind {
+			continue
+		}
+		if len(proxy.Namespaces) == 0 || slices.Contains(proxy.Namespaces, namespace) {
 			return proxy
 		}
 	}
@@ -131,5 +134,11 @@ func (n *Namespace) has(permission string) bool {
 }
 
 func (n *Namespace) permits(action string, hasUser, isSubscriber bool) bool {
-	return (n.has(action+"_for_client") || isSubscriber && n.has(action+"_for_subscriber")) && (hasUser || n.has(action+"_for_anonymous"))
+	if !hasUser && !n.has(action+"_for_anonymous") {
+		return false
+	}
+	if n.has(action + "_for_client") {
+		return true
+	}
+	return isSubscriber && n.has(action+"_for_subscriber")
 }

@@ -42,7 +42,9 @@ func (p *Pool) Use(proxies []*Proxy) {
 	}
 	used := map[clientKey]bool{}
 	for _, proxy := range proxies {
-		key := clientKey{proxy.Kind, proxy.URL, proxy.Timeout, !proxy.Concurrent && (proxy.Kind == Publish || proxy.Kind == RPC)}
+		isOrderedKind := proxy.Kind == Publish || proxy.Kind == RPC
+		inOrder := isOrderedKind && !proxy.Concurrent
+		key := clientKey{proxy.Kind, proxy.URL, proxy.Timeout, inOrder}
 		if p.clients[key] == nil {
 			p.open(key)
 		}
@@ -89,7 +91,11 @@ func (p *Pool) RecentFailure(now time.Time) (first error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, client := range p.clients {
-		if err := client.RecentFailure(now); err != nil && (first == nil || reword(err).Error() < first.Error()) {
+		err := client.RecentFailure(now)
+		if err == nil {
+			continue
+		}
+		if first == nil || reword(err).Error() < first.Error() {
 			first = reword(err)
 		}
 	}

@@ -158,5 +158,8 @@ var transportHeaders = []string{"Accept-Encoding", "Connection", "Content-Encodi
 
 // IsHeaderValue reports whether HTTP can carry the value in a header.
 func IsHeaderValue(value string) bool {
-	return !strings.ContainsFunc(value, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f })
+	return !strings.ContainsFunc(value, func(r rune) bool {
+		isControl := r < ' ' || r == 0x7f
+		return isControl && r != '\t'
+	})
 }

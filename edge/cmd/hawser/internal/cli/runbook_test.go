@@ -28,7 +28,8 @@ func TestRunbookCheck(t *testing.T) {
 		"hawser node":                                      "want one of its commands",
 	} {
 		got := parses(hawserWords(line), false)
-		if want == "" && got != nil || want != "" && (got == nil || !strings.Contains(got.Error(), want)) {
+		hasWrongText := got != nil && !strings.Contains(got.Error(), want)
+		if (got == nil) != (want == "") || hasWrongText {
 			t.Errorf("%s: got %v, want %q", line, got, want)
 		}
 	}

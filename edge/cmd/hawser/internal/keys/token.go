@@ -325,7 +325,7 @@ func checkText(c auth.Check) string {
 // isUsable reports whether the token passed inspection. If no key was available for
 // verification, any well-formed token passes.
 func isUsable(in auth.Inspection) bool {
-	return in.Accepted || !in.Verified && in.Reason == auth.ReasonOK.String()
+	return in.Accepted || (!in.Verified && in.Reason == auth.ReasonOK.String())
 }
 
 // inspectionError returns an error if the token did not pass inspection.

@@ -127,7 +127,8 @@ func parseCore(args []string, current *api.Core) (api.Core, error) {
 		return api.Core{Size: uint32(size), Preferred: args[1:]}, nil
 	}
 	core := api.Core{Size: ring.DefaultCoreSize, Preferred: slices.Compact(slices.Sorted(slices.Values(args)))}
-	if len(core.Preferred) > ring.DefaultCoreSize || current != nil && current.Size == ring.LargeCoreSize {
+	isAlreadyLarge := current != nil && current.Size == ring.LargeCoreSize
+	if len(core.Preferred) > ring.DefaultCoreSize || isAlreadyLarge {
 		core.Size = ring.LargeCoreSize
 	}
 	return core, nil

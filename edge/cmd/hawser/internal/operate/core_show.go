@@ -33,9 +33,10 @@ type coreNode struct {
 
 func newCoreReport(s checkup.State, outcome *api.Outcome) coreReport {
 	r := coreReport{Requested: s.Cluster.Core, Pending: describePendingChange(s), Outcome: outcome}
+	knowsServers := s.Cluster.NATS != nil && len(s.Cluster.NATS.Servers) > 0
 	for _, n := range s.CoreNodes() {
 		node := coreNode{ID: n.ID, State: n.State, Zone: n.Zone, Weight: n.Weight, Unreachable: s.HasFailed(n)}
-		if nats := s.Cluster.NATS; node.Unreachable || nats != nil && len(nats.Servers) > 0 {
+		if node.Unreachable || knowsServers {
 			server := s.Server(n.ID)
 			node.ServerUp = new(server != nil && server.Up && !node.Unreachable)
 		}

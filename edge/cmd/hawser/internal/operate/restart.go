@@ -279,7 +279,11 @@ func (x *restart) check(state *clusterReport, next ...string) error {
 		return err
 	}
 	all := state.listFindings()
-	rollingBack := x.rollingBack || len(next) > 0 && state.hasReleaseJitter(next[0]) // restarting a node whose release causes jitter is treated as a rollback
+	rollingBack := x.rollingBack
+	if !rollingBack && len(next) > 0 {
+		// Restarting a node whose release causes jitter is treated as a rollback.
+		rollingBack = state.hasReleaseJitter(next[0])
+	}
 	if i := slices.IndexFunc(all, func(f api.Finding) bool { return f.Runbook == checkup.ReleaseRunbook }); i >= 0 && !rollingBack {
 		return fmt.Errorf("%w: %s: see %s", errJitters, all[i].What, runbookLink(all[i].Runbook))
 	}
@@ -298,7 +302,11 @@ func (x *restart) check(state *clusterReport, next ...string) error {
 // checkSize returns an error if the cluster is too small to serve its clients while the given
 // node restarts. A node that is upgraded in place keeps its clients.
 func (x *restart) checkSize(state *clusterReport, next string) error {
-	if survives := state.Cluster.Survives; !x.force && !x.inPlace && survives != nil && *survives == 0 && len(state.Nodes.Nodes) < 3 {
+	if x.force || x.inPlace {
+		return nil
+	}
+	needsEveryNode := state.Cluster.Survives != nil && *state.Cluster.Survives == 0
+	if needsEveryNode && len(state.Nodes.Nodes) < 3 {
 		return fmt.Errorf("the cluster would be unavailable without %s, because it has only %d nodes; use --force to restart anyway", next, len(state.Nodes.Nodes))
 	}
 	return nil

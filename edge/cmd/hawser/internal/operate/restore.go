@@ -88,7 +88,8 @@ func openVerified(path string, key *backup.Key) (*os.File, error) {
 		return nil, command.Usage(err)
 	}
 	info, err := f.Stat()
-	if err == nil && (info.Mode().IsRegular() || info.IsDir()) {
+	isStream := err == nil && !info.Mode().IsRegular() && !info.IsDir()
+	if err == nil && !isStream {
 		var plain io.Reader
 		if plain, err = key.Decrypt(f); err == nil {
 			_, err = backup.Verify(plain)

@@ -163,7 +163,11 @@ func sendSettings(ctx context.Context, c *adminclient.Client, r api.ChangeSettin
 			firstFailure = time.Now()
 		}
 		refused, isResponse := errors.AsType[*api.Error](err)
-		if !isResponse || !refused.Temporary || time.Since(firstFailure) > electionPatience || !ticks.Sleep(ctx, adminclient.DefaultPause) {
+		mayRetry := isResponse && refused.Temporary && time.Since(firstFailure) <= electionPatience
+		if !mayRetry {
+			return outcome, err
+		}
+		if !ticks.Sleep(ctx, adminclient.DefaultPause) {
 			return outcome, err
 		}
 	}

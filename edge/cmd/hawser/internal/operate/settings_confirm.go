@@ -22,7 +22,10 @@ var errNotConfirmed = errors.New("nothing was changed, because the change was no
 // openKeyboard returns the terminal on which a person can respond to a prompt, or nil if there is none.
 func openKeyboard(cmd *cobra.Command, usesStdin bool) *os.File {
 	in, isFile := cmd.InOrStdin().(*os.File)
-	canRespond := usesStdin || isFile && isTerminal(in)
+	canRespond := usesStdin
+	if !usesStdin {
+		canRespond = isFile && isTerminal(in)
+	}
 	if !canRespond || !isTerminal(cmd.ErrOrStderr()) {
 		return nil
 	}
