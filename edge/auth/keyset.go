@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"hawser/actors/ports"
+	"hawser/proto/support/backoff"
 )
 
 const (
@@ -26,12 +27,13 @@ const (
 	// maxHeaderBytes is the maximum size of the response headers for the default HTTP
 	// client.
 	maxHeaderBytes = 64 << 10
-	// firstRetry is the delay after the first failed fetch. The delay doubles after each
-	// further failure, up to Config.JWKSMinInterval.
-	firstRetry = time.Second
 	// maxRedirects is the maximum number of redirects that the default HTTP client follows.
 	maxRedirects = 3
 )
+
+// fetchBackoff is the delay after a failed fetch. It is also limited by minInterval, and its
+// maximum exceeds any reasonable minInterval.
+var fetchBackoff = backoff.Policy{First: time.Second, Max: 1024 * time.Second}
 
 // KeySetStats describes the state of the key set.
 type KeySetStats struct {
@@ -328,8 +330,7 @@ func (r *remoteKeys) nextDelay(failures int) time.Duration {
 	if failures == 0 {
 		return r.timing.Load().refresh
 	}
-	const doublings = 10 // enough for the backoff to exceed any reasonable minInterval
-	return min(firstRetry<<min(failures-1, doublings), r.timing.Load().minInterval, r.timing.Load().refresh)
+	return min(fetchBackoff.Delay(failures-1), r.timing.Load().minInterval, r.timing.Load().refresh)
 }
 
 func (r *remoteKeys) fetchOnce(ctx context.Context) error {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/wakeup"
 
 	"hawser/edge/client/machine"
 	"hawser/proto/cause"
@@ -124,7 +125,7 @@ func (c *Client) releaseCommands() {
 	c.held = false
 	c.wakeWaiters()
 	if c.socket != nil {
-		signal(c.socket.nudge)
+		wakeup.Send(c.socket.nudge)
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"hawser/proto/support/wakeup"
 )
 
 // permit holds the subscription token of one subscription. A fetched token is reused until the
@@ -73,7 +75,7 @@ func (c *Client) requestToken(on *socket, sub *Subscription) request {
 // finishTokenFetch handles the result of SubscriptionConfig.TokenFunc. A call that was canceled
 // because its connection ended is repeated on the next connection.
 func (c *Client) finishTokenFetch(on *socket, sub *Subscription, token string, err error, canceled bool) {
-	defer signal(on.nudge)
+	defer wakeup.Send(on.nudge)
 	c.mu.Lock()
 	on.own[ownToken]--
 	failed := false

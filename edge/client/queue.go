@@ -3,6 +3,8 @@ package client
 import (
 	"sync"
 	"sync/atomic"
+
+	"hawser/proto/support/wakeup"
 )
 
 // item is a queued callback. Its "change" field is true if the callback reports a state
@@ -73,7 +75,7 @@ func (q *queue) offer(decide func() func()) bool {
 		q.add(item{run: run})
 	}
 	if q.messages < q.limit {
-		signal(q.room) // pass the signal on, because this call may have consumed one intended for the other socket
+		wakeup.Send(q.room) // pass the signal on, because this call may have consumed one intended for the other socket
 	}
 	return true
 }
@@ -102,7 +104,7 @@ func (q *queue) add(it item) {
 	}
 	q.items[(q.head+q.count)%len(q.items)] = it
 	q.count++
-	signal(q.work)
+	wakeup.Send(q.work)
 }
 
 // grow doubles the ring buffer. In the worst case, state changes and messages alternate, so
@@ -129,7 +131,7 @@ func (q *queue) pop() (item, bool) {
 	q.count--
 	if !oldest.change {
 		q.messages--
-		signal(q.room)
+		wakeup.Send(q.room)
 	}
 	return oldest, true
 }
@@ -138,12 +140,4 @@ func (q *queue) isEmpty() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.count == 0
-}
-
-// signal performs a non-blocking send on a channel of capacity 1.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"sync/atomic"
 	"time"
+
+	"hawser/proto/support/wakeup"
 )
 
 // denialPause is the shortest interval at which error 403 on one channel causes a token to be fetched.
@@ -112,7 +114,7 @@ func (c *Client) renewAfterDenial(ctx context.Context, s *socket, channel string
 // retryWithToken continues a denied subscription after it has tried to get a new token. It runs in place
 // of a fetch of a subscription token.
 func (c *Client) retryWithToken(ctx context.Context, on *socket, sub *Subscription, denial *Error, before renewalMark) {
-	defer signal(on.nudge)
+	defer wakeup.Send(on.nudge)
 	again := c.renewAfterDenial(ctx, on, sub.channel, before)
 	select {
 	case <-on.ended: // the next connection subscribes again

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/wakeup"
 
 	"hawser/edge/client/replica"
 )
@@ -198,7 +199,7 @@ func (c *Client) trackRequest(s *socket, kind ownKind, m *clientv1.ClientMessage
 		s.own[kind]--
 		c.mu.Unlock()
 		done(m, err)
-		signal(s.nudge)
+		wakeup.Send(s.nudge)
 	}}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/wakeup"
 
 	"hawser/edge/client/httpstream"
 	"hawser/edge/client/machine"
@@ -71,7 +72,7 @@ func (c *Client) serve(ctx context.Context, s *socket, life time.Duration, retir
 		look.Reset(later)
 	}
 	pauses, resting := 0, false
-	signal(s.nudge) // start by restoring the subscriptions
+	wakeup.Send(s.nudge) // start by restoring the subscriptions
 	for {
 		wake := false
 		select {

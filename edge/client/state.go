@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/wakeup"
 
 	"hawser/edge/client/replica"
 )
@@ -252,7 +253,7 @@ func (s *SharedState) receive(m *clientv1.State) error {
 				delete(r.existed, change.Key)
 			}
 		}
-		signal(r.wake)
+		wakeup.Send(r.wake)
 	}
 	return nil
 }

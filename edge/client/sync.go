@@ -6,6 +6,7 @@ import (
 	"time"
 
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/wakeup"
 
 	"hawser/edge/client/replica"
 )
@@ -27,7 +28,7 @@ func (c *Client) subscriptionSocket() *socket {
 // must hold c.mu.
 func (c *Client) wakeSession() {
 	if s := c.subscriptionSocket(); s != nil {
-		signal(s.nudge)
+		wakeup.Send(s.nudge)
 	}
 }
 
@@ -223,7 +224,7 @@ func (c *Client) handleSubscribeError(s *socket, sub *Subscription, err *Error) 
 		if sub.source == s {
 			sub.source, sub.broken = nil, true
 		}
-		signal(s.nudge)
+		wakeup.Send(s.nudge)
 		return false
 	}
 	if sub.past.isSubscribedOn(s) && s == c.subscriptionSocket() {

@@ -12,7 +12,11 @@ import (
 	"hawser/edge/transport/internal/h3"
 	"hawser/edge/transport/internal/relay"
 	"hawser/edge/transport/message"
+	"hawser/proto/support/backoff"
 )
+
+// acceptBackoff is the delay after a listener has failed to accept a connection.
+var acceptBackoff = backoff.Policy{First: 5 * time.Millisecond, Max: time.Second}
 
 // goroutineEngine reads each connection on its own goroutine. It is used on systems
 // without epoll, and for the connections that the epoll loops cannot serve.
@@ -84,7 +88,7 @@ func (e *goroutineEngine) Serve(ln net.Listener) error {
 		case e.stopping.Load() || errors.Is(err, net.ErrClosed):
 			return nil
 		default: // probably out of file descriptors; wait for some to be closed
-			delay = min(max(2*delay, 5*time.Millisecond), time.Second)
+			delay = acceptBackoff.Next(delay)
 			e.logAcceptError(err)
 			time.Sleep(delay)
 		}

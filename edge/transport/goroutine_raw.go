@@ -5,6 +5,7 @@ import (
 
 	"hawser/actors"
 	"hawser/actors/ports"
+	"hawser/proto/support/wakeup"
 )
 
 // errReadPaused interrupts tcp.ReadLoop, so that a paused connection holds no read buffer.
@@ -33,9 +34,6 @@ func (k *socket) awaitResume() {
 // ResumeReading implements ports.ReadResumer.
 func (k *socket) ResumeReading() {
 	if wake, ok := k.engine.pausedReaders.Load(k); ok {
-		select {
-		case wake.(chan struct{}) <- struct{}{}:
-		default:
-		}
+		wakeup.Send(wake.(chan struct{}))
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"hawser/edge/backend/api"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/backoff"
 	"hawser/proto/support/fair"
 )
 
@@ -17,11 +18,12 @@ const (
 	memoryBytes = 128 << 20
 	maxLanes    = 50_000
 	maxLocked   = 50_000 // rows that have run and cannot be settled
-	// A lane that has failed waits for a time that doubles from minBackoff to maxBackoff.
-	minBackoff, maxBackoff = 20 * time.Millisecond, 2 * time.Second
 	// restTime is how long the surveys skip a tenant with many lanes that is suspended or over its rate limit.
 	restTime = 250 * time.Millisecond
 )
+
+// laneBackoff is how long a lane waits after a failure.
+var laneBackoff = backoff.Policy{First: 20 * time.Millisecond, Max: 2 * time.Second}
 
 var tenantShare = fair.Share{Num: 1, Den: 2}
 
@@ -57,7 +59,7 @@ type knownEnd struct {
 // rowLimit returns the maximum size of a batch. History must retain the stamps of all unsettled rows.
 func (l *lane) rowLimit() int {
 	switch {
-	case l.backoff > minBackoff:
+	case l.backoff > laneBackoff.First:
 		return 1
 	case l.channel.retained > 0:
 		return min(batchRows, (l.channel.retained+1)/2)
@@ -177,7 +179,7 @@ func (t *term) collect(b *batch) {
 		b.backoff = 0
 	}
 	if b.failure != nil {
-		b.backoff = min(max(2*b.backoff, minBackoff), maxBackoff)
+		b.backoff = laneBackoff.Next(b.backoff)
 	}
 	b.isRunning, b.readyAt, b.stall = false, time.Now().Add(b.backoff), b.failure.GetMessage()
 	if b.failure == nil && 2*b.conflicts > b.done {

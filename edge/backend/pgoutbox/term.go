@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"hawser/proto/support/fair"
+	"hawser/proto/support/wakeup"
 )
 
 const (
@@ -256,10 +257,7 @@ func (t *term) mayAct() bool {
 // confirmLease reports whether no other node had taken over at the time of the call. It uses no clock.
 func (t *term) confirmLease() bool {
 	check := t.nextCheck.Load()
-	select {
-	case t.wake <- struct{}{}:
-	default:
-	}
+	wakeup.Send(t.wake)
 	<-*check
 	return !t.isEnding.Load()
 }

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"hawser/edge/backend/outbound"
+	"hawser/proto/support/wakeup"
 )
 
 const (
@@ -135,10 +136,7 @@ func (b *backend) Do(r *http.Request) (*http.Response, error) {
 			p.ReadCloser, response.Body = response.Body, p
 		}
 	} else if r.Context().Err() == nil {
-		select {
-		case b.recheckCh <- struct{}{}:
-		default:
-		}
+		wakeup.Send(b.recheckCh)
 	}
 	return response, err
 }

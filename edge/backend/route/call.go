@@ -13,6 +13,7 @@ import (
 
 	"hawser/actors/ports"
 	"hawser/proto/support/status"
+	"hawser/proto/support/wakeup"
 )
 
 // errEnded is the cancellation cause of a call that the client has ended.
@@ -52,10 +53,7 @@ func (c *call) applyFlowControl(messages int, end bool) {
 		return
 	}
 	c.credit.Add(int64(messages))
-	select {
-	case c.creditCh <- struct{}{}:
-	default:
-	}
+	wakeup.Send(c.creditCh)
 }
 
 // run calls the gRPC service and returns the final response. For a streaming RPC, run sends

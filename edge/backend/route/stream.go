@@ -10,15 +10,12 @@ import (
 	"connectrpc.com/connect"
 
 	"hawser/actors/ports"
+	"hawser/proto/support/backoff"
 	"hawser/proto/support/status"
 )
 
-// A streaming RPC polls until there is room in the client's outbox. firstPause is the
-// initial polling interval, and maxPause is the maximum.
-const (
-	firstPause = 2 * time.Millisecond
-	maxPause   = 100 * time.Millisecond
-)
+// pollBackoff is the interval at which a streaming RPC polls until there is room in the client's outbox.
+var pollBackoff = backoff.Policy{First: 2 * time.Millisecond, Max: 100 * time.Millisecond}
 
 // forwardStream forwards the messages of a streaming RPC to the client. Before sending each
 // message, it waits until the client can accept the message. It returns the response's
@@ -59,7 +56,7 @@ func (c *call) forwardStream(procedure *client, request *connect.Request[raw], d
 // awaitRoom waits until the client has granted credit for another message and the client's
 // outbox has room for that message.
 func (c *call) awaitRoom(bytes int) error {
-	for pause := firstPause; c.streamCtx.Err() == nil; pause = min(2*pause, maxPause) {
+	for pause := pollBackoff.First; c.streamCtx.Err() == nil; pause = pollBackoff.Next(pause) {
 		var again <-chan time.Time // nil while waiting for credit
 		if c.credit.Load() > 0 {
 			if c.HasRoom(bytes) {

@@ -3,20 +3,22 @@ package webhook
 import (
 	"math/rand/v2"
 	"time"
+
+	"hawser/proto/support/backoff"
 )
 
 const (
 	// openAfter is the number of consecutive new failures that opens a circuit breaker.
 	openAfter = 3
-	// An open circuit breaker allows one probe after each pause. The pause starts at
-	// minProbePause and doubles up to maxProbePause.
-	minProbePause, maxProbePause = time.Second, time.Minute
 	// An event that is unrelated to the earlier failures will probably be accepted, so the
 	// circuit breaker lets it through as a probe after a shorter pause. The pause is at
 	// most probeNew if the event arrived after the last probe, and at most probeUntried
 	// otherwise.
 	probeNew, probeUntried = 2 * time.Second, 10 * time.Second
 )
+
+// probeBackoff is the pause after which an open circuit breaker allows one probe.
+var probeBackoff = backoff.Policy{First: time.Second, Max: time.Minute}
 
 // breaker is a circuit breaker. It limits the requests of a user, a tenant or a whole
 // receiver while all of those requests are failing. Any success resets the breaker to its
@@ -52,7 +54,7 @@ func (b *breaker) addFailures(n int, now time.Time) {
 func (b *breaker) startProbe(now time.Time) {
 	if b.isOpen() {
 		b.probes++
-		b.probed, b.retryAt = now, now.Add(backOff(minProbePause, maxProbePause, b.probes))
+		b.probed, b.retryAt = now, now.Add(jitteredDelay(probeBackoff, b.probes))
 	}
 }
 
@@ -71,21 +73,17 @@ func (b *breaker) probeAt(longest time.Duration) time.Time {
 func (b *breaker) pauseFor(arrived time.Time, suspect bool) time.Duration {
 	switch {
 	case suspect:
-		return maxProbePause
+		return probeBackoff.Max
 	case arrived.Before(b.probed):
 		return probeUntried
 	}
 	return probeNew
 }
 
-// backOff returns an exponential backoff delay. The "first" parameter is the initial delay,
-// which doubles with each attempt until it reaches the limit. A random jitter of up to half
-// the delay is subtracted.
-func backOff(first, limit time.Duration, tries int) time.Duration {
-	d := limit
-	if tries < 20 {
-		d = min(first<<max(tries-1, 0), limit)
-	}
+// jitteredDelay returns the delay after the given number of attempts. A random jitter of up to
+// half the delay is subtracted.
+func jitteredDelay(p backoff.Policy, tries int) time.Duration {
+	d := p.Delay(tries - 1)
 	return d - rand.N(d/2)
 }
 

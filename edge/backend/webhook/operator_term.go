@@ -3,6 +3,8 @@ package webhook
 import (
 	"context"
 	"time"
+
+	"hawser/proto/support/wakeup"
 )
 
 // operatorTerm is the policy for a receiver in the operator's configuration. The receiver has its
@@ -167,7 +169,7 @@ func (t *operatorTerm) recordRemoval(e *event) {
 	if e.replay {
 		t.replays--
 	}
-	notify(t.room)
+	wakeup.Send(t.room)
 }
 
 // recordOutcome is the courier's onOutcome function.
@@ -182,7 +184,7 @@ func (t *operatorTerm) recordOutcome(r *request, f *failure) {
 	}
 	t.unsaved += len(r.events)
 	if t.unsaved >= saveAfter {
-		notify(t.due)
+		wakeup.Send(t.due)
 	}
 }
 

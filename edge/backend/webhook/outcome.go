@@ -3,15 +3,15 @@ package webhook
 import (
 	"fmt"
 	"time"
+
+	"hawser/proto/support/backoff"
 )
 
-const (
-	// When delivery for a session or channel fails, the retry delay starts at minLaneRetry
-	// and doubles up to maxLaneRetry.
-	minLaneRetry, maxLaneRetry = 2 * time.Second, 5 * time.Minute
-	// maxRetryAfter is the longest delay that a receiver can request with Retry-After.
-	maxRetryAfter = time.Hour
-)
+// maxRetryAfter is the longest delay that a receiver can request with Retry-After.
+const maxRetryAfter = time.Hour
+
+// laneBackoff is the retry delay after delivery for a session or channel has failed.
+var laneBackoff = backoff.Policy{First: 2 * time.Second, Max: 5 * time.Minute}
 
 // recordSuccess removes the events of a successful request from the queue. It closes the
 // circuit breakers of the request's users, of its tenant and of the receiver.
@@ -43,7 +43,7 @@ func (q *queue) recordFailure(r *request, f *failure, now time.Time) {
 			q.requeue(l)
 		}
 		q.breaker.addFailures(openAfter, now)
-		q.hold = laterOf(q.hold, now.Add(backOff(minProbePause, maxProbePause, q.breaker.probes)))
+		q.hold = laterOf(q.hold, now.Add(jitteredDelay(probeBackoff, q.breaker.probes)))
 		q.setDown(f.err, q.breaker.since)
 		return
 	}
@@ -72,7 +72,7 @@ func (q *queue) recordFailure(r *request, f *failure, now time.Time) {
 			q.requeue(l)
 			continue
 		}
-		l.retryAt = laterOf(retryAfter, now.Add(backOff(minLaneRetry, maxLaneRetry, l.events[0].tries)))
+		l.retryAt = laterOf(retryAfter, now.Add(jitteredDelay(laneBackoff, l.events[0].tries)))
 		q.wakeAt = earlierOf(q.wakeAt, l.retryAt)
 		q.move(l, &q.retrying)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"hawser/edge/backend/outbound"
+	"hawser/proto/support/wakeup"
 )
 
 // outlet holds the undelivered events of one receiver. The mutex of its owner guards the queue.
@@ -23,7 +24,7 @@ func newOutlet(q *queue) outlet {
 // enqueue adds an event to the queue and wakes the courier. The caller must hold the owner's mutex.
 func (o *outlet) enqueue(e *event, now time.Time) {
 	o.queue.push(e, now)
-	notify(o.wake)
+	wakeup.Send(o.wake)
 }
 
 // courier sends the events of an outlet to its receiver. It owns the connections and the requests
@@ -122,7 +123,7 @@ func (c *courier) deliver(r *request) {
 	if aborted && !c.countAborted {
 		return // the events stay in the queue, so the next courier or the next term sends them
 	}
-	defer notify(c.outlet.wake)
+	defer wakeup.Send(c.outlet.wake)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if f == nil {

@@ -1,6 +1,10 @@
 package webhook
 
-import "context"
+import (
+	"context"
+
+	"hawser/proto/support/wakeup"
+)
 
 // Pause stops the delivery of journal events until resume is called, and waits until the senders
 // have saved their checkpoints. Afterward, they load the checkpoints again and reread the journal,
@@ -8,10 +12,10 @@ import "context"
 func (s *Service) Pause(ctx context.Context) (resume func(), err error) {
 	stopped := make(chan struct{}, 1)
 	s.paused.Store(&stopped)
-	notify(s.changed)
+	wakeup.Send(s.changed)
 	resume = func() {
 		s.paused.Store(nil)
-		notify(s.changed)
+		wakeup.Send(s.changed)
 	}
 	select {
 	case <-stopped:

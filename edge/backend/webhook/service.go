@@ -15,6 +15,7 @@ import (
 
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/ticks"
+	"hawser/proto/support/wakeup"
 )
 
 // Extent describes the range of batches that the journal currently contains.
@@ -152,7 +153,7 @@ func (s *Service) Reload(receivers []Receiver) {
 		}
 	}
 	s.directs.Store(&directs)
-	notify(s.changed)
+	wakeup.Send(s.changed)
 }
 
 // newSender returns a sender for r. If old is not nil, the new sender continues its counters and
@@ -238,7 +239,7 @@ func (s *Service) Run(ctx context.Context) {
 			}
 		}
 		if paused != nil {
-			notify(*paused)
+			wakeup.Send(*paused)
 		}
 		for name, snd := range wanted {
 			if active[name] == nil {

@@ -13,6 +13,7 @@ import (
 
 	"hawser/proto/cause"
 	"hawser/proto/names"
+	"hawser/proto/support/wakeup"
 )
 
 // These are the names of the checkpoints that the receivers of all tenants share. They cannot clash
@@ -93,7 +94,7 @@ func (s *Service) SetTenantReceivers(tenant string, created int64, receivers []R
 	s.tenants.setReceivers(tenant, created, plain)
 	s.formatted.setReceivers(tenant, created, formatted)
 	s.tenantDirects.setReceivers(tenant, formatted)
-	notify(s.changed)
+	wakeup.Send(s.changed)
 }
 
 func (s *Service) tenantSenders() []*tenantSender { return []*tenantSender{s.tenants, s.formatted} }
@@ -130,7 +131,7 @@ func (ts *tenantSender) setReceivers(tenant string, created int64, receivers []R
 	for _, r := range before {
 		o := t.outlets[r.id]
 		if o != nil {
-			notify(o.wake)
+			wakeup.Send(o.wake)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"hawser/proto/support/fair"
 	"hawser/proto/support/ticks"
+	"hawser/proto/support/wakeup"
 )
 
 const (
@@ -71,7 +72,7 @@ func (td *tenantDirects) open(receiver string, e Direct) *directSender {
 		ctx, end := context.WithCancel(context.Background()) // run ends all senders before it returns
 		a = &activeDirect{directSender: d, end: end}
 		td.active[e.Tenant], td.unstarted = a, append(td.unstarted, func() { d.run(ctx) })
-		notify(td.wake)
+		wakeup.Send(td.wake)
 	}
 	a.used = time.Now()
 	return a.directSender

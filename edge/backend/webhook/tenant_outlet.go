@@ -6,6 +6,7 @@ import (
 
 	"hawser/proto/support/fair"
 	"hawser/proto/support/ticks"
+	"hawser/proto/support/wakeup"
 )
 
 const (
@@ -168,7 +169,7 @@ func (t *tenantTerm) recordOutcome(o *tenantOutlet, r *tenantReceiver, q *reques
 	} else {
 		t.log.Warn("a request to a tenant's webhook failed; its events remain queued", "tenant", r.tenant, "webhook", r.Name, "err", f.err)
 	}
-	notify(o.room)
+	wakeup.Send(o.room)
 }
 
 // catchUp makes one pass over the journal for a receiver that is behind. The pass ends when it has

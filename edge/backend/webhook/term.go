@@ -266,12 +266,3 @@ func (t *term) save(ctx context.Context) error {
 	t.number = number
 	return nil
 }
-
-// notify wakes the loop that receives from c, without blocking. A loop that is already
-// running will run one more iteration.
-func notify(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}

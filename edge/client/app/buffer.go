@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 	"unicode/utf8"
+
+	"hawser/proto/support/wakeup"
 )
 
 // maxPendingBytes is the amount of unsent text at which writes block.
@@ -42,7 +44,7 @@ func (b *buffer) Write(p []byte) (n int, err error) {
 		fits := min(len(p)-n, maxPendingBytes-len(b.pending))
 		b.pending = append(b.pending, p[n:n+fits]...)
 		b.mu.Unlock()
-		signal(b.written)
+		wakeup.Send(b.written)
 		if n += fits; n == len(p) {
 			return n, nil
 		}
@@ -79,7 +81,7 @@ func (b *buffer) take() (text, status string) {
 		text = string([]rune(text)) // replaces each invalid byte, so the result does not depend on how the text was split
 	}
 	b.pending = append(b.pending[:0], b.pending[end:]...)
-	signal(b.room)
+	wakeup.Send(b.room)
 	return text, b.status
 }
 
@@ -97,12 +99,4 @@ func (b *buffer) wait(pause, patience time.Duration) error {
 		written = b.written
 	}
 	return context.Cause(b.life)
-}
-
-// signal performs a non-blocking send on a channel of capacity 1.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

@@ -12,6 +12,7 @@ import (
 
 	appv1 "hawser/proto/app/v1"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/backoff"
 )
 
 const (
@@ -25,6 +26,9 @@ const (
 	// retryTimeout is how long one update is retried. It exceeds the default lease of 20 s.
 	retryTimeout = 30 * time.Second
 )
+
+// retryBackoff is the delay before an update is retried.
+var retryBackoff = backoff.Policy{First: 50 * time.Millisecond, Max: time.Second}
 
 // ErrCancelled is returned by Stream if the key was cancelled, either by a client, by another
 // backend, or by the server because the key's lease expired during an outage. It is also
@@ -155,7 +159,7 @@ func (s *stream) endOperation(status string) *clientv1.Operation {
 func (s *stream) send(ctx context.Context, ops ...*clientv1.Operation) error {
 	request := &appv1.UpdateRequest{Tenant: s.client.tenant, Channel: s.answer.Channel, Ops: ops}
 	deadline := time.Now().Add(retryTimeout)
-	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+	for pause := retryBackoff.First; ; pause = retryBackoff.Next(pause) {
 		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
 		var response appv1.UpdateResponse
 		err := s.client.Call(attempt, "update", request, &response)

@@ -1,6 +1,10 @@
 package machine
 
-import "time"
+import (
+	"time"
+
+	"hawser/proto/support/backoff"
+)
 
 // The reconnect delay is rand(0, min(BackoffMost, BackoffFirst × 2ⁿ)), which is known as
 // exponential backoff with full jitter.
@@ -8,6 +12,9 @@ const (
 	BackoffFirst = 500 * time.Millisecond
 	BackoffMost  = 20 * time.Second
 )
+
+// reconnectBackoff is the reconnect delay before jitter.
+var reconnectBackoff = backoff.Policy{First: BackoffFirst, Max: BackoffMost}
 
 // AtOnce is the maximum delay before the first attempt after a stable connection is lost.
 // Usually, only a single connection has failed, and the user should not notice the
@@ -21,6 +28,5 @@ const AtOnce = 50 * time.Millisecond
 
 // Backoff returns the maximum delay after n consecutive failures.
 func Backoff(n int) time.Duration {
-	const doublings = 6 // 500 ms × 2⁶ exceeds BackoffMost
-	return min(BackoffMost, BackoffFirst<<min(n, doublings))
+	return reconnectBackoff.Delay(n)
 }

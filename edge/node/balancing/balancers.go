@@ -132,10 +132,8 @@ func (b *Balancers) DescribeLinks(a *clusterv1.LinksAnswer) {
 // directory that the request was sent.
 func (b *Balancers) endUndrain(ctx context.Context, dataDir string) {
 	if b.undrains.Load() {
-		select {
-		case <-ctx.Done():
+		if !ticks.Sleep(ctx, balancer.UndrainPeriod) {
 			return
-		case <-time.After(balancer.UndrainPeriod):
 		}
 		b.undrains.Store(false)
 	}

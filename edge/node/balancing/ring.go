@@ -9,6 +9,7 @@ import (
 	"hawser/edge/node/config"
 	"hawser/edge/sessions/place"
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/wakeup"
 )
 
 // publishRing sends the placement ring, and every later change to it, to the xDS clients
@@ -40,10 +41,7 @@ func (b *Balancers) publishRing(ctx context.Context, cfg config.Config, clients,
 func (b *Balancers) tenantChanges() <-chan struct{} {
 	changes := make(chan struct{}, 1)
 	b.deps.Tenants.Watch(func(_, _ *tenants.Set) {
-		select {
-		case changes <- struct{}{}:
-		default: // the receiver reads the latest tenants, so one pending value is enough
-		}
+		wakeup.Send(changes) // the receiver reads the latest tenants, so one pending value is enough
 	})
 	return changes
 }

@@ -16,6 +16,7 @@ import (
 	"hawser/edge/transport"
 	"hawser/proto/cause"
 	"hawser/proto/support/ticks"
+	"hawser/proto/support/wakeup"
 )
 
 // Deps holds the dependencies of a Drainer.
@@ -55,10 +56,7 @@ func (d *Drainer) restart(dry bool) error {
 			"restart it manually", d.env.Node)
 	}
 	if !dry {
-		select {
-		case d.restarts <- struct{}{}:
-		default: // a restart is already pending
-		}
+		wakeup.Send(d.restarts)
 	}
 	return nil
 }

@@ -18,6 +18,7 @@ import (
 	"hawser/edge/observe/metrics"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/wakeup"
 )
 
 const (
@@ -75,10 +76,7 @@ func Open(env component.Env, deps Deps) *Service {
 		nextInquiry: time.Now().Add(retryDelay),
 	}
 	s.feed = deps.Member.OpenFeed(ring.Settings, func(_, _ []*clusterv1.TenantRecord) {
-		select {
-		case s.changed <- struct{}{}:
-		default: // a signal is already pending
-		}
+		wakeup.Send(s.changed)
 	})
 	for name, handle := range s.handlers() {
 		deps.Member.HandleRelayedCalls(name, handle)

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	otlpv1 "hawser/proto/otlp/v1"
+	"hawser/proto/support/backoff"
+	"hawser/proto/support/ticks"
+	"hawser/proto/support/wakeup"
 )
 
 // enqueueSpan queues a span for export, or drops it if the queue is full.
@@ -21,10 +24,7 @@ func (t *Telemetry) enqueueSpan(s *otlpv1.Span) {
 	case waiting == t.cfg.Queue:
 		t.deps.Recorder.SpansLost(QueueFull, 1)
 	case waiting+1 >= t.cfg.Batch || t.cfg.Delay == 0:
-		select {
-		case t.full <- struct{}{}:
-		default: // a wakeup is already pending
-		}
+		wakeup.Send(t.full)
 	}
 }
 
@@ -64,23 +64,18 @@ func (t *Telemetry) spansLoop(ctx context.Context) {
 	}
 }
 
-// Bounds of the exponential backoff between attempts to send a batch.
-const (
-	minBackoff = time.Second
-	maxBackoff = 30 * time.Second
-)
+// sendBackoff is the mean delay between attempts to send a batch.
+var sendBackoff = backoff.Policy{First: time.Second, Max: 30 * time.Second}
 
 // sendSpans retries a batch until the collector accepts it or rejects it permanently. It
 // returns false if ctx is done first.
 func (t *Telemetry) sendSpans(ctx context.Context, c *client, batch []*otlpv1.Span) bool {
-	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
+	for pause := sendBackoff.First; ; pause = sendBackoff.Next(pause) {
 		if t.sendBatch(ctx, c, batch) {
 			return true
 		}
 		wait := max(pause/2+rand.N(pause), c.throttleRemaining())
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if !ticks.Sleep(ctx, wait) {
 			return false
 		}
 	}

@@ -11,13 +11,12 @@ import (
 	"hawser/edge/backend/hooks"
 	appv1 "hawser/proto/app/v1"
 	"hawser/proto/cause"
+	"hawser/proto/support/backoff"
 	"hawser/proto/support/status"
+	"hawser/proto/support/ticks"
 )
 
 const (
-	// The delay before a repeated call doubles from minRetryDelay to maxRetryDelay.
-	minRetryDelay = 100 * time.Millisecond
-	maxRetryDelay = 5 * time.Second
 	// maxInvalid is the number of invalid responses to one message that close the connection. A
 	// backend or its proxy may send a few during a restart.
 	maxInvalid = 8
@@ -28,6 +27,9 @@ const (
 	// backlogInterval is the time between two checks of a client's backlog.
 	backlogInterval = 20 * time.Millisecond
 )
+
+// retryBackoff is the delay before a repeated call.
+var retryBackoff = backoff.Policy{First: 100 * time.Millisecond, Max: 5 * time.Second}
 
 var errOtherUser = status.Permanent(status.Forbidden, "the connection already has a different user")
 
@@ -76,20 +78,10 @@ func inActor[T any](q *queue, f func() T) T {
 	return await(q, func(done func(T)) { q.conn.Post(func() { done(f()) }) })
 }
 
-// sleep reports whether the time has passed without the queue being canceled.
-func (q *queue) sleep(d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-q.ctx.Done():
-		return false
-	}
-}
-
 // backOff sleeps after the given number of earlier failures. Jitter spreads the calls that reach a restarted backend.
 func (q *queue) backOff(failures int) bool {
-	delay := min(minRetryDelay<<min(failures, 16), maxRetryDelay)
-	return q.sleep(delay - rand.N(delay/4))
+	delay := retryBackoff.Delay(failures)
+	return ticks.Sleep(q.ctx, delay-rand.N(delay/4))
 }
 
 // awaitReader waits until the client has room for another response, which bounds the memory for
@@ -97,7 +89,7 @@ func (q *queue) backOff(failures int) bool {
 func (q *queue) awaitReader() {
 	backlog, lastRead := q.conn.Backlog(), time.Now()
 	for backlog > 0 {
-		if !q.sleep(backlogInterval) {
+		if !ticks.Sleep(q.ctx, backlogInterval) {
 			return
 		}
 		previous := backlog
@@ -169,7 +161,7 @@ func (q *queue) admit(isRepeat bool) *appv1.MessageHook {
 		if v.wait == 0 {
 			return v.request
 		}
-		if !q.sleep(v.wait) {
+		if !ticks.Sleep(q.ctx, v.wait) {
 			return nil
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"hawser/actors/ports"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/wakeup"
 )
 
 const (
@@ -79,10 +80,7 @@ func (t *TracePublisher) Handle(ask *clusterv1.FollowAsk, now time.Time) *cluste
 	default:
 		t.traces[ask.GetId()] = &activeTrace{until: now.Add(traceLease), target: ports.TraceTarget{Tenant: ask.GetTenant(), User: ask.GetUser(), Session: ask.GetSession(), Channel: ask.GetChannel()}}
 		t.updateTargets()
-		select {
-		case t.wake <- struct{}{}:
-		default:
-		}
+		wakeup.Send(t.wake)
 	}
 	return &clusterv1.FollowAnswer{TracesTenants: true}
 }

@@ -8,6 +8,7 @@ import (
 
 	"hawser/proto/cause"
 	"hawser/proto/support/ticks"
+	"hawser/proto/support/wakeup"
 )
 
 const (
@@ -112,10 +113,7 @@ func (p *Probe) Watch(socket uint64, account any) {
 	ok := p.table.watch(socket, account, time.Now())
 	p.mu.Unlock()
 	if first {
-		select {
-		case p.wake <- struct{}{}:
-		default:
-		}
+		wakeup.Send(p.wake)
 	}
 	if !ok {
 		p.overflow.Add(1)

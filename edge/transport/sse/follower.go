@@ -15,14 +15,11 @@ import (
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/codec"
+	"hawser/proto/support/backoff"
 )
 
-// A subscription that failed temporarily is retried after about firstRetry. The delay
-// doubles after each failure, up to lastRetry.
-const (
-	firstRetry = time.Second
-	lastRetry  = 16 * time.Second
-)
+// retryBackoff is the mean delay before a subscription that failed temporarily is retried.
+var retryBackoff = backoff.Policy{First: time.Second, Max: 16 * time.Second}
 
 // subscriptionState is the outcome of the latest subscribe command for a channel. Its values are part
 // of the handover format.
@@ -228,7 +225,7 @@ func (f *follower) recordError(i int, e *clientv1.Error, engine sender) {
 		f.refusal, f.channels[i].state = cmp.Or(f.refusal, refuseAnonymous), stateRefused
 	case temporary:
 		c := &f.channels[i]
-		c.state, c.delay = stateRetrying, min(max(2*c.delay, firstRetry), lastRetry)
+		c.state, c.delay = stateRetrying, retryBackoff.Next(c.delay)
 		engine.sendAfter(c.delay/2+rand.N(c.delay), frame.Text, f.appendSubscribe(nil, i))
 	default:
 		f.refusal = cmp.Or(f.refusal, refusalOfError(e))

@@ -93,8 +93,8 @@ func TestFollowerRetriesSubscription(t *testing.T) {
 	if want := `{"id":1,"subscribe":{"channel":"a","since":{"incarnation":"k","seq":41}}}`; len(s.sent) != 8 || s.sent[7] != want {
 		t.Fatalf("got %q, want %s eight times", s.sent, want)
 	}
-	if s.delays[0] >= 2*firstRetry || s.delays[7] < lastRetry/2 || s.delays[7] >= 2*lastRetry {
-		t.Errorf("got delays %v, want them to grow from %v to %v", s.delays, firstRetry, lastRetry)
+	if s.delays[0] >= 2*retryBackoff.First || s.delays[7] < retryBackoff.Max/2 || s.delays[7] >= 2*retryBackoff.Max {
+		t.Errorf("got delays %v, want them to grow from %v to %v", s.delays, retryBackoff.First, retryBackoff.Max)
 	}
 	s.receive(`{"id":1,"error":{"code":403}}`)
 	if got := s.sent[len(s.sent)-1]; got != "close" {

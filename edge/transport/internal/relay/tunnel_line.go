@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"hawser/edge/transport/tcp"
+	"hawser/proto/support/wakeup"
 )
 
 // lineTunnel is the entry node's end of a relay over a trunk, as used by the goroutine
@@ -166,10 +167,7 @@ func (t *lineTunnel) HandleData(b []byte) {
 
 // HandleWritable implements LineHandler.
 func (t *lineTunnel) HandleWritable() {
-	select {
-	case t.writable <- struct{}{}:
-	default:
-	}
+	wakeup.Send(t.writable)
 }
 
 // HandleEnd implements LineHandler.

@@ -25,6 +25,7 @@ import (
 	"hawser/edge/cmd/hawser/internal/remote"
 	"hawser/edge/node/config"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/ticks"
 	"hawser/proto/textfile"
 )
 
@@ -345,10 +346,8 @@ func (b *balancerFile) followRing(ctx context.Context) error {
 			failed = err.Error()
 			fmt.Fprintln(command.Lines(b.stderr), "hawser:", failed+"; retrying")
 		}
-		select {
-		case <-ctx.Done():
+		if !ticks.Sleep(ctx, frontPause) {
 			return nil
-		case <-time.After(frontPause):
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"hawser/proto/support/backoff"
 )
 
 const (
@@ -15,15 +17,13 @@ const (
 	checkTimeout  = 2 * time.Second
 	// checkFailures is the number of consecutive failed checks that mark a node as failing.
 	checkFailures = 2
-
-	// A failing node recovers once it has passed every check for a full recovery period.
-	// The period starts at minRecovery and doubles each time the node fails again. This
-	// backoff is necessary because every change reloads nginx, and the old nginx workers
-	// keep running until their connections close. The period is reset after the node has
-	// been healthy for 2*maxRecovery.
-	minRecovery = 5 * time.Second
-	maxRecovery = 5 * time.Minute
 )
+
+// recoveryBackoff is the period for which a failing node must pass every check to recover.
+// The period doubles each time the node fails again. This backoff is necessary because every
+// change reloads nginx, and the old nginx workers keep running until their connections close.
+// The period is reset after the node has been healthy for twice the maximum.
+var recoveryBackoff = backoff.Policy{First: 5 * time.Second, Max: 5 * time.Minute}
 
 // Monitor checks /ws/health on the client port of each node. The zero value is ready to use. It
 // is not safe for concurrent use.
@@ -76,14 +76,14 @@ func (h *nodeHealth) record(now time.Time, passed bool) {
 		h.failures = 0
 		healthyFor := now.Sub(h.lastFailure)
 		h.failing = h.failing && healthyFor < h.recovery
-		if healthyFor >= 2*maxRecovery {
+		if healthyFor >= 2*recoveryBackoff.Max {
 			h.recovery = 0
 		}
 		return
 	}
 	h.lastFailure = now
 	if h.failures++; h.failures >= checkFailures && !h.failing {
-		h.failing, h.recovery = true, min(max(2*h.recovery, minRecovery), maxRecovery)
+		h.failing, h.recovery = true, recoveryBackoff.Next(h.recovery)
 	}
 }
 

@@ -42,7 +42,7 @@ func TestMonitor(t *testing.T) {
 func TestRecoveryDoubles(t *testing.T) {
 	var h nodeHealth
 	now := time.Now()
-	for _, want := range []time.Duration{minRecovery, 2 * minRecovery, 4 * minRecovery} {
+	for _, want := range []time.Duration{recoveryBackoff.First, 2 * recoveryBackoff.First, 4 * recoveryBackoff.First} {
 		for range checkFailures {
 			h.record(now, false)
 		}

@@ -17,6 +17,7 @@ import (
 	"hawser/cluster/ring"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
+	"hawser/proto/support/ticks"
 )
 
 // coreWait is the default time limit for all role changes. Each one may copy all streams.
@@ -155,8 +156,10 @@ func (x *coreChange) awaitRoles(ctx context.Context, index uint64) (checkup.Stat
 		if ctx.Err() == nil {
 			x.printProgress("waiting: " + pending)
 		}
-		if err := pause(ctx, pollInterval); err != nil {
-			return state, errors.Join(err, errors.New("the change continues; check it with hawser cluster core, and see "+runbookLink(checkup.CoreRunbook)))
+		if !ticks.Sleep(ctx, pollInterval) {
+			advice := "the change continues; check it with hawser cluster core, and see " +
+				runbookLink(checkup.CoreRunbook)
+			return state, errors.Join(context.Cause(ctx), errors.New(advice))
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"hawser/cluster/admin/checkup"
 	"hawser/edge/cmd/hawser/internal/command"
 	"hawser/edge/cmd/hawser/internal/remote"
+	"hawser/proto/support/ticks"
 )
 
 const (
@@ -152,8 +153,8 @@ func (x *restart) fetchSettledReport(ctx context.Context) (*clusterReport, error
 			x.lastLine = line
 			fmt.Fprintln(x.w, line)
 		}
-		if err := pause(ctx, pollInterval); err != nil {
-			return nil, err
+		if !ticks.Sleep(ctx, pollInterval) {
+			return nil, context.Cause(ctx)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"hawser/cluster/admin/adminclient"
 	"hawser/cluster/admin/api"
 	"hawser/cluster/ring"
+	"hawser/proto/support/ticks"
 )
 
 const (
@@ -28,8 +29,8 @@ const (
 // without any. Clients that cannot be moved are reported, but they do not cause an error.
 func (x *restart) rebalance(ctx context.Context) error {
 	for pass := 0; ; pass++ {
-		if err := pause(ctx, countsAge); err != nil {
-			return err
+		if !ticks.Sleep(ctx, countsAge) {
+			return context.Cause(ctx)
 		}
 		var plan *api.RebalancePlan
 		var last *api.RebalanceStatus
@@ -88,19 +89,8 @@ func (x *restart) awaitRebalance(ctx context.Context) error {
 		case "paused", "cancelled":
 			return errors.New("the rebalance was " + r.State)
 		}
-		if err := pause(ctx, pollInterval); err != nil {
-			return err
+		if !ticks.Sleep(ctx, pollInterval) {
+			return context.Cause(ctx)
 		}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-timer.C:
-		return nil
 	}
 }
