@@ -16,7 +16,11 @@ var errOtherUser = status.Permanent(status.Forbidden, "the credential belongs to
 func (c *Conn) credentialHeader(e session.Authenticate) string {
 	headers, ok := c.system.tenants.(ports.CredentialHeaders)
 	isSignIn := e.Refresh && c.system.dialects.listsUsers(c.wire.Protocol)
-	if !ok || e.Token == "" || ports.IsJWT(e.Token) || isSignIn || c.system.connectHookOf(c.tenant, c.rawPath()) != ports.ConnectHookIdentifies {
+	isOpaque := e.Token != "" && !ports.IsJWT(e.Token)
+	if !ok || !isOpaque || isSignIn {
+		return ""
+	}
+	if c.system.connectHookOf(c.tenant, c.rawPath()) != ports.ConnectHookIdentifies {
 		return ""
 	}
 	return headers.CredentialHeader(c.tenant, c.rawPath())

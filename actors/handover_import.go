@@ -159,7 +159,6 @@ func (im *Import) newConn(r *carriedv1.Connection, transport ports.Transport, gr
 // checkRecord checks that the parts of a record agree with each other and with this node.
 func checkRecord(r *carriedv1.Connection, c *Conn) error {
 	phase := r.Session.Phase
-	isNew, isOpen, isClosing := phase == carriedv1.Session_PHASE_NEW, phase == carriedv1.Session_PHASE_OPEN, phase == carriedv1.Session_PHASE_CLOSING
 	switch {
 	case r.Protocol >= uint32(ports.ProtocolCount) || ports.WireAt(c.wire.Index()) != c.wire:
 		return fmt.Errorf("unknown protocol %d", r.Protocol)
@@ -167,11 +166,27 @@ func checkRecord(r *carriedv1.Connection, c *Conn) error {
 		return fmt.Errorf("protocol %d is not enabled on this node", r.Protocol)
 	case phase == carriedv1.Session_PHASE_LOGIN && !c.system.AuthenticatesByRPC():
 		return errors.New("the client must log in by RPC, but no route authenticates clients")
-	case !isClosing && (r.Established != isOpen || r.Owner && !isOpen || (r.SessionId == "") != isNew || r.User != r.Session.User),
-		r.SessionId == "" && (r.Owner || len(r.Session.Subscriptions) > 0):
+	case !identityMatchesSession(r):
 		return errors.New("the connection's identity does not match its session")
 	}
 	return nil
+}
+
+func identityMatchesSession(r *carriedv1.Connection) bool {
+	lacksID := r.SessionId == ""
+	needsID := r.Owner || len(r.Session.Subscriptions) > 0
+	if lacksID && needsID {
+		return false
+	}
+	phase := r.Session.Phase
+	if phase == carriedv1.Session_PHASE_CLOSING {
+		return true
+	}
+	isNew, isOpen := phase == carriedv1.Session_PHASE_NEW, phase == carriedv1.Session_PHASE_OPEN
+	if r.Owner && !isOpen {
+		return false
+	}
+	return r.Established == isOpen && lacksID == isNew && r.User == r.Session.User
 }
 
 func (im *Import) outboxOf(o *carriedv1.Outbox) (outbox.Snapshot, error) {
@@ -182,7 +197,9 @@ func (im *Import) outboxOf(o *carriedv1.Outbox) (outbox.Snapshot, error) {
 		}
 		out.Frames = append(out.Frames, im.frames[i])
 	}
-	if out.Offset > 0 && (len(out.Frames) == 0 || out.Offset >= out.Frames[0].Len()) || outbox.TotalLen(out.Frames) > math.MaxInt32 {
+	isInFirstFrame := len(out.Frames) > 0 && out.Offset < out.Frames[0].Len()
+	hasInvalidOffset := out.Offset > 0 && !isInFirstFrame
+	if hasInvalidOffset || outbox.TotalLen(out.Frames) > math.MaxInt32 {
 		return out, errors.New("the outbox has an invalid offset or size")
 	}
 	return out, nil
@@ -208,8 +225,11 @@ func (c *Conn) continueImported(r *carriedv1.Connection, first session.Imported)
 		c.enterPresence("", nil, nil)
 	}
 	c.step(first)
-	if r.Established && (r.Degraded || s.Degraded() != "" || s.degradeNotices.isCutOff != nil) {
-		c.shard.send(notifyOne{c}) // after the step, because the notice depends on the subscriptions
+	if r.Established {
+		mayNeedNotice := r.Degraded || s.Degraded() != "" || s.degradeNotices.isCutOff != nil
+		if mayNeedNotice {
+			c.shard.send(notifyOne{c}) // after the step, because the notice depends on the subscriptions
+		}
 	}
 	if r.Session.Phase == carriedv1.Session_PHASE_CLOSING {
 		c.transport.Finish()
@@ -253,12 +273,12 @@ func (c *Conn) importMove(m *carriedv1.PendingMove) {
 	defer c.shard.mu.Unlock()
 	s.moving.Add(1)
 	c.shard.moves[c] = pendingMove{deadline: s.clockMillisAt(m.DeadlineUnixMs), url: m.Url, move: m.Move,
-		resendAt: s.clockMillisAt(m.ResendUnixMs), interval: max(m.IntervalMs, moveResendInterval.Milliseconds())}
+		resendAt: s.clockMillisAt(m.ResendUnixMs), interval: max(m.IntervalMs, moveBackoff.First.Milliseconds())}
 }
 
 func (c *Conn) importExpiry(r *carriedv1.Connection) {
 	s := c.system
-	if l := r.Login; l != nil && (l.ByProxy && c.proxy() != nil || !l.ByProxy && s.connectHookOf(c.tenant, c.rawPath()) != ports.ConnectHookOff) {
+	if l := r.Login; l != nil && c.canRenewLogin(l.ByProxy) {
 		s.logins.add(c, &login{
 			request: ports.LoginRequest{Tenant: c.tenant, Handshake: c.markRaw(session.ImportHandshake(l.Handshake, c.session.Group())), ClientName: l.ClientName, ClientVersion: l.ClientVersion, Renewal: true,
 				Greeting: ports.Greeting{Data: l.Data, ClientHeader: l.ClientHeader}, ByProxy: l.ByProxy},
@@ -268,6 +288,14 @@ func (c *Conn) importExpiry(r *carriedv1.Connection) {
 	if r.DueUnixMs != 0 { // round to the nearest second, so that repeated handovers do not extend a token
 		c.expires.Store(uint32(min(max((s.clockMillisAt(r.DueUnixMs)+500)/1000, 1), math.MaxUint32)))
 	}
+}
+
+// canRenewLogin reports whether the proxy or the connect hook that approved a login is still configured.
+func (c *Conn) canRenewLogin(byProxy bool) bool {
+	if byProxy {
+		return c.proxy() != nil
+	}
+	return c.system.connectHookOf(c.tenant, c.rawPath()) != ports.ConnectHookOff
 }
 
 // importJournal continues the connection's journal record. If the old process could not pass one

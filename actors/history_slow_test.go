@@ -190,7 +190,7 @@ func (m *historyModel) arrived(k *reader) {
 			m.w.t.Errorf("%s: subscribed %v, want %v", channel, k.live[channel], in)
 		}
 		end := m.streams[channel].position()
-		if in && (k.stands[channel].GetIncarnation() != end.Incarnation || k.stands[channel].GetSeq() != end.Seq) {
+		if in && !isSamePosition(k.stands[channel], end) {
 			m.w.t.Errorf("%s: the reader stands at %v, the channel at %v", channel, k.stands[channel], end)
 		}
 	}
@@ -201,10 +201,14 @@ func (m *historyModel) subscribed(k *reader, id uint32, s *clientv1.Subscribed) 
 	if !s.Recoverable || s.Position == nil {
 		m.w.t.Errorf("%s: subscribed without a position: %v", s.Channel, s)
 	}
-	if s.Recovered && (since.GetIncarnation() != s.Position.Incarnation || since.GetSeq() != s.Position.Seq) {
+	if s.Recovered && !isSamePosition(since, s.Position) {
 		m.w.t.Errorf("%s: recovered at %v, the reader asked for %v", s.Channel, s.Position, since)
 	}
 	k.stands[s.Channel], k.live[s.Channel] = s.Position, true
+}
+
+func isSamePosition(got, want *clientv1.Position) bool {
+	return got.GetIncarnation() == want.Incarnation && got.GetSeq() == want.Seq
 }
 
 func (m *historyModel) publication(k *reader, p *clientv1.Publication) {

@@ -43,7 +43,13 @@ func (h topicSlot) isUnstored() bool { return h.topic.tail.Load() == nil && h.to
 func (s *shard) warnIfUnnotified(c *Conn, d *degradation) {
 	notices := &s.system.degradeNotices
 	isAffected := func(h topicSlot) bool {
-		return h.isUnstored() && (d == notices.link || d == notices.cutOff && notices.isCutOff(c.tenant, h.topic.key.channel))
+		if !h.isUnstored() {
+			return false
+		}
+		if d == notices.link {
+			return true
+		}
+		return d == notices.cutOff && notices.isCutOff(c.tenant, h.topic.key.channel)
 	}
 	if d != nil && c.wire.Protocol.IsDialect() && slices.ContainsFunc(c.slots, isAffected) {
 		s.system.log.Warn("clients may have missed publications without history, and cannot be notified in their protocol",

@@ -2,6 +2,7 @@ package actors
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"hawser/actors/session"
 	"hawser/proto/cause"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/backoff"
 )
 
 // pendingMove is the state of a connection whose client was asked to move to another node.
@@ -20,10 +22,10 @@ type pendingMove struct {
 	interval int64          // current resend interval in milliseconds
 }
 
-// moveResendInterval is the delay before a move request is first resent. The delay doubles
+// moveBackoff is the delay before a move request is resent. The delay doubles
 // after each resend. Requests are resent because the client may still have been connecting,
 // or its attempt to move may have failed.
-const moveResendInterval = 2 * time.Second
+var moveBackoff = backoff.Policy{First: 2 * time.Second, Max: math.MaxInt64}
 
 // Move asks the client to reconnect to another node. The connection works normally until a
 // newer connection takes over the session. After the takeover, the old connection only
@@ -85,7 +87,7 @@ func (s *shard) awaitMove(c *Conn, e session.AwaitMove) {
 	if _, again := s.moves[c]; !again {
 		s.system.moving.Add(1)
 	}
-	now, pause := s.system.clockMillis(), moveResendInterval.Milliseconds()
+	now, pause := s.system.clockMillis(), moveBackoff.First.Milliseconds()
 	s.moves[c] = pendingMove{now + e.Within.Milliseconds(), e.URL, e.Move, now + pause, pause}
 }
 
@@ -107,7 +109,7 @@ func (s *shard) findOverdue(millis int64) {
 			s.actions = append(s.actions, sweepAction{conn: c, code: cause.Moved, url: d.url})
 		case d.move != nil && millis >= d.resendAt:
 			s.actions = append(s.actions, sweepAction{conn: c, move: d.move})
-			d.interval *= 2
+			d.interval = moveBackoff.Next(time.Duration(d.interval) * time.Millisecond).Milliseconds()
 			d.resendAt = millis + d.interval
 			s.moves[c] = d
 		}

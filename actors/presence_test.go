@@ -291,7 +291,11 @@ func TestWatchersAgainstModel(t *testing.T) {
 		w.system.PresenceChanged("acme", "room", []*clientv1.Member{member(name)}, nil, nil)
 		w.settle()
 		for i, k := range all {
-			if got := attendance(t, k.take()); got != "" != watching[k] || watching[k] && got != "+"+name {
+			want := ""
+			if watching[k] {
+				want = "+" + name
+			}
+			if got := attendance(t, k.take()); got != want {
 				t.Fatalf("step %d: client %d, watching %v, got %q", step, i, watching[k], got)
 			}
 		}

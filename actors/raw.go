@@ -67,7 +67,13 @@ func (s *System) ExplainRawClose(tenant, user, sessionID string, f ports.Farewel
 // If the client has hung up, its remaining data is read even though the queue is full.
 func (c *Conn) IsReadPaused(hasHungUp bool) bool {
 	d := c.raw()
-	return d != nil && (!c.established.Load() || !hasHungUp && d.IsFull(rawConn{c})) && !c.out.Sealed()
+	if d == nil {
+		return false
+	}
+	if !c.established.Load() {
+		return !c.out.Sealed()
+	}
+	return !hasHungUp && d.IsFull(rawConn{c}) && !c.out.Sealed()
 }
 
 // ReviewRaw calls RawDialect.Review for each raw connection.
@@ -142,7 +148,7 @@ func (c rawConn) Admit(bytes int, isRepeat bool) (wait time.Duration, ok bool) {
 	switch {
 	case isClosing && !c.mayOutliveSocket():
 		return 0, false
-	case !isClosing && (!c.established.Load() || c.session.IsSubscribing() || s.handover.Load() != nil):
+	case !isClosing && !c.isReadyForMessages():
 		return rawWait, true
 	case isRepeat:
 		return 0, true
@@ -157,6 +163,10 @@ func (c rawConn) Admit(bytes int, isRepeat bool) (wait time.Duration, ok bool) {
 	}
 	c.session.Spend(now, bytes)
 	return 0, true
+}
+
+func (c rawConn) isReadyForMessages() bool {
+	return c.established.Load() && !c.session.IsSubscribing() && c.system.handover.Load() == nil
 }
 
 // mayOutliveSocket reports whether the backend still receives the messages of a closing connection.

@@ -42,7 +42,7 @@ func (s *System) Approve(tenant string, h ports.Handshake, done func(*session.Ap
 			done(a, err)
 		})
 	}
-	if s.connectHookOf(tenant, h.Path) == ports.ConnectHookIdentifies && (h.Token == "" || s.isOpaque(tenant, h)) {
+	if s.isIdentifiedByHook(tenant, h) {
 		a.IsRenewable = true
 		ask()
 		return
@@ -55,6 +55,14 @@ func (s *System) Approve(tenant string, h ports.Handshake, done func(*session.Ap
 		login.Identity, login.Verified = id, true
 		ask()
 	})
+}
+
+// isIdentifiedByHook reports whether the connect hook identifies a raw client, so that the node verifies no token.
+func (s *System) isIdentifiedByHook(tenant string, h ports.Handshake) bool {
+	if s.connectHookOf(tenant, h.Path) != ports.ConnectHookIdentifies {
+		return false
+	}
+	return h.Token == "" || s.isOpaque(tenant, h)
 }
 
 // isOpaque reports whether the handshake's token is a credential that the connect hook receives.

@@ -35,7 +35,8 @@ func (c *Conn) setIssued(t time.Time) {
 func (s *System) CloseRevoked(tenant, user string, cutoff time.Time, isRepeat bool) (sessions int, lacksIssueTime bool) {
 	for _, c := range s.directory.userConns(tenant, user) {
 		issued := c.issued.Load()
-		hasNewToken := int64(issued) >= cutoff.Unix() || issued == issuedUnknown && isRepeat
+		isPresumedNew := issued == issuedUnknown && isRepeat
+		hasNewToken := int64(issued) >= cutoff.Unix() || isPresumedNew
 		if hasNewToken && c.since >= cutoff.UnixMilli() {
 			continue
 		}

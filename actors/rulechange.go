@@ -229,7 +229,8 @@ func (s *System) ReviewSubscriptions(before []Rule) {
 	for key := range s.topics.byKey.all {
 		old, _ := channelrule.Find(before, key.tenant, key.channel)
 		next, _ := s.config.tenantRule(key.tenant, key.channel)
-		changesAccess := old.Subscribe != next.Subscribe || next.Subscribe == channelrule.ByUser && old.Pattern != next.Pattern
+		changesUserPattern := next.Subscribe == channelrule.ByUser && old.Pattern != next.Pattern
+		changesAccess := old.Subscribe != next.Subscribe || changesUserPattern
 		changesWriters := next.IsState() && old.Publish != next.Publish
 		if changesAccess || changesWriters || old.Presence != next.Presence {
 			if changed[key.tenant] == nil {

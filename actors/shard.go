@@ -286,8 +286,11 @@ func (s *shard) deliverTo(t *tally, c *Conn) {
 		return
 	}
 	f := t.frames[c.wire.Index()]
-	if f == nil || t.item != nil && s.alreadyReceived(c, t.topic, t.item) {
-		return // c joined after the publication was encoded, or already received the publication while joining
+	if f == nil {
+		return // c joined after the publication was encoded
+	}
+	if t.item != nil && s.alreadyReceived(c, t.topic, t.item) {
+		return // c received the publication while joining
 	}
 	if t.excluded != nil && t.excluded.excludes(c) {
 		s.skipExcluded(t.delivery, c)

@@ -520,7 +520,10 @@ func (s *System) DeliverUser(tenant, user string, data []byte) (sessions int) {
 func (s *System) DeliverUserLate(tenant, user string, data []byte, delay time.Duration) (sessions int) {
 	message := directMessage(data)
 	for _, c := range s.directory.userConns(tenant, user) {
-		if s.wasOpen(c, delay) && s.sendDirect(c, message) {
+		if !s.wasOpen(c, delay) {
+			continue
+		}
+		if s.sendDirect(c, message) {
 			sessions++
 		}
 	}
@@ -536,7 +539,10 @@ func (s *System) DeliverSession(tenant, session string, data []byte) bool {
 // DeliverSessionLate is like DeliverSession, but skips the same connections as DeliverLate.
 func (s *System) DeliverSessionLate(tenant, session string, data []byte, delay time.Duration) bool {
 	c := s.directory.session(tenant, session)
-	return c != nil && s.wasOpen(c, delay) && s.sendDirect(c, directMessage(data))
+	if c == nil || !s.wasOpen(c, delay) {
+		return false
+	}
+	return s.sendDirect(c, directMessage(data))
 }
 
 // wasOpen reports whether a connection was already open the given time ago.

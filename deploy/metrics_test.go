@@ -90,7 +90,8 @@ func TestMetricsExist(t *testing.T) {
 	for _, query := range queries {
 		for _, name := range metricName.FindAllString(query, -1) {
 			base := strings.TrimSuffix(name, "_bucket")
-			if kinds[base] == "" || base != name && kinds[base] != "histogram" {
+			isInvalidBucket := base != name && kinds[base] != "histogram"
+			if kinds[base] == "" || isInvalidBucket {
 				t.Errorf("%s: no metric %s in the metrics reference", query, name)
 			}
 			if kinds[base] == "counter" && !regexp.MustCompile(`(rate|increase)\([^)]*`+name).MatchString(query) && !strings.Contains(query, name+`{job="$job"} - `) && !strings.Contains(query, "- "+name) {
@@ -149,7 +150,9 @@ func TestAlarmsAreExplained(t *testing.T) {
 			if !strings.Contains(read(t, "RUNBOOK.md"), "`"+rule.Alert+"`") {
 				t.Errorf("%s is not named in the RUNBOOK", rule.Alert)
 			}
-			if severity := rule.Labels["severity"]; severity != "page" && severity != "ticket" || rule.Annotations["summary"] == "" {
+			severity := rule.Labels["severity"]
+			isKnownSeverity := severity == "page" || severity == "ticket"
+			if !isKnownSeverity || rule.Annotations["summary"] == "" {
 				t.Errorf("%s: severity %q: want page or ticket, and a summary", rule.Alert, severity)
 			}
 		}

@@ -10,7 +10,8 @@ func (o *Outbox) PutBurst(frames []*Frame, b Bounds) (first bool, err error) {
 		return false, ErrSealed
 	}
 	for _, f := range frames {
-		first = o.put(f, b.Meter) || first
+		wasEmpty := o.put(f, b.Meter)
+		first = first || wasEmpty
 	}
 	if q := o.queue; q != nil {
 		// Droppable publications can keep the queue full forever, so they must not inherit the room of earlier bursts.

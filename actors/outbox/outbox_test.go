@@ -150,8 +150,9 @@ func (m *outboxModel) put() {
 	empty := len(m.naive.queue) == 0
 	first, err := m.real.Put(NewFrame(b), m.limit)
 	want := m.naive.put(b, m.limit)
-	if err != want || first != (empty && want == nil) {
-		m.t.Errorf("put of %d: got first %v, %v; want first %v, %v", len(b), first, err, empty && want == nil, want)
+	wantFirst := empty && want == nil
+	if err != want || first != wantFirst {
+		m.t.Errorf("put of %d: got first %v, %v; want first %v, %v", len(b), first, err, wantFirst, want)
 	}
 }
 

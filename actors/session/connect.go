@@ -197,7 +197,8 @@ func (s *Session) setIdentity(id Identity) {
 		permits = s.claims.permits
 	}
 	s.user, s.claims = id.User, nil
-	if id.Subscribe != nil || id.Publish != nil || id.Claims != nil || path != "" || permits != nil {
+	hasClaims := id.Subscribe != nil || id.Publish != nil || id.Claims != nil
+	if hasClaims || path != "" || permits != nil {
 		s.claims = &claims{id.Subscribe, id.Publish, id.Claims, path, permits}
 	}
 }

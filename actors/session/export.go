@@ -17,7 +17,9 @@ var ErrInterrupted = status.Temporary(status.Unavailable, "the node was upgraded
 // IsWaiting reports whether the session is waiting for the node to open it, or for the backend
 // to authorize a command.
 func (s *Session) IsWaiting() bool {
-	return s.phase == phaseVerifying && !s.awaitsLogin() || s.transient != nil && len(s.transient.decisions) > 0
+	awaitsOpen := s.phase == phaseVerifying && !s.awaitsLogin()
+	awaitsDecision := s.transient != nil && len(s.transient.decisions) > 0
+	return awaitsOpen || awaitsDecision
 }
 
 // LoginEpoch returns Open.Epoch if the client must still log in by RPC. Otherwise ok is false.

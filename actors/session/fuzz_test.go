@@ -261,12 +261,13 @@ func (s *sessionFuzz) step(e Event) {
 // checkUpdate checks the authorization of an update.
 func (s *sessionFuzz) checkUpdate(e Update, superseded bool) {
 	rule, _ := s.session.config.rule(e.Update.Channel)
+	isRefused := func() bool { return rule.Publish == Refuse || s.denied[e.Update.Ops[0]] }
 	switch {
 	case superseded || !rule.IsState():
 		s.t.Errorf("%v by a session that has moved, or on a channel without state", e)
 	case rule.Publish == ByApp && !s.decided[e.Update.Ops[0]]:
 		s.t.Errorf("%v without a decision of the backend", e)
-	case e.CancelOnly && e.Update.Ops[0].Status != "cancelled", !e.CancelOnly && (rule.Publish == Refuse || s.denied[e.Update.Ops[0]]):
+	case e.CancelOnly && e.Update.Ops[0].Status != "cancelled", !e.CancelOnly && isRefused():
 		s.t.Errorf("%v without permission to publish", e)
 	}
 }

@@ -113,7 +113,9 @@ func (s *Session) importSubscriptions(all []*carriedv1.Subscription) ([]Selectio
 			return nil, err
 		}
 		joined := state.Stage == carriedv1.Subscription_STAGE_JOINING || state.Stage == carriedv1.Subscription_STAGE_LIVE
-		if seen[state.Channel] || !joined && (state.Stage != carriedv1.Subscription_STAGE_ACQUIRING || s.phase == phaseClosing) {
+		isAcquiring := state.Stage == carriedv1.Subscription_STAGE_ACQUIRING && s.phase != phaseClosing
+		hasValidStage := joined || isAcquiring
+		if seen[state.Channel] || !hasValidStage {
 			return nil, fmt.Errorf("the subscription to %q is a duplicate or has an invalid stage", state.Channel)
 		}
 		seen[state.Channel], selections[i] = true, Selection{Filter: filter, Latest: state.Latest}

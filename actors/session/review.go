@@ -27,7 +27,11 @@ func (s *Session) reviewSubscriptions(e RulesChanged, out []Effect) []Effect {
 		}
 		rule, known := s.config.rule(sub.channel)
 		acceptsToken := rule.Subscribe == channelrule.ByToken || rule.Subscribe == channelrule.ByApp
-		isAllowed := !changesAccess || known && (sub.byServer || sub.byToken && acceptsToken || s.maySubscribe(rule, sub.channel))
+		isAllowed := !changesAccess
+		if changesAccess && known {
+			hasAcceptedToken := sub.byToken && acceptsToken
+			isAllowed = sub.byServer || hasAcceptedToken || s.maySubscribe(rule, sub.channel)
+		}
 		if isAllowed {
 			out = s.announceAccess(sub, out)
 		}

@@ -78,10 +78,11 @@ func (s *Session) subscribe(id uint32, m *clientv1.Subscribe, out []Effect) []Ef
 	}
 	byLogin := s.transient != nil && slices.Contains(s.transient.channels, channel)
 	granted := byLogin || s.maySubscribe(rule, channel)
+	acceptsToken := rule.Subscribe == channelrule.ByToken || rule.Subscribe == channelrule.ByApp
 	switch {
 	case granted && mustVerify:
 		granted = false
-	case granted || rule.Subscribe != channelrule.ByToken && rule.Subscribe != channelrule.ByApp: // a subscription token is unnecessary or has no effect
+	case granted || !acceptsToken: // a subscription token is unnecessary or has no effect
 		m.Token = ""
 	}
 	if !granted && rule.Subscribe != channelrule.ByApp && m.GetGrant() == "" && m.GetToken() == "" {
@@ -93,7 +94,8 @@ func (s *Session) subscribe(id uint32, m *clientv1.Subscribe, out []Effect) []Ef
 	if reply, rejected := s.rejectSubscribe(id, channel, rule); rejected {
 		return append(out, reply)
 	}
-	if !granted || !byLogin && s.isFiltered(true, channel) {
+	needsFilter := granted && !byLogin && s.isFiltered(true, channel)
+	if !granted || needsFilter {
 		return s.requestDecision(pendingDecision{id: id, channel: channel, subscribe: m, selection: selection, byApp: rule.Subscribe == channelrule.ByApp, permitted: granted}, out)
 	}
 	return s.startSubscription(id, m, selection, rule, out)
@@ -138,7 +140,11 @@ func (s *Session) startSubscription(id uint32, m *clientv1.Subscribe, selection 
 // channel's rule rejects commands in that state.
 func (s *Session) rejectIfDegraded(id uint32, rule *Rule) (reply Reply, ok bool) {
 	reason := s.config.degraded()
-	if reason == "" || rule.WhenDegraded != channelrule.RefuseDegraded || reason == DegradedHistory && !rule.IsHistory() && !rule.IsState() {
+	if reason == "" || rule.WhenDegraded != channelrule.RefuseDegraded {
+		return Reply{}, false
+	}
+	hasStream := rule.IsHistory() || rule.IsState()
+	if reason == DegradedHistory && !hasStream {
 		return Reply{}, false
 	}
 	return errorReply(id, 503, "this node is degraded ("+reason+") and the channel is unavailable; try again later", true), true
@@ -197,7 +203,8 @@ func (s *Session) unsubscribe(id uint32, channel string, out []Effect) []Effect 
 // which comes from either the channel's rule or the client's token. That permission is not
 // enough if a filter could refuse the subscription.
 func (s *Session) mayRead(rule *Rule, channel string) bool {
-	return s.maySubscribe(rule, channel) && !s.isFiltered(true, channel) || s.findSubscription(channel) >= 0
+	isPermitted := s.maySubscribe(rule, channel) && !s.isFiltered(true, channel)
+	return isPermitted || s.findSubscription(channel) >= 0
 }
 
 // rejectRead returns the error reply for a client that mayRead has refused.

@@ -285,7 +285,8 @@ func (f *Fabric) historyConfig() history.Config {
 	h := history.Config{Prefix: c.Prefix, JetStreamDomain: c.JetStreamDomain, Classes: c.Classes, RecoveryMessages: c.RecoveryMessages,
 		RecoveryBytes: c.RecoveryBytes, RecoveryLimits: c.RecoveryLimits, FetchRate: c.FetchRate, PendingFetches: c.PendingFetches,
 		IsLeader: f.maintainsStreams, Now: c.nowFunc(), Tenants: c.Tenants, Removable: c.removable}
-	if c.Subscribers != nil && (c.Embedded.JetStream || c.URL != "") {
+	mayHaveJetStream := c.Embedded.JetStream || c.URL != ""
+	if c.Subscribers != nil && mayHaveJetStream {
 		h.IsVersioned = func() bool { return f.rules.Target().Version > 0 }
 	}
 	return h
@@ -449,8 +450,7 @@ func (c Config) checkListen(field, address string) error {
 	if err != nil {
 		return fmt.Errorf("fabric: %s %q: must have the form host:port: %w", field, address, err)
 	}
-	ip := net.ParseIP(host)
-	loopback := host == "localhost" || ip != nil && ip.IsLoopback()
+	loopback := host == "localhost" || net.ParseIP(host).IsLoopback()
 	if !loopback && c.User == "" && c.Token == "" {
 		return fmt.Errorf("fabric: %s %q: any program that can reach this address would have access to every tenant; use a loopback address or configure credentials (either User and Password, or Token)", field, address)
 	}

@@ -28,6 +28,7 @@ import (
 	"hawser/cluster/fabric/writes"
 	clientv1 "hawser/proto/client/v1"
 	"hawser/proto/support/ticks"
+	"hawser/proto/support/wakeup"
 )
 
 // A Receiver handles the messages that arrive from NATS. Its methods are called on the
@@ -283,7 +284,7 @@ func (f *Fabric) flushPublisher(ctx context.Context) {
 	marker := bus.Outgoing{
 		Subject: "_" + f.cfg.Prefix + ".flush", // has no subscriber
 		Urgent:  true,
-		Sent:    func(error) { bus.Signal(written) },
+		Sent:    func(error) { wakeup.Send(written) },
 	}
 	if f.endpoint.Publisher.Push(marker) != nil {
 		return
@@ -423,4 +424,4 @@ func (f *Fabric) expirePending(now time.Time) time.Duration {
 	return wait
 }
 
-func (f *Fabric) wakeExpiry() { bus.Signal(f.expiryKick) }
+func (f *Fabric) wakeExpiry() { wakeup.Send(f.expiryKick) }

@@ -323,7 +323,9 @@ func TestSweepReadsManyChannels(t *testing.T) {
 	}
 	for range channels {
 		r := natstest.Take(t, "resume", results)
-		if want := r.channel != 7; r.ok != want || want && r.texts != "123" {
+		want := r.channel != 7
+		hasWrongTexts := want && r.texts != "123"
+		if r.ok != want || hasWrongTexts {
 			t.Errorf("channel %d: got %q, %v", r.channel, r.texts, r.ok)
 		}
 	}

@@ -133,7 +133,10 @@ func (f *Fabric) RefreshStreams() { f.history.Wake() }
 // not reached the leader node yet is not a fault, because nobody can have subscribed to it.
 func (f *Fabric) HistoryFaults() []history.Fault {
 	return slices.DeleteFunc(f.history.Faults(f.role.IsUp), func(fault history.Fault) bool {
-		return fault.IsNew && f.rules.MayDiffer() || fault.IsAdded && f.rules.IsChanging()
+		if fault.IsNew && f.rules.MayDiffer() {
+			return true
+		}
+		return fault.IsAdded && f.rules.IsChanging()
 	})
 }
 

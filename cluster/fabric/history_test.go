@@ -329,7 +329,9 @@ func TestTooFarBehindIsNotRecovered(t *testing.T) {
 	}
 	for range 9 {
 		r := natstest.Take(t, "fetch", results)
-		if want := r.since >= 4; r.ok != want || want && r.got != int(9-r.since) {
+		want := r.since >= 4
+		hasWrongCount := want && r.got != int(9-r.since)
+		if r.ok != want || hasWrongCount {
 			t.Errorf("since %d: got %d, %v", r.since, r.got, r.ok)
 		}
 	}

@@ -66,7 +66,9 @@ func TestIndexIsBounded(t *testing.T) {
 	natstest.Eventually(t, "a recent channel recovers", func() bool { return catchUp(t, r.other, "h.quiet", quiet).recovered })
 	r.wantGap("h.evicted", evicted)
 	size := natstest.StreamOf(t, r.nc, indexStream).CachedInfo().State.Bytes
-	if n := r.leader.Stats().HistoryIndex.Evicted; fills && n == 0 || size > 1<<20+256<<10 {
+	n := r.leader.Stats().HistoryIndex.Evicted
+	lacksEvictions := fills && n == 0
+	if lacksEvictions || size > 1<<20+256<<10 {
 		t.Errorf("got %d evictions and %d bytes, want evictions and about 1 MiB", n, size)
 	}
 }

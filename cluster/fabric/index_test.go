@@ -368,8 +368,10 @@ func TestRecoveryAgainstModel(t *testing.T) {
 					i, _ := slices.BinarySearch(stored[channel], since+1)
 					missed := stored[channel][i:]
 					complete := len(missed) == 0 || isRetained(missed[0])
-					switch got := catchUp(t, r.other, channel, &clientv1.Position{Incarnation: epoch, Seq: since}); {
-					case got.recovered && (!complete || len(got.texts) != len(missed)):
+					got := catchUp(t, r.other, channel, &clientv1.Position{Incarnation: epoch, Seq: since})
+					hasAllMissed := complete && len(got.texts) == len(missed)
+					switch {
+					case got.recovered && !hasAllMissed:
 						t.Fatalf("%s since %d: recovered %d publications, but missed %v", channel, since, len(got.texts), missed)
 					case !got.recovered && stable && complete:
 						t.Fatalf("%s since %d: not recovered (%v), although %v are retained", channel, since, got.err, missed)

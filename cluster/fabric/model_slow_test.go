@@ -202,7 +202,8 @@ func (r *truth) check(channel string, entries []record) (lost int, err error) {
 			}
 			at = max(at, e.seq)
 		case 'd':
-			if !on || e.seq <= at && i > 0 && entries[i-1].kind == 'a' {
+			precedesStart := e.seq <= at && i > 0 && entries[i-1].kind == 'a'
+			if !on || precedesStart {
 				continue // predates the subscription
 			}
 			if want := r.next(channel, at); e.seq != want || e.text != r.texts[channel][want] {

@@ -47,7 +47,9 @@ func TestHistoryPagesBackwards(t *testing.T) {
 		var got []string
 		for q := (&clientv1.GetHistory{Channel: "h.room", Newest: true, Limit: limit}); ; {
 			l := turn(t, f, q)
-			if l.err != nil || l.h.Gap || len(l.h.Publications) > int(limit) || len(l.h.Publications) > 0 && l.h.More != (q.Before != nil) {
+			count, wantMore := len(l.h.GetPublications()), q.Before != nil
+			isMoreWrong := count > 0 && l.h.More != wantMore
+			if l.err != nil || l.h.Gap || count > int(limit) || isMoreWrong {
 				t.Fatalf("%v: got %d publications, more %v, gap %v, %v", q, len(l.h.GetPublications()), l.h.GetMore(), l.h.GetGap(), l.err)
 			}
 			if q.Before == nil {

@@ -71,7 +71,10 @@ func (f *Fabric) BeginPause(ctx context.Context, canFetch bool, list func() []li
 
 // isAlone reports whether nothing can be published while this node is not running.
 func (f *Fabric) isAlone() bool {
-	return core.ServerOf(f.role) != nil && len(core.ServerOf(f.role).Routes()) == 0 && (f.cfg.Members == nil || len(f.cfg.Members()) == 0)
+	if core.ServerOf(f.role) == nil || len(core.ServerOf(f.role).Routes()) > 0 {
+		return false
+	}
+	return f.cfg.Members == nil || len(f.cfg.Members()) == 0
 }
 
 // leave tells the other nodes that the process is ending.
@@ -116,7 +119,9 @@ func (f *Fabric) completePlan(positions []*livev1.Progress) {
 		if f.pause.keepsSender.Load() {
 			plan.Sender = f.live.ExportSender()
 		}
-		plan.Incomplete = plan.Incomplete || f.live.TakeLosses() != nil
+		if !plan.Incomplete {
+			plan.Incomplete = f.live.TakeLosses() != nil
+		}
 	}
 }
 

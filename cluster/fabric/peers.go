@@ -18,6 +18,7 @@ import (
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/peers"
 	"hawser/proto/support/ticks"
+	"hawser/proto/support/wakeup"
 )
 
 const (
@@ -96,7 +97,7 @@ func (w *peerWatch) open() error {
 }
 
 // Wake makes heartbeatLoop observe the node's surroundings soon.
-func (w *peerWatch) Wake() { bus.Signal(w.kick) }
+func (w *peerWatch) Wake() { wakeup.Send(w.kick) }
 
 // State returns the latest verdict, which must not be modified.
 func (w *peerWatch) State() *peers.State { return w.state.Load() }
@@ -156,7 +157,8 @@ func (w *peerWatch) update(change func(*peers.Table)) {
 	change(w.table)
 	s := w.table.State()
 	if s.Started {
-		if all, isNew := w.table.Announcements(); isNew && (w.announcements == nil || !maps.EqualFunc(all, w.announcements, bytes.Equal)) {
+		all, isNew := w.table.Announcements()
+		if isNew && !w.hasHandled(all) {
 			w.announcements = all
 			w.f.rules.HandleAnnouncements(all)
 		}
@@ -180,9 +182,15 @@ func (w *peerWatch) update(change func(*peers.Table)) {
 	}
 }
 
+// hasHandled reports whether the rules have already received these announcements. The caller must hold w.mu.
+func (w *peerWatch) hasHandled(announcements map[string][]byte) bool {
+	return w.announcements != nil && maps.EqualFunc(announcements, w.announcements, bytes.Equal)
+}
+
 // admitsBackends reports whether the node is ready for the messages of a backend that logs in to its server.
 func (f *Fabric) admitsBackends() bool {
-	return f.entry.IsOpen() && !f.rules.IsCatchingUp() && !f.role.IsChanging() && !f.holdsBackends.Load() && !f.isClosing.Load()
+	isReady := f.entry.IsOpen() && !f.rules.IsCatchingUp() && !f.role.IsChanging()
+	return isReady && !f.holdsBackends.Load() && !f.isClosing.Load()
 }
 
 // heartbeatLoop sends a heartbeat every CanaryInterval, and whenever peers are waiting for one.
@@ -223,8 +231,11 @@ func (w *peerWatch) sendHeartbeat(isDue bool) (delay time.Duration) {
 	defer w.mu.Unlock()
 	limit := newsLimit(w.table.Size())
 	w.news.SetLimit(limit)
+	if !isDue && w.table.HasNews() {
+		isDue = w.news.Allow()
+	}
 	switch {
-	case isDue || w.table.HasNews() && w.news.Allow():
+	case isDue:
 		m := w.encode(w.table.NextHeartbeat(time.Now()))
 		_ = w.f.endpoint.Publisher.Push(bus.Outgoing{Subject: m.Subject, Header: m.Header, Data: m.Data, Urgent: true}) // a missing heartbeat is the intended result if NATS is down
 	case w.table.HasNews():
@@ -253,7 +264,8 @@ func (w *peerWatch) encode(h peers.Heartbeat) *nats.Msg {
 func (w *peerWatch) releaseBackends() {
 	s := w.state.Load()
 	isLasting := len(s.Broken) > 0 || time.Since(s.Since) >= w.f.cfg.CanaryTimeout/3
-	if s.Err == nil || !s.Started || !isLasting || core.ServerOf(w.f.role).Servers() == nil || s.Since.Equal(w.releasedAt) {
+	hasStoppedAccepting := s.Err != nil && s.Started && isLasting
+	if !hasStoppedAccepting || core.ServerOf(w.f.role).Servers() == nil || s.Since.Equal(w.releasedAt) {
 		return
 	}
 	w.releasedAt = s.Since

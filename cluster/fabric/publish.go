@@ -161,7 +161,9 @@ var errPublishToState = &status.Error{Code: status.CodeBadName, Message: "cannot
 // name by a space, which is not valid in keys or subjects. The space is also used for every
 // channel name that the release does not accept.
 func keyID(tenant, channel, key string) string {
-	if first, _, dotted := strings.Cut(key, "."); dotted && names.IsToken(first) || names.CheckDotted(channel) != nil {
+	first, _, dotted := strings.Cut(key, ".")
+	isAmbiguous := dotted && names.IsToken(first)
+	if isAmbiguous || names.CheckDotted(channel) != nil {
 		return tenant + "." + names.Subject(channel) + " " + key
 	}
 	return dottedKeyID(tenant, channel, key)

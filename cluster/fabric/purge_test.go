@@ -58,8 +58,10 @@ func wantTruncated(t *testing.T, f *Fabric, channel string, want bool) {
 	for q := (&clientv1.GetHistory{Channel: channel, Newest: true, Limit: 30}); ; {
 		l := turn(t, f, q)
 		last := l.h.GetEarlier() == nil
-		if l.err != nil || l.h.Truncated != (want && last) {
-			t.Errorf("%s, before %v: got truncated %v (%v), want %v", channel, q.Before, l.h.GetTruncated(), l.err, want && last)
+		wantOnPage := want && last
+		if l.err != nil || l.h.Truncated != wantOnPage {
+			t.Errorf("%s, before %v: got truncated %v (%v), want %v",
+				channel, q.Before, l.h.GetTruncated(), l.err, wantOnPage)
 		}
 		q.Before = l.h.GetEarlier()
 		if last {

@@ -66,7 +66,8 @@ func TestFloodDoesNotAffectAnotherTenant(t *testing.T) {
 	other.story.wait("h.room", numbers(1, 20)...)
 	wantFetch(t, catchUp(t, leader.Fabric, "h.room", start), numbers(1, 20)...)
 	for _, info := range tenantStreams(t, js) {
-		if info.Config.Metadata["hawser.tenant"] == "noisy" && (info.State.Bytes > 256<<10 || info.State.FirstSeq < 2) {
+		isTrimmed := info.State.Bytes <= 256<<10 && info.State.FirstSeq >= 2
+		if info.Config.Metadata["hawser.tenant"] == "noisy" && !isTrimmed {
 			t.Errorf("the noisy tenant stores %d bytes from sequence number %d, want its newest 256 KiB", info.State.Bytes, info.State.FirstSeq)
 		}
 	}

@@ -48,7 +48,8 @@ func decodePlainPublish(frame []byte) []*clientv1.ClientMessage {
 	publish, afterPublish, isPublish := cutBytes(record, tagPublish)
 	channel, afterChannel, hasChannel := cutBytes(publish, tagPublishChannel)
 	data, afterData, hasData := cutBytes(afterChannel, tagPublishData)
-	isPlain := isPublish && hasChannel && hasData && len(afterPublish) == 0 && len(afterData) == 0
+	hasOtherFields := len(afterPublish) > 0 || len(afterData) > 0
+	isPlain := isPublish && hasChannel && hasData && !hasOtherFields
 	if !isPlain || !utf8.Valid(channel) {
 		return nil
 	}
@@ -83,7 +84,8 @@ func isPlainPublication(m *clientv1.ServerMessage) bool {
 	if p == nil || m.Id != 0 {
 		return false
 	}
-	hasOrigin := p.Sender != nil || p.FromClient || p.ExcludeSession != "" || p.Traceparent != "" || p.Tracestate != ""
+	isTraced := p.Traceparent != "" || p.Tracestate != ""
+	hasOrigin := p.Sender != nil || p.FromClient || p.ExcludeSession != "" || isTraced
 	hasLabels := len(p.Tags) > 0 || p.Event != ""
 	hasUnknown := len(m.ProtoReflect().GetUnknown()) > 0 || len(p.ProtoReflect().GetUnknown()) > 0
 	return !hasOrigin && !hasLabels && !hasUnknown && utf8.ValidString(p.Channel)

@@ -386,10 +386,12 @@ func (j *jsonServer) laterBody(m *clientv1.ServerMessage) {
 // decodeJSON decodes a frame that holds an object or an array of objects.
 func decodeJSON[M any](frame []byte, one func([]byte) (M, error)) ([]M, error) {
 	trimmed := bytes.TrimLeft(frame, " \t\r\n")
-	if len(trimmed) == 0 || (trimmed[0] != '{' && trimmed[0] != '[') {
+	isObject := len(trimmed) > 0 && trimmed[0] == '{'
+	isArray := len(trimmed) > 0 && trimmed[0] == '['
+	if !isObject && !isArray {
 		return nil, malformedError("expected a JSON object or an array of objects")
 	}
-	if trimmed[0] == '{' {
+	if isObject {
 		m, err := one(trimmed)
 		if err != nil {
 			return nil, err
@@ -824,7 +826,8 @@ func appendString(b []byte, s string) []byte {
 			continue
 		}
 		r, size := utf8.DecodeRuneInString(s[i:])
-		if r == utf8.RuneError && size == 1 || r == '\u2028' || r == '\u2029' {
+		isInvalid := r == utf8.RuneError && size == 1
+		if isInvalid || r == '\u2028' || r == '\u2029' {
 			b = append(b, s[start:i]...)
 			b = append(b, '\\', 'u', hex[r>>12&15], hex[r>>8&15], hex[r>>4&15], hex[r&15])
 			i += size

@@ -50,7 +50,8 @@ func appendReflected(b []byte, m protoreflect.Message, asBytes bool) []byte {
 	o := object{b: append(b, '{')}
 	for i := range fields.Len() {
 		field := fields.Get(i)
-		if (field.HasPresence() || isOptionalList(field)) && !m.Has(field) {
+		isOptional := field.HasPresence() || isOptionalList(field)
+		if isOptional && !m.Has(field) {
 			continue
 		}
 		o.writeField(field, m.Get(field), asBytes)
@@ -176,7 +177,8 @@ func readMessage(raw []byte, m protoreflect.Message, path string) error {
 		if name == "data" && encoded != nil {
 			name, value = "data_base64", encoded // data_base64 takes precedence over data
 		}
-		if value == nil || string(value) == "null" && name != "data" {
+		isIgnoredNull := string(value) == "null" && name != "data"
+		if value == nil || isIgnoredNull {
 			continue
 		}
 		if one := field.ContainingOneof(); one != nil && m.WhichOneof(one) != nil {

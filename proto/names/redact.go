@@ -69,7 +69,7 @@ func CutPath(url string) (base, path string) {
 // URLs of Slack, Discord and Zapier. Lowercase words and short segments, such as "v2", do not.
 func MayBeSecretPath(path string) bool {
 	const shortestToken, longestWord = 6, 19
-	isGenerated := func(r rune) bool { return r >= '0' && r <= '9' || r >= 'A' && r <= 'Z' }
+	isGenerated := func(r rune) bool { return (r >= '0' && r <= '9') || (r >= 'A' && r <= 'Z') }
 	isSeparator := func(r rune) bool { return r < 'a' || r > 'z' }
 	for segment := range strings.SplitSeq(path, "/") {
 		if len(segment) >= shortestToken && strings.ContainsFunc(segment, isGenerated) {

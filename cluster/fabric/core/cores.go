@@ -211,7 +211,10 @@ func (m *Manager) coreLoop(ctx context.Context) {
 	})}
 	for interval := coreCheck; ticks.Sleep(ctx, interval); {
 		interval = ticks.Within(time.Second)
-		if m.CoreInUse() != "" && m.changeMu.TryLock() {
+		if m.CoreInUse() == "" {
+			continue
+		}
+		if m.changeMu.TryLock() {
 			interval = coreCheck
 			w.check(ctx, time.Now())
 			m.changeMu.Unlock()
@@ -239,7 +242,8 @@ func (w *coreWatch) check(ctx context.Context, now time.Time) {
 	if target != w.better {
 		w.better, w.returnAt = target, now.Add(returnDelay+rand.N(returnDelay))
 	}
-	if target == "" || !core.TurnsAway && now.Before(w.returnAt) {
+	delaysReturn := !core.TurnsAway && now.Before(w.returnAt)
+	if target == "" || delaysReturn {
 		target = current
 	}
 	if w.uplink.IsOn(target) || now.Before(w.moveAt) {

@@ -105,7 +105,8 @@ func (m *Manager) Reservations(ctx context.Context) (embedded.Reservations, int)
 
 // NeedsOneReplica reports whether the cluster is too small for replicated streams.
 func (m *Manager) NeedsOneReplica() bool {
-	return len(m.cfg.Server.Cluster.Routes) < 2 && m.isDirect.Load() || ServerOf(m).IsSole()
+	hasFewRoutes := len(m.cfg.Server.Cluster.Routes) < 2 && m.isDirect.Load()
+	return hasFewRoutes || ServerOf(m).IsSole()
 }
 
 // RecordHeartbeat passes a node's heartbeat to the table of servers. The payload is the ID of the node's

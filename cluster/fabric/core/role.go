@@ -176,7 +176,10 @@ func (m *Manager) mapBypass() error {
 
 // Bypass returns the subject on which this node must publish a message. See bus.Subjects.Bypass.
 func (m *Manager) Bypass(subject string) string {
-	if m.uplink == nil || !m.isDirect.Load() && len(m.cfg.Peers.State().Older.Cores) > 0 {
+	if m.uplink == nil {
+		return subject
+	}
+	if !m.isDirect.Load() && len(m.cfg.Peers.State().Older.Cores) > 0 {
 		return subject // the control link may be on a server without the mapping
 	}
 	return m.endpoint.Subjects.Bypass(subject)

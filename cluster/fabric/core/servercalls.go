@@ -122,7 +122,10 @@ func (c serverCall[Q, A]) call(ctx context.Context, m *Manager, request Q, avoid
 // asksCore reports whether this node has no server that is a settled member of the cluster. A server
 // with a full disk has stopped JetStream.
 func (m *Manager) asksCore() bool {
-	return m.IsClient() || m.CoreInUse() != "" || ServerOf(m).IsHalted() && len(m.otherCores()) > 0
+	if m.IsClient() || m.CoreInUse() != "" {
+		return true
+	}
+	return ServerOf(m).IsHalted() && len(m.otherCores()) > 0
 }
 
 // A remoteError is an error of a core node that wraps a known error.

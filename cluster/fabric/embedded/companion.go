@@ -86,7 +86,10 @@ func (e *Server) electSelf(ctx context.Context) error {
 				}
 			}
 		}
-		return len(waiting) == 0 && (!e.IsSole() || e.server.JetStreamIsLeader())
+		if len(waiting) > 0 {
+			return false
+		}
+		return !e.IsSole() || e.server.JetStreamIsLeader()
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
+	"hawser/proto/support/backoff"
 	"hawser/proto/support/conditions"
 	"hawser/proto/support/ticks"
 )
@@ -61,11 +62,13 @@ const (
 	diskEvery = 200 * time.Millisecond
 	// reopenAfter is how long JetStream must stay stopped before it is restarted. Parts of
 	// JetStream keep running briefly after it reports that it has stopped.
-	reopenAfter      = time.Second
-	maxReopenBackoff = time.Minute // maximum backoff between restart attempts
+	reopenAfter = time.Second
 	// reclaimTime is how long JetStream may run on a full disk in order to free space.
 	reclaimTime = 15 * time.Second
 )
+
+// reopenBackoff is the pause after a failed attempt to restart JetStream.
+var reopenBackoff = backoff.Policy{First: 2 * reopenAfter, Max: time.Minute}
 
 // disk holds the state of the disk that stores the streams.
 type disk struct {
@@ -138,8 +141,10 @@ func (e *Server) guardDisk(now time.Time, space Space) bool {
 		if d.config == nil {
 			d.config = e.server.JetStreamConfig()
 		}
-		if !d.sawENOSPC.Load() && (!full || d.isReclaiming(now, space)) {
-			if d.requested.Swap(false) && full {
+		mayKeepRunning := !full || d.isReclaiming(now, space)
+		if !d.sawENOSPC.Load() && mayKeepRunning {
+			wasRequested := d.requested.Swap(false)
+			if wasRequested && full {
 				d.reclaimedAt = now // more data is being deleted
 			}
 			d.stoppedAt = time.Time{}
@@ -150,7 +155,11 @@ func (e *Server) guardDisk(now time.Time, space Space) bool {
 		d.halted.Store(true)
 		_ = e.server.ShutdownJetStream() // never fails
 	}
-	if full || d.sawENOSPC.Swap(false) {
+	mustHalt := full
+	if !full {
+		mustHalt = d.sawENOSPC.Swap(false)
+	}
+	if mustHalt {
 		d.full.Store(true)
 		d.halted.Store(true)
 	}
@@ -163,9 +172,12 @@ func (e *Server) guardDisk(now time.Time, space Space) bool {
 		return closed
 	}
 	if d.removed.Swap(false) {
-		d.backoff = maxReopenBackoff // long enough for the node to stop or rejoin
+		d.backoff = reopenBackoff.Max // long enough for the node to stop or rejoin
 	}
-	if d.config == nil || now.Sub(d.stoppedAt) < max(d.backoff, reopenAfter) || full && !d.canReclaim(now, space) {
+	if d.config == nil || now.Sub(d.stoppedAt) < max(d.backoff, reopenAfter) {
+		return false
+	}
+	if full && !d.canReclaim(now, space) {
 		return false
 	}
 	if !e.restartJetStream() {
@@ -189,7 +201,7 @@ func (e *Server) Reclaim() {
 // canReclaim reports whether JetStream should be started on a full disk, because only a running
 // stream is compacted and removes expired messages.
 func (d *disk) canReclaim(now time.Time, space Space) bool {
-	if now.Sub(d.reclaimedAt) < maxReopenBackoff {
+	if now.Sub(d.reclaimedAt) < reopenBackoff.Max {
 		return false
 	}
 	streams := d.footprints.Load()
@@ -219,7 +231,7 @@ func (e *Server) restartJetStream() bool {
 	d.stuck.Report(err)
 	if err != nil {
 		_ = e.server.ShutdownJetStream() // JetStream may have started partially
-		d.stoppedAt, d.backoff = time.Now(), min(2*max(d.backoff, reopenAfter), maxReopenBackoff)
+		d.stoppedAt, d.backoff = time.Now(), reopenBackoff.Next(d.backoff)
 		return false
 	}
 	d.stoppedAt, d.backoff = time.Time{}, 0

@@ -2,16 +2,19 @@ package embedded
 
 import (
 	"context"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 
+	"hawser/proto/support/backoff"
 	"hawser/proto/support/ticks"
 )
 
-// firstElectionWait exceeds the 800ms after which NATS acts on a request for an election at the latest.
-const firstElectionWait = time.Second
+// electionBackoff is the wait between requests for an election. The first wait exceeds the 800ms after which NATS
+// acts on a request at the latest.
+var electionBackoff = backoff.Policy{First: time.Second, Max: math.MaxInt64}
 
 // An election describes the requests that this server has made in one Raft group. The wait doubles after each, because
 // a request restarts the election timer, and a busy cluster needs longer to count the votes.
@@ -59,13 +62,15 @@ func (e *Server) ElectionLoop(ctx context.Context, failures Failures) {
 func (e *Server) replaceLeader(name string, elections map[server.RaftNode]election) {
 	failed, hasRoute, now := PeerID(name), e.Routes()[name] != 0, time.Now()
 	isHeard := func(p *server.Peer) bool { return p.ID == failed && p.Current } // within 3s; see streams.MayBeReplaced
+	isReachable := func(g server.RaftNode) bool { return hasRoute && slices.ContainsFunc(g.Peers(), isHeard) }
 	for _, g := range raftGroups(e.server) {
 		last, isRequested := elections[g]
 		leader := g.GroupLeader()
-		hasFailed := leader == failed && (!hasRoute || !slices.ContainsFunc(g.Peers(), isHeard))
+		hasFailed := leader == failed && !isReachable(g)
 		isUndecided := leader == "" && isRequested
-		if (hasFailed || isUndecided) && !now.Before(last.nextAt) {
-			wait := max(2*last.wait, firstElectionWait)
+		needsElection := hasFailed || isUndecided
+		if needsElection && !now.Before(last.nextAt) {
+			wait := electionBackoff.Next(last.wait)
 			elections[g] = election{wait: wait, nextAt: now.Add(wait)}
 			_ = g.Campaign() // fails only if the group has just elected this server
 		}

@@ -19,7 +19,8 @@ const removedLine = "JetStream being DISABLED, our server was removed from the c
 // The failure of a background write is not logged. Instead, the next message does not follow the
 // last one in the store, and the server stops the replica until JetStream is restarted.
 func isFailedWrite(format string, err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, server.ErrSequenceMismatch) && strings.Contains(format, "critical write error")
+	followsFailedWrite := errors.Is(err, server.ErrSequenceMismatch) && strings.Contains(format, "critical write error")
+	return errors.Is(err, syscall.ENOSPC) || followsFailedWrite
 }
 
 // isClosedListener reports whether the values of a log line describe a call of Accept on a closed

@@ -77,7 +77,7 @@ func campaignUntil(t *testing.T, g server.RaftNode, what string, condition func(
 	t.Helper()
 	testkit.Eventually(t, what, func() bool {
 		_ = g.Campaign() // fails only if this server is the leader
-		return testkit.PollFor(firstElectionWait, condition)
+		return testkit.PollFor(electionBackoff.First, condition)
 	})
 }
 

@@ -308,5 +308,6 @@ func (s listedStream) canSurviveRemoval(peer string, group *Group) bool {
 			whole++
 		}
 	}
-	return len(copies) > 0 && (!slices.Contains(copies, peer) || whole >= len(copies)-len(copies)/2)
+	keepsAllMessages := !slices.Contains(copies, peer) || whole >= len(copies)-len(copies)/2
+	return len(copies) > 0 && keepsAllMessages
 }

@@ -66,7 +66,8 @@ var raftTrouble = regexp.MustCompile(`(?i)error|corrupt|invalid|could not (load|
 // Warnf logs at warning level, or at debug level if the message is harmless.
 func (l *serverLog) Warnf(format string, v ...any) {
 	text := fmt.Sprintf(format, v...)
-	if harmless.MatchString(text) || strings.HasPrefix(text, "RAFT [") && !raftTrouble.MatchString(text) {
+	isRaftRoutine := strings.HasPrefix(text, "RAFT [") && !raftTrouble.MatchString(text)
+	if harmless.MatchString(text) || isRaftRoutine {
 		l.log.Debug("nats server", "line", text)
 		return
 	}

@@ -37,7 +37,8 @@ func (o Options) name() string { return cmp.Or(o.ServerName, o.NodeID) }
 // found makes this server the first member of a new JetStream cluster, if the store is new and
 // there is no other server to wait for.
 func (e *Server) found(ctx context.Context) error {
-	if e.store == nil || !e.clustered || !e.cfg.Alone || len(e.cfg.Cluster.Routes) > 0 || !e.store.isNew() {
+	startsAlone := e.store != nil && e.clustered && e.cfg.Alone && len(e.cfg.Cluster.Routes) == 0
+	if !startsAlone || !e.store.isNew() {
 		return nil
 	}
 	if from := awaitRouteAttempt(ctx, e.cfg.Network, e.cfg.Cluster.Listen); from != "" {

@@ -52,7 +52,9 @@ func (e *Server) StorageLoop(ctx context.Context, ownerOf func(stream string) st
 			continue
 		}
 		isFull := e.disk.full.Load()
-		w.last.Stopped = !e.checkStorage(&w, now) && (isFull || e.disk.full.Load())
+		isMeasured := e.checkStorage(&w, now)
+		isFull = isFull || e.disk.full.Load() // before or after the measurement
+		w.last.Stopped = !isMeasured && isFull
 		report(new(w.last), now)
 	}
 }

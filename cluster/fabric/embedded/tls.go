@@ -113,7 +113,10 @@ type routeAuthentication struct {
 // Check implements server.Authentication.
 func (a routeAuthentication) Check(c server.ClientAuthentication) bool {
 	given := c.GetOpts()
-	return a.user == "" || a.gate.IsVerified(c.RemoteAddress()) || given.Username == a.user && secretsEqual(given.Password, a.password)
+	if a.user == "" || a.gate.IsVerified(c.RemoteAddress()) {
+		return true
+	}
+	return given.Username == a.user && secretsEqual(given.Password, a.password)
 }
 
 // clientAddr returns the address that backends connect to. The server must be running.

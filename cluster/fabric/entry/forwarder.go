@@ -13,6 +13,7 @@ import (
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
 	"hawser/proto/support/ticks"
+	"hawser/proto/support/wakeup"
 )
 
 const (
@@ -115,7 +116,7 @@ func (r *Router) ForwardLoop(ctx context.Context) {
 // forward handles a message that the forwarding node has received.
 func (r *Router) forward(m *nats.Msg) {
 	if m == bus.FlushMessage {
-		bus.Signal(r.forwarder.flushed)
+		wakeup.Send(r.forwarder.flushed)
 		return
 	}
 	isCopy := m.Header.Get(headerForwarded) == forwardedCopy && strings.HasPrefix(m.Subject, r.subjects.Pub)
@@ -147,15 +148,13 @@ func (r *Router) updateForwarding(ctx context.Context, now time.Time) error {
 		s.since = now
 		s.replaced.Store(false)
 	}
-	if !r.cfg.Rules.IsHolding() && !r.cfg.Rules.Differ() && s.obsolete.Swap(false) {
-		s.subjects = r.straySubjects()
-		s.subs = slices.DeleteFunc(s.subs, func(sub *nats.Subscription) bool {
-			return !slices.Contains(s.subjects, sub.Subject) && sub.Drain() == nil
-		})
+	if !r.cfg.Rules.IsHolding() && !r.cfg.Rules.Differ() {
+		r.drainObsolete()
 	}
 	if s.outdated.Swap(false) {
 		s.subjects = slices.Compact(slices.Sorted(slices.Values(append(r.straySubjects(), s.subjects...))))
 	}
+	mayUnsubscribe := s.replaced.Load() || now.Sub(s.since) >= strayLinger
 	switch {
 	case mine && len(s.subs) < len(s.subjects):
 		for _, subject := range s.subjects {
@@ -168,7 +167,7 @@ func (r *Router) updateForwarding(ctx context.Context, now time.Time) error {
 			}
 			s.subs = append(s.subs, sub)
 		}
-	case !mine && len(s.subs) > 0 && (s.replaced.Load() || now.Sub(s.since) >= strayLinger):
+	case !mine && len(s.subs) > 0 && mayUnsubscribe:
 		for _, sub := range s.subs {
 			// Unsubscribe would discard the messages that the server has already sent to
 			// this node. Drain fails only if the link is closed.
@@ -183,6 +182,21 @@ func (r *Router) updateForwarding(ctx context.Context, now time.Time) error {
 		}
 	}
 	return nil
+}
+
+// drainObsolete ends the subscriptions that the current rules no longer need.
+func (r *Router) drainObsolete() {
+	s := &r.forwarder
+	if !s.obsolete.Swap(false) {
+		return
+	}
+	s.subjects = r.straySubjects()
+	s.subs = slices.DeleteFunc(s.subs, func(sub *nats.Subscription) bool {
+		if slices.Contains(s.subjects, sub.Subject) {
+			return false
+		}
+		return sub.Drain() == nil
+	})
 }
 
 // awaitsSubstitute reports whether an upgraded node has yet to hear from its substitute. If the node took over
@@ -205,14 +219,14 @@ func (r *Router) listenForForwarder() error {
 		s.isSubstitute.Store(false)
 		s.replaced.Store(true)
 		s.heardAt.Store(time.Now().UnixNano())
-		bus.Signal(s.kick)
+		wakeup.Send(s.kick)
 	})
 	if err != nil {
 		return err
 	}
 	s.stopOffer, err = r.endpoint.Nodes.Listen(subjectSubstitute, ForwarderQueue, func(_ string, _ []byte, reply func([]byte)) {
 		s.isSubstitute.Store(true)
-		bus.Signal(s.kick)
+		wakeup.Send(s.kick)
 		reply(nil)
 	})
 	return err
@@ -248,7 +262,7 @@ func (r *Router) awaitUpdate(ctx context.Context) error {
 	s := &r.forwarder
 	goal := s.rounds.Load() + 2 // the current round may have begun too early
 	return ticks.Await(ctx, bus.FlushPoll, func() bool {
-		bus.Signal(s.kick)
+		wakeup.Send(s.kick)
 		return s.rounds.Load() >= goal
 	})
 }
@@ -289,7 +303,8 @@ func (r *Router) checkExport(now time.Time) {
 		}
 	}
 	hasPredecessor := now.Sub(time.Unix(0, s.heardAt.Load())) < announcementAge
-	if s.exporting != before && (before.active || !hasPredecessor) {
+	isTakeover := !before.active && hasPredecessor
+	if s.exporting != before && !isTakeover {
 		r.cfg.Live.ReportMissedExports()
 	}
 }

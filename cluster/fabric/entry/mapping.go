@@ -109,7 +109,9 @@ func (r *Router) mappedFilters() []string {
 	}
 	for _, class := range r.cfg.Rules.Classes() {
 		filter, isExact := class.SubjectFilter()
-		if class.IsHistory() && !class.PubOnly || class.IsDiverted() || class.IsState() && isExact {
+		storesStrays := class.IsHistory() && !class.PubOnly
+		isExactState := class.IsState() && isExact
+		if storesStrays || class.IsDiverted() || isExactState {
 			filters = append(filters, r.subjects.Fire+"*."+filter)
 		}
 	}

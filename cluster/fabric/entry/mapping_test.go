@@ -116,7 +116,9 @@ func TestMappingsFollowClasses(t *testing.T) {
 		for range 4 {
 			eachPublication(r, func(_, subject, destination string) {
 				isMapped := server.isMapped(subject)
-				if err != nil || !isMapped && (subject != destination || wasMapped[subject]) {
+				needsMapping := subject != destination || wasMapped[subject]
+				lacksMapping := needsMapping && !isMapped
+				if err != nil || lacksMapping {
 					t.Fatalf("%v: %s does not reach the port through %v, and its destination is %s; error %v", classes, subject, r.mappings.installed, destination, err)
 				}
 				wasMapped[subject] = isMapped
@@ -160,7 +162,8 @@ func TestForwarderFollowsClasses(t *testing.T) {
 		eachPublication(r, func(channel, subject, destination string) {
 			isStray := r.cfg.Rules.ClassOf(channel).IsHistory() == strings.HasPrefix(subject, "hw.fire.")
 			isTaken := slices.ContainsFunc(subjects, func(filter string) bool { return names.Match(filter, subject) })
-			if subject != destination && !isTaken && (!isStray || classes.Forwards(channel)) {
+			mustArrive := !isStray || classes.Forwards(channel)
+			if subject != destination && !isTaken && mustArrive {
 				t.Fatalf("%v: %s does not reach %s", classes, subject, destination)
 			}
 		})

@@ -11,6 +11,7 @@ import (
 
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/proto/support/ticks"
+	"hawser/proto/support/wakeup"
 )
 
 const (
@@ -69,7 +70,10 @@ func (r *Router) Serve(ctx context.Context) error {
 	}
 	p.link = &bus.Link{Name: "entry", Log: r.endpoint.Log, OnSlow: func(*nats.Subscription) { r.reportLoss() }}
 	p.link.OnConnect = func() {
-		if p.link.Breaks.Load() > 0 && p.link.Flush(ctx) == nil { // the subscription exists again
+		if p.link.Breaks.Load() == 0 {
+			return
+		}
+		if err := p.link.Flush(ctx); err == nil { // the subscription exists again
 			r.reportLoss()
 		}
 	}
@@ -100,7 +104,7 @@ func (r *Router) Serve(ctx context.Context) error {
 func (r *Router) readPort(ctx context.Context, p *port) {
 	handle := func(m *nats.Msg) {
 		if m == bus.FlushMessage {
-			bus.Signal(p.flushed)
+			wakeup.Send(p.flushed)
 			return
 		}
 		m.Subject = p.public + strings.TrimPrefix(m.Subject, p.prefix)
@@ -115,7 +119,7 @@ func (r *Router) readPort(ctx context.Context, p *port) {
 			for range len(p.queue) { // cheaper than the select statement
 				handle(<-p.queue)
 			}
-			bus.Signal(p.room)
+			wakeup.Send(p.room)
 		}
 	}
 }

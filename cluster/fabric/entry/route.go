@@ -49,7 +49,7 @@ type publication struct {
 func (r *Router) enter(m *nats.Msg) {
 	var err error
 	switch kind, tenant, channel := r.subjects.Parse(m.Subject); {
-	case kind == bus.KindUser || kind == bus.KindSession || kind == bus.KindFire && !r.needsRoute(channel):
+	case kind == bus.KindUser, kind == bus.KindSession, kind == bus.KindFire && !r.needsRoute(channel):
 		err = r.cfg.Live.Enter(m)
 	case kind == bus.KindFire || kind == bus.KindPub:
 		r.accept(publication{Msg: m, tenant: tenant, channel: channel, isPub: kind == bus.KindPub, isMapped: true, hasEntered: true})
@@ -70,7 +70,7 @@ func (r *Router) enter(m *nats.Msg) {
 // needsRoute reports whether a publication on hw.fire must be kept from the subscribers of that subject.
 func (r *Router) needsRoute(channel string) bool {
 	class := r.cfg.Rules.ClassOf(channel)
-	return class.HasStream() && !class.PubOnly || class.IsDiverted()
+	return (class.HasStream() && !class.PubOnly) || class.IsDiverted()
 }
 
 func (r *Router) reportLoss() {
@@ -110,7 +110,13 @@ func (r *Router) findStream(p publication) *history.Stream {
 
 // isRegular reports whether the publication has reached its subscribers or its stream without help.
 func (p publication) isRegular(s *history.Stream) bool {
-	return !p.wasHeld && !p.isMapped && (s != nil) == p.isPub && (s == nil || !s.IsIndirect())
+	if p.wasHeld || p.isMapped {
+		return false
+	}
+	if s == nil {
+		return !p.isPub
+	}
+	return p.isPub && !s.IsIndirect()
 }
 
 // route passes a publication on, as the current class of its channel requires.
@@ -166,7 +172,8 @@ func (r *Router) route(p publication) {
 func (r *Router) store(p publication, s *history.Stream, header nats.Header) {
 	o := bus.Outgoing{Subject: r.subjects.Pub + p.tenant + "." + names.Subject(p.channel), Header: header, Data: p.Data}
 	hasTenants, destination := r.cfg.History.HasTenants(), s.PublishSubject(o.Subject)
-	needsCopy := (hasTenants || destination != p.Subject) && r.needsCopy(p)
+	isRerouted := hasTenants || destination != p.Subject
+	needsCopy := isRerouted && r.needsCopy(p)
 	if needsCopy && header.Get(jetstream.MsgIDHeader) == "" { // the manual promises that the copy of a stored publication has an ID
 		header.Set(jetstream.MsgIDHeader, nuid.Next())
 	}

@@ -15,6 +15,7 @@ import (
 	"hawser/cluster/fabric/rules"
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/writes"
+	"hawser/proto/support/wakeup"
 )
 
 // maxRefusalRate is the number of error responses per second that a node sends to
@@ -97,7 +98,7 @@ func (r *Router) Reroute(isSettled bool) {
 		r.forwarder.obsolete.Store(true)
 	}
 	r.forwarder.outdated.Store(true)
-	bus.Signal(r.forwarder.kick)
+	wakeup.Send(r.forwarder.kick)
 }
 
 // LastRefusal returns the tenant whose publication was last refused, unless that was longer ago than the given time.

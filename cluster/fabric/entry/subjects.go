@@ -22,7 +22,11 @@ func (r *Router) straySubjects() (subjects []string) {
 	mayLackMapping := r.cfg.History.HasTenants() || r.cfg.Rules.Differ() || r.cfg.Rules.IsHolding() // on the server of any node
 	for _, s := range r.cfg.History.All() {
 		// A direct stream would store a forwarded publication a second time.
-		if filter, _ := s.Class().SubjectFilter(); s.Class().IsHistory() && s.IsIndirect() && (mayLackMapping || s.StaysIndirect()) {
+		if !s.Class().IsHistory() || !s.IsIndirect() {
+			continue
+		}
+		if mayLackMapping || s.StaysIndirect() {
+			filter, _ := s.Class().SubjectFilter()
 			subjects = append(subjects, r.subjects.Pub+"*."+filter)
 		}
 	}
@@ -53,14 +57,20 @@ func (r *Router) straySubjectsOf(classes history.Classes) (subjects []string) {
 			subjects = append(subjects, pub, fire)
 		case mixed && !exact && embedded: // no mapping can separate the strays from regular traffic
 			subjects = append(subjects, pub, fire)
-		case mixed || embedded && shadowsHistory(classes, i):
+		case mixed, embedded && shadowsHistory(classes, i):
 			subjects = append(subjects, r.olderStrays()+">")
 		case class.IsHistory():
 			subjects = append(subjects, fire)
 		default:
 			subjects = append(subjects, pub)
 		}
-		if s := r.streamOf(class); classes.IsIndirect(i) && !(exact && embedded) && (s == nil || s.IsIndirect() || !r.cfg.Rules.IsChanging()) {
+		isMapped := exact && embedded
+		if !classes.IsIndirect(i) || isMapped {
+			continue
+		}
+		s := r.streamOf(class)
+		isStillDirect := s != nil && !s.IsIndirect() && r.cfg.Rules.IsChanging()
+		if !isStillDirect {
 			subjects = append(subjects, pub)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"hawser/proto/support/ticks"
 )
 
 // A server's node relays the hw.pub messages of all tenants on that server, and NATS sends them to
@@ -36,10 +38,8 @@ func (in *inbound) pace(bytes int) error {
 		return nil
 	}
 	_ = in.to.Flush() // the error is sticky
-	select {
-	case <-time.After(pause):
-		return nil
-	case <-in.gate.ctx.Done():
+	if !ticks.Sleep(in.gate.ctx, pause) {
 		return in.gate.ctx.Err()
 	}
+	return nil
 }

@@ -186,9 +186,12 @@ func (c Class) applyTo(have jetstream.StreamConfig, prefix, intake string) jetst
 // isUsable reports whether this package can read a stream whose current configuration is
 // given by the first argument. The stream's retention limits are ignored.
 func isUsable(have, want jetstream.StreamConfig) bool {
-	return slices.Equal(have.Subjects, want.Subjects) && have.AllowDirect && have.RePublish != nil && !have.RePublish.HeadersOnly &&
-		have.RePublish.Source == want.RePublish.Source && have.RePublish.Destination == want.RePublish.Destination &&
-		have.AllowRollup == want.AllowRollup && have.AllowMsgTTL == want.AllowMsgTTL
+	if !slices.Equal(have.Subjects, want.Subjects) || !have.AllowDirect || have.RePublish == nil {
+		return false
+	}
+	republishes := !have.RePublish.HeadersOnly &&
+		have.RePublish.Source == want.RePublish.Source && have.RePublish.Destination == want.RePublish.Destination
+	return republishes && have.AllowRollup == want.AllowRollup && have.AllowMsgTTL == want.AllowMsgTTL
 }
 
 func (c Class) duplicateWindow() time.Duration {

@@ -177,7 +177,8 @@ func (q *digestRead) verifyFrom(seq uint64) {
 		return
 	}
 	q.readMessage(seq, func(m *streams.Message) {
-		if m == nil || m.Seq == seq && stampOf(storedAt(m.Time)) != d.stampAt(seq) {
+		isReplaced := m != nil && m.Seq == seq && stampOf(storedAt(m.Time)) != d.stampAt(seq)
+		if m == nil || isReplaced {
 			q.startOver()
 			return
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"hawser/cluster/fabric/status"
+	"hawser/proto/support/ticks"
 )
 
 // A node that has not learned of a registration still sends the tenant's writes to the shared
@@ -149,10 +150,8 @@ func (s *Stream) awaitFence(ctx context.Context, tenant string) error {
 		} else if pause <= 0 {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !ticks.Sleep(ctx, pause) {
 			return errors.New("other nodes may still write to the shared stream")
-		case <-time.After(pause):
 		}
 	}
 }

@@ -9,14 +9,14 @@ import (
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/backoff"
 )
 
-// A read is attempted up to fetchTries times, with pauses of 50, 100 and 200ms, because the
-// responding replica may lag behind the leader.
-const (
-	fetchTries = 4
-	fetchPause = 50 * time.Millisecond
-)
+// A read is attempted up to fetchTries times, because the responding replica may lag behind the leader.
+const fetchTries = 4
+
+// fetchBackoff is the pause between the attempts of a read.
+var fetchBackoff = backoff.Policy{First: 50 * time.Millisecond, Max: 200 * time.Millisecond}
 
 // A FetchRequest requests all messages of a channel after the position Since.
 type FetchRequest struct {
@@ -230,7 +230,7 @@ func (f *fetch) isAnchored() bool { return len(f.messages) > 0 && f.messages[0].
 func (f *fetch) retryPage(err *status.Error) {
 	f.attempts++
 	if f.attempts < fetchTries {
-		f.reader.After(fetchPause<<(f.attempts-1), f.readPage)
+		f.reader.After(fetchBackoff.Delay(f.attempts-1), f.readPage)
 		return
 	}
 	if err == nil {

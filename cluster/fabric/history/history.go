@@ -242,8 +242,8 @@ func (h *History) States(isUp func(server string) (up, known bool)) (all []Strea
 	}
 	for _, s := range h.allWithTenants() {
 		state := s.Report()
-		if s.own != nil && state.Epoch == "" && (state.Err == status.ErrNoStream || s.isFailingBriefly()) {
-			continue // the stream is being created
+		if s.isBeingCreated(state) {
+			continue
 		}
 		found, age := state.Replicas, s.timeSinceCheck()
 		state.Replicas = found.WithLiveness(isUp)
@@ -253,6 +253,14 @@ func (h *History) States(isUp func(server string) (up, known bool)) (all []Strea
 		all = append(all, state)
 	}
 	return all
+}
+
+// isBeingCreated reports whether s is a tenant's stream that does not exist yet.
+func (s *Stream) isBeingCreated(state StreamState) bool {
+	if s.own == nil || state.Epoch != "" {
+		return false
+	}
+	return state.Err == status.ErrNoStream || s.isFailingBriefly()
 }
 
 // Ready returns nil if every shared stream was usable when it was last checked.

@@ -11,6 +11,7 @@ import (
 	"hawser/cluster/fabric/history/index"
 	"hawser/cluster/fabric/streams"
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/wakeup"
 )
 
 // The leader node maintains the history index. See "The index" in the fabric's DESIGN.md.
@@ -146,10 +147,7 @@ func (h *History) IndexState(isUp func(server string) (up, known bool)) StreamSt
 }
 
 func (x *indexer) wake() {
-	select {
-	case x.kick <- struct{}{}:
-	default:
-	}
+	wakeup.Send(x.kick)
 }
 
 // requestReview schedules a call to indexStream.review.

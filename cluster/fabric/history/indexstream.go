@@ -239,7 +239,7 @@ func (x *indexStream) review(ctx context.Context) time.Duration {
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		x.state.Err = fmt.Errorf("stream %s is not responding: %w", x.stream, streams.ExplainError(err))
-		return streams.RetryMax
+		return streams.Backoff.Max
 	}
 	x.beginCheck()
 	_, err = x.check(ctx)
@@ -249,7 +249,7 @@ func (x *indexStream) review(ctx context.Context) time.Duration {
 	}
 	if err != nil {
 		x.history.node.Log.Debug("the history index will be reviewed again", "err", err)
-		return streams.RetryMax
+		return streams.Backoff.Max
 	}
 	state, _ := x.report()
 	return state.Replicas.NextCheck()

@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"hawser/cluster/fabric/streams"
+	"hawser/proto/support/ticks"
 )
 
 // A name may have stored history and state in a shared stream before it is registered. Its own
@@ -94,7 +95,7 @@ func (s *Stream) reconcileInheriting(ctx context.Context, suspect bool) (*jetstr
 		if promoting, err = s.awaitMirror(ctx); err != nil {
 			return nil, fmt.Errorf("stream %s: copying the tenant's earlier %s: %w", s.Name, s.Class().contents(), streams.ExplainError(err))
 		}
-	} else if s.Class().IsHistory() && (suspect || s.now().Sub(o.lookedAt) >= lateCheckEvery) {
+	} else if s.Class().IsHistory() && s.isLateCheckDue(suspect) {
 		brief, cancel := context.WithTimeout(ctx, lateCheckTimeout)
 		_, _ = s.lookAtShared(brief) // a failure of the shared stream must not affect the tenant, and a later check looks again
 		cancel()
@@ -108,6 +109,11 @@ func (s *Stream) reconcileInheriting(ctx context.Context, suspect bool) (*jetstr
 	return info, err
 }
 
+// isLateCheckDue reports whether to look for late writes of the tenant in the shared stream.
+func (s *Stream) isLateCheckDue(suspect bool) bool {
+	return suspect || s.now().Sub(s.own.lookedAt) >= lateCheckEvery
+}
+
 // awaitMirror creates the stream as a mirror if there is something to inherit. It waits until
 // the mirror is complete, and reports whether there is a mirror to promote.
 func (s *Stream) awaitMirror(ctx context.Context) (bool, error) {
@@ -115,8 +121,11 @@ func (s *Stream) awaitMirror(ctx context.Context) (bool, error) {
 	o.mirroring = false
 	for {
 		stream, err := api.Stream(ctx, s.Name)
-		if err != nil && !isMissing(err) || err == nil && stream.CachedInfo().Config.Mirror == nil {
+		if err != nil && !isMissing(err) {
 			return false, err
+		}
+		if err == nil && stream.CachedInfo().Config.Mirror == nil {
+			return false, nil
 		}
 		if o.inherits {
 			if err := s.shared.awaitFence(ctx, o.tenant); err != nil {
@@ -139,10 +148,8 @@ func (s *Stream) awaitMirror(ctx context.Context) (bool, error) {
 				return false, err
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !ticks.Sleep(ctx, mirrorPoll) {
 			return false, errors.New("the copy is not complete yet")
-		case <-time.After(mirrorPoll):
 		}
 	}
 }
@@ -182,7 +189,11 @@ func (h *History) findNewestShared(ctx context.Context, shared *Stream, tenant s
 // SuspectLateWrite reports that the shared stream has stored a publication of the stream's
 // tenant, which happens if a node has not learned of the tenant yet.
 func (s *Stream) SuspectLateWrite() {
-	if s.own != nil && !s.own.suspect.Swap(true) {
+	if s.own == nil {
+		return
+	}
+	wasSuspect := s.own.suspect.Swap(true)
+	if !wasSuspect {
 		s.wake()
 	}
 }

@@ -51,7 +51,12 @@ func (s *Stream) isIndirectIn(c jetstream.StreamConfig) bool {
 
 func (s *Stream) hasForeignLayout() bool {
 	found, r := s.layout.Load(), s.rule.Load()
-	return found != nil && (found.indirect != r.indirect && !s.StaysIndirect() || found.direct && found.indirect || !slices.Equal(found.excluded, r.excluded))
+	if found == nil {
+		return false
+	}
+	hasWrongIntake := found.indirect != r.indirect && !s.StaysIndirect()
+	listensOnBoth := found.direct && found.indirect
+	return hasWrongIntake || listensOnBoth || !slices.Equal(found.excluded, r.excluded)
 }
 
 // StaysIndirect reports whether the stream is indirect only because of classes that have been removed.
@@ -64,7 +69,10 @@ func (s *Stream) StaysIndirect() bool {
 // the forwarding node could not stop at the same moment, and publications would be stored twice.
 func (s *Stream) wantsIndirect(have jetstream.StreamConfig) bool {
 	if s.keeper.IsLeader() {
-		return s.rule.Load().indirect || s.isVersioned() && s.isIndirectIn(have)
+		if s.rule.Load().indirect {
+			return true
+		}
+		return s.isVersioned() && s.isIndirectIn(have)
 	}
 	return s.isIndirectIn(have)
 }

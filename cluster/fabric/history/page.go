@@ -194,14 +194,16 @@ func (p *page) handleResponse(a streams.Response) {
 	if p.first && !p.query.newest {
 		p.beginning = beginningOf(a)
 	}
+	startsAtCursor := len(messages) > 0 && messages[0].Seq == p.cursor
+	startsAtAnchor := p.anchor > 0 && len(messages) > 0 && messages[0].Seq == p.anchor
 	switch {
 	case a.Err != nil:
 		p.retryStep(a.Err, p.read)
 		return
-	case !p.first && (len(messages) == 0 || messages[0].Seq != p.cursor):
+	case !p.first && !startsAtCursor:
 		p.retryStep(status.ErrReadBroken, p.read)
 		return
-	case !p.first || p.anchor > 0 && len(messages) > 0 && messages[0].Seq == p.anchor:
+	case !p.first || startsAtAnchor:
 		messages = messages[1:]
 	case p.query.after && !p.gap:
 		p.proveNoGap(a)
@@ -244,14 +246,16 @@ func (p *page) addMessages(messages []streams.Message, pending uint64) {
 		return
 	}
 	for _, m := range messages {
-		if !m.Marker && !p.hasRoomFor(m) || p.isPastBound(m.Seq) {
+		fits := m.Marker || p.hasRoomFor(m)
+		if !fits || p.isPastBound(m.Seq) {
 			p.more = true
 			p.finish()
 			return
 		}
 		p.appendMessage(m)
 	}
-	if p.more && (p.query.newest || len(p.messages) < p.query.limit) {
+	wantsMore := p.query.newest || len(p.messages) < p.query.limit
+	if p.more && wantsMore {
 		p.readAfter(messages)
 		return
 	}
@@ -280,7 +284,8 @@ func (p *page) isPastBound(seq uint64) bool { return p.query.before > 0 && seq >
 // hasRoomFor reports whether the page has room for m. A page of the newest messages always has
 // room, because it evicts its oldest messages.
 func (p *page) hasRoomFor(m streams.Message) bool {
-	return p.query.newest || len(p.messages) == 0 || len(p.messages) < p.query.limit && p.bytes+len(m.Data) <= pageBytes
+	isWithinLimits := len(p.messages) < p.query.limit && p.bytes+len(m.Data) <= pageBytes
+	return p.query.newest || len(p.messages) == 0 || isWithinLimits
 }
 
 // appendMessage adds a publication to the page. A purge marker empties the page instead.
@@ -295,12 +300,14 @@ func (p *page) appendMessage(m streams.Message) {
 	}
 	p.messages = append(p.messages, m)
 	p.bytes += len(m.Data)
-	for p.query.newest && len(p.messages) > 1 && (len(p.messages) > p.query.limit || p.bytes > pageBytes) {
+	for p.query.newest && len(p.messages) > 1 && p.exceedsLimits() {
 		p.bytes -= len(p.messages[0].Data)
 		p.messages[0] = streams.Message{}
 		p.messages = p.messages[1:]
 	}
 }
+
+func (p *page) exceedsLimits() bool { return len(p.messages) > p.query.limit || p.bytes > pageBytes }
 
 // retryStep calls the step function again after a pause. After fetchTries attempts, it
 // fails the page with err. The error may be nil if the caller handles the last attempt
@@ -308,7 +315,7 @@ func (p *page) appendMessage(m streams.Message) {
 func (p *page) retryStep(err *status.Error, step func()) {
 	p.attempts++
 	if p.attempts < fetchTries {
-		p.reader.After(fetchPause<<(p.attempts-1), func() {
+		p.reader.After(fetchBackoff.Delay(p.attempts-1), func() {
 			if !p.isDone() {
 				step()
 			}

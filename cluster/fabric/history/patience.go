@@ -1,10 +1,12 @@
 package history
 
 import (
+	"math"
 	"slices"
 	"time"
 
 	"hawser/cluster/fabric/status"
+	"hawser/proto/support/backoff"
 )
 
 const (
@@ -13,9 +15,10 @@ const (
 	maxReadWait = 7 * time.Second
 	// readPause is the time between two attempts.
 	readPause = 100 * time.Millisecond
-	// firstHedge is how long a request waits before its first copy is sent. The time doubles with each copy.
-	firstHedge = 50 * time.Millisecond
 )
+
+// hedgeBackoff is how long a request waits before each of its copies is sent. Only the request's timeout limits it.
+var hedgeBackoff = backoff.Policy{First: 50 * time.Millisecond, Max: math.MaxInt64}
 
 // Repeat is called with the result of each attempt of a client's read, which began at the given time. If the stream is
 // replicated and has failed, it can be expected to elect a leader, or the node to change its NATS server. Repeat then
@@ -57,7 +60,7 @@ func (r *Reader) hedge(g *get, wait time.Duration) {
 			g.copies, g.id, r.inFlight[r.next] = append(g.copies, g.id), r.next, g
 			_ = r.request(g) // otherwise the request times out
 		}
-		r.hedge(g, 2*wait)
+		r.hedge(g, hedgeBackoff.Next(wait))
 	})
 }
 

@@ -77,9 +77,9 @@ func TestRequestIsHedged(t *testing.T) {
 				copies <- g.id
 				return nil
 			}
-			r.hedge(&get{plain: []byte{}, done: func(a streams.Response) { responses <- a }}, firstHedge)
+			r.hedge(&get{plain: []byte{}, done: func(a streams.Response) { responses <- a }}, hedgeBackoff.First)
 		})
-		ticks.Sleep(t.Context(), 4*firstHedge)
+		ticks.Sleep(t.Context(), 4*hedgeBackoff.First)
 		if len(copies) != 2 {
 			t.Fatalf("got %d copies, want 2", len(copies))
 		}

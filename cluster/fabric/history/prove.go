@@ -51,7 +51,7 @@ func (r *Reader) proveNoGap(s *Stream, subject string, position uint64, messages
 func (p *proof) evaluate(v CheckResult, err *status.Error) {
 	p.check, p.isFull = v, int64(p.count) >= v.limitAt(storedAt(p.next.Time))
 	switch {
-	case err != nil || v.State.LastSeq < p.position || p.isFull && p.next.Seq == 0:
+	case err != nil, v.State.LastSeq < p.position, p.isFull && p.next.Seq == 0:
 		p.done(false, 0, err)
 	case !p.isFull:
 		p.requireRetained(p.position, p.consultIndex)

@@ -18,6 +18,7 @@ import (
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/wakeup"
 )
 
 // Limits on concurrent stream reads.
@@ -132,10 +133,7 @@ func (r *Reader) Do(fn func()) bool {
 		r.tasks = append(r.tasks, fn)
 	}
 	r.mu.Unlock()
-	select {
-	case r.kick <- struct{}{}:
-	default:
-	}
+	wakeup.Send(r.kick)
 	return !ended
 }
 
@@ -282,7 +280,7 @@ func (r *Reader) startGet(g *get, now time.Time) {
 	if err := r.request(g); err != nil {
 		r.finishGet(g, streams.Response{Err: status.OfPublish(err)})
 	} else if g.plain == nil && r.hasStalledRoute != nil && r.hasStalledRoute() {
-		r.hedge(g, firstHedge)
+		r.hedge(g, hedgeBackoff.First)
 	}
 }
 
@@ -325,10 +323,12 @@ func (r *Reader) finishGet(g *get, a streams.Response) {
 	r.dropCopies(g)
 	delete(r.inFlight, g.id)
 	g.reply = streams.ResponseBuilder{}
-	if a.Err != nil && (g.subject == "" || a.Err != status.ErrNoStream) { // the index is created on demand
+	lacksIndex := g.subject != "" && a.Err == status.ErrNoStream // the index is created on demand
+	if a.Err != nil && !lacksIndex {
 		r.Failures.Add(1)
 	}
-	if g.subject == "" && (a.Err == status.ErrNoStream || a.Err == status.ErrReadTimeout) {
+	isUnanswered := a.Err == status.ErrNoStream || a.Err == status.ErrReadTimeout
+	if g.subject == "" && isUnanswered {
 		g.stream.ScheduleCheck()
 	}
 	g.done(a)
@@ -336,8 +336,11 @@ func (r *Reader) finishGet(g *get, a streams.Response) {
 
 // expireGets fails the requests whose deadline has passed.
 func (r *Reader) expireGets(now time.Time) {
-	for len(r.started) > 0 && (r.started[0].ended || !r.started[0].due.After(now)) {
+	for len(r.started) > 0 {
 		g := r.started[0]
+		if !g.ended && g.due.After(now) {
+			break
+		}
 		r.started[0] = nil
 		r.started = r.started[1:]
 		r.finishGet(g, streams.Response{Err: status.ErrReadTimeout})

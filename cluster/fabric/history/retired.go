@@ -36,7 +36,9 @@ func (h *History) listRetired(ctx context.Context) (all []string, err error) {
 			all = append(all, name)
 		}
 	}
-	if err := list.Err(); err != nil && (!streams.IsDisabled(err) || len(h.All()) > 0) {
+	err = list.Err()
+	runsWithoutJetStream := streams.IsDisabled(err) && len(h.All()) == 0
+	if err != nil && !runsWithoutJetStream {
 		return nil, fmt.Errorf("cannot list the retired streams: %w", streams.ExplainError(err))
 	}
 	slices.Sort(all)
@@ -48,7 +50,10 @@ func (h *History) listRetired(ctx context.Context) (all []string, err error) {
 func (h *History) isWanted(name string) bool {
 	tenant := h.tenants.registry.Current().Get(TenantOfStream(name))
 	return slices.ContainsFunc(h.All(), func(s *Stream) bool {
-		return s.Name == name || tenant != nil && s.Class().TenantStreamName(h.cfg.Prefix, tenant) == name
+		if s.Name == name {
+			return true
+		}
+		return tenant != nil && s.Class().TenantStreamName(h.cfg.Prefix, tenant) == name
 	})
 }
 

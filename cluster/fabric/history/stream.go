@@ -16,7 +16,9 @@ import (
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
 	"hawser/cluster/tenants"
+	"hawser/proto/support/backoff"
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/wakeup"
 )
 
 // metadataEpoch is the stream metadata key whose value is changed to start a new epoch.
@@ -124,7 +126,7 @@ func newStream(classes Classes, i int, prefix string, log *conditions.Log) *Stre
 
 func newNamedStream(r *atomic.Pointer[rule], name, prefix string, log *conditions.Log) *Stream {
 	class := r.Load().Class
-	s := &Stream{rule: r, Name: name, prefix: prefix, log: log, kick: make(chan struct{}, 1), retry: streams.RetryFirst,
+	s := &Stream{rule: r, Name: name, prefix: prefix, log: log, kick: make(chan struct{}, 1), retry: checkBackoff.First,
 		hasTenants: func() bool { return false }, isVersioned: func() bool { return false }, beforeCheck: func(*Stream) {}, onRouting: func() {}}
 	s.applied.Store(r.Load())
 	s.limit.Store(class.MaxBytes())
@@ -143,10 +145,11 @@ const (
 	// waiterTimeout is how long a callback may wait for a stream check. It is less than the
 	// clients' 10s timeout, to leave time for the read that follows.
 	waiterTimeout = 8 * time.Second
-	// maxCheckBackoff is the longest pause between failed checks. It is short because the
-	// pause delays the callbacks that are waiting for a check.
-	maxCheckBackoff = time.Second
 )
+
+// checkBackoff is the pause between failed checks. Its maximum is short because the
+// pause delays the callbacks that are waiting for a check.
+var checkBackoff = backoff.Policy{First: streams.Backoff.First, Max: time.Second}
 
 // A waiter is a callback that is waiting for a stream check.
 type waiter struct {
@@ -163,7 +166,7 @@ func (s *Stream) AfterCheck(fn func(CheckResult, *status.Error)) { s.afterCheckS
 // given time. While the stream is failing, the request fails immediately if it would time
 // out before the next check starts.
 func (s *Stream) afterCheckSince(since time.Time, fn func(CheckResult, *status.Error)) {
-	const turn = streams.CheckTimeout + maxCheckBackoff // longest time until the next check starts
+	turn := streams.CheckTimeout + checkBackoff.Max // longest time until the next check starts
 	late := s.now().Add(turn - waiterTimeout)
 	s.mu.Lock()
 	if s.problem != nil && since.Before(late) && s.refusal == nil {
@@ -283,10 +286,7 @@ func (s *Stream) MarkRewound() {
 }
 
 func (s *Stream) wake() {
-	select {
-	case s.kick <- struct{}{}:
-	default:
-	}
+	wakeup.Send(s.kick)
 }
 
 // streamLoop checks the stream periodically and whenever it is woken.
@@ -375,14 +375,14 @@ func (s *Stream) finishCheck(asks []waiter, view CheckResult, err error) time.Du
 		a.fn(view, why)
 	}
 	if err == nil {
-		s.retry = streams.RetryFirst
+		s.retry = checkBackoff.First
 		if s.isSwitching() {
 			return switchCheck
 		}
 		return view.replicas.NextCheck()
 	}
 	wait := s.retry
-	s.retry = min(2*s.retry, maxCheckBackoff)
+	s.retry = checkBackoff.Next(s.retry)
 	return wait
 }
 

@@ -78,7 +78,7 @@ func TestStreamLooksAgainForLateAsk(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { defer close(done); s.streamLoop(ctx) }()
-		if after := <-answered; after > maxCheckBackoff {
+		if after := <-answered; after > checkBackoff.Max {
 			t.Errorf("answered after %v, want no pause after the look that found the stream well", after)
 		}
 		cancel()
@@ -136,8 +136,8 @@ func (o outage) ask(t *testing.T, silent bool) {
 	if err := <-answer; err != o.want {
 		t.Errorf("got %v, want %v", err, o.want)
 	}
-	if took := time.Since(asked); took > waiterTimeout+maxCheckBackoff {
-		t.Errorf("answered after %v, want %v at most", took, waiterTimeout+maxCheckBackoff)
+	if took := time.Since(asked); took > waiterTimeout+checkBackoff.Max {
+		t.Errorf("answered after %v, want %v at most", took, waiterTimeout+checkBackoff.Max)
 	}
 	cancel()
 	<-done
@@ -162,7 +162,7 @@ func TestLateQuestion(t *testing.T) {
 				t.Errorf("got %v, want %v", err, status.ErrUnusable)
 			}
 		}
-		if took := time.Since(came); took > waiterTimeout+maxCheckBackoff {
+		if took := time.Since(came); took > waiterTimeout+checkBackoff.Max {
 			t.Errorf("both answered after %v", took)
 		}
 		cancel()

@@ -34,7 +34,8 @@ func (cs Classes) IsIndirect(i int) bool {
 	}
 	_, exact := cs[i].SubjectFilter()
 	return !exact || cs[i].IsDiverted() || slices.ContainsFunc(cs[:i], func(c Class) bool {
-		return (c.IsHistory() || c.IsDiverted()) && names.Overlap(c.Pattern, cs[i].Pattern)
+		takesPublications := c.IsHistory() || c.IsDiverted()
+		return takesPublications && names.Overlap(c.Pattern, cs[i].Pattern)
 	})
 }
 
@@ -55,7 +56,9 @@ func indirectRoot(prefix string) string { return "_" + prefix + ".store." }
 // so after a tenant has been registered.
 func (s *Stream) IsIndirect() bool {
 	found := s.layout.Load()
-	return s.listensOnIntake() && (found == nil || !found.direct) || s.separated.Load()
+	listensDirectly := found != nil && found.direct
+	listensOnlyOnIntake := s.listensOnIntake() && !listensDirectly
+	return listensOnlyOnIntake || s.separated.Load()
 }
 
 // PublishSubject converts the hw.pub subject of a channel to the subject on which the
@@ -99,15 +102,18 @@ func (cs Classes) Mixed(i int) bool {
 	if cs[i].PubOnly || cs[i].IsDiverted() {
 		return false
 	}
+	isOpposite := func(c Class) bool {
+		isDisregarded := c.IsState() || c.PubOnly || c.IsDiverted() // state channels have no publications
+		return !isDisregarded && c.IsHistory() != cs[i].IsHistory()
+	}
 	if filter, exact := cs[i].SubjectFilter(); !exact && !cs[i].IsState() {
 		return slices.ContainsFunc(cs, func(c Class) bool {
 			other, _ := c.SubjectFilter()
-			return !c.IsState() && !c.PubOnly && !c.IsDiverted() && c.IsHistory() != cs[i].IsHistory() && names.Overlap(filter, other)
+			return isOpposite(c) && names.Overlap(filter, other)
 		})
 	}
 	return slices.ContainsFunc(cs[:i], func(c Class) bool {
-		// State channels have no publications.
-		return !c.IsState() && !c.PubOnly && !c.IsDiverted() && c.IsHistory() != cs[i].IsHistory() && names.Overlap(c.Pattern, cs[i].Pattern)
+		return isOpposite(c) && names.Overlap(c.Pattern, cs[i].Pattern)
 	})
 }
 

@@ -155,7 +155,7 @@ func (w *sweep) advance(more bool) {
 func (w *sweep) retryPage() {
 	w.attempts++
 	if w.attempts < fetchTries {
-		w.reader.After(fetchPause<<(w.attempts-1), w.readPage)
+		w.reader.After(fetchBackoff.Delay(w.attempts-1), w.readPage)
 		return
 	}
 	w.readIndividually()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
@@ -110,7 +111,7 @@ func (h *History) tenantLoop(ctx context.Context) {
 			if !now.Before(listAt) {
 				if err := errors.Join(h.reviewStreams(ctx), h.purgeRemoved(ctx, purged)); err != nil {
 					h.node.Log.Debug("the streams of tenants will be reviewed again", "err", err)
-					listAt = now.Add(streams.RetryMax)
+					listAt = now.Add(streams.Backoff.Max)
 				} else {
 					listAt = now.Add(streams.CheckEvery)
 				}
@@ -167,13 +168,15 @@ func (h *History) reviewUnused(ctx context.Context, name string) error {
 		return nil
 	}
 	id := name[strings.LastIndex(name, tenantSeparator)+1:]
-	if !slices.ContainsFunc(config.Subjects, func(subject string) bool { return strings.HasPrefix(subject, "_"+h.cfg.Prefix+".") }) &&
-		(config.Mirror == nil || !slices.ContainsFunc(h.All(), func(s *Stream) bool { return s.Name == config.Mirror.Name })) {
+	if !h.belongsToCluster(config) {
 		return nil // the stream belongs to a cluster whose prefix starts with this cluster's prefix
 	}
 	set := h.tenants.registry.Current()
-	switch t := set.Get(tenant); {
-	case t != nil && t.Created > created || t == nil && isBuried(set, tenant, created):
+	t := set.Get(tenant)
+	isReplaced := t != nil && t.Created > created
+	isRemoved := t == nil && isBuried(set, tenant, created)
+	switch {
+	case isReplaced || isRemoved:
 		if err := h.api.DeleteStream(ctx, name); err != nil && !isMissing(err) {
 			return err
 		}
@@ -187,6 +190,16 @@ func (h *History) reviewUnused(ctx context.Context, name string) error {
 		h.retirer.shrinkOne(ctx, h.api, name)
 	}
 	return nil
+}
+
+// belongsToCluster reports whether a stream listens on a subject of this cluster or mirrors one of its streams.
+func (h *History) belongsToCluster(config jetstream.StreamConfig) bool {
+	isOwnSubject := func(subject string) bool { return strings.HasPrefix(subject, "_"+h.cfg.Prefix+".") }
+	if slices.ContainsFunc(config.Subjects, isOwnSubject) {
+		return true
+	}
+	isMirrored := func(s *Stream) bool { return s.Name == config.Mirror.Name }
+	return config.Mirror != nil && slices.ContainsFunc(h.All(), isMirrored)
 }
 
 // isBuried reports whether a tombstone covers the tenant that was created at the given time.

@@ -14,6 +14,7 @@ import (
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
 	"hawser/cluster/tenants"
+	"hawser/proto/support/wakeup"
 )
 
 // A registered tenant has its own stream for each class that it uses. All other names use the
@@ -134,10 +135,7 @@ func (h *History) UpdateTenants() {
 			s.wake() // updates the fence
 		}
 	}
-	select {
-	case all.kick <- struct{}{}:
-	default:
-	}
+	wakeup.Send(all.kick)
 }
 
 // noticeTenants records that the cluster has tenants, and starts tenantLoop.

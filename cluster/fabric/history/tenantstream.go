@@ -92,7 +92,7 @@ func (s *Stream) applyTenant(have jetstream.StreamConfig) jetstream.StreamConfig
 
 // applyShared returns the configuration of a shared history stream.
 func (s *Stream) applyShared(have jetstream.StreamConfig) jetstream.StreamConfig {
-	separate := have.Metadata[metadataTenants] != "" || s.hasTenants() && s.keeper.IsLeader()
+	separate := have.Metadata[metadataTenants] != "" || s.mustSeparate()
 	intake := ""
 	if separate {
 		intake = s.separatedIntake()
@@ -103,11 +103,16 @@ func (s *Stream) applyShared(have jetstream.StreamConfig) jetstream.StreamConfig
 	if separate {
 		want = withMetadata(want, metadataTenants, "1")
 		want.SubjectTransform.Source = indirectRoot(s.prefix) + "*.>" // a replica that is behind still has messages for the earlier intake
-	} else if intake != "" && s.isDirectIn(have) && (s.rule.Load().keepsDirect || !s.keeper.IsLeader()) {
+	} else if intake != "" && s.isDirectIn(have) && s.keepsDirectSubject() {
 		want.Subjects = append(want.Subjects, s.directSubject())
 	}
 	return want
 }
+
+// mustSeparate reports whether this node must separate a shared stream from the streams of the tenants.
+func (s *Stream) mustSeparate() bool { return s.hasTenants() && s.keeper.IsLeader() }
+
+func (s *Stream) keepsDirectSubject() bool { return s.rule.Load().keepsDirect || !s.keeper.IsLeader() }
 
 // withMetadata returns a copy of c with one metadata entry set.
 func withMetadata(c jetstream.StreamConfig, key, value string) jetstream.StreamConfig {

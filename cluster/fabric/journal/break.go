@@ -3,6 +3,7 @@ package journal
 import (
 	"hawser/proto/cause"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/wakeup"
 )
 
 // RecordBreak records why a TCP connection failed. It is used when the reason becomes known
@@ -24,7 +25,7 @@ func (j *Journal) RecordBreak(t *Ticket, how cause.Break) {
 		j.count.unexplained.Add(1)
 		return
 	}
-	wakeLoop(j.kick)
+	wakeup.Send(j.kick)
 }
 
 // takeBreaks removes and returns the TCP failure records for one batch. The caller must

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/wakeup"
 )
 
 // holdKey identifies a channel of a tenant.
@@ -34,7 +35,7 @@ func (j *Journal) RecordSubscription(tenant, channel string, follows bool) {
 	changed := j.holds.record(holdKey{tenant, channel}, follows)
 	j.mu.Unlock()
 	if changed {
-		wakeLoop(j.kick)
+		wakeup.Send(j.kick)
 	}
 }
 
@@ -52,7 +53,7 @@ func (j *Journal) RecordExistingSubscription(tenant, channel string) {
 		h.existing = make(map[holdKey]bool)
 	}
 	h.existing[key] = true
-	wakeLoop(j.kick)
+	wakeup.Send(j.kick)
 }
 
 // record applies a change. It returns false for the end of a subscription that is not recorded.
@@ -136,11 +137,11 @@ func (j *Journal) refreshHolds(first, last uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.holds.endInherited(time.Now()) {
-		wakeLoop(j.kick)
+		wakeup.Send(j.kick)
 	}
 	if len(j.holds.current) > 0 && first > 1 && j.holds.since < first+(last-first)/2 {
 		j.holds.rewriteAll()
 		j.holds.since = last
-		wakeLoop(j.kick)
+		wakeup.Send(j.kick)
 	}
 }

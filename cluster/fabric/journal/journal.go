@@ -19,6 +19,7 @@ import (
 	"hawser/proto/cause"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/wakeup"
 )
 
 // Default values for Config.
@@ -272,7 +273,7 @@ func (j *Journal) Begin(incarnation uint64) {
 	j.members.startSegment()
 	j.breaks = nil // these records belong to the previous segment
 	j.mu.Unlock()
-	wakeLoop(j.kick)
+	wakeup.Send(j.kick)
 }
 
 // RecordOpen records the opening of a connection. The journal assigns a connection number
@@ -305,13 +306,13 @@ func (j *Journal) RecordOpen(r *clusterv1.JournalRecord, done func(error)) *Tick
 	first := len(j.waiting) == 1
 	j.mu.Unlock()
 	j.count.opened.Add(1)
-	wakeLoop(j.kick)
+	wakeup.Send(j.kick)
 	switch {
 	case futile:
 		j.count.late.Add(1)
 		done(nil)
 	case first:
-		wakeLoop(j.timeoutKick)
+		wakeup.Send(j.timeoutKick)
 	}
 	return t
 }
@@ -337,7 +338,7 @@ func (j *Journal) RecordClose(t *Ticket, r *clusterv1.JournalRecord) {
 	j.mu.Lock()
 	j.queue = append(j.queue, &queuedRecord{ticket: t, record: r})
 	j.mu.Unlock()
-	wakeLoop(j.kick)
+	wakeup.Send(j.kick)
 }
 
 // Close writes the queued records, seals the segment, and waits for the goroutines to exit.
@@ -368,15 +369,6 @@ func (j *Journal) subjectOf(node string, incarnation uint64) string {
 
 // handleConnect triggers an immediate write attempt and stream check.
 func (j *Journal) handleConnect() {
-	wakeLoop(j.retryKick)
-	wakeLoop(j.checkKick)
-}
-
-// wakeLoop wakes a background loop without blocking. If the loop is busy, it runs one more
-// iteration afterward.
-func wakeLoop(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
+	wakeup.Send(j.retryKick)
+	wakeup.Send(j.checkKick)
 }

@@ -25,6 +25,7 @@ import (
 	"hawser/proto/cause"
 	clusterv1 "hawser/proto/cluster/v1"
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/wakeup"
 )
 
 // TestMain runs the tests and fails if they leak goroutines.
@@ -294,7 +295,8 @@ func TestSealBesideAWriter(t *testing.T) {
 	busy.Begin(2) // releases the waiting connection
 	writing.Wait()
 	for _, a := range audit(t, survivor) {
-		if a.Incarnation == 1 && (a.State != "sealed" || a.Opened != a.Closed || len(a.Faults) > 0) {
+		isSealedAndEven := a.State == "sealed" && a.Opened == a.Closed && len(a.Faults) == 0
+		if a.Incarnation == 1 && !isSealedAndEven {
 			t.Errorf("got %+v, want it sealed and even", a)
 		}
 	}
@@ -336,7 +338,7 @@ func TestJournalWithoutLeader(t *testing.T) {
 				t.Errorf("got %d answers at once", got)
 			}
 			away.Store(false)
-			wakeLoop(j.checkKick)
+			wakeup.Send(j.checkKick)
 			natstest.Eventually(t, "all is written", func() bool { return j.Stats().Pending == 0 })
 			if late, want := j.Stats().Late-before, map[bool]uint64{false: 2}[require]; late != want {
 				t.Errorf("got %d that went on without their record, want %d", late, want)

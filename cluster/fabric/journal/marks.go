@@ -12,6 +12,7 @@ import (
 
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
+	"hawser/proto/support/wakeup"
 )
 
 // marksToken ends the name of the stream that stores the positions of journal readers. It
@@ -82,7 +83,7 @@ func (m *Marks) checkLoop(ctx context.Context) {
 	}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	retry := streams.RetryFirst
+	retry := streams.Backoff.First
 	for {
 		select {
 		case <-ctx.Done():
@@ -92,9 +93,9 @@ func (m *Marks) checkLoop(ctx context.Context) {
 		}
 		wait, err := m.checkStream(ctx)
 		if err != nil {
-			wait, retry = retry, min(2*retry, streams.RetryMax)
+			wait, retry = retry, streams.Backoff.Next(retry)
 		} else {
-			retry = streams.RetryFirst
+			retry = streams.Backoff.First
 		}
 		timer.Reset(wait)
 	}
@@ -125,7 +126,7 @@ func (m *Marks) State() (stream string, copies streams.ReplicaSet, err error) {
 	defer m.mu.Unlock()
 	copies = m.replicas.WithLiveness(m.journal.isUp)
 	if m.err == nil && copies.IsWorse(m.replicas, time.Since(m.checkedAt)) {
-		wakeLoop(m.checkKick)
+		wakeup.Send(m.checkKick)
 	}
 	return m.stream, copies, m.err
 }

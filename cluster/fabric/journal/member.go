@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/wakeup"
 )
 
 const (
@@ -56,7 +57,7 @@ func (j *Journal) RecordMember(m *clusterv1.JournalMember, budget int) {
 	if deferred {
 		j.count.membersDeferred.Add(1)
 	}
-	wakeLoop(j.kick)
+	wakeup.Send(j.kick)
 }
 
 // Tick writes a batch even if there is nothing to record. Readers measure grace periods by
@@ -66,7 +67,7 @@ func (j *Journal) Tick() {
 	j.mu.Lock()
 	j.members.tick = true
 	j.mu.Unlock()
-	wakeLoop(j.kick)
+	wakeup.Send(j.kick)
 }
 
 // record applies a change and reports whether writing it must wait for the session's budget.
@@ -180,6 +181,6 @@ func (j *Journal) refreshMembers(first, last uint64) {
 		}
 	}
 	if len(s.due) > 0 {
-		wakeLoop(j.kick)
+		wakeup.Send(j.kick)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	clusterv1 "hawser/proto/cluster/v1"
 	pausev1 "hawser/proto/support/pause/v1"
 	"hawser/proto/support/ticks"
+	"hawser/proto/support/wakeup"
 )
 
 // During a handover, the node's next process continues the current segment. The old process
@@ -54,7 +55,7 @@ func (j *Journal) Resume() {
 	j.mu.Lock()
 	j.suspended, j.holds.inheritedUntil = false, time.Now().Add(inheritedHoldLife)
 	j.mu.Unlock()
-	wakeLoop(j.kick)
+	wakeup.Send(j.kick)
 }
 
 // ExportTicket encodes a ticket for ImportTicket. It returns nil if the connection's opening
@@ -120,7 +121,7 @@ func (j *Journal) Export() *pausev1.Journal {
 // process if this one fails to start.
 func (j *Journal) Continue(state *pausev1.Journal) {
 	j.mu.Lock()
-	defer wakeLoop(j.kick)
+	defer wakeup.Send(j.kick)
 	defer j.mu.Unlock()
 	j.nonce, j.suspended = state.GetNonce(), true
 	j.current = &segmentState{incarnation: state.GetIncarnation(), subject: j.subjectOf(j.node, state.GetIncarnation()),

@@ -15,6 +15,7 @@ import (
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/ticks"
 )
 
 // maxScans is the maximum number of concurrent full scans on this node. Each scan occupies
@@ -145,12 +146,7 @@ func (j *Journal) readPage(ctx context.Context, sub *nats.Subscription, inbox st
 		if ctx.Err() != nil {
 			return a, context.Cause(ctx)
 		}
-		timer := time.NewTimer(journalRetryFirst << try)
-		select {
-		case <-ctx.Done():
-		case <-timer.C:
-		}
-		timer.Stop()
+		ticks.Sleep(ctx, journalBackoff.Delay(try))
 	}
 	return a, a.Err
 }

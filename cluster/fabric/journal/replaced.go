@@ -9,6 +9,7 @@ import (
 
 	"hawser/cluster/fabric/streams"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/wakeup"
 )
 
 // A restore from a backup replaces the stream while the nodes are running. The new stream lacks the
@@ -27,7 +28,7 @@ func (j *Journal) Discard() {
 	j.seals.mu.Lock()
 	j.seals.known = nil
 	j.seals.mu.Unlock()
-	wakeLoop(j.retryKick)
+	wakeup.Send(j.retryKick)
 }
 
 func (j *Journal) isDiscarded(c *segmentState) bool {

@@ -5,6 +5,7 @@ import (
 
 	"hawser/proto/cause"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/wakeup"
 )
 
 // When a node is evicted, the leader records the node's connections as closed with the
@@ -24,7 +25,7 @@ func (j *Journal) Restore(t *Ticket, r *clusterv1.JournalRecord) {
 	j.mu.Lock()
 	j.queue = append(j.queue, &queuedRecord{ticket: t, record: r, restores: true})
 	j.mu.Unlock()
-	wakeLoop(j.kick)
+	wakeup.Send(j.kick)
 }
 
 // prepareRestore converts an entry queued by Restore to an ordinary record of a new

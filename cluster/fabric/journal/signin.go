@@ -1,6 +1,9 @@
 package journal
 
-import clusterv1 "hawser/proto/cluster/v1"
+import (
+	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/wakeup"
+)
 
 // RecordSignIn records that an anonymous connection has gained the user and the claims in r. It
 // does not block. It may be called once for a ticket, before RecordClose, so the number of
@@ -12,7 +15,7 @@ func (j *Journal) RecordSignIn(t *Ticket, r *clusterv1.JournalRecord) {
 	j.mu.Lock()
 	j.queue = append(j.queue, &queuedRecord{ticket: t, record: r})
 	j.mu.Unlock()
-	wakeLoop(j.kick)
+	wakeup.Send(j.kick)
 }
 
 // IsSignIn reports whether r records a sign-in.

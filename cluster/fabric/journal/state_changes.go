@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/wakeup"
 )
 
 // stateChanges is one batch's share of a call to RecordStateChanges.
@@ -20,7 +21,7 @@ func (j *Journal) RecordStateChanges(ctx context.Context, entries []*clusterv1.J
 	for part := range slices.Chunk(entries, journalBatch) {
 		next := &stateChanges{entries: part, written: make(chan struct{})}
 		j.setStateChanges(next)
-		wakeLoop(j.kick)
+		wakeup.Send(j.kick)
 		select {
 		case <-next.written:
 		case <-ctx.Done():

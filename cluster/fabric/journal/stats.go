@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"hawser/cluster/fabric/streams"
+	"hawser/proto/support/wakeup"
 )
 
 // journalCount holds the counters of a Journal.
@@ -83,7 +84,7 @@ func (j *Journal) Stats() Stats {
 	s.Pending, s.Usable, s.Err = len(j.queue)+j.inFlight, j.problem == nil, j.problem
 	s.Stream, s.Replicas = j.stream, j.replicas.WithLiveness(j.isUp)
 	if s.Usable && s.Replicas.IsWorse(j.replicas, time.Since(j.checkedAt)) {
-		wakeLoop(j.checkKick)
+		wakeup.Send(j.checkKick)
 	}
 	for _, w := range j.waiting {
 		if w.ticket.done != nil {

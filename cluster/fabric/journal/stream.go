@@ -8,13 +8,14 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"hawser/cluster/fabric/streams"
+	"hawser/proto/support/wakeup"
 )
 
 // checkLoop checks the stream periodically and whenever it is woken.
 func (j *Journal) checkLoop() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	retry := streams.RetryFirst
+	retry := streams.Backoff.First
 	for {
 		select {
 		case <-j.ctx.Done():
@@ -26,12 +27,12 @@ func (j *Journal) checkLoop() {
 		wait := copies.NextCheck()
 		if err != nil {
 			j.setProblem(err)
-			wait, retry = retry, min(2*retry, streams.RetryMax)
+			wait, retry = retry, streams.Backoff.Next(retry)
 		} else {
 			j.setReplicas(copies)
 			j.setProblem(nil)
-			retry = streams.RetryFirst
-			wakeLoop(j.retryKick)
+			retry = streams.Backoff.First
+			wakeup.Send(j.retryKick)
 		}
 		timer.Reset(wait)
 	}

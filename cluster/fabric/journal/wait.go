@@ -1,6 +1,10 @@
 package journal
 
-import "time"
+import (
+	"time"
+
+	"hawser/proto/support/wakeup"
+)
 
 // timeoutLoop ends the wait of each new connection whose open record was not written within
 // Config.Wait.
@@ -61,7 +65,7 @@ func (j *Journal) stopWaiting() {
 	j.mu.Lock()
 	j.skipWait = !j.cfg.Require && len(j.replicas.Replicas) > 0
 	j.mu.Unlock()
-	wakeLoop(j.timeoutKick)
+	wakeup.Send(j.timeoutKick)
 }
 
 // dropWaiting removes the oldest entry from the list of waiting connections. The caller

@@ -13,6 +13,8 @@ import (
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
 	clusterv1 "hawser/proto/cluster/v1"
+	"hawser/proto/support/backoff"
+	"hawser/proto/support/wakeup"
 )
 
 // Limits and timing for writes.
@@ -25,10 +27,11 @@ const (
 	// because storing a large batch costs about as much as storing a single record.
 	batchInterval = 5 * time.Millisecond
 	// journalTimeout is the timeout for one attempt to append a batch.
-	journalTimeout    = 2 * time.Second
-	journalRetryFirst = 50 * time.Millisecond
-	journalRetryMax   = time.Second
+	journalTimeout = 2 * time.Second
 )
+
+// journalBackoff is the pause after a failed read or write.
+var journalBackoff = backoff.Policy{First: 50 * time.Millisecond, Max: time.Second}
 
 // A batch is a group of records that are being written together to one segment.
 type batch struct {
@@ -225,7 +228,7 @@ func (j *Journal) write(ctx context.Context, b *batch) {
 	if b == nil {
 		return
 	}
-	for wait := journalRetryFirst; ; wait = min(2*wait, journalRetryMax) {
+	for wait := journalBackoff.First; ; wait = journalBackoff.Next(wait) {
 		if j.isDiscarded(b.segment) {
 			j.requeue(b)
 			return
@@ -340,7 +343,7 @@ func (j *Journal) append(ctx context.Context, subject string, seq uint64, m *clu
 		return 0, errConflict
 	case errors.Is(err, jetstream.ErrNoStreamResponse):
 		j.stopWaiting()
-		wakeLoop(j.checkKick)
+		wakeup.Send(j.checkKick)
 		return 0, fmt.Errorf("stream %s is not available yet; waiting for the leader node to create it", j.stream)
 	}
 	return 0, streams.ExplainError(err)

@@ -83,7 +83,10 @@ func (d *Delivery) ask(o bus.Outgoing, done func(directResponse, error)) (id uin
 	sentAt := time.Now()
 	o.IsDelayed = func() bool {
 		state := d.cfg.Peers.State()
-		changesCoreNode := d.cfg.Server.IsClient() && (d.Err() != nil || state.Since.After(sentAt))
+		if !d.cfg.Server.IsClient() {
+			return state.AwaitsCatchUp
+		}
+		changesCoreNode := d.Err() != nil || state.Since.After(sentAt)
 		return changesCoreNode || state.AwaitsCatchUp
 	}
 	return d.endpoint.Requests.SendTo(o.Subject, o, "the cluster", sentAt, func(answer []byte, err error) {

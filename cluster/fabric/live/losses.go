@@ -108,7 +108,8 @@ func (d *Delivery) TakeLosses() (isAffected func(tenant, channel string) bool) {
 	}
 	return func(tenant, channel string) bool {
 		name, wholeTenant := channelName{tenant, channel}, channelName{tenant: tenant}
-		lacksImports := (imports[name] || imports[wholeTenant] || imports[channelName{}]) && d.IsExported(channel)
+		hasLostImports := imports[name] || imports[wholeTenant] || imports[channelName{}]
+		lacksImports := hasLostImports && d.IsExported(channel)
 		return affectsAll || channels[name] || channels[wholeTenant] || lacksImports
 	}
 }

@@ -123,9 +123,12 @@ func (l *lane) resume() {
 // advance delivers the merged messages that are due, and reports whether the lane has delivered all messages of the pause.
 func (l *lane) advance(mergeEnds time.Time) bool {
 	now, hasCaughtUp := time.Now(), l.tracker.HasCaughtUp()
-	isDue := l.merge != nil && (hasCaughtUp || now.After(mergeEnds))
-	if isDue && l.merge.release(now) {
-		l.merge = nil
+	isDue := hasCaughtUp || now.After(mergeEnds)
+	if l.merge != nil && isDue {
+		isFinished := l.merge.release(now)
+		if isFinished {
+			l.merge = nil
+		}
 	}
 	return hasCaughtUp && l.merge == nil
 }

@@ -114,7 +114,8 @@ func (l *lane) Age(key string) time.Duration {
 	e := l.delivery.endpoint
 	users, sessions := l.delivery.directLanes()
 	isForUsers := l.Lane == users && strings.HasPrefix(key, e.Subjects.User)
-	isForSessions := l.Lane == sessions && (strings.HasPrefix(key, e.Subjects.Session) || strings.HasPrefix(key, e.Subjects.Addressed))
+	isSessionKey := strings.HasPrefix(key, e.Subjects.Session) || strings.HasPrefix(key, e.Subjects.Addressed)
+	isForSessions := l.Lane == sessions && isSessionKey
 	if isForUsers || isForSessions {
 		return time.Since(e.Start)
 	}

@@ -30,7 +30,8 @@ func (d *Delivery) Enter(m *nats.Msg) error {
 		setHeader(m, headerExported, "1")
 	}
 	// Only an inbox fits into a stamp, because the sender publishes the responses with the node's permissions.
-	canStamp := m.Reply == "" || bus.IsInbox(m.Reply) && !d.stamps.IsStamp(m.Reply)
+	hasPlainInbox := bus.IsInbox(m.Reply) && !d.stamps.IsStamp(m.Reply)
+	canStamp := m.Reply == "" || hasPlainInbox
 	if d.sender == nil || !canStamp {
 		return d.endpoint.Publisher.Write(m)
 	}

@@ -37,6 +37,7 @@ const (
 // the channel's position was verified so recently that later messages cannot have expired
 // from the stream yet.
 func (c *chain) classify(p *streams.Message, fresh bool) action {
+	isPrevReliable := p.Prev != 0 || fresh
 	switch {
 	case p.Seq <= c.last:
 		if isLater(p.Time, c.lastTime) {
@@ -45,7 +46,7 @@ func (c *chain) classify(p *streams.Message, fresh bool) action {
 		return actionDrop
 	case p.Seq <= c.through:
 		return actionVerify // this message was not in the stream when the channel was verified
-	case p.Prev == c.last && (p.Prev != 0 || fresh):
+	case p.Prev == c.last && isPrevReliable:
 		return actionDeliver
 	}
 	// Prev is 0 if all earlier messages of the channel have been removed, usually because

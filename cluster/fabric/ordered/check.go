@@ -142,6 +142,7 @@ func (l *tracker) handleCheck(c *channel, asked, breaks uint64, a history.End, e
 		return
 	}
 	known := c.chain.last
+	isEmptied := a.Seq == 0 && a.UpTo >= known
 	switch {
 	case a.Seq > known:
 		c.target = max(c.target, a.Seq)
@@ -152,7 +153,7 @@ func (l *tracker) handleCheck(c *channel, asked, breaks uint64, a history.End, e
 		l.handleRewind(c) // the stream was rewound, because retention would have removed older messages first
 	case a.UpTo > 0 && a.UpTo < c.stream.End():
 		l.checkLater(c) // the replica is lagging and may not have the missing messages yet
-	case a.Seq == known || a.Seq == 0 && a.UpTo >= known:
+	case a.Seq == known || isEmptied:
 		c.chain.through = max(c.chain.through, a.UpTo)
 		c.verifiedAt, c.breaksAtVerify = l.now, max(c.breaksAtVerify, breaks)
 	}

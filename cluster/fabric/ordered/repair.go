@@ -44,6 +44,7 @@ func (c *channel) splicePoint() uint64 {
 // handleMissing processes the result of fetchMissing. If the read failed, handleMissing
 // retries it instead of reporting the messages as lost.
 func (l *tracker) handleMissing(c *channel, a history.FetchResult) {
+	staysShort := a.Short && c.shortReads == maxShortReads
 	switch {
 	case a.Err != nil:
 		l.retryAfter(c, repairRetry, l.continueRepair)
@@ -51,7 +52,7 @@ func (l *tracker) handleMissing(c *channel, a history.FetchResult) {
 		l.handleRewind(c)
 	case a.Trimmed && !a.Short && len(a.Pubs) > 0 && a.Pubs[0].Seq <= c.clientSeq:
 		l.skipTrimmed(c, a)
-	case !a.Recovered || a.Short && c.shortReads == maxShortReads:
+	case !a.Recovered || staysShort:
 		l.skipGap(c)
 	case a.Short: // the replica lags far behind, for example after a restart
 		c.shortReads++
@@ -147,7 +148,8 @@ func (l *tracker) handleVerification(c *channel, v history.CheckResult, err *sta
 func (l *tracker) handleEpochChange(s *history.Stream) {
 	epoch, created := s.Current()
 	for _, c := range l.sortedChannels() {
-		if c.stream != s || c.state == stateIdle || c.hasPosition && c.epoch == epoch {
+		isCurrent := c.hasPosition && c.epoch == epoch
+		if c.stream != s || c.state == stateIdle || isCurrent {
 			continue
 		}
 		for _, p := range l.takeBuffered(c) {

@@ -176,7 +176,10 @@ func (c *channel) position() *clientv1.Position {
 // Receive implements bus.HistoryHandler.
 func (l *tracker) Receive(m *nats.Msg) (taken, foreign bool) {
 	c := l.channels[m.Subject]
-	if c == nil || l.drops != nil && l.drops(m) {
+	if c == nil {
+		return false, false
+	}
+	if l.drops != nil && l.drops(m) {
 		return false, false
 	}
 	p, ok := streams.ReadMessage(m)
@@ -250,9 +253,11 @@ func (l *tracker) deliver(c *channel, p *streams.Message) {
 // bufferMessage stores a message for later delivery. If the buffer is full, bufferMessage
 // drops the message and extends the gap repair so that the message is read from the stream.
 func (l *tracker) bufferMessage(c *channel, p streams.Message) {
-	if l.heldBytes+len(p.Data) <= maxLaneHeld && c.held.push(p) {
-		l.heldBytes += len(p.Data)
-		return
+	if l.heldBytes+len(p.Data) <= maxLaneHeld {
+		if c.held.push(p) {
+			l.heldBytes += len(p.Data)
+			return
+		}
 	}
 	l.count.HeldDropped.Add(1)
 	c.target = max(c.target, p.Seq)

@@ -195,7 +195,9 @@ func (t *Table) Linked() (ids []ID) {
 // map must not be modified. The second result is true if it may differ from that of the previous call.
 func (t *Table) Announcements() (all map[string][]byte, isNew bool) {
 	for _, p := range t.peers {
-		if announces := (p.heard || !p.unlinkedAt.IsZero()) && !p.heardAt.IsZero(); announces != p.announces {
+		isRunning := p.heard || !p.unlinkedAt.IsZero()
+		announces := isRunning && !p.heardAt.IsZero()
+		if announces != p.announces {
 			p.announces, t.announcements = announces, nil
 		}
 	}
@@ -269,7 +271,9 @@ func (t *Table) Receive(h Heartbeat, now time.Time) {
 	t.noteSilence(p, now) // this process may have been suspended since the last evaluation
 	// A peer that returns without accepting has noticed the failure, and it was reported when the
 	// peer fell silent.
-	hasGap := h.Number > p.last.Number+1 && (h.Accepting || !p.excused && !p.heardAt.IsZero()) && h.Breaks == p.last.Breaks
+	isUnreported := !p.excused && !p.heardAt.IsZero()
+	mustReportGap := h.Accepting || isUnreported
+	hasGap := h.Number > p.last.Number+1 && mustReportGap && h.Breaks == p.last.Breaks
 	wasHeard, wasLinked := p.heard, p.linked
 	wasPrompt := now.Sub(p.startedBy)-h.Uptime < t.cfg.Interval // only then may h correct the drift between the clocks
 	p.linked, p.echo = false, 0
@@ -303,7 +307,8 @@ func (t *Table) Receive(h Heartbeat, now time.Time) {
 			p.startedBy = bound
 		}
 	}
-	if h.Leaving || p.interrupted && p.route == 0 { // the second case is a heartbeat that was queued when the route closed
+	isFromClosedRoute := p.interrupted && p.route == 0 // the heartbeat was queued when the route closed
+	if h.Leaving || isFromClosedRoute {
 		p.heard, p.linked, p.echo = false, false, 0
 	}
 	if p.linked {
@@ -316,7 +321,8 @@ func (t *Table) Receive(h Heartbeat, now time.Time) {
 	if hasGap {
 		t.recordLoss(now)
 	}
-	t.changed = t.changed || p.heard && !wasHeard || p.linked && !wasLinked
+	isNewlyHeard, isNewlyLinked := p.heard && !wasHeard, p.linked && !wasLinked
+	t.changed = t.changed || isNewlyHeard || isNewlyLinked
 }
 
 func (t *Table) relay(h Heard, now time.Time) {
@@ -354,7 +360,10 @@ func (t *Table) Observe(s Surroundings, now time.Time) {
 		t.setErr(errNoNATS, now)
 	}
 	if s.Breaks != t.around.Breaks || !t.around.Connected {
-		t.since, t.changed = now, t.changed || s.IsClient && s.Connected
+		t.since = now
+		if s.IsClient && s.Connected {
+			t.changed = true
+		}
 	}
 	t.changed = t.changed || s.IsClient != t.around.IsClient || s.TurnsAway != t.around.TurnsAway || s.IsBehind != t.around.IsBehind
 	t.around = s

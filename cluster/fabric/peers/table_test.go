@@ -131,7 +131,10 @@ func (m *mesh) run(d time.Duration) {
 		m.deliver()
 		for _, name := range m.names {
 			table := m.tables[name]
-			if table == nil || m.now.Before(m.due[name]) && !table.HasNews() && table.State().Started {
+			if table == nil {
+				continue
+			}
+			if m.now.Before(m.due[name]) && !table.HasNews() && table.State().Started {
 				continue
 			}
 			s := Surroundings{Members: map[string]bool{}, Routes: map[string]uint64{}, Connected: true}

@@ -46,7 +46,8 @@ func (t *Table) evaluate(now time.Time) {
 		err = t.brokenError(winner)
 	}
 	t.setErr(err, now)
-	hasServers := len(t.around.Routes) > 0 || t.around.IsClient && t.around.Connected
+	isConnectedClient := t.around.IsClient && t.around.Connected
+	hasServers := len(t.around.Routes) > 0 || isConnectedClient
 	t.state.Exchanging = !t.state.Started && hasServers && t.state.Broken == nil && t.uptime(now) < maxExchange
 	t.state.Lease = time.Time{}
 	if t.needsLease() {
@@ -73,7 +74,9 @@ func (t *Table) expire(now time.Time) {
 	for _, p := range t.peers {
 		if !p.expired && now.Sub(p.heardAt) > t.cfg.Timeout {
 			p.expired, p.excused = true, true
-			t.changed = t.changed || p.heard && !p.last.IsClient && !t.around.IsClient // see findFailed
+			if p.heard && t.isFellowCore(p) {
+				t.changed = true // see findFailed
+			}
 			t.loseContact(p, now)
 		}
 	}
@@ -83,6 +86,9 @@ func (t *Table) expire(now time.Time) {
 		}
 	}
 }
+
+// isFellowCore reports whether both this node and the peer are core nodes.
+func (t *Table) isFellowCore(p *peer) bool { return !t.around.IsClient && !p.last.IsClient }
 
 func (t *Table) noteSilence(p *peer, now time.Time) {
 	if !p.startedBy.IsZero() && now.Sub(p.heardAt) > t.cfg.Timeout {
@@ -126,7 +132,10 @@ func (t *Table) findFailed() (nodes []string) {
 
 func (t *Table) isHeardByAnyCore(node string) bool {
 	return node == t.cfg.Self.Node || slices.ContainsFunc(t.peers, func(p *peer) bool {
-		return p.heard && (p.id.Node == node || slices.ContainsFunc(p.hears, func(h Heard) bool { return h.Node == node }))
+		if !p.heard {
+			return false
+		}
+		return p.id.Node == node || slices.ContainsFunc(p.hears, func(h Heard) bool { return h.Node == node })
 	})
 }
 
@@ -137,7 +146,9 @@ func (t *Table) findStalledRoute(now time.Time) bool {
 		return slices.ContainsFunc(t.peers, func(p *peer) bool { return p.heard && p.id.Node == t.around.Core && p.last.HasStalledRoute })
 	}
 	if slices.ContainsFunc(t.peers, func(p *peer) bool {
-		return p.everLinked && !p.heard && p.route != 0 && !p.interrupted && !p.last.Leaving
+		hasFallenSilent := p.everLinked && !p.heard && !p.last.Leaving
+		hasOpenRoute := p.route != 0 && !p.interrupted
+		return hasFallenSilent && hasOpenRoute
 	}) {
 		t.stalledAt = now
 	}
@@ -213,7 +224,10 @@ func (t *Table) checkLink(p *peer, now time.Time) (broken bool) {
 	if p.linked || p.id.isLegacy() || !t.isRunning(p, now) {
 		p.unlinkedAt, p.hasAccepted = time.Time{}, false
 	} else if p.unlinkedAt.IsZero() {
-		p.unlinkedAt, t.changed = now, t.changed || p.everLinked && !t.around.IsClient && !p.last.IsClient
+		p.unlinkedAt = now
+		if p.everLinked && t.isFellowCore(p) {
+			t.changed = true
+		}
 	}
 	isUnlinked := !p.unlinkedAt.IsZero()
 	wait := t.cfg.Timeout * 2 / 3
@@ -229,7 +243,8 @@ func (t *Table) checkLink(p *peer, now time.Time) (broken bool) {
 	// The peer may have found the link broken first, and may already have stopped accepting.
 	isLosing := broken && p.hasAccepted
 	p.hasAccepted = p.hasAccepted && !broken
-	if !p.lossDue.IsZero() && (!isLosing || !now.Before(p.lossDue)) {
+	isLossDue := !isLosing || !now.Before(p.lossDue)
+	if !p.lossDue.IsZero() && isLossDue {
 		p.lossDue = time.Time{}
 		t.recordLoss(now)
 		if t.state.Started && t.isOutOfReach(p) {
@@ -257,7 +272,8 @@ func (t *Table) isOutOfReach(p *peer) bool {
 // needsLease reports whether the node must stop accepting when its own heartbeats stop returning. By
 // then, its peers have stopped waiting for it to learn of their subscriptions.
 func (t *Table) needsLease() bool {
-	return !t.cfg.Standalone && (!t.cfg.Clustered || t.around.IsClient || len(t.around.Members) > 0)
+	mayHavePeers := !t.cfg.Clustered || t.around.IsClient || len(t.around.Members) > 0
+	return !t.cfg.Standalone && mayHavePeers
 }
 
 func (t *Table) leaseEnd() time.Time {
@@ -270,7 +286,8 @@ func (t *Table) leaseEnd() time.Time {
 // checkConnection returns an error if the node cannot deliver publications to most other nodes.
 // Half of the nodes may keep accepting, because the other half is degraded too.
 func (t *Table) checkConnection(now time.Time) error {
-	if !t.around.Connected || t.needsLease() && now.After(t.leaseEnd()) {
+	hasLeaseExpired := t.needsLease() && now.After(t.leaseEnd())
+	if !t.around.Connected || hasLeaseExpired {
 		return errNoNATS
 	}
 	if t.around.IsClient {
@@ -288,11 +305,13 @@ func (t *Table) checkPeers(now time.Time) error {
 	hasWitness := false // an accepting peer has listed all nodes that are accepting
 	for _, p := range t.peers {
 		sentAt := t.start.Add(p.echo)
+		sendsNoEcho := p.id.isLegacy() || t.isFellowClient(p)
+		isOnlyRelayed := p.heardAt.IsZero() && now.Sub(p.relayedAt) <= t.cfg.Timeout
 		switch {
 		case p.echo != 0 && now.Sub(sentAt) <= t.cfg.Timeout && !sentAt.Before(t.since):
 			hasWitness = hasWitness || p.last.Accepting
-		case (p.id.isLegacy() || t.isFellowClient(p)) && p.heard:
-		case !t.isRunning(p, now) && (!p.heardAt.IsZero() || now.Sub(p.relayedAt) > t.cfg.Timeout): // it has failed, as far as any node knows
+		case sendsNoEcho && p.heard:
+		case !t.isRunning(p, now) && !isOnlyRelayed: // it has failed, as far as any node knows
 		case p.latest().Accepting && slices.Contains(t.state.Broken, p.id.Node):
 			return t.brokenError(p)
 		case p.latest().Accepting, p.id.isLegacy(), now.Sub(p.foundAt) < t.cfg.Timeout: // a peer that is starting too will be linked soon
@@ -321,7 +340,9 @@ func (t *Table) unheardMembers(now time.Time) (nodes []string) {
 	}
 	for node := range t.around.Members {
 		isHeard := slices.ContainsFunc(t.peers, func(p *peer) bool { return p.id.Node == node && p.heard })
-		if !isHeard && (now.Sub(t.since) < wait || t.around.Routes[node] != 0 && !t.state.Started) {
+		isExchanging := t.around.Routes[node] != 0 && !t.state.Started
+		isExpected := now.Sub(t.since) < wait || isExchanging
+		if !isHeard && isExpected {
 			nodes = append(nodes, node)
 		}
 	}

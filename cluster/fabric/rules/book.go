@@ -12,6 +12,7 @@ import (
 	"hawser/cluster/fabric/history"
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/routing"
+	"hawser/proto/support/wakeup"
 )
 
 // Rules is one version of the channel classes.
@@ -124,8 +125,8 @@ func (b *Book) Set(next Rules) {
 	b.obstacle.Store(&errChangeRunning)
 	b.held.begin(b.target.Load().table, next.table)
 	b.target.Store(&next)
-	bus.Signal(b.kick)
-	bus.Signal(b.wakeHold)
+	wakeup.Send(b.kick)
+	wakeup.Send(b.wakeHold)
 }
 
 // Await waits until the rules of the last call to Set are in effect: their streams exist, and

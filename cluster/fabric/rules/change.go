@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/routing"
 	"hawser/proto/support/ticks"
+	"hawser/proto/support/wakeup"
 )
 
 // Time limits of the steps of a change. When one expires, the change continues, and Check refuses
@@ -117,7 +117,8 @@ func (c *change) switchClasses() {
 			return c.isMoving(channel)
 		})
 	}
-	c.hasObsolete = c.history.SetClasses(c.next.Classes) || c.hasObsolete
+	leavesObsolete := c.history.SetClasses(c.next.Classes)
+	c.hasObsolete = c.hasObsolete || leavesObsolete
 	c.activate()
 	c.cfg.Parts.MoveStates()
 	c.HandleLayout()
@@ -163,7 +164,7 @@ func (c *change) finish() {
 	c.settled.Store(c.next)
 	if !c.isSuperseded() {
 		c.held.release()
-		bus.Signal(c.wakeHold)
+		wakeup.Send(c.wakeHold)
 		c.cfg.Parts.Reroute(true)
 	}
 }

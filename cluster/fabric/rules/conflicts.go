@@ -9,10 +9,10 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/routing"
 	"hawser/cluster/fabric/status"
 	"hawser/proto/support/conditions"
+	"hawser/proto/support/wakeup"
 )
 
 var (
@@ -49,7 +49,7 @@ func (b *Book) HandleAnnouncements(all map[string][]byte) {
 		b.conflicts.heard, d.isUnknown = all, false
 		b.compareRoutes(d)
 	})
-	bus.Signal(b.kick)
+	wakeup.Send(b.kick)
 }
 
 // compareRoutes is an argument for updateConflicts.
@@ -95,7 +95,7 @@ func (b *Book) updateConflicts(change func(*disagreement)) {
 		c.current.Store(new(c.peers))
 	}
 	b.cfg.Parts.Reroute(false)
-	bus.Signal(b.wakeHold)
+	wakeup.Send(b.wakeHold)
 }
 
 // HandleLayout must be called when a stream's subjects have changed.

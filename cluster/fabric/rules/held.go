@@ -6,10 +6,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/routing"
 	"hawser/cluster/fabric/status"
 	"hawser/proto/support/fair"
+	"hawser/proto/support/wakeup"
 )
 
 // maxHoldTime is how long a write waits for the new rule or leader of its channel. Together with
@@ -156,7 +156,7 @@ func (h *heldWrites) close() {
 // MustHold reports whether the writes to a channel must be passed to Hold.
 func (b *Book) MustHold(channel string) bool {
 	if b.held.leadersDue.Load() != nil {
-		if class := b.ClassOf(channel); (class.IsHistory() || class.IsState()) && class.Home == "" {
+		if class := b.ClassOf(channel); class.HasStream() && class.Home == "" {
 			return true
 		}
 	}
@@ -175,7 +175,7 @@ func (b *Book) HoldForLeaders(on bool) {
 		due = time.Now().Add(maxHoldTime)
 	}
 	b.held.awaitLeadersUntil(due)
-	bus.Signal(b.wakeHold)
+	wakeup.Send(b.wakeHold)
 }
 
 // IsHolding reports whether the writes of a change have yet to be resumed.

@@ -76,7 +76,7 @@ func (s *Store) AwaitReplicas(ctx context.Context, plans []*Plan, patience time.
 			s.reconcile() // after a failed attempt to add replicas, the next routine check is 30s away
 			reconciled = now
 		}
-		if !ticks.Sleep(ctx, streams.RetryFirst) {
+		if !ticks.Sleep(ctx, streams.Backoff.First) {
 			return short
 		}
 	}

@@ -161,10 +161,8 @@ func (s *Store) fetchInfoWithin(ctx context.Context, name string, limit time.Dur
 		case err == nil:
 			err = streams.ErrLeaderless
 		}
-		select {
-		case <-ctx.Done():
+		if !ticks.Sleep(ctx, streams.Backoff.First) {
 			return nil, fmt.Errorf("stream %s is not responding: %w", name, streams.ExplainError(err))
-		case <-time.After(streams.RetryFirst):
 		}
 	}
 }
@@ -177,7 +175,7 @@ func (s *Store) request(ctx context.Context, subject string, body []byte, respon
 	m, err := s.connection.RequestWithContext(ctx, subject, body)
 	// JetStream can return a subject before the subscription to it has propagated to this node's
 	// server. A request that had no responders was not delivered, so it is safe to retry.
-	for end := time.Now().Add(briefTimeout); errors.Is(err, nats.ErrNoResponders) && time.Now().Before(end) && ticks.Sleep(ctx, streams.RetryFirst); {
+	for end := time.Now().Add(briefTimeout); errors.Is(err, nats.ErrNoResponders) && time.Now().Before(end) && ticks.Sleep(ctx, streams.Backoff.First); {
 		m, err = s.connection.RequestWithContext(ctx, subject, body)
 	}
 	if err != nil || len(m.Data) == 0 {

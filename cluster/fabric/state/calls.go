@@ -41,7 +41,8 @@ type request struct {
 
 // share returns the part of the limits that the request may use.
 func (r *request) share() float64 {
-	if r.subscribes || r.kind == kindUpdate && r.writer.Session != "" {
+	isClientUpdate := r.kind == kindUpdate && r.writer.Session != ""
+	if r.subscribes || isClientUpdate {
 		return clientShare
 	}
 	return backendShare
@@ -61,7 +62,7 @@ func (s *Store) submit(tenant, name string, r *request) {
 func (s *Store) enqueue(tenant, name string, r *request) error {
 	r.arrived, r.bytes = time.Now(), requestBytes+statemap.UpdateBytes(r.update)+operationBytes*len(r.update.GetOps())
 	session := r.writer.Session
-	if !s.Link.IsConnected() && (s.cfg.MayReconnect == nil || !s.cfg.MayReconnect()) {
+	if !s.Link.IsConnected() && !s.mayReconnect() {
 		return status.ErrDown
 	}
 	if check := s.cfg.CheckRoute; check != nil && r.kind == kindUpdate {
@@ -99,6 +100,8 @@ func (s *Store) enqueue(tenant, name string, r *request) error {
 	return nil
 }
 
+func (s *Store) mayReconnect() bool { return s.cfg.MayReconnect != nil && s.cfg.MayReconnect() }
+
 // countWaiting adds n to the waiting bytes. The caller must hold mu.
 func (s *Store) countWaiting(tenant string, r *request, n int) {
 	s.waiting.Add(n, tenant)
@@ -123,7 +126,11 @@ func (s *Store) visit(tenant, name string, fn func(*channel)) {
 func (s *Store) Watch(tenant, name string, ready func(error)) {
 	var loaded bool
 	s.visit(tenant, name, func(c *channel) {
-		loaded = (c.watchers > 0 || !c.suspect && time.Now().Before(c.currentUntil)) && !c.hasMoved()
+		isCurrent := c.watchers > 0
+		if !isCurrent && !c.suspect {
+			isCurrent = time.Now().Before(c.currentUntil)
+		}
+		loaded = isCurrent && !c.hasMoved()
 		if loaded {
 			c.watchers++
 		}

@@ -12,6 +12,7 @@ import (
 	"hawser/cluster/fabric/status"
 	"hawser/cluster/fabric/streams"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/backoff"
 	"hawser/proto/support/statemap"
 )
 
@@ -23,9 +24,10 @@ const (
 	// checkEvery is the shortest interval between comparisons of an idle copy with the stream.
 	// Up to half of it is added at random.
 	checkEvery = 30 * time.Second
-	// retryFirst and retryMax bound the pause after a failed read or write.
-	retryFirst, retryMax = 20 * time.Millisecond, time.Second
 )
+
+// retryBackoff is the pause after a failed read or write.
+var retryBackoff = backoff.Policy{First: 20 * time.Millisecond, Max: time.Second}
 
 // A channel is the node's copy of one state channel and the requests that wait for it.
 type channel struct {
@@ -164,7 +166,7 @@ func (c *channel) recordOutcome(err error) {
 	}
 	s, now := c.store, time.Now()
 	s.count.failures.Add(1)
-	c.backoff = min(max(2*c.backoff, retryFirst), retryMax)
+	c.backoff = retryBackoff.Next(c.backoff)
 	c.stale, c.retryAt = true, now.Add(c.backoff)
 	if c.log != nil { // the owners of leases could probably not renew them either
 		c.leasesFrom = c.retryAt.Add(c.group.stream.Class().StateLease / 2)

@@ -145,8 +145,11 @@ func (n *node) apply(change *clientv1.State) {
 	if change.Snapshot {
 		n.keys = map[string]string{}
 		n.snapshots++
-	} else if n.changes++; change.Seq <= n.position.Seq {
-		return
+	} else {
+		n.changes++
+		if change.Seq <= n.position.Seq {
+			return
+		}
 	}
 	n.position = &clientv1.Position{Incarnation: change.Incarnation, Seq: change.Seq}
 	applyOps(n.keys, change.Ops)

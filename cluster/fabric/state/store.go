@@ -98,7 +98,8 @@ type group struct {
 // Run.
 func New(cfg Config) *Store {
 	all := cfg.History.StateStreams()
-	if len(all) == 0 && (cfg.Hold == nil || cfg.History == nil) {
+	mayGainStreams := cfg.Hold != nil && cfg.History != nil
+	if len(all) == 0 && !mayGainStreams {
 		return nil
 	}
 	s := &Store{cfg: cfg, api: streams.APIPrefix(cfg.JetStreamDomain), writer: rand.Uint64() | 1, groups: map[*history.Stream]*group{},

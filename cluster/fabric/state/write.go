@@ -78,13 +78,17 @@ func (c *channel) needsCompaction(now time.Time) bool {
 	if c.group.stream.BytesUsed() > clientShare { // otherwise the logs of clients could grow into the share of the backends
 		long = c.log.isLong(0) || c.log.exceedsBase()
 	}
-	return !now.Before(c.compactFrom) && (long || c.isAging(now))
+	if now.Before(c.compactFrom) {
+		return false
+	}
+	return long || c.isAging(now)
 }
 
 // wantsCompaction reports whether this node compacts the log although it has nothing else to
 // write. That is the task of the last writer, so that deletions free space at once.
 func (c *channel) wantsCompaction(now time.Time) bool {
-	return (c.log.writer == c.store.writer || c.isAging(now)) && c.needsCompaction(now)
+	isResponsible := c.log.writer == c.store.writer || c.isAging(now)
+	return isResponsible && c.needsCompaction(now)
 }
 
 func (c *channel) isAging(now time.Time) bool {
@@ -102,7 +106,8 @@ func (c *channel) plan(now time.Time, owners []string) (*statemap.Plan, *attempt
 	plan := c.log.keys.Plan(statemap.Options{Epoch: c.epoch, NoData: noData, NowMs: now.UnixMilli(), LeaseMs: lease.Milliseconds(), MaxBytes: c.store.maxStateBytes(),
 		NoGrowth: c.checkRoom(backendShare, errStorageFull), NoClientData: c.checkRoom(clientShare, errClientsFull)})
 	a := &attempt{epoch: c.epoch}
-	if len(c.writes) > 0 && c.writes[0].update.GetIfPosition() != nil && len(owners) == 0 && !c.hasDeadlineBy(c.writes[0].arrived) {
+	startsWithConditional := len(c.writes) > 0 && c.writes[0].update.GetIfPosition() != nil
+	if startsWithConditional && len(owners) == 0 && !c.hasDeadlineBy(c.writes[0].arrived) {
 		a.results = []error{plan.Add(c.writes[0].update, c.writes[0].writer)}
 		return plan, a
 	}
@@ -133,8 +138,9 @@ func (c *channel) plan(now time.Time, owners []string) (*statemap.Plan, *attempt
 // data. It returns full if the storage has none.
 func (c *channel) checkRoom(share float64, full error) error {
 	stream := c.group.stream
+	isNewChannel := c.log.seq == 0
 	switch {
-	case stream.BytesUsed() > share || c.log.seq == 0 && stream.ChannelsUsed() >= share:
+	case stream.BytesUsed() > share, isNewChannel && stream.ChannelsUsed() >= share:
 		stream.ScheduleCheck()
 		return full
 	case !c.hasMemory(share):
@@ -147,7 +153,8 @@ func (c *channel) checkRoom(share float64, full error) error {
 func (c *channel) send(a *attempt) error {
 	s := c.store
 	if a.record.PreviousSeq == 0 { // a recreated stream would accept this record too
-		if epoch, _, err := s.checkStream(c.group.stream); err != nil || epoch != a.epoch {
+		epoch, _, err := s.checkStream(c.group.stream)
+		if err != nil || epoch != a.epoch {
 			c.stale = true
 			return err
 		}
@@ -161,10 +168,11 @@ func (c *channel) send(a *attempt) error {
 	}
 	seq, err := s.publish(c.group.stream, c.subject, data, a.record, &a.record.PreviousSeq)
 	c.attempt = nil
+	isRejected := errors.Is(err, errConflict) || errors.Is(err, errRefused)
 	switch {
 	case err == nil:
 		return c.handleStored(a, seq, data)
-	case a.unknown || !errors.Is(err, errConflict) && !errors.Is(err, errRefused):
+	case a.unknown || !isRejected:
 		a.unknown = true
 		if len(a.results) > 0 { // other records are harmless if they are repeated
 			c.attempt = a
@@ -257,12 +265,18 @@ func (c *channel) purge() error {
 	}
 	err := s.publishPurge(c.group.stream, c.subject, nil)
 	if errors.Is(err, errRefused) { // even the reserve of the stream is used up
-		if err = s.removeRecords(c.group.stream, c.subject); err == nil {
+		err = s.removeRecords(c.group.stream, c.subject)
+		if err == nil {
 			err = s.publishPurge(c.group.stream, c.subject, nil)
 		}
 	}
-	switch r := shift(&c.writes); {
-	case err == nil && c.confirmWrite():
+	r := shift(&c.writes)
+	isConfirmed := false
+	if err == nil {
+		isConfirmed = c.confirmWrite()
+	}
+	switch {
+	case isConfirmed:
 		c.stale = true
 		c.finish(r, nil, nil)
 	case errors.Is(err, errRefused):

@@ -73,9 +73,12 @@ func NewDisks(cfg Config) *Disks { return &Disks{cfg: cfg} }
 // OwnerOf returns the name under which a stream shares the disk. All tenants that are not
 // registered count as one owner. The journal and the history index have none.
 func (d *Disks) OwnerOf(stream string) string {
+	if d.cfg.History == nil {
+		return ""
+	}
 	tenant := history.TenantOfStream(stream)
 	isShared := func(s *history.Stream) bool { return s.Name == stream }
-	if d.cfg.History == nil || tenant == "" && !slices.ContainsFunc(d.cfg.History.All(), isShared) {
+	if tenant == "" && !slices.ContainsFunc(d.cfg.History.All(), isShared) {
 		return ""
 	}
 	return ownerPrefix + tenant
@@ -91,7 +94,8 @@ func (d *Disks) Measure(s *embedded.Storage, now time.Time) {
 	case r.isUrgent():
 		due = due || age >= excessEvery
 	case age >= sizesEvery:
-		due = due || !maps.Equal(r.Tenants, d.sent.Tenants) || len(r.Tenants) > 0 && age >= sizesRepeat
+		mustRepeat := len(r.Tenants) > 0 && age >= sizesRepeat
+		due = due || !maps.Equal(r.Tenants, d.sent.Tenants) || mustRepeat
 	}
 	if !due {
 		return
@@ -151,11 +155,14 @@ func (d *Disks) ReclaimForPurge() {
 
 // FreesSpace reports whether a change of a tenant deletes stored data.
 func FreesSpace(before, after *tenants.Tenant) bool {
+	if before == nil {
+		return false
+	}
 	isLowered := func(limit string) bool {
 		old, next := before.Limits.Of(limit), after.Limits.Of(limit)
 		return next > 0 && (old == 0 || next < old)
 	}
-	return before != nil && (after == nil || isLowered(tenants.LimitHistoryBytes) || isLowered(tenants.LimitStateBytes))
+	return after == nil || isLowered(tenants.LimitHistoryBytes) || isLowered(tenants.LimitStateBytes)
 }
 
 // record stores a report and decides which streams are paused. That takes a majority of a stream's
@@ -196,7 +203,10 @@ func (d *Disks) record(latest *diskReport) {
 // IsPaused reports whether the writers of a history or state stream must be refused.
 func (d *Disks) IsPaused(stream string) bool {
 	paused := d.paused.Load()
-	return paused != nil && len(*paused) > 0 && ((*paused)[stream] || (*paused)[ownerPrefix+history.TenantOfStream(stream)])
+	if paused == nil || len(*paused) == 0 {
+		return false
+	}
+	return (*paused)[stream] || (*paused)[ownerPrefix+history.TenantOfStream(stream)]
 }
 
 // CountRefusal counts a write that was refused with status.ErrDiskShare.

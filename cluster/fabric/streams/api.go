@@ -9,6 +9,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+
+	"hawser/proto/support/backoff"
 )
 
 // Timing of the periodic stream checks.
@@ -18,10 +20,10 @@ const (
 	// CheckTimeout is the timeout for one check. A stream that has lost its leader responds
 	// again after about 6s, so the first check may time out and a later check succeed.
 	CheckTimeout = 3 * time.Second
-	// RetryFirst and RetryMax are the initial and maximum backoff after a failed check.
-	RetryFirst = 250 * time.Millisecond
-	RetryMax   = 2 * time.Second
 )
+
+// Backoff is the pause after a failed check.
+var Backoff = backoff.Policy{First: 250 * time.Millisecond, Max: 2 * time.Second}
 
 // JetStream API error codes, from errors.json in nats-server.
 const (
@@ -46,7 +48,11 @@ func HasCode(err error, code jetstream.ErrorCode) bool {
 // exist on other replicas. A follower's response can be recognized because it lists the
 // leader among the other replicas.
 func IsFromLeader(c *jetstream.ClusterInfo) bool {
-	return c == nil || c.Leader != "" && !slices.ContainsFunc(c.Replicas, func(p *jetstream.PeerInfo) bool { return p.Name == c.Leader })
+	if c == nil {
+		return true
+	}
+	isLeader := func(p *jetstream.PeerInfo) bool { return p.Name == c.Leader }
+	return c.Leader != "" && !slices.ContainsFunc(c.Replicas, isLeader)
 }
 
 // minElectionTimeout is how long the followers wait for their leader before they may elect another

@@ -43,9 +43,14 @@ func (r *Repeats) IsRepeat(m *nats.Msg, kind bus.Kind, name string) bool {
 	case m.Reply == "" || live.IsForArbiter(m):
 		return false
 	case kind == bus.KindFire:
-		return r.node.Live.IsExported(name) && r.stamps.IsStamp(m.Reply) && !r.stamps.IsNumbered(m.Reply) && r.record(m.Reply)
+		if !r.node.Live.IsExported(name) || !r.stamps.IsStamp(m.Reply) || r.stamps.IsNumbered(m.Reply) {
+			return false
+		}
+		return r.record(m.Reply)
+	case !r.node.Peers.HasJustLostPeer() || r.stamps.IsNumbered(m.Reply):
+		return false
 	}
-	return r.node.Peers.HasJustLostPeer() && !r.stamps.IsNumbered(m.Reply) && r.record(strconv.FormatUint(fingerprint(m), 36))
+	return r.record(strconv.FormatUint(fingerprint(m), 36))
 }
 
 // record records a stamp, and reports whether it was recorded before.

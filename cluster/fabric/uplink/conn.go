@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"hawser/cluster/fabric/internal/bus"
+	"hawser/proto/support/wakeup"
 )
 
 const (
@@ -95,7 +95,7 @@ func (c *Conn) receive(l *leg, data []byte) (used int, err error) {
 	if l == c.current && len(data) > 0 {
 		c.onData(l.core)
 	}
-	defer bus.Signal(c.readable)
+	defer wakeup.Send(c.readable)
 	for c.err == nil {
 		o, err := cutOperation(data[used:])
 		if o.raw == nil {
@@ -103,10 +103,11 @@ func (c *Conn) receive(l *leg, data []byte) (used int, err error) {
 		}
 		used += len(o.raw)
 		subject, sid := o.address()
+		isMoving := l.mode != delivering || c.overlap != nil
 		switch {
 		case o.isMessage() && string(sid) == ownSID:
 			l.recordAnswer(subject, o.payload)
-		case o.isMessage() && (l.mode != delivering || c.overlap != nil):
+		case o.isMessage() && isMoving:
 			c.receiveInMove(l, sid, o.raw)
 		case l == c.current:
 			c.queue.Write(o.raw)
@@ -241,7 +242,7 @@ func (c *Conn) failLocked(err error) {
 		c.next.abort()
 	}
 	c.room.Broadcast()
-	bus.Signal(c.readable)
+	wakeup.Send(c.readable)
 }
 
 // core returns the node whose server the Conn uses, or "" if the Conn has ended.

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"hawser/cluster/fabric/internal/bus"
+	"hawser/proto/support/wakeup"
 )
 
 const (
@@ -193,6 +193,6 @@ func (l *leg) recordAnswer(subject, process []byte) {
 	defer l.mu.Unlock()
 	if number == l.number && l.answered != nil {
 		l.answered[string(process)] = true
-		bus.Signal(l.answer)
+		wakeup.Send(l.answer)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"hawser/cluster/fabric/internal/bus"
+	"hawser/proto/support/wakeup"
 )
 
 // These timeouts limit the two barriers during which a move holds the client's writes, because nats.go gives
@@ -203,7 +203,7 @@ func (c *Conn) adopt(old, next *leg) error {
 	}
 	c.overlap.buffered = nil
 	c.room.Broadcast()
-	bus.Signal(c.readable)
+	wakeup.Send(c.readable)
 	return nil
 }
 

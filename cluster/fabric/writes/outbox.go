@@ -141,11 +141,12 @@ func (o *outboxes) pump(b *outbox) {
 	for len(b.queue) > 0 && !b.checking {
 		p := b.queue[0]
 		var next func()
+		exceedsBytes := b.inFlight > 0 && b.inFlightBytes+p.bytes > o.windowBytes
 		switch {
 		case time.Since(p.queued) > maxOutboxWait:
 			o.shift(b)
 			next = func() { p.fail(status.ErrUnusable) }
-		case b.inFlight >= o.window || b.inFlight > 0 && b.inFlightBytes+p.bytes > o.windowBytes:
+		case b.inFlight >= o.window || exceedsBytes:
 			b.sending = false
 			return
 		case !b.stream.HasRoom(p.bytes):

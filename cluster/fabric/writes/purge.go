@@ -12,6 +12,8 @@ import (
 	"hawser/cluster/fabric/internal/bus"
 	"hawser/cluster/fabric/status"
 	clientv1 "hawser/proto/client/v1"
+	"hawser/proto/support/backoff"
+	"hawser/proto/support/ticks"
 )
 
 // Limits for purges. A purge writes as many markers as the channel's stream retains per
@@ -25,10 +27,12 @@ const (
 	maxPurges   = 8
 	purgeWindow = 64
 	// purgeChecks is how often a purge looks for remaining publications, because the
-	// responding replica may lag. The pause starts at purgeCheckPause and doubles.
-	purgeChecks     = 8
-	purgeCheckPause = 10 * time.Millisecond
+	// responding replica may lag.
+	purgeChecks = 8
 )
+
+// purgeBackoff is the pause after a check that has found remaining publications.
+var purgeBackoff = backoff.Policy{First: 10 * time.Millisecond, Max: 1280 * time.Millisecond}
 
 // ErrPurgeIncomplete is the error of a purge that has not finished in time.
 var ErrPurgeIncomplete = status.Unavailable("the purge did not finish, so some publications may remain; repeat the call")
@@ -87,9 +91,7 @@ func (p *purge) run(ctx context.Context) error {
 		if oldest, err := p.readOldest(ctx); err != nil || oldest >= first {
 			return err
 		}
-		select {
-		case <-time.After(purgeCheckPause << i):
-		case <-ctx.Done():
+		if !ticks.Sleep(ctx, purgeBackoff.Delay(i)) {
 			return ErrPurgeIncomplete
 		}
 	}

@@ -86,7 +86,10 @@ func (q *queue) runAndUnlock() {
 }
 
 func (q *queue) isStalled(now time.Time) bool {
-	return q.sent > 0 && (q.isBroken || q.dials != q.repeater.cfg.Dials() || now.Sub(q.writes[0].sentAt) >= stallAfter)
+	if q.sent <= 0 {
+		return false
+	}
+	return q.isBroken || q.dials != q.repeater.cfg.Dials() || now.Sub(q.writes[0].sentAt) >= stallAfter
 }
 
 // sendWaiting sends the writes that are not in flight, unless the stream is stalled.

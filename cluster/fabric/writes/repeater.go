@@ -82,6 +82,7 @@ func (r *repeater) Store(s destination, o bus.Outgoing, done ackFunc) {
 		r.queues[s] = q
 	}
 	var refusal *status.Error
+	exceedsBytes := r.writes > 0 && r.bytes+len(o.Data) > r.cfg.MaxBytes
 	switch {
 	case r.isClosed:
 		refusal = status.ErrStopping
@@ -89,7 +90,7 @@ func (r *repeater) Store(s destination, o bus.Outgoing, done ackFunc) {
 		r.mu.Unlock()
 		r.cfg.Send(o, func(ack []byte, err error) { q.finishSingleAttempt(ack, err, done) })
 		return
-	case r.writes >= r.cfg.MaxWrites || r.writes > 0 && r.bytes+len(o.Data) > r.cfg.MaxBytes:
+	case r.writes >= r.cfg.MaxWrites || exceedsBytes:
 		r.Refused.Add(1)
 		refusal = status.ErrPublishFull
 	default:

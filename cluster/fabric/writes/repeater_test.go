@@ -56,7 +56,8 @@ func (b *bench) set(f fate) {
 func (b *bench) send(o bus.Outgoing, done func([]byte, error)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if id := o.MessageID(); (b.fate == acknowledged || b.fate == unanswered) && !b.ids[id] {
+	reachesStream := b.fate == acknowledged || b.fate == unanswered
+	if id := o.MessageID(); reachesStream && !b.ids[id] {
 		n, _ := strconv.Atoi(string(o.Data))
 		b.ids[id], b.stored = true, append(b.stored, n)
 	}

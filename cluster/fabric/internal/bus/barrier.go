@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"hawser/cluster/fabric/status"
+	"hawser/proto/support/wakeup"
 )
 
 // barrierRetry is how long Pass waits for the answers before it repeats its request.
@@ -165,10 +166,7 @@ func (n *Lane) queueForBarrier(sent []*interest) (confirmed []*interest) {
 		}
 	}
 	if len(n.unpassed) > 0 {
-		select {
-		case n.kickBarrier <- struct{}{}:
-		default:
-		}
+		wakeup.Send(n.kickBarrier)
 	}
 	return confirmed
 }

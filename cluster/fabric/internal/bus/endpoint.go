@@ -102,11 +102,3 @@ func (e *Endpoint) CountFlush() { e.unflushed.Add(-1) }
 
 // IsFlushed reports whether the lanes have caught up with every call of FlushLanes.
 func (e *Endpoint) IsFlushed() bool { return e.unflushed.Load() == 0 }
-
-// Signal wakes the goroutine that reads from c, whose capacity must be 1. It never blocks.
-func Signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}

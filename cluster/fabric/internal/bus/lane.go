@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"hawser/cluster/fabric/status"
+	"hawser/proto/support/wakeup"
 )
 
 // confirmRetry is how long InterestLoop waits before it retries a failed round trip to the
@@ -267,10 +268,7 @@ func (n *Lane) Unsubscribe(subject string) {
 
 // wake wakes InterestLoop. It never blocks.
 func (n *Lane) wake() {
-	select {
-	case n.kick <- struct{}{}:
-	default:
-	}
+	wakeup.Send(n.kick)
 }
 
 // InterestLoop creates and removes the lane's NATS subscriptions. These operations may

@@ -50,13 +50,17 @@ func (p *Publisher) admit(subject string) *status.Error {
 // sendLive sends a message of the LiveRoute, or lets it wait behind the earlier ones.
 func (p *Publisher) sendLive(o *Outgoing) {
 	w := &p.waiting
-	switch {
-	case len(w.messages) == 0 && p.trySendLive(o):
-	case len(w.messages) >= p.maxCount || len(w.messages) > 0 && w.bytes+len(o.Data) > p.maxBytes:
-		p.refuseAsFull(o)
-	default:
-		w.messages, w.bytes = append(w.messages, *o), w.bytes+len(o.Data)
+	if len(w.messages) == 0 {
+		if p.trySendLive(o) {
+			return
+		}
 	}
+	exceedsBytes := len(w.messages) > 0 && w.bytes+len(o.Data) > p.maxBytes
+	if len(w.messages) >= p.maxCount || exceedsBytes {
+		p.refuseAsFull(o)
+		return
+	}
+	w.messages, w.bytes = append(w.messages, *o), w.bytes+len(o.Data)
 }
 
 // trySendLive sends o or reports its failure. It returns false if o must wait.
@@ -100,8 +104,10 @@ func (p *Publisher) resumeWaiting() {
 // waits until the other nodes can fetch them from this one.
 func (p *Publisher) awaitRecovery() bool {
 	for p.Live != nil && p.Live.MayWait() && p.Live.IsFetched() {
-		if p.Live.Err() == nil && p.link.Flush(context.Background()) == nil {
-			return true
+		if p.Live.Err() == nil {
+			if err := p.link.Flush(context.Background()); err == nil {
+				return true
+			}
 		}
 		time.Sleep(livePoll)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"hawser/cluster/fabric/status"
+	"hawser/proto/support/wakeup"
 	"hawser/proto/trace"
 )
 
@@ -168,7 +169,9 @@ func (o *Outgoing) buildHeaders() [headerFields]header {
 // isPlain reports whether o has no headers other than those in the o.Header map.
 func (o *Outgoing) isPlain() bool {
 	hasSender := o.Session != "" || o.Client || o.FromClient || o.Path != ""
-	return !hasSender && o.Trace == "" && o.Tags == "" && o.Event == "" && o.Exclude == "" && o.messageID == ""
+	hasLabels := o.Tags != "" || o.Event != ""
+	hasOptions := o.Trace != "" || o.Exclude != "" || o.messageID != ""
+	return !hasSender && !hasLabels && !hasOptions
 }
 
 // urgentReserve is the number of urgent messages that fit into a full queue. A flood of
@@ -236,10 +239,7 @@ func (p *Publisher) Push(o Outgoing) *status.Error {
 		p.Refused.Add(1)
 		return err
 	}
-	select {
-	case p.kick <- struct{}{}:
-	default:
-	}
+	wakeup.Send(p.kick)
 	return nil
 }
 
@@ -267,8 +267,10 @@ func (p *Publisher) append(o Outgoing) *status.Error {
 		return status.ErrStopping
 	}
 	// An empty queue accepts a message of any size.
-	isFull := len(p.queue) >= p.maxCount || len(p.queue) > 0 && p.bytes+len(o.Data) > p.maxBytes
-	if isFull && (!o.Urgent || len(p.queue) >= p.maxCount+urgentReserve) {
+	exceedsBytes := len(p.queue) > 0 && p.bytes+len(o.Data) > p.maxBytes
+	isFull := len(p.queue) >= p.maxCount || exceedsBytes
+	fitsReserve := o.Urgent && len(p.queue) < p.maxCount+urgentReserve
+	if isFull && !fitsReserve {
 		p.Full.Add(1)
 		return status.ErrPublishFull
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"hawser/cluster/fabric/status"
+	"hawser/proto/support/wakeup"
 )
 
 // receipts holds the written messages whose Outgoing.Received has not been called yet. One round trip
@@ -31,10 +32,7 @@ func (r *receipts) add(next receipt) {
 	r.mu.Lock()
 	r.pending = append(r.pending, next)
 	r.mu.Unlock()
-	select {
-	case r.kick <- struct{}{}:
-	default:
-	}
+	wakeup.Send(r.kick)
 }
 
 // receiptLoop confirms the pending messages until kick is closed.
@@ -53,7 +51,8 @@ func (p *Publisher) receiptLoop() {
 		isRecovered := isIntact || p.awaitRecovery()
 		dials := p.link.Dials.Load()
 		for _, sent := range batch {
-			if isRecovered || err == nil && sent.dials == dials {
+			isFlushed := err == nil && sent.dials == dials
+			if isRecovered || isFlushed {
 				sent.done(nil)
 			} else {
 				sent.done(status.ErrReceiptLost)

@@ -116,7 +116,11 @@ func (r *Requests) register(c *call, now time.Time) (uint64, *status.Error) {
 	if r.closed {
 		return 0, status.ErrStopping
 	}
-	if c.delivery && r.deliveries >= r.max || !c.delivery && len(r.pending)-r.deliveries >= r.max {
+	sameKind := len(r.pending) - r.deliveries
+	if c.delivery {
+		sameKind = r.deliveries
+	}
+	if sameKind >= r.max {
 		r.Refused.Add(1)
 		return 0, r.errFull
 	}
@@ -207,8 +211,10 @@ func (r *Requests) handleResponse(m *nats.Msg) {
 // Finish completes the request with the given ID, using m as its response.
 func (r *Requests) Finish(id uint64, m *nats.Msg) {
 	hasNoResponder := len(m.Data) == 0 && m.Header.Get(headerStatus) == statusNoResponder
-	if hasNoResponder && r.reportAbsence(id) {
-		return
+	if hasNoResponder {
+		if r.reportAbsence(id) {
+			return
+		}
 	}
 	c := r.removeByID(id)
 	if c == nil {

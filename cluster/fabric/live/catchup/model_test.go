@@ -83,8 +83,11 @@ func (w *world) Age(key string) time.Duration {
 
 // PublishMsg implements Conn for both senders.
 func (w *world) PublishMsg(m *nats.Msg) error {
+	if w.isDown {
+		return nil
+	}
 	_, isSubscribed := w.subscribed[m.Subject]
-	if !w.isDown && (isSubscribed || w.tracker.Handles(m.Subject)) {
+	if isSubscribed || w.tracker.Handles(m.Subject) {
 		w.inFlight = append(w.inFlight, &nats.Msg{Subject: m.Subject, Reply: m.Reply, Data: m.Data})
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"hawser/cluster/fabric/internal/bus"
 	livev1 "hawser/proto/support/live/v1"
 	"hawser/proto/support/ticks"
+	"hawser/proto/support/wakeup"
 )
 
 // maxQueuedRequests limits the requests and the responses of subscribers that wait for Sender.Loop.
@@ -150,7 +151,7 @@ func (s *Sender) ReportLoss() {
 }
 
 // MarkSoon requests an early mark. Call it after a reconnect, so that the lanes need not wait for the next one.
-func (s *Sender) MarkSoon() { bus.Signal(s.kick) }
+func (s *Sender) MarkSoon() { wakeup.Send(s.kick) }
 
 // Leave publishes a mark that announces the end of the sender, so that no paused lane waits for it.
 func (s *Sender) Leave() {

@@ -99,9 +99,12 @@ func (t *Tracker) RequestLoop(ctx context.Context, conn Conn) {
 		case <-ctx.Done():
 			return
 		case q := <-t.requests:
-			if wait := time.Until(q.due); wait <= 0 || ticks.Sleep(ctx, wait) {
-				_ = conn.PublishMsg(q.Msg) // otherwise the sender's next mark repeats the request
+			if wait := time.Until(q.due); wait > 0 {
+				if !ticks.Sleep(ctx, wait) {
+					continue
+				}
 			}
+			_ = conn.PublishMsg(q.Msg) // otherwise the sender's next mark repeats the request
 		}
 	}
 }
