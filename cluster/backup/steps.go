@@ -172,7 +172,7 @@ func (r *restore) askNode(ctx context.Context, name, node string) error {
 	}
 	switch {
 	case errors.Is(err, nodecall.ErrNotServed):
-		return errors.New("the node is not connected to NATS or runs a release that cannot restore backups")
+		return errors.New("the node is not connected to NATS")
 	case err != nil:
 		return fmt.Errorf("no response: %w", err)
 	case len(response) > 0:

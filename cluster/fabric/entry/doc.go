@@ -26,4 +26,7 @@
 //	mapped messages      portBacklog        the node stops reading, and NATS slows the backends down
 //	unmapped messages    Config.MaxPending  new messages are dropped and logged
 //	error responses      maxRefusalRate     the backend's request times out
+//
+// The server treats the node like any other slow consumer. If the node falls about 10 seconds behind its
+// backends, the connection closes, and the node reports the waiting messages as lost.
 package entry

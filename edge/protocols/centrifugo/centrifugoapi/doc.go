@@ -1,5 +1,5 @@
 // Package centrifugoapi serves Centrifugo's HTTP server API as a gateway to package api. It only
-// translates requests and responses. deploy/manual/apps/centrifugo-api.md describes the methods.
+// translates requests and responses. deploy/manual/reference/centrifugo.md describes the methods.
 //
 // # Terms
 //
